@@ -41,11 +41,12 @@ const begin = "etcdkit log 1\n"
 // sequence checks the order of the entries in a segment. The writer and the reader use it,
 // so a segment that was written can also be read.
 type sequence struct {
-	first  int64
-	last   mvccdb.Revision
-	events int64
-	marks  []Mark    // the first and the last mark
-	print  hash.Hash // of the last transaction
+	first   int64
+	last    mvccdb.Revision
+	events  int64
+	marks   []Mark      // the first and the last mark
+	print   hash.Hash   // of the last transaction
+	numbers [6 * 8]byte // reused for what print gets of each change
 }
 
 func newSequence(first int64) *sequence {
@@ -69,9 +70,10 @@ func (s *sequence) event(r *mvccdb.Record) error {
 	if r.Tombstone {
 		deleted = 1
 	}
-	for _, n := range []int64{r.Rev.Main, r.Rev.Sub, r.CreateRevision, r.Version, r.Lease, deleted} {
-		_ = binary.Write(s.print, binary.BigEndian, n) // a hash never fails
+	for i, n := range [...]int64{r.Rev.Main, r.Rev.Sub, r.CreateRevision, r.Version, r.Lease, deleted} {
+		binary.BigEndian.PutUint64(s.numbers[8*i:], uint64(n))
 	}
+	s.print.Write(s.numbers[:])
 	s.last = r.Rev
 	s.events++
 	return nil
@@ -149,14 +151,13 @@ func numbers(b []byte, count int) ([]int64, error) {
 
 // eventOf decodes the payload of a change: the length of its key in etcd's key bucket, this
 // key, and its value there.
-func eventOf(b []byte) (*mvccdb.Record, error) {
+func eventOf(b []byte) (r mvccdb.Record, err error) {
 	if len(b) == 0 || len(b)-1 < int(b[0]) {
-		return nil, errors.New("contains an incomplete change")
+		return r, errors.New("contains an incomplete change")
 	}
 	n := 1 + int(b[0])
-	r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: b[1:n:n], RawValue: b[n:]})
-	if err != nil {
-		return nil, fmt.Errorf("contains an invalid change: %w", err)
+	if r, err = mvccdb.DecodeRecord(mvccdb.Element{RawKey: b[1:n:n], RawValue: b[n:]}); err != nil {
+		return r, fmt.Errorf("contains an invalid change: %w", err)
 	}
-	return &r, nil
+	return r, nil
 }

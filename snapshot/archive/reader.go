@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 // Read decodes the data of a segment, and calls fn for each entry, in order. An entry is
@@ -68,6 +69,7 @@ type segmentReader struct {
 	in      *bufio.Reader
 	left    int64 // bytes of the content that are still to come
 	payload bytes.Buffer
+	event   mvccdb.Record // reused, like payload
 	order   *sequence
 }
 
@@ -116,6 +118,13 @@ func (r *segmentReader) next() (kind byte, payload []byte, err error) {
 	}
 	r.left -= int64(size)
 	r.payload.Reset()
+	if size <= uint64(r.payload.Available()) {
+		payload = r.payload.AvailableBuffer()[:size]
+		if _, err := io.ReadFull(r.in, payload); err != nil {
+			return 0, nil, incomplete(err)
+		}
+		return kind, payload, nil
+	}
 	if _, err := io.CopyN(&r.payload, r.in, int64(size)); err != nil { // grows with the data, not with its claimed size
 		return 0, nil, incomplete(err)
 	}
@@ -148,9 +157,10 @@ func (r *segmentReader) entry(kind byte, payload []byte) error {
 	var err error
 	switch kind {
 	case kindEvent:
-		if e.Event, err = eventOf(payload); err == nil {
-			err = r.order.event(e.Event)
+		if r.event, err = eventOf(payload); err == nil {
+			err = r.order.event(&r.event)
 		}
+		e.Event = &r.event
 	case kindMark:
 		var m Mark
 		if m, err = decodeMark(payload); err == nil {
