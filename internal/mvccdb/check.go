@@ -25,6 +25,7 @@ type CheckOptions struct {
 	Workers     int  // number of goroutines; 0 selects one per core
 	SkipTrailer bool // do not compute the SHA-256 of the database
 	MaxDamage   int  // maximum length of Report.Damage; 0 selects 100
+	Keys        int  // expected number of keys, 0 if unknown; it makes the check faster
 	Progress    func(done, total int64)
 	// Watch, if set, is called with every batch, by several goroutines at the
 	// same time.
@@ -79,7 +80,7 @@ func (r *Report) Good() bool { return r.DamageCount == 0 && r.Trailer != Trailer
 // undamaged, else nil. A database has two meta pages and can be opened with
 // either one.
 func (r *Report) SpareMetaDamage() *Damage {
-	if r.DamageCount != 1 || r.Damage[0].Page > 1 || r.Damage[0].Bucket != "" {
+	if r.DamageCount != 1 || IgnoreMetaDamage(r.Damage[0]) != nil {
 		return nil
 	}
 	return r.Damage[0]
@@ -141,6 +142,7 @@ func (c *checker) scan(ctx context.Context) error {
 	c.report.State = *state
 	c.history = newHistory(state.CompactRevision(), 0)
 	c.history.trackVersions()
+	c.history.keys.Reserve(c.opts.Keys)
 	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Reached: &c.reached, Progress: c.opts.Progress}
 	if err := Scan(ctx, c.db, opts, c.digest, c.addDigest); err != nil {
 		return err

@@ -186,6 +186,9 @@ func (h *history) addDigest(d *digest) error {
 	h.count(d)
 	h.recent.join(d.recent)
 	for i := range d.revisions {
+		h.keys.Prefetch(d.revisions[i].id)
+	}
+	for i := range d.revisions {
 		if err := h.add(&d.revisions[i]); err != nil {
 			return err
 		}

@@ -10,10 +10,11 @@ import "hash/maphash"
 // table are in use. A table grows in small steps and in place, because a copy would take
 // its memory a second time.
 type Keys struct {
-	seeds  [2]maphash.Seed
-	shards [keyShards]keyShard
-	moved  []keySlot // reused when a shard grows
-	count  int
+	seeds   [2]maphash.Seed
+	shards  [keyShards]keyShard
+	moved   []keySlot // reused when a shard grows
+	count   int
+	fetched uint32 // keeps the compiler from removing the loads of Prefetch
 }
 
 const (
@@ -45,6 +46,24 @@ func (s *keySlot) hash() uint64 { return uint64(s.high)<<32 | uint64(s.low) }
 // NewKeys returns an empty table.
 func NewKeys() *Keys {
 	return &Keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
+}
+
+// Reserve makes room for so many keys in an empty table, which then need not grow.
+func (k *Keys) Reserve(keys int) {
+	const load = 70 // in percent; below maxLoad, because some shards get more keys than others
+	for i := range k.shards {
+		for range keys * 100 / load / keyShards / chunkSlots {
+			k.shards[i].chunks = append(k.shards[i].chunks, new([chunkSlots]keySlot))
+		}
+	}
+}
+
+// Prefetch loads the slot of a key into the processor's cache. If it is called for many keys
+// before they are used, the processor waits for all of them at the same time.
+func (k *Keys) Prefetch(id KeyID) {
+	if s := &k.shards[id.shard]; s.count > 0 {
+		k.fetched += s.slot(s.home(id.hash)).value
+	}
 }
 
 // ID returns the ID of a key. Several goroutines may call it at the same time,
@@ -102,10 +121,13 @@ func (k *Keys) slot(id KeyID) (slot *keySlot, known bool) {
 func (s *keyShard) size() uint            { return uint(len(s.chunks)) * chunkSlots }
 func (s *keyShard) slot(at uint) *keySlot { return &s.chunks[at/chunkSlots][at%chunkSlots] }
 
+// home returns the index of the slot at which the search for a key begins.
+func (s *keyShard) home(hash uint64) uint { return uint(hash >> 32 * uint64(s.size()) >> 32) }
+
 // find returns the index of the slot of a key, or that of a free slot for it.
 func (s *keyShard) find(hash uint64) uint {
 	size := s.size()
-	for at := uint(hash >> 32 * uint64(size) >> 32); ; at++ {
+	for at := s.home(hash); ; at++ {
 		if at == size {
 			at = 0
 		}

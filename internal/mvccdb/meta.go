@@ -84,3 +84,33 @@ func metaHeaderFault(b []byte, index int) string {
 	}
 	return ""
 }
+
+// IgnoreMetaDamage is a function for Options.Damage that ends a scan at all damage except that
+// of a meta page.
+func IgnoreMetaDamage(d *Damage) error {
+	if d.Page > 1 || d.Bucket != "" {
+		return d
+	}
+	return nil
+}
+
+// MetaPages returns both meta pages for a copy of the database that has another root page and
+// another number of pages.
+func (db *DB) MetaPages(root, pages uint64) []byte {
+	le, both := binary.LittleEndian, make([]byte, 2*db.PageSize())
+	for index := range uint64(2) {
+		page := both[int(index)*db.PageSize():]
+		le.PutUint64(page, index)
+		le.PutUint16(page[8:], flagMeta)
+		body := page[pageHeaderSize:]
+		le.PutUint32(body, metaMagic)
+		le.PutUint32(body[4:], metaVersion)
+		le.PutUint32(body[8:], db.meta.pageSize)
+		le.PutUint64(body[16:], root)
+		le.PutUint64(body[32:], noFreelist)
+		le.PutUint64(body[40:], pages)
+		le.PutUint64(body[48:], db.meta.txid&^1+index) // even transactions write page 0
+		le.PutUint64(body[metaSize-8:], metaSum(body))
+	}
+	return both
+}

@@ -35,6 +35,7 @@ type Batch struct {
 	Elements []Element // all elements
 	Records  []Record  // decoded elements of the key bucket, except damaged ones
 	Pages    int       // number of leaf pages, including overflow pages
+	Leaves   []Run     // these pages; empty for a bucket that is stored in the page of the root
 
 	undecoded []place // positions of damaged records whose revision is known
 }

@@ -140,6 +140,9 @@ func (w *worker[T]) fault(err error) error {
 // add adds the elements of a leaf page to the batch.
 func (w *worker[T]) add(p *page) {
 	w.batch.Pages += int(p.overflow) + 1
+	if p != w.task.inline {
+		w.batch.Leaves = append(w.batch.Leaves, Run{First: p.id, Count: uint64(p.overflow) + 1})
+	}
 	for i := range int(p.count) {
 		e := p.element(i)
 		el := Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(e.at)}
@@ -179,7 +182,8 @@ func (w *worker[T]) flush() error {
 	w.batch.Bucket, w.batch.First = w.bucket, w.first
 	value, err := w.each(&w.batch)
 	pages := w.batch.Pages
-	w.batch = Batch{Elements: w.batch.Elements[:0], Records: w.batch.Records[:0], undecoded: w.batch.undecoded[:0]} // also after an error, because another task may follow
+	// The batch is also emptied after an error, because another task may follow.
+	w.batch = Batch{Elements: w.batch.Elements[:0], Records: w.batch.Records[:0], Leaves: w.batch.Leaves[:0], undecoded: w.batch.undecoded[:0]}
 	if err != nil {
 		return err
 	}

@@ -115,6 +115,7 @@ func costOf(b *testing.B, fn func()) cost {
 		fail(b, unix.Getrusage(unix.RUSAGE_SELF, &self))
 		return time.Duration(self.Utime.Nano() + self.Stime.Nano())
 	}
+	unix.Sync() // what was written or deleted before
 	runtime.GC()
 	before, start := times(), time.Now()
 	fn()
@@ -154,6 +155,8 @@ func BenchmarkRestore(b *testing.B) {
 	dir := b.TempDir()
 	base, random := filepath.Join(dir, "base.db"), rand.NewChaCha8([32]byte{2})
 	fail(b, gendb.Write(b.Context(), base, gendb.Options{Keys: baseKeys, Object: func(i int) (string, []byte) { return pod(random, i) }}))
+	// etcd's metrics refer to the last store, whose index would make each garbage collection slow.
+	fail(b, gendb.Write(b.Context(), filepath.Join(dir, "small.db"), gendb.Options{Keys: 1}))
 	b.Run("like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, base, likeKubernetes) })
 	b.Run("any-pod", func(b *testing.B) { benchmarkRestore(b, base, anyPod) })
 	b.Run("live-etcd", func(b *testing.B) { benchmarkReplay(b, base) })
@@ -184,13 +187,15 @@ func benchmarkRestore(b *testing.B, base string, next changedKey) {
 	var took, processor []float64
 	var heap uint64
 	for range 3 {
-		plain := costOf(b, func() { restoreBase(b, base, single(0), nil) })
+		opts := single(0)
+		plain := costOf(b, func() { restoreBase(b, base, opts, nil) })
 		reading := costOf(b, func() {
 			fail(b, log.Each(b.Context(), baseKeys+1, archive.End, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }))
 		})
 		var withLog cost
+		opts = single(baseKeys + 1 + logChanges)
 		heap = max(heap, highestHeap(func() {
-			withLog = costOf(b, func() { restoreBase(b, base, single(baseKeys+1+logChanges), log) })
+			withLog = costOf(b, func() { restoreBase(b, base, opts, log) })
 		}))
 		b.Logf("the base alone: %s (processor %s); reading the log: %s (%s); both: %s (%s)", plain.took, plain.processor, reading.took, reading.processor, withLog.took, withLog.processor)
 		took = append(took, withLog.took.Seconds()/(1.5*plain.took.Seconds()+reading.took.Seconds()))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
@@ -20,7 +21,7 @@ import (
 // larger free blocks of memory.
 const (
 	copyPiece  = 64 << 10 // bytes
-	copyPieces = 64       // in flight at the same time
+	copyPieces = 32       // in flight at the same time
 )
 
 // copyDatabase copies the snapshot to the target, hashes it and checks it. If
@@ -32,6 +33,7 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options, s
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
+	out.temporary = opts.ToRevision > 0
 	c, damage, err := copyAndCheck(ctx, out, src, opts, seen)
 	if err != nil {
 		return nil, err
@@ -48,7 +50,7 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options, s
 	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
 		return nil, err
 	}
-	return c, c.patch(out.File)
+	return c, writeFreelist(out.File, c.patches)
 }
 
 // copyAndCheck copies src to out and checks the database. It returns damage
@@ -112,7 +114,7 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, seen *key
 	if err != nil {
 		return err
 	}
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: seen.watch})
+	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: seen.watch, Keys: c.expectedKeys})
 	if err != nil {
 		return err
 	}
@@ -120,8 +122,18 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, seen *key
 		return &dbfile.DamageError{First: report.Damage[0], Count: report.DamageCount}
 	}
 	c.Report = report
+	releaseTables(report.Revisions)
 	c.patches, err = db.Freelist(report.Free)
 	return err
+}
+
+// releaseTables returns the memory of unused tables for so many revisions to the
+// system. Without it, the memory of the next step would be added to theirs.
+func releaseTables(revisions int) {
+	const many = 200_000
+	if revisions > many {
+		debug.FreeOSMemory()
+	}
 }
 
 // replay applies the write-ahead log of the source to the copied database, and
@@ -138,12 +150,22 @@ func (c *Copied) replay(ctx context.Context, src Source, path string, log *zap.L
 
 // recheck checks the copied database after a change. change completes the
 // sentence "check the database after ...".
-func (c *Copied) recheck(ctx context.Context, path, change string, seen **keyWatch) (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("check the database after %s: %w", change, err)
+func (c *Copied) recheck(ctx context.Context, path, change string, seen **keyWatch) error {
+	*seen = newKeyWatch()
+	err := withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
+		if err := c.check(ctx, f, db.FileSize(), *seen); err != nil {
+			return err
 		}
-	}()
+		return writeFreelist(f, c.patches)
+	})
+	if err != nil {
+		return fmt.Errorf("check the database after %s: %w", change, err)
+	}
+	return nil
+}
+
+// withDatabase calls fn with the copied database and its file, which fn may change.
+func withDatabase(path string, fn func(*os.File, *mvccdb.DB) error) (err error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return err
@@ -153,17 +175,17 @@ func (c *Copied) recheck(ctx context.Context, path, change string, seen **keyWat
 	if err != nil {
 		return err
 	}
-	*seen = newKeyWatch()
-	if err := c.check(ctx, f, info.Size(), *seen); err != nil {
+	db, err := mvccdb.Open(f, info.Size())
+	if err != nil {
 		return err
 	}
-	return c.patch(f)
+	return fn(f, db)
 }
 
-// patch writes the free list that the check has found to f. Without it, bbolt
-// reads all pages to find the free ones.
-func (c *Copied) patch(f *os.File) error {
-	for _, p := range c.patches {
+// writeFreelist writes a list of free pages to f. Without it, bbolt reads all
+// pages to find the free ones.
+func writeFreelist(f *os.File, patches []mvccdb.Patch) error {
+	for _, p := range patches {
 		if _, err := f.WriteAt(p.Bytes, p.Offset); err != nil {
 			return fmt.Errorf("write the list of free pages: %w", err)
 		}

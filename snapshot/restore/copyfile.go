@@ -14,8 +14,9 @@ const writeBehind = 32 << 20
 // writes make a restore no faster, and the start of etcd much slower.
 type copyFile struct {
 	*os.File
-	cloned bool  // the file shares the blocks of the source, so write writes nothing
-	size   int64 // in bytes
+	cloned    bool  // the file shares the blocks of the source, so write writes nothing
+	temporary bool  // all pages will be overwritten, so they need not reach the disk
+	size      int64 // in bytes
 }
 
 func createCopy(path string) (*copyFile, error) {
@@ -39,7 +40,7 @@ func (f *copyFile) write(b []byte) error {
 	if _, err := f.WriteAt(b, at); err != nil {
 		return err
 	}
-	if at/writeBehind != f.size/writeBehind {
+	if !f.temporary && at/writeBehind != f.size/writeBehind {
 		startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
 	}
 	return nil
@@ -51,4 +52,28 @@ func (f *copyFile) finish(size int64) error {
 		return fmt.Errorf("truncate the copy: %w", err)
 	}
 	return nil
+}
+
+// overwriter writes to a file in any order. It divides the file into parts of writeBehind
+// bytes, and lets the kernel write a part to the disk when it is probably complete: most of
+// it was overwritten, and after that most of another part.
+type overwriter struct {
+	file    *os.File
+	written map[int64]int // bytes, by the offset of their part
+	waiting int64         // offset of the last part that was mostly overwritten, or -1
+}
+
+func newOverwriter(f *os.File) *overwriter {
+	return &overwriter{file: f, written: make(map[int64]int), waiting: -1}
+}
+
+func (w *overwriter) WriteAt(b []byte, at int64) (int, error) {
+	part := at / writeBehind * writeBehind
+	if w.written[part] += len(b); w.written[part] > writeBehind*3/4 {
+		if w.waiting >= 0 {
+			startWriting(w.file, w.waiting, writeBehind)
+		}
+		w.written[part], w.waiting = 0, part
+	}
+	return w.file.WriteAt(b, at)
 }

@@ -104,9 +104,10 @@ type Copied struct {
 	Replayed       *Replayed // nil if the source has no write-ahead log
 	Rewound        *Rewound  // nil without Options.ToRevision
 
-	toRevision int64          // that of the options
-	changes    []byte         // SHA-256 of the changes in Source.Changes up to toRevision, nil if they were not needed
-	patches    []mvccdb.Patch // the free list, to be written to the copy
+	toRevision   int64          // that of the options
+	changes      []byte         // SHA-256 of the changes in Source.Changes up to toRevision, nil if they were not needed
+	expectedKeys int            // at the next check, 0 if unknown
+	patches      []mvccdb.Patch // the free list, to be written to the copy
 
 	unknownLeases int   // only set by Plan
 	oldUsers      int64 // likewise
@@ -148,6 +149,9 @@ func Run(ctx context.Context, src Source, opts Options) (*Restored, error) {
 	if opts.Progress == nil {
 		opts.Progress = progress.Discard
 	}
+	if opts.Accept == nil {
+		opts.Accept = func(Copied) error { return nil }
+	}
 	m, err := describeMember(opts)
 	if err != nil {
 		return nil, err
@@ -172,16 +176,12 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err := copied.replay(ctx, src, t.database(), opts.Log, &seen); err != nil {
 		return nil, err
 	}
-	state, err := copied.findRevision(ctx, src, t.database(), opts)
+	if opts.ToRevision == 0 {
+		err = opts.Accept(*copied)
+	} else {
+		err = copied.rewind(ctx, src, t, opts, &seen)
+	}
 	if err != nil {
-		return nil, err
-	}
-	if opts.Accept != nil {
-		if err := opts.Accept(*copied); err != nil {
-			return nil, err
-		}
-	}
-	if err := copied.rewind(ctx, src, state, t.database(), opts, &seen); err != nil {
 		return nil, err
 	}
 	r.Copied = *copied

@@ -15,14 +15,6 @@ import (
 // DefaultLeaseTTL is the default of Options.UnknownLeaseTTL.
 const DefaultLeaseTTL = time.Minute
 
-// ChangeLog contains the changes after a snapshot.
-type ChangeLog interface {
-	// Each calls change for each change after one revision up to another, in order. It
-	// calls lease for the leases of their keys, with a time to live in seconds, or 0 if
-	// that is unknown. It returns an error unless all changes are there.
-	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
-}
-
 // Rewound describes a restore to a certain revision.
 type Rewound struct {
 	Revision int64 // the revision that was restored
@@ -36,41 +28,31 @@ type Rewound struct {
 	OldUsers int64
 }
 
-// findRevision finds what the database at path must contain at opts.ToRevision. It returns
-// nil if the newest revision is restored.
-func (c *Copied) findRevision(ctx context.Context, src Source, path string, opts Options) (*survivors, error) {
-	if c.toRevision = opts.ToRevision; c.toRevision == 0 {
-		return nil, nil
-	}
-	if err := checkRange(src, c.Report, opts); err != nil {
-		return nil, err
-	}
-	s := newSurvivors(opts.ToRevision)
-	s.whole = opts.KeepHistory
-	err := s.scanFile(ctx, path)
-	if err == nil && s.at > c.Report.Revision {
-		err = s.scanLog(ctx, src.Changes, c.Report.Revision)
-		c.changes = s.digest
-	}
-	if err != nil {
-		return nil, fmt.Errorf("find revision %d: %w", opts.ToRevision, err)
-	}
-	return s, nil
-}
-
-// rewind changes the copied database at path to what findRevision has found, and then
-// checks it again. The result is what etcd has after a compaction at this revision, if no
+// rewind changes the copied database to its state at opts.ToRevision, if opts.Accept agrees, and
+// then checks it again. The result is what etcd has after a compaction at this revision, if no
 // later change follows.
-func (c *Copied) rewind(ctx context.Context, src Source, s *survivors, path string, opts Options, seen **keyWatch) error {
-	if s == nil {
-		return nil
+func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) error {
+	if err := checkRange(src, c.Report, opts); err != nil {
+		return err
 	}
-	r, err := s.rewrite(ctx, path, opts)
+	s := newSurvivors(src, c.Report, opts)
+	s.changes.keepCopyIn(t.stage)
+	defer s.changes.dropCopy()
+	if err := withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.find(ctx, db) }); err != nil {
+		return fmt.Errorf("find revision %d: %w", s.at, err)
+	}
+	c.toRevision, c.changes = s.at, s.changes.digest
+	if err := opts.Accept(*c); err != nil {
+		return err
+	}
+	keys := s.keys.Len()
+	r, err := s.rewrite(ctx, t.database(), opts)
 	if err != nil {
 		return fmt.Errorf("restore revision %d: %w", s.at, err)
 	}
 	r.OldUsers, r.Newest, c.Rewound = src.oldUsers(c.Report), max(c.Report.Revision, s.at), r
-	return c.recheck(ctx, path, fmt.Sprintf("restoring revision %d", s.at), seen)
+	c.expectedKeys = min(keys, int(s.count)-r.Removed)
+	return c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", s.at), seen)
 }
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if
@@ -126,17 +108,11 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 	if err := checkRange(src, report, opts); err != nil {
 		return err
 	}
-	s := newSurvivors(opts.ToRevision)
-	if err := s.scan(ctx, db); err != nil {
+	s := newSurvivors(src, report, opts)
+	if err := s.find(ctx, db); err != nil {
 		return err
 	}
-	if opts.ToRevision > report.Revision {
-		if err := s.scanLog(ctx, src.Changes, report.Revision); err != nil {
-			return err
-		}
-		c.changes = s.digest
-	}
-	c.oldUsers = src.oldUsers(report)
+	c.changes, c.oldUsers = s.changes.digest, src.oldUsers(report)
 	c.unknownLeases, err = s.unknownLeases(ctx, db)
 	return err
 }

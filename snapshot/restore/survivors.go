@@ -2,12 +2,9 @@ package restore
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"hash"
 	"math"
-	"os"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -26,15 +23,19 @@ type survivors struct {
 	leases  map[uint32]int64 // leases of the surviving records
 	count   uint32
 
-	log    ChangeLog // nil if the database contains the revision
-	after  int64     // last revision of the database
-	inFile uint32    // number of records in the database
-	ttls   map[int64]int64
-	digest []byte // SHA-256 of the changes in the log
+	inFile  uint32         // number of records in the database
+	pages   mvccdb.PageSet // those that the database uses
+	changes changes        // those after the database
 }
 
-func newSurvivors(at int64) *survivors {
-	return &survivors{at: at, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64), ttls: make(map[int64]int64)}
+// newSurvivors prepares the search in a source whose database has a report.
+func newSurvivors(src Source, r *mvccdb.Report, opts Options) *survivors {
+	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
+	s.keys.Reserve(r.LiveKeys)
+	if s.at > r.Revision {
+		s.changes = changes{log: src.Changes, after: r.Revision, upTo: s.at}
+	}
+	return s
 }
 
 // recordMark contains what decides whether a record survives.
@@ -49,71 +50,43 @@ func (s *survivors) markOf(r *mvccdb.Record) recordMark {
 	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
 }
 
-// scanFile adds all records of the database at path.
-func (s *survivors) scanFile(ctx context.Context, path string) (err error) {
-	f, err := os.OpenFile(path, os.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	db, err := mvccdb.Open(f, info.Size())
-	if err != nil {
-		return err
-	}
-	err = s.scan(ctx, db)
-	s.inFile = s.count
-	return err
-}
-
-// scan adds all records of a database. It ignores damage, because the database was checked
-// before: only one of its meta pages can be damaged.
-func (s *survivors) scan(ctx context.Context, db *mvccdb.DB) error {
-	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: func(*mvccdb.Damage) error { return nil }}
-	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
+// find adds all records of a database that has passed its check, and then the changes after it.
+func (s *survivors) find(ctx context.Context, db *mvccdb.DB) error {
+	opts := mvccdb.Options{Reached: &s.pages, Damage: mvccdb.IgnoreMetaDamage}
+	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
 		marks := make([]recordMark, len(b.Records))
 		for i := range b.Records {
 			marks[i] = s.markOf(&b.Records[i])
 		}
 		return marks, nil
-	}, func(marks []recordMark) error {
-		for _, m := range marks {
-			if err := s.add(m); err != nil {
-				return err
-			}
+	}, s.addAll)
+	if s.inFile = s.count; err != nil {
+		return err
+	}
+	marks := make([]recordMark, 0, 256)
+	err = s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
+		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
+			err, marks = s.addAll(marks), marks[:0]
 		}
-		return nil
+		return err
 	})
+	if err != nil {
+		return err
+	}
+	return s.addAll(marks)
 }
 
-// scanLog adds the changes after a revision.
-func (s *survivors) scanLog(ctx context.Context, log ChangeLog, after int64) error {
-	s.log, s.after = log, after
-	sum := sha256.New()
-	err := log.Each(ctx, after, s.at, func(r *mvccdb.Record) error {
-		hashChange(sum, r)
-		return s.add(s.markOf(r))
-	}, func(id, ttl int64) error {
-		if ttl > 0 {
-			s.ttls[id] = ttl
+// addAll adds the next records.
+func (s *survivors) addAll(marks []recordMark) error {
+	for i := range marks {
+		s.keys.Prefetch(marks[i].key)
+	}
+	for _, m := range marks {
+		if err := s.add(m); err != nil {
+			return err
 		}
-		return nil
-	})
-	s.digest = sum.Sum(nil)
-	return err
-}
-
-// hashChange adds a change to sum. Different changes get different hashes.
-func hashChange(sum hash.Hash, r *mvccdb.Record) {
-	var sizes [16]byte
-	binary.BigEndian.PutUint64(sizes[:], uint64(len(r.RawKey)))
-	binary.BigEndian.PutUint64(sizes[8:], uint64(len(r.RawValue)))
-	sum.Write(sizes[:])
-	sum.Write(r.RawKey)
-	sum.Write(r.RawValue)
+	}
+	return nil
 }
 
 // add adds the next record.
@@ -159,7 +132,7 @@ func (s *survivors) isRemoved(number uint32) bool { return s.removed[number/64]>
 func (s *survivors) unknownLeases(ctx context.Context, db *mvccdb.DB) (int, error) {
 	unknown := make(map[int64]bool)
 	for _, id := range s.leases {
-		unknown[id] = s.ttls[id] == 0
+		unknown[id] = s.changes.ttls[id] == 0
 	}
 	err := mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}}, func(b *mvccdb.Batch) (ids []int64, _ error) {
 		for _, e := range b.Elements {

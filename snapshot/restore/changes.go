@@ -1,0 +1,159 @@
+package restore
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/freespace"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+)
+
+// ChangeLog contains the changes after a snapshot.
+type ChangeLog interface {
+	// Each calls change for each change after one revision up to another, in order. It
+	// calls lease for the leases of their keys, with a time to live in seconds, or 0 if
+	// that is unknown. It returns an error unless all changes are there.
+	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
+}
+
+// changes is the part of a log that a restore applies. A restore needs it twice: to find the
+// changes that survive, and to write them. The log may be far away, so the first read keeps a
+// copy in a temporary file if the disk has room for it.
+type changes struct {
+	log         ChangeLog // nil if there are no changes
+	after, upTo int64
+
+	copy *os.File // nil if there is no complete copy
+	room int64    // number of bytes by which the copy may still grow
+
+	ttls   map[int64]int64 // of leases, in seconds
+	digest []byte          // SHA-256 of all changes
+}
+
+// Sizes in bytes.
+const (
+	changeHeader = 16        // the lengths of a key and a value, which precede them in the digest and in the copy
+	changePiece  = 256 << 10 // hashed, written or read at once
+)
+
+// read calls fn with each change of the log, and sets c.ttls and c.digest. Another goroutine
+// hashes and copies the changes.
+func (c *changes) read(ctx context.Context, fn func(*mvccdb.Record) error) error {
+	if c.log == nil {
+		return nil
+	}
+	const pieces = 8
+	free, full := make(chan []byte, pieces+1), make(chan []byte, pieces)
+	for range pieces {
+		free <- nil
+	}
+	sum, done := sha256.New(), make(chan struct{})
+	go func() {
+		defer close(done)
+		for p := range full {
+			sum.Write(p)
+			c.addToCopy(p)
+			free <- p[:0]
+		}
+	}()
+	var piece []byte
+	c.ttls = make(map[int64]int64)
+	err := c.log.Each(ctx, c.after, c.upTo, func(r *mvccdb.Record) error {
+		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawKey)))
+		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawValue)))
+		if piece = append(append(piece, r.RawKey...), r.RawValue...); len(piece) >= changePiece {
+			full <- piece
+			piece = <-free
+		}
+		return fn(r)
+	}, func(id, ttl int64) error {
+		if ttl > 0 {
+			c.ttls[id] = ttl
+		}
+		return nil
+	})
+	full <- piece
+	close(full)
+	<-done
+	c.digest = sum.Sum(nil)
+	return err
+}
+
+// keepCopyIn makes read keep a copy in a folder. The copy takes at most a third of the free
+// space, because the database can grow by more than its size.
+func (c *changes) keepCopyIn(dir string) {
+	free, err := freespace.Of(dir)
+	if c.log == nil || err != nil {
+		return
+	}
+	if f, err := os.CreateTemp(dir, "changes-"); err == nil {
+		c.copy, c.room = f, (int64(free)-walSpace)/3
+	}
+}
+
+// addToCopy appends to the copy. It drops a copy that becomes too large or cannot be written.
+func (c *changes) addToCopy(p []byte) {
+	if c.copy == nil {
+		return
+	}
+	if c.room -= int64(len(p)); c.room < 0 {
+		c.dropCopy()
+	} else if _, err := c.copy.Write(p); err != nil {
+		c.dropCopy()
+	}
+}
+
+// dropCopy deletes the copy. If that fails, the copy is deleted with its temporary folder.
+func (c *changes) dropCopy() {
+	if c.copy != nil {
+		_ = errors.Join(c.copy.Close(), os.Remove(c.copy.Name()))
+		c.copy = nil
+	}
+}
+
+// readAgain calls fn with the key and the value of each change, as the key bucket stores them.
+// It returns ErrChanged if they differ from those of the first read.
+func (c *changes) readAgain(ctx context.Context, fn func(key, value []byte) error) error {
+	if c.copy != nil {
+		return c.readCopy(ctx, fn)
+	}
+	second := changes{log: c.log, after: c.after, upTo: c.upTo}
+	err := second.read(ctx, func(r *mvccdb.Record) error { return fn(r.RawKey, r.RawValue) })
+	if err == nil && !bytes.Equal(second.digest, c.digest) {
+		return fmt.Errorf("the log: %w", ErrChanged)
+	}
+	return err
+}
+
+func (c *changes) readCopy(ctx context.Context, fn func(key, value []byte) error) error {
+	defer c.dropCopy()
+	if _, err := c.copy.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	in, header := bufio.NewReaderSize(c.copy, changePiece), make([]byte, changeHeader)
+	var data []byte
+	for ctx.Err() == nil {
+		if _, err := io.ReadFull(in, header); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read the copy of the log: %w", err)
+		}
+		key, value := int(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint64(header[8:]))
+		data = slices.Grow(data[:0], key+value)[:key+value]
+		if _, err := io.ReadFull(in, data); err != nil {
+			return fmt.Errorf("read the copy of the log: %w", err)
+		}
+		if err := fn(data[:key], data[key:]); err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}

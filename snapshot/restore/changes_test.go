@@ -1,0 +1,66 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+)
+
+// countedLog is a log of one MiB that counts how often it is read.
+type countedLog struct {
+	reads    int
+	unstable bool // each read returns other values
+}
+
+const countedChanges = 256
+
+func (l *countedLog) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) (err error) {
+	l.reads++
+	for i := 0; i < countedChanges && err == nil; i++ {
+		value := bytes.Repeat([]byte{byte(i)}, 4096)
+		if l.unstable {
+			value[1] = byte(l.reads)
+		}
+		err = change(&mvccdb.Record{Element: mvccdb.Element{RawKey: []byte{byte(i)}, RawValue: value}})
+	}
+	return err
+}
+
+func TestTheLogIsReadAgainOnlyWithoutRoomForACopy(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		prepare  func(*changes)
+		unstable bool
+		reads    int
+		want     error
+	}{
+		"enough room":      {func(c *changes) { c.room = 2 << 20 }, false, 1, nil},
+		"too little room":  {func(c *changes) { c.room = 1 << 19 }, false, 2, nil},
+		"a write fails":    {func(c *changes) { c.copy.Close() }, false, 2, nil},
+		"the log is other": {func(c *changes) { c.room = 0 }, true, 2, ErrChanged},
+	} {
+		log, dir, good := &countedLog{unstable: tc.unstable}, t.TempDir(), 0
+		c := &changes{log: log}
+		c.keepCopyIn(dir)
+		tc.prepare(c)
+		if err := c.read(t.Context(), func(*mvccdb.Record) error { return nil }); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		err := c.readAgain(t.Context(), func(key, value []byte) error {
+			if int(key[0]) == good && len(value) == 4096 && value[4095] == key[0] {
+				good++
+			}
+			return nil
+		})
+		if !errors.Is(err, tc.want) || log.reads != tc.reads || good != countedChanges {
+			t.Errorf("%s: %v after %d reads and %d changes; want %v, %d and %d", name, err, log.reads, good, tc.want, tc.reads, countedChanges)
+		}
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("%s: the copy was not deleted", name)
+		}
+	}
+}
