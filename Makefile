@@ -10,7 +10,7 @@ GO ?= go
 LINT = $(GO) tool -modfile=internal/tools/golangci-lint.mod golangci-lint
 ACTIONLINT = $(GO) tool -modfile=internal/tools/actionlint.mod actionlint
 VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git rev-parse --short HEAD 2>/dev/null))
-LDFLAGS = -s -w -X github.com/etcdkit/etcdkit/internal/version.stamped=$(VERSION)
+LDFLAGS = -s -w -funcalign=16 -X github.com/etcdkit/etcdkit/internal/version.stamped=$(VERSION)
 
 .PHONY: help
 help: ## list the targets

@@ -12,7 +12,7 @@ builds:
     main: ./cmd/etcdkit
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -buildvcs=false] # also without the history, the same source gives the same bytes
-    ldflags: ["-s -w -X github.com/etcdkit/etcdkit/internal/version.stamped=v{{ .Version }}"]
+    ldflags: ["-s -w -funcalign=16 -X github.com/etcdkit/etcdkit/internal/version.stamped=v{{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes
     targets:
       - linux_amd64
