@@ -152,7 +152,7 @@ func TestWhichChangesSurviveARestoreToARevision(t *testing.T) {
 		"a lease that was dropped":       {"a1+ a2", "a2"},
 		"not a later lease":              {"a1 b4+", "a1"},
 	} {
-		s := newSurvivors(3)
+		s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3})
 		words := strings.Fields(tc.changes)
 		for _, w := range words {
 			m := recordMark{key: s.keys.ID([]byte(w[:1])), rev: int64(w[1] - '0'), deleted: strings.HasSuffix(w, "-")}
@@ -210,7 +210,7 @@ func TestWhichAPIServersAreStillAnnounced(t *testing.T) {
 func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 	t.Parallel()
 	const changes = 130
-	s := newSurvivors(1)
+	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 1})
 	for range changes {
 		if err := s.add(recordMark{key: s.keys.ID([]byte("a")), rev: 1}); err != nil {
 			t.Fatal(err)

@@ -25,7 +25,7 @@ type survivors struct {
 
 	inFile  uint32         // number of records in the database
 	pages   mvccdb.PageSet // those that the database uses
-	changes changes        // those after the database
+	changes logRange       // those after the database
 }
 
 // newSurvivors prepares the search in a source whose database has a report.
@@ -33,7 +33,7 @@ func newSurvivors(src Source, r *mvccdb.Report, opts Options) *survivors {
 	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
 	s.keys.Reserve(r.LiveKeys)
 	if s.at > r.Revision {
-		s.changes = changes{log: src.Changes, after: r.Revision, upTo: s.at}
+		s.changes = logRange{log: src.Changes, after: r.Revision, upTo: s.at}
 	}
 	return s
 }

@@ -33,18 +33,18 @@ func (l *countedLog) Each(_ context.Context, _, _ int64, change func(*mvccdb.Rec
 func TestTheLogIsReadAgainOnlyWithoutRoomForACopy(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		prepare  func(*changes)
+		prepare  func(*logRange)
 		unstable bool
 		reads    int
 		want     error
 	}{
-		"enough room":      {func(c *changes) { c.room = 2 << 20 }, false, 1, nil},
-		"too little room":  {func(c *changes) { c.room = 1 << 19 }, false, 2, nil},
-		"a write fails":    {func(c *changes) { c.copy.Close() }, false, 2, nil},
-		"the log is other": {func(c *changes) { c.room = 0 }, true, 2, ErrChanged},
+		"enough room":      {func(c *logRange) { c.room = 2 << 20 }, false, 1, nil},
+		"too little room":  {func(c *logRange) { c.room = 1 << 19 }, false, 2, nil},
+		"a write fails":    {func(c *logRange) { c.copy.Close() }, false, 2, nil},
+		"the log is other": {func(c *logRange) { c.room = 0 }, true, 2, ErrChanged},
 	} {
 		log, dir, good := &countedLog{unstable: tc.unstable}, t.TempDir(), 0
-		c := &changes{log: log}
+		c := &logRange{log: log}
 		c.keepCopyIn(dir)
 		tc.prepare(c)
 		if err := c.read(t.Context(), func(*mvccdb.Record) error { return nil }); err != nil {

@@ -24,10 +24,10 @@ type ChangeLog interface {
 	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
 }
 
-// changes is the part of a log that a restore applies. A restore needs it twice: to find the
+// logRange is the part of a log that a restore applies. A restore needs it twice: to find the
 // changes that survive, and to write them. The log may be far away, so the first read keeps a
 // copy in a temporary file if the disk has room for it.
-type changes struct {
+type logRange struct {
 	log         ChangeLog // nil if there are no changes
 	after, upTo int64
 
@@ -46,7 +46,7 @@ const (
 
 // read calls fn with each change of the log, and sets c.ttls and c.digest. Another goroutine
 // hashes and copies the changes.
-func (c *changes) read(ctx context.Context, fn func(*mvccdb.Record) error) error {
+func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) error {
 	if c.log == nil {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (c *changes) read(ctx context.Context, fn func(*mvccdb.Record) error) error
 
 // keepCopyIn makes read keep a copy in a folder. The copy takes at most a third of the free
 // space, because the database can grow by more than its size.
-func (c *changes) keepCopyIn(dir string) {
+func (c *logRange) keepCopyIn(dir string) {
 	free, err := freespace.Of(dir)
 	if c.log == nil || err != nil {
 		return
@@ -100,7 +100,7 @@ func (c *changes) keepCopyIn(dir string) {
 }
 
 // addToCopy appends to the copy. It drops a copy that becomes too large or cannot be written.
-func (c *changes) addToCopy(p []byte) {
+func (c *logRange) addToCopy(p []byte) {
 	if c.copy == nil {
 		return
 	}
@@ -112,7 +112,7 @@ func (c *changes) addToCopy(p []byte) {
 }
 
 // dropCopy deletes the copy. If that fails, the copy is deleted with its temporary folder.
-func (c *changes) dropCopy() {
+func (c *logRange) dropCopy() {
 	if c.copy != nil {
 		_ = errors.Join(c.copy.Close(), os.Remove(c.copy.Name()))
 		c.copy = nil
@@ -121,11 +121,11 @@ func (c *changes) dropCopy() {
 
 // readAgain calls fn with the key and the value of each change, as the key bucket stores them.
 // It returns ErrChanged if they differ from those of the first read.
-func (c *changes) readAgain(ctx context.Context, fn func(key, value []byte) error) error {
+func (c *logRange) readAgain(ctx context.Context, fn func(key, value []byte) error) error {
 	if c.copy != nil {
 		return c.readCopy(ctx, fn)
 	}
-	second := changes{log: c.log, after: c.after, upTo: c.upTo}
+	second := logRange{log: c.log, after: c.after, upTo: c.upTo}
 	err := second.read(ctx, func(r *mvccdb.Record) error { return fn(r.RawKey, r.RawValue) })
 	if err == nil && !bytes.Equal(second.digest, c.digest) {
 		return fmt.Errorf("the log: %w", ErrChanged)
@@ -133,7 +133,7 @@ func (c *changes) readAgain(ctx context.Context, fn func(key, value []byte) erro
 	return err
 }
 
-func (c *changes) readCopy(ctx context.Context, fn func(key, value []byte) error) error {
+func (c *logRange) readCopy(ctx context.Context, fn func(key, value []byte) error) error {
 	defer c.dropCopy()
 	if _, err := c.copy.Seek(0, io.SeekStart); err != nil {
 		return err
