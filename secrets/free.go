@@ -192,7 +192,7 @@ func (w *freeWorker) untilReused(at int64, b []byte) int {
 		if from+pageHeader > int64(len(b)) {
 			break
 		}
-		if binary.LittleEndian.Uint64(b[from:]) == uint64(page) {
+		if binary.NativeEndian.Uint64(b[from:]) == uint64(page) {
 			return int(from)
 		}
 	}

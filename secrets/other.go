@@ -184,7 +184,7 @@ func isRandom(f io.ReaderAt, size int64) bool {
 func hasMark(f io.ReaderAt) bool {
 	mark := make([]byte, 4)
 	for _, page := range []int64{0, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14, 1 << 15, 1 << 16} {
-		if n, _ := f.ReadAt(mark, page+pageHeader); n == len(mark) && binary.LittleEndian.Uint32(mark) == 0xed0cdaed {
+		if n, _ := f.ReadAt(mark, page+pageHeader); n == len(mark) && binary.NativeEndian.Uint32(mark) == 0xed0cdaed {
 			return true
 		}
 	}

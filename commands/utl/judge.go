@@ -53,7 +53,7 @@ func upstreamCannotOpen(path string) error {
 		return err
 	}
 	defer f.Close()
-	if _, err := f.ReadAt(b, 16); err == nil && info.Size() < twoPages && binary.LittleEndian.Uint32(b) == 0xED0CDAED {
+	if _, err := f.ReadAt(b, 16); err == nil && info.Size() < twoPages && binary.NativeEndian.Uint32(b) == 0xED0CDAED {
 		return fmt.Errorf("file size too small %d", info.Size())
 	}
 	return nil

@@ -45,10 +45,10 @@ func (db *DB) Freelist(free []Run) ([]Patch, error) {
 	if _, wrong := parseMeta(meta, 0); wrong != "" {
 		return nil, errors.New(wrong)
 	}
-	le, body := binary.LittleEndian, meta[pageHeaderSize:]
-	le.PutUint64(body[32:], at)
-	le.PutUint64(body[40:], pages)
-	le.PutUint64(body[metaSize-8:], metaSum(body))
+	order, body := binary.NativeEndian, meta[pageHeaderSize:]
+	order.PutUint64(body[32:], at)
+	order.PutUint64(body[40:], pages)
+	order.PutUint64(body[metaSize-8:], metaSum(body))
 	return []Patch{
 		{Offset: int64(at) * int64(db.PageSize()), Bytes: freelistPage(at, ids, db.PageSize())},
 		{Offset: db.metaAt, Bytes: meta},
@@ -57,12 +57,12 @@ func (db *DB) Freelist(free []Run) ([]Patch, error) {
 
 // freelistPage returns a page with a list of free pages.
 func freelistPage(id uint64, free []uint64, size int) []byte {
-	b, le := make([]byte, size), binary.LittleEndian
-	le.PutUint64(b, id)
-	le.PutUint16(b[8:], flagFreelist)
-	le.PutUint16(b[10:], uint16(len(free)))
+	b, order := make([]byte, size), binary.NativeEndian
+	order.PutUint64(b, id)
+	order.PutUint16(b[8:], flagFreelist)
+	order.PutUint16(b[10:], uint16(len(free)))
 	for i, f := range free {
-		le.PutUint64(b[pageHeaderSize+8*i:], f)
+		order.PutUint64(b[pageHeaderSize+8*i:], f)
 	}
 	return b
 }
@@ -96,7 +96,7 @@ func (db *DB) freelistDamage(reached *PageSet) ([]*Damage, error) {
 	}
 	list, count := list[pageHeaderSize:], uint64(h.count)
 	if count == manyPages {
-		list, count = list[8:], binary.LittleEndian.Uint64(list)
+		list, count = list[8:], binary.NativeEndian.Uint64(list)
 	}
 	if count > uint64(len(list)/8) {
 		return at("the freelist has %d entries, more than fit into it", count), nil
@@ -104,7 +104,7 @@ func (db *DB) freelistDamage(reached *PageSet) ([]*Damage, error) {
 	var seen PageSet
 	seen.reset(db.meta.pages)
 	for i := range count {
-		switch free := binary.LittleEndian.Uint64(list[8*i:]); {
+		switch free := binary.NativeEndian.Uint64(list[8*i:]); {
 		case free < 2 || free >= db.meta.pages:
 			return at("the freelist contains page %d of %d", free, db.meta.pages), nil
 		case reached.Has(free):

@@ -8,7 +8,7 @@ import (
 
 // Constants of bbolt's format. Every page begins with a header. Pages 0 and 1
 // are meta pages, which transactions write alternately. The valid one with the
-// last transaction is in use.
+// last transaction is in use. Numbers have the byte order of the machine.
 const (
 	pageHeaderSize = 16
 	metaSize       = 64
@@ -40,21 +40,21 @@ type meta struct {
 // parseMeta parses the meta page with number index. b contains at least its
 // first metaEnd bytes. wrong describes a fault, and is "" for a valid page.
 func parseMeta(b []byte, index int) (m meta, wrong string) {
-	le := binary.LittleEndian
+	order := binary.NativeEndian
 	body := b[pageHeaderSize:metaEnd]
 	m = meta{
-		pageSize: le.Uint32(body[8:]),
-		root:     le.Uint64(body[16:]),
-		freelist: le.Uint64(body[32:]),
-		pages:    le.Uint64(body[40:]),
-		txid:     le.Uint64(body[48:]),
+		pageSize: order.Uint32(body[8:]),
+		root:     order.Uint64(body[16:]),
+		freelist: order.Uint64(body[32:]),
+		pages:    order.Uint64(body[40:]),
+		txid:     order.Uint64(body[48:]),
 	}
 	switch {
-	case le.Uint32(body) != metaMagic:
+	case order.Uint32(body) != metaMagic:
 		return m, fmt.Sprintf("meta page %d has no bbolt signature", index)
-	case le.Uint32(body[4:]) != metaVersion:
-		return m, fmt.Sprintf("meta page %d has format version %d, want %d", index, le.Uint32(body[4:]), metaVersion)
-	case le.Uint64(body[metaSize-8:]) != metaSum(body):
+	case order.Uint32(body[4:]) != metaVersion:
+		return m, fmt.Sprintf("meta page %d has format version %d, want %d", index, order.Uint32(body[4:]), metaVersion)
+	case order.Uint64(body[metaSize-8:]) != metaSum(body):
 		return m, fmt.Sprintf("meta page %d has a wrong checksum", index)
 	case m.pageSize < minPageSize || m.pageSize > maxPageSize || m.pageSize&(m.pageSize-1) != 0:
 		return m, fmt.Sprintf("meta page %d has an invalid page size of %d", index, m.pageSize)
@@ -97,20 +97,20 @@ func IgnoreMetaDamage(d *Damage) error {
 // MetaPages returns both meta pages for a copy of the database that has another root page and
 // another number of pages.
 func (db *DB) MetaPages(root, pages uint64) []byte {
-	le, both := binary.LittleEndian, make([]byte, 2*db.PageSize())
+	order, both := binary.NativeEndian, make([]byte, 2*db.PageSize())
 	for index := range uint64(2) {
 		page := both[int(index)*db.PageSize():]
-		le.PutUint64(page, index)
-		le.PutUint16(page[8:], flagMeta)
+		order.PutUint64(page, index)
+		order.PutUint16(page[8:], flagMeta)
 		body := page[pageHeaderSize:]
-		le.PutUint32(body, metaMagic)
-		le.PutUint32(body[4:], metaVersion)
-		le.PutUint32(body[8:], db.meta.pageSize)
-		le.PutUint64(body[16:], root)
-		le.PutUint64(body[32:], noFreelist)
-		le.PutUint64(body[40:], pages)
-		le.PutUint64(body[48:], db.meta.txid&^1+index) // even transactions write page 0
-		le.PutUint64(body[metaSize-8:], metaSum(body))
+		order.PutUint32(body, metaMagic)
+		order.PutUint32(body[4:], metaVersion)
+		order.PutUint32(body[8:], db.meta.pageSize)
+		order.PutUint64(body[16:], root)
+		order.PutUint64(body[32:], noFreelist)
+		order.PutUint64(body[40:], pages)
+		order.PutUint64(body[48:], db.meta.txid&^1+index) // even transactions write page 0
+		order.PutUint64(body[metaSize-8:], metaSum(body))
 	}
 	return both
 }

@@ -227,7 +227,7 @@ func Sample(b []byte, each func(*Record)) {
 
 func sampleLeaf(leaf []byte, each func(*Record)) {
 	for key, value := range Salvage(leaf) {
-		if string(key) == KeyBucket && len(value) > bucketHeaderSize && binary.LittleEndian.Uint64(value) == 0 {
+		if string(key) == KeyBucket && len(value) > bucketHeaderSize && binary.NativeEndian.Uint64(value) == 0 {
 			sampleLeaf(value[bucketHeaderSize:], each) // the entry of a small bucket contains its records
 			continue
 		}

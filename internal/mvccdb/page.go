@@ -20,8 +20,8 @@ type header struct {
 }
 
 func parseHeader(b []byte) header {
-	le := binary.LittleEndian
-	return header{id: le.Uint64(b), flags: le.Uint16(b[8:]), count: le.Uint16(b[10:]), overflow: le.Uint32(b[12:])}
+	order := binary.NativeEndian
+	return header{id: order.Uint64(b), flags: order.Uint16(b[8:]), count: order.Uint16(b[10:]), overflow: order.Uint32(b[12:])}
 }
 
 // page is a branch or leaf page, with its overflow pages.
@@ -87,7 +87,7 @@ func (p *page) checkOverflow(end, pageSize int) *fault {
 // checkElements checks the headers of all elements, and returns the offset
 // where their data ends.
 func (p *page) checkElements() (end int, _ *fault) {
-	le := binary.LittleEndian
+	order := binary.NativeEndian
 	next := pageHeaderSize + int(p.count)*elementSize
 	if next > len(p.data) {
 		return 0, faultf(10, "%d elements do not fit into a page of %d bytes", p.count, len(p.data))
@@ -96,10 +96,10 @@ func (p *page) checkElements() (end int, _ *fault) {
 	for i := range int(p.count) {
 		at := pageHeaderSize + i*elementSize
 		h := p.data[at : at+elementSize]
-		pos, ksize, vsize := uint64(le.Uint32(h)), uint64(le.Uint32(h[4:])), uint64(0)
+		pos, ksize, vsize := uint64(order.Uint32(h)), uint64(order.Uint32(h[4:])), uint64(0)
 		if leaf {
-			flags := uint64(le.Uint32(h))
-			pos, ksize, vsize = uint64(le.Uint32(h[4:])), uint64(le.Uint32(h[8:])), uint64(le.Uint32(h[12:]))
+			flags := uint64(order.Uint32(h))
+			pos, ksize, vsize = uint64(order.Uint32(h[4:])), uint64(order.Uint32(h[8:])), uint64(order.Uint32(h[12:]))
 			if flags > 1 {
 				return 0, faultf(at, "element %d has unknown flags %#x", i, flags)
 			}
@@ -120,18 +120,18 @@ func (p *page) checkElements() (end int, _ *fault) {
 
 // element returns element i. check must have found no fault in the page.
 func (p *page) element(i int) element {
-	le := binary.LittleEndian
+	order := binary.NativeEndian
 	at := pageHeaderSize + i*elementSize
 	h := p.data[at : at+elementSize]
 	if p.flags == flagBranch {
-		from := at + int(le.Uint32(h))
-		to := from + int(le.Uint32(h[4:]))
-		return element{key: p.data[from:to:to], child: le.Uint64(h[8:]), at: at}
+		from := at + int(order.Uint32(h))
+		to := from + int(order.Uint32(h[4:]))
+		return element{key: p.data[from:to:to], child: order.Uint64(h[8:]), at: at}
 	}
-	from := at + int(le.Uint32(h[4:]))
-	mid := from + int(le.Uint32(h[8:]))
-	to := mid + int(le.Uint32(h[12:]))
-	return element{key: p.data[from:mid:mid], value: p.data[mid:to:to], bucket: le.Uint32(h) != 0, at: at}
+	from := at + int(order.Uint32(h[4:]))
+	mid := from + int(order.Uint32(h[8:]))
+	to := mid + int(order.Uint32(h[12:]))
+	return element{key: p.data[from:mid:mid], value: p.data[mid:to:to], bucket: order.Uint32(h) != 0, at: at}
 }
 
 // checkKeys returns a fault if the keys of a page are not in ascending order,
@@ -189,16 +189,16 @@ func Salvage(b []byte) iter.Seq2[[]byte, []byte] {
 		if h.flags != flagLeaf {
 			return
 		}
-		le := binary.LittleEndian
+		order := binary.NativeEndian
 		for i := range int(h.count) {
 			at := pageHeaderSize + i*elementSize
 			if at+elementSize > len(b) {
 				return
 			}
 			e := b[at : at+elementSize]
-			from := uint64(at) + uint64(le.Uint32(e[4:]))
-			mid := from + uint64(le.Uint32(e[8:]))
-			to := mid + uint64(le.Uint32(e[12:]))
+			from := uint64(at) + uint64(order.Uint32(e[4:]))
+			mid := from + uint64(order.Uint32(e[8:]))
+			to := mid + uint64(order.Uint32(e[12:]))
 			if mid > uint64(len(b)) || mid == from {
 				continue
 			}

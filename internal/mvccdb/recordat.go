@@ -14,8 +14,8 @@ func (db *DB) RecordAt(offset int64, rev Revision) (Record, error) {
 	if err := db.readAt(h, offset); err != nil {
 		return Record{}, err
 	}
-	le := binary.LittleEndian
-	pos, ksize, vsize := int64(le.Uint32(h[4:])), int64(le.Uint32(h[8:])), int64(le.Uint32(h[12:]))
+	order := binary.NativeEndian
+	pos, ksize, vsize := int64(order.Uint32(h[4:])), int64(order.Uint32(h[8:])), int64(order.Uint32(h[12:]))
 	if ksize != revisionSize && ksize != tombstoneSize || offset+pos+ksize+vsize > db.size || vsize > maxOverflow {
 		at.What = fmt.Sprintf("the file was changed: revision %d/%d has moved", rev.Main, rev.Sub)
 		return Record{}, at

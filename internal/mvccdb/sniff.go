@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"unicode/utf8"
 )
 
@@ -75,8 +76,11 @@ func sniff(head []byte) string {
 		return "an SQLite database"
 	case len(head) > 262 && string(head[257:262]) == "ustar":
 		return "a tar archive; unpack it first"
-	case len(head) >= metaEnd && binary.BigEndian.Uint32(head[pageHeaderSize:]) == metaMagic:
-		return "a database from a big-endian machine; read it on such a machine"
+	case len(head) >= metaEnd && binary.NativeEndian.Uint32(head[pageHeaderSize:]) == bits.ReverseBytes32(metaMagic):
+		if head[pageHeaderSize] == metaMagic>>24 {
+			return "a database from a big-endian machine; read it on such a machine"
+		}
+		return "a database from a little-endian machine; read it on such a machine"
 	case isText(head):
 		return "a text file"
 	}

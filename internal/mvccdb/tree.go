@@ -211,17 +211,17 @@ func (r *reader) root(p *page, e element) (root, error) {
 	if len(e.value) < bucketHeaderSize {
 		return root{}, r.damage(p, faultf(e.at, "the entry of bucket %q has %d bytes", e.key, len(e.value)))
 	}
-	b := root{name: string(e.key), page: binary.LittleEndian.Uint64(e.value), offset: p.offset + int64(e.at)}
+	b := root{name: string(e.key), page: binary.NativeEndian.Uint64(e.value), offset: p.offset + int64(e.at)}
 	inline := e.value[bucketHeaderSize:]
 	switch {
 	case b.page != 0 && len(inline) > 0:
 		return root{}, r.damage(p, faultf(e.at, "bucket %q has both a root page and an inline page", e.key))
-	case binary.LittleEndian.Uint64(e.value[8:]) != 0:
+	case binary.NativeEndian.Uint64(e.value[8:]) != 0:
 		return root{}, r.damage(p, faultf(e.at, "the entry of bucket %q has a sequence number, which etcd never sets", e.key))
 	case b.page == 0 && len(inline) < pageHeaderSize:
 		return root{}, r.damage(p, faultf(e.at, "bucket %q has neither a root page nor an inline page", e.key))
 	}
-	data := binary.LittleEndian.Uint32(p.data[e.at+4:]) // offset of the key from the element's header
+	data := binary.NativeEndian.Uint32(p.data[e.at+4:]) // offset of the key from the element's header
 	b.inline, b.inside = inline, b.offset+int64(data)+int64(len(e.key))+bucketHeaderSize
 	return b, nil
 }

@@ -93,7 +93,7 @@ func (p *packer) finishBucket() error {
 		}
 	}
 	var entry [16]byte // the root page, and a sequence number that etcd never uses
-	binary.LittleEndian.PutUint64(entry[:], p.bucket.finish())
+	binary.NativeEndian.PutUint64(entry[:], p.bucket.finish())
 	p.root.put([]byte(p.name), entry[:])
 	return p.pages.err
 }

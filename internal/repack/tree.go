@@ -7,7 +7,7 @@ import (
 )
 
 // Constants of bbolt's format. A page consists of a header, the headers of its elements, and
-// their keys and values.
+// their keys and values. Numbers have the byte order of the machine.
 const (
 	headerSize = 16 // of a page and of an element, in bytes
 
@@ -95,19 +95,20 @@ func (t *tree) finish() uint64 {
 
 // write writes a node, and returns its first page.
 func (t *tree) write(n *node) uint64 {
-	le, kind := binary.LittleEndian, uint16(branchPage)
+	order, kind := binary.NativeEndian, uint16(branchPage)
 	if n == &t.leaf {
 		kind = leafPage
 	}
 	id, page := t.pages.next(n.size())
-	b := le.AppendUint16(le.AppendUint16(le.AppendUint64(page[:0], id), kind), uint16(len(n.elements)))
-	b = le.AppendUint32(b, uint32(len(page)/t.pages.size-1))
+	b := order.AppendUint16(order.AppendUint16(order.AppendUint64(page[:0], id), kind), uint16(len(n.elements)))
+	b = order.AppendUint32(b, uint32(len(page)/t.pages.size-1))
 	distance := uint32(headerSize * len(n.elements)) // from the header of an element to its key
 	for _, e := range n.elements {
 		if kind == leafPage {
-			b = le.AppendUint32(le.AppendUint32(le.AppendUint32(le.AppendUint32(b, t.flags), distance), e.keySize), e.valueSize)
+			b = order.AppendUint32(order.AppendUint32(b, t.flags), distance)
+			b = order.AppendUint32(order.AppendUint32(b, e.keySize), e.valueSize)
 		} else {
-			b = le.AppendUint64(le.AppendUint32(le.AppendUint32(b, distance), e.keySize), e.child)
+			b = order.AppendUint64(order.AppendUint32(order.AppendUint32(b, distance), e.keySize), e.child)
 		}
 		distance += e.keySize + e.valueSize - headerSize
 	}
