@@ -171,3 +171,6 @@ release-files: ## generate the extra files of a release
 		$(GO) run . public-key "$$PACKAGE_KEY_FILE" >$(CURDIR)/.release/etcdkit_packages.asc; fi
 	$(GO) run ./internal/gen/notices >.release/THIRD_PARTY_NOTICES.md
 	$(GO) run ./cmd/etcdkit config example >.release/config.yaml
+	mkdir .release/man
+	date=$$(git log -1 --format=%cd --date=short) && cd docs/man && for page in *.1; do \
+		sed "/^\.TH/s/Jan 1970/$$date/" $$page >../../.release/man/$$page || exit; done

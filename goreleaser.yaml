@@ -35,7 +35,7 @@ archives:
       - { src: README.md, info: { mtime: "{{ .CommitDate }}" } }
       - { src: CHANGELOG.md, info: { mtime: "{{ .CommitDate }}" } }
       - { src: .release/THIRD_PARTY_NOTICES.md, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: "docs/man/*.1", dst: man, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
+      - { src: ".release/man/*.1", dst: man, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
       - { src: "completions/_etcdkit", dst: completions, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
       - { src: "completions/etcdkit.*", dst: completions, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
 
@@ -85,7 +85,7 @@ nfpms:
       - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md }
       - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md }
       - { src: .release/config.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml }
-      - { src: "docs/man/*.1", dst: /usr/share/man/man1/ }
+      - { src: ".release/man/*.1", dst: /usr/share/man/man1/ }
       - { src: completions/etcdkit.bash, dst: /usr/share/bash-completion/completions/etcdkit }
       - { src: completions/etcdkit.fish, dst: /usr/share/fish/vendor_completions.d/etcdkit.fish }
       - { src: completions/_etcdkit, dst: /usr/share/zsh/vendor-completions/_etcdkit, packager: deb }
