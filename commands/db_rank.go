@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strconv"
 	"time"
 
@@ -57,6 +58,9 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 	}
 	places := make([]dbfile.Place, len(dirs))
 	for i, dir := range dirs {
+		if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+			return nil, hint.With(fmt.Errorf("%s is a file, not a data directory", dir), "to compare the keys of two files:\n  etcdkit db diff A B")
+		}
 		places[i].DataDir = dir
 		if len(walDirs) > 0 {
 			places[i].WALDir = walDirs[i]

@@ -15,7 +15,11 @@ import (
 
 // printDisk shows a report in words.
 func printDisk(w io.Writer, r *disk.Report) {
-	fmt.Fprintf(w, "%s\n%s\n\n", r.Path, placeWords(r.Filesystem))
+	fmt.Fprintf(w, "%s\n%s\n", r.Path, placeWords(r.Filesystem))
+	if r.Host != "" {
+		fmt.Fprintf(w, "measured on %s by etcdkit %s\n", r.Host, r.Tool)
+	}
+	fmt.Fprintln(w)
 	if r.Fsync.Count > 0 {
 		printSyncs(w, r)
 	}
@@ -139,7 +143,7 @@ func syncWords(r *disk.Report) string {
 
 func roundWords(r *disk.Report) string {
 	if len(r.Rounds) == 1 {
-		return fmt.Sprintf("1 round, %d syncs", r.Fsync.Count)
+		return fmt.Sprintf("1 round, %s", output.Count(int(r.Fsync.Count), "sync"))
 	}
 	return fmt.Sprintf("median of %d rounds, %d syncs", len(r.Rounds), r.Fsync.Count)
 }

@@ -149,6 +149,14 @@ func TestFlagsOfAHelpPageAreWrappedAtTheTerminal(t *testing.T) {
 	}
 }
 
+func TestTheWelcomeFits80Columns(t *testing.T) {
+	t.Parallel()
+	_, out, _ := run(t, "etcdkit")
+	if line := regexp.MustCompile(`.{81,}`).FindString(out); line != "" {
+		t.Errorf("too wide: %s", line)
+	}
+}
+
 // manyFlags is how many flags a help page may list without groups.
 const manyFlags = 15
 

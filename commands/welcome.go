@@ -5,7 +5,7 @@ import "github.com/spf13/cobra"
 // welcome is the output of etcdkit without arguments.
 const welcome = `etcdkit backs up, checks and repairs etcd clusters.
 
-  etcdkit health                             check the cluster and show what to do
+  etcdkit health                             check the cluster, with next steps
   etcdkit snapshot save s3://bucket/etcd/    save and verify a backup
   etcdkit snapshot restore SOURCE            restore a member from a backup
   etcdkit secrets scan                       find unencrypted Kubernetes Secrets

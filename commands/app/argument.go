@@ -28,6 +28,12 @@ func MissingArgument(cmd *cobra.Command, args []string) error {
 		next = "etcdkit member list"
 	case "leaseID":
 		next = "etcdkit lease list"
+	case "NAME":
+		next = "etcdkit config contexts"
+	case "user name":
+		next = "etcdkit user list"
+	case "role name":
+		next = "etcdkit role list"
 	}
 	return hint.With(err, "usage: %s\n  %s", usageLine(cmd), next)
 }
@@ -92,7 +98,7 @@ func placeholders(use string) (required []string, optional int) {
 // meaning describes what an argument may be, or returns "".
 func meaning(placeholder string) string {
 	switch strings.Trim(placeholder, "<>") {
-	case "REPO":
+	case "REPO", "FROM", "TO":
 		return "a folder, s3://BUCKET/PREFIX/ or @NAME"
 	case "REPO|FILE":
 		return "a folder, s3://BUCKET/PREFIX/, @NAME or a snapshot file"
@@ -102,6 +108,14 @@ func meaning(placeholder string) string {
 		return "a file, a folder that ends with a slash, s3://BUCKET/PREFIX/, @NAME, or - for standard output"
 	case "SHELL":
 		return "bash, zsh, fish or powershell"
+	case "NAME", "NEW_NAME":
+		return "the name of a context"
+	case "TARGET_VERSION":
+		return "the previous minor version of etcd, such as 3.6"
+	case "lockname", "election-name":
+		return "a name that all participants use"
+	case "memberName":
+		return "the --name of the new etcd"
 	case "DIR":
 		return "a folder"
 	case "KEY", "key":

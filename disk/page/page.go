@@ -65,6 +65,8 @@ func placeFacts(r *disk.Report) []fact {
 		add("Free", fmt.Sprintf("%.1f of %.1f GB", float64(fs.FreeBytes)/1e9, float64(fs.TotalBytes)/1e9))
 	}
 	add("Pattern", fmt.Sprintf("%s, %d bytes, %s, %d rounds", r.Pattern, r.Block, r.Method, len(r.Rounds)))
+	add("Host", r.Host)
+	add("Version of etcdkit", r.Tool)
 	add("Measured", r.MeasuredAt.Format("2006-01-02 15:04:05 UTC"))
 	return facts
 }
