@@ -58,7 +58,7 @@ func TestNoCompletionMeansAnythingToAShell(t *testing.T) {
 	for _, flag := range []string{"--endpoints", "--context", "--members"} {
 		complete("defrag-all", flag, "")
 	}
-	for _, want := range []string{"plain\n", "lab\n", "@main\n", s.endpoint + "\t"} {
+	for _, want := range []string{"plain\n", "lab\t", "@main\n", s.endpoint + "\t"} {
 		if !strings.Contains(seen, want) {
 			t.Errorf("%q is not offered", want)
 		}

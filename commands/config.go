@@ -16,8 +16,9 @@ import (
 )
 
 func newConfigCmd(a *app.App) *cobra.Command {
-	return a.Group("config", "Show and check the configuration",
-		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))
+	return a.Group("config", "Manage contexts, and show and check the configuration",
+		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
+		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))
 }
 
 func newConfigViewCmd(a *app.App) *cobra.Command {
@@ -117,7 +118,8 @@ func runConfigValidate(a *app.App, args []string) error {
 		a.Warn("%s", warning)
 	}
 	return a.Print(output.Result{
-		JSON: map[string]any{"file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
+		Routine: true,
+		JSON:    map[string]any{"file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
 		Simple: func(w io.Writer) {
 			fmt.Fprintf(w, "%s is valid: %s, %s\n", path, output.Count(len(file.Contexts), "context"), output.Count(len(file.Repositories), "repository"))
 		},

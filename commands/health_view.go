@@ -41,7 +41,8 @@ func healthView(r health.Report) output.Result {
 // healthFleet shows the health of several clusters.
 func healthFleet() app.Fleet {
 	return app.Fleet{
-		Header: []string{"verdict", "alive", "tolerates", "leader", "version", "problem"},
+		Routine: func(row []string) bool { return row[0] == string(health.Healthy) },
+		Header:  []string{"verdict", "alive", "tolerates", "leader", "version", "problem"},
 		Rows: func(result []byte) ([][]string, error) {
 			var r health.Report
 			if err := json.Unmarshal(result, &r); err != nil {

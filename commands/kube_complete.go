@@ -2,89 +2,190 @@ package commands
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
-	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/columns"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// completeObjects makes shells complete the arguments of a kube command that select objects,
-// the first of which has this place, and its flag --namespace. They are those of the live
-// cluster: to open a file or a backup could take too long.
-func (f *kubeFlags) completeObjects(a *app.App, cmd *cobra.Command, first int) {
-	app.Complete(cmd, "namespace", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		all := objects.NamespaceNamed("")
-		return offered(f.live(a, cmd, func(ctx context.Context, s *kubeSource) []string { return s.names(ctx, all) })), cobra.ShellCompDirectiveNoFileComp
+// maxCompletedSource is the size of the largest SOURCE that a Tab opens, because opening may
+// download or copy it.
+const maxCompletedSource = 64 << 20
+
+// source returns the SOURCE that the command reads, "" for the live cluster.
+func (p *prompt) source() string {
+	if path := pathOf(p.cmd); strings.HasPrefix(path, "db ") || path == "kube diff" || path == "secrets scan" {
+		return liveOr(p.firstArgument())
+	}
+	return p.flag("from")
+}
+
+// mayOpenSource reports whether the source of the command is cheap to open. A moment of a log
+// is not: it must be rebuilt.
+func (p *prompt) mayOpenSource(ctx context.Context) bool {
+	source := p.source()
+	if source == "" || p.Global.File == nil {
+		return p.configured
+	}
+	for _, below := range []string{"", "member/snap/db", "snap/db"} {
+		name := filepath.Join(source, below)
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && !isEncoded(name) {
+			return info.Mode().IsRegular() && info.Size() <= maxCompletedSource
+		}
+	}
+	if _, moment, err := splitMoment(source, p.Now()); err != nil || moment.IsSet() {
+		return false
+	}
+	backup, err := p.readingFlags().openSource(ctx, p.App, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})
+	if err != nil {
+		return false
+	}
+	defer backup.Close()
+	return backup.Size > 0 && backup.Size <= maxCompletedSource
+}
+
+func offerSourceKeys(ctx context.Context, p *prompt) (words []string) {
+	if p.source() == "" {
+		return offerKeys(ctx, p)
+	}
+	if !p.mayOpenSource(ctx) {
+		return nil
+	}
+	f := p.readingFlags()
+	keys, err := f.keys(ctx, p.App, p.source(), progress.Discard)
+	if err != nil {
+		return nil
+	}
+	_, _ = keys.Each(ctx, keyspace.Range{Prefix: p.typed, Revision: f.revision, KeysOnly: true}, func(r *keyspace.Record) error {
+		words = append(words, completions.Key(string(r.Key), p.typed)...)
+		return nil
 	})
-	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		if len(args) < first {
-			return nil, cobra.ShellCompDirectiveFilterDirs
+	_ = keys.Close()
+	return words
+}
+
+// askObjects returns what fn finds in the source of the command.
+func (p *prompt) askObjects(ctx context.Context, fn func(*kubeSource) []string) []string {
+	if !p.mayOpenSource(ctx) {
+		return nil
+	}
+	s, err := p.readingFlags().open(ctx, p.App, p.source())
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = s.Close() }()
+	return fn(s)
+}
+
+func offerNamespaces(ctx context.Context, p *prompt) []string {
+	return p.askObjects(ctx, func(s *kubeSource) []string { return s.names(ctx, objects.NamespaceNamed("")) })
+}
+
+func offerEtcdPrefixes(ctx context.Context, p *prompt) []string {
+	return p.askObjects(ctx, func(s *kubeSource) []string { return s.Prefixes })
+}
+
+// offerObjects completes the arguments that select objects, the first of which has this place.
+func offerObjects(first int) completer {
+	return func(ctx context.Context, p *prompt) []string {
+		args, single := p.args[first:], p.cmd.Name() == "history"
+		slashed := len(args) > 0 && strings.Contains(args[0], "/")
+		switch {
+		case single && (slashed || len(args) > 1):
+			return nil
+		case strings.HasPrefix(p.typed, "/"), slashed && args[0][0] == '/':
+			return offerSourceKeys(ctx, p)
+		case strings.Contains(p.typed, "/"):
+			return exceptWords(offerResourceOrPair(ctx, p), args)
+		case slashed:
+			return affixed("", exceptWords(offerResources(ctx, p), []string{"all"}), "/")
+		case len(args) > 0:
+			return exceptWords(p.objectNames(ctx, args[0]), args[1:])
+		case single:
+			return exceptWords(offerResources(ctx, p), []string{"all"})
 		}
-		args = args[first:]
-		resource, _, isPair := strings.Cut(typed, "/")
-		if !isPair && len(args) > 0 && !strings.Contains(args[0], "/") {
-			resource = args[0]
-		} else if !isPair {
-			return f.resourceNames(a, cmd), cobra.ShellCompDirectiveNoFileComp
-		}
-		names := f.live(a, cmd, func(ctx context.Context, s *kubeSource) []string {
-			selections, err := s.Select(ctx, []objects.Target{{Resource: resource}}, namespaceOf(cmd), func(error) {})
-			if err != nil {
-				return nil
-			}
-			return s.names(ctx, selections[0])
-		})
-		for i := range names {
-			if isPair {
-				names[i] = resource + "/" + names[i]
-			}
-		}
-		return offered(names), cobra.ShellCompDirectiveNoFileComp
+		return offerList(offerResources)(ctx, p)
 	}
 }
 
-// resourceNames returns the names of the built-in resources, and of the custom ones that the
-// cluster defines.
-func (f *kubeFlags) resourceNames(a *app.App, cmd *cobra.Command) (names []string) {
-	add := func(ctx context.Context, keys keyspace.Source, prefixes []string) {
-		catalog, err := objects.NewCatalog(ctx, keys, prefixes, 0, func(error) {})
-		if err != nil {
-			return
-		}
-		for _, r := range catalog.Resources() {
-			if len(r.Served) > 0 {
-				names = append(names, r.GroupResource.Resource)
-			}
+// offerResourceOrPair completes RESOURCE or RESOURCE/NAME.
+func offerResourceOrPair(ctx context.Context, p *prompt) []string {
+	if resource, _, isPair := strings.Cut(p.typed, "/"); isPair {
+		return affixed(resource+"/", p.objectNames(ctx, resource), "")
+	}
+	return offerResources(ctx, p)
+}
+
+// offerResources offers the built-in resources, and the custom ones that the source defines.
+// Short names appear only if no full name fits.
+func offerResources(ctx context.Context, p *prompt) []string {
+	names, short := []string{"all"}, []string(nil)
+	for _, r := range p.resources(ctx) {
+		if len(r.Served) > 0 {
+			names, short = append(names, r.GroupResource.Resource), append(short, r.ShortNames...)
 		}
 	}
-	f.live(a, cmd, func(ctx context.Context, s *kubeSource) []string {
-		add(ctx, s.Keys, s.Prefixes)
-		return nil
-	})
-	if names == nil {
-		add(cmd.Context(), nil, nil)
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, p.typed) }) {
+		names = short
 	}
 	slices.Sort(names)
-	return offered(append([]string{"all"}, slices.Compact(names)...))
+	return names
 }
 
-// live returns what fn finds in the live cluster within the time that a prompt can wait. It
-// returns nothing for a command that reads another source.
-func (f *kubeFlags) live(a *app.App, cmd *cobra.Command, fn func(context.Context, *kubeSource) []string) (words []string) {
-	if err := a.Global.Fill(cmd.Flags(), a.Env); err != nil || f.from != "" {
-		return nil
+func (p *prompt) resources(ctx context.Context) (all []objects.Resource) {
+	read := func(keys keyspace.Source, prefixes []string) {
+		if catalog, err := objects.NewCatalog(ctx, keys, prefixes, 0, func(error) {}); err == nil {
+			all = catalog.Resources()
+		}
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
-	defer cancel()
-	_ = f.with(ctx, a, "", func(s *kubeSource) error { // an error has no place at a prompt
-		words = fn(ctx, s)
+	read(nil, nil)
+	p.askObjects(ctx, func(s *kubeSource) []string {
+		read(s.Keys, s.Prefixes)
 		return nil
 	})
-	return words
+	return all
+}
+
+// eachSelected returns what fn finds for a list of resources in the selected namespaces.
+func (p *prompt) eachSelected(ctx context.Context, resources string, fn func(*kubeSource, objects.Selection) []string) []string {
+	targets, err := objects.ParseTargets([]string{resources})
+	if err != nil {
+		return nil
+	}
+	namespaces := strings.Split(p.flag("namespace"), ",")
+	if p.flag("all-namespaces") == "true" {
+		namespaces = []string{""}
+	}
+	return p.askObjects(ctx, func(s *kubeSource) (words []string) {
+		for _, namespace := range slices.Compact(namespaces) { // cobra parses the flags twice
+			selections, _ := s.Select(ctx, targets, namespace, func(error) {})
+			for _, selection := range selections {
+				words = append(words, fn(s, selection)...)
+			}
+		}
+		return words
+	})
+}
+
+func (p *prompt) objectNames(ctx context.Context, resources string) []string {
+	return p.eachSelected(ctx, resources, func(s *kubeSource, selection objects.Selection) []string { return s.names(ctx, selection) })
+}
+
+// offerColumns offers the columns that kube get can sort by.
+func offerColumns(ctx context.Context, p *prompt) []string {
+	return append(p.eachSelected(ctx, p.firstArgument(), func(_ *kubeSource, selection objects.Selection) (titles []string) {
+		for _, column := range columns.NewTable(selection.Resource, true).Columns {
+			titles = append(titles, strings.ToLower(column.Title))
+		}
+		return titles
+	}), "name", "namespace", "age", "size", "revision")
 }
 
 // names returns the names of the selected objects that it finds in time.
@@ -95,19 +196,4 @@ func (s *kubeSource) names(ctx context.Context, selection objects.Selection) (na
 		return nil
 	})
 	return names
-}
-
-// namespaceOf returns the namespace that the flags of a command select, "" for all.
-func namespaceOf(cmd *cobra.Command) string {
-	if all, _ := cmd.Flags().GetBool("all-namespaces"); all {
-		return ""
-	}
-	if several, err := cmd.Flags().GetStringSlice("namespace"); err == nil {
-		if len(several) != 1 {
-			return ""
-		}
-		return several[0]
-	}
-	one, _ := cmd.Flags().GetString("namespace")
-	return one
 }

@@ -26,7 +26,7 @@ func TestCompletionOffersWhatExists(t *testing.T) {
 	const files, folders, nothing = ":0", ":16", ":4"
 	for line, want := range map[string]string{
 		"kube get pods -n |":                  "team-a " + nothing,
-		"kube get -o |":                       "yaml name wide " + nothing,
+		"kube get -o |":                       "yaml name wide jsonpath= :6", // no space after =
 		"kube get |":                          "all pods deployments widgets " + nothing,
 		"kube history |":                      "deployments " + nothing,
 		"kube history deploy -n team-a |":     "web " + nothing,
@@ -34,7 +34,11 @@ func TestCompletionOffersWhatExists(t *testing.T) {
 		"kube extract |":                      folders,
 		"kube extract dir -n |":               "team-a " + nothing,
 		"kube extract dir -n team-a cm |":     "app " + nothing,
-		"kube diff |":                         files,
+		"kube diff |":                         "live",
+		"kube diff |x":                        files,
+		"kube get |pods,dep":                  "pods,deployments " + nothing,
+		"kube get |pods,sv":                   "pods,svc " + nothing,
+		"kube get pods -n |team-a,":           "team-a,team-b " + nothing,
 		"kube diff a b --resource |":          "configmaps " + nothing,
 		"kube get pods --rev |":               nothing,
 		"kube get pods --from |":              files,
@@ -73,6 +77,7 @@ func TestBashCompletesWithoutThePackage(t *testing.T) {
 	for words, want := range map[string]string{
 		"etcdkit kube get configmaps -n tea":            "<team-a><team-b>",
 		"etcdkit kube get cm --namespace = tea":         "<team-a><team-b>",
+		"etcdkit kube get pods,deplo":                   "<pods,deployments>",
 		"etcdkit --endpoints http : //x kube history d": "<daemonsets",
 	} {
 		// Bash splits words at = and :, and the line has no spaces there.

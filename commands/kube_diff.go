@@ -71,11 +71,6 @@ func newKubeDiffCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&o.Patches, "patch", false, "show unified diffs of the YAML")
 	fs.BoolVar(&o.summary, "summary", false, "count the objects by resource and namespace instead of listing them")
 	config.Filled(fs, "namespace", "resource")
-	o.completeObjects(a, cmd, 0)
-	cmd.ValidArgsFunction = nil // the arguments are sources
-	app.Complete(cmd, "resource", func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		return o.resourceNames(a, cmd), cobra.ShellCompDirectiveNoFileComp
-	})
 	return cmd
 }
 

@@ -77,7 +77,6 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&f.IncludeSecrets, "include-secrets", false, "write Secrets with their values, in files that only you can read")
 	fs.BoolVar(&f.NewVolumes, "new-volumes", false, "with --clean: let claims request new, empty volumes instead of the old ones")
 	config.Filled(fs, "namespace")
-	f.completeObjects(a, cmd, 1)
 	return app.Formats(cmd, output.Simple, output.JSON, output.YAML)
 }
 

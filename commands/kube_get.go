@@ -84,7 +84,6 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&o.showLabels, "show-labels", false, "show the labels in the last column")
 	config.Filled(fs, "namespace", "sort-by")
 	o.shownFields.bind(cmd)
-	o.completeObjects(a, cmd, 0)
 	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
 }
 

@@ -32,7 +32,7 @@ func explainMistakes(root *cobra.Command) {
 // requireWholeNames refuses abbreviations of native commands that delete something or remove
 // a member. Those that upstream accepts keep working.
 func requireWholeNames(root *cobra.Command, line []string) {
-	for _, path := range []string{"snapshot prune", "alarm recover", "member replace"} {
+	for _, path := range []string{"snapshot prune", "alarm recover", "member replace", "config delete-context"} {
 		names := strings.Fields(path)
 		cmd := findCommand(root, names...)
 		if cmd == nil || line == nil {
@@ -103,8 +103,10 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit kube get RESOURCE/NAME -o yaml"
 	case "etcdkit kube list", "etcdkit kube ls":
 		return "etcdkit kube get RESOURCE"
-	case "etcdkit config get-contexts":
+	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls":
 		return "etcdkit config contexts"
+	case "etcdkit config add", "etcdkit config add-context", "etcdkit config set-cluster", "etcdkit config set-credentials":
+		return "etcdkit config set-context NAME --endpoints HOST:PORT"
 	}
 	return ""
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -121,9 +122,8 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	explainMistakes(root)
 	requireWholeNames(root, line)
 	setHelp(a, root)
-	completeLive(a, root)
-	if len(line) > 0 && strings.HasPrefix(line[0], cobra.ShellCompRequestCmd) {
-		completeNoFiles(root)
+	if slices.Contains(line, cobra.ShellCompRequestCmd) || slices.Contains(line, cobra.ShellCompNoDescRequestCmd) { // an alias may put flags first
+		addCompletions(a, root)
 	}
 	return root
 }

@@ -86,7 +86,6 @@ completely.`,
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSecretsScan(ctx, a, f, args) }),
 	}
 	f.bind(cmd)
-	cmd.ValidArgsFunction = f.complete(a)
 	return app.Formats(cmd, append(output.Standard(), formatSARIF)...)
 }
 
@@ -105,8 +104,6 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs.IntVar(&f.limit, "limit", 20, "maximum number of objects to list for each state; 0 lists all")
 	fs.BoolVar(&f.decrypt, "decrypt-check", false, "check that the keys in the encryption configuration decrypt every value")
 	fs.BoolVar(&f.detect, "detect", false, "also look for credentials in other objects in clear text and in Helm releases")
-	completeList(cmd, "place", secrets.Places())
-	completeList(cmd, "fail-on", secrets.Conditions())
 }
 
 func defaultFailOn() (conditions []string) {
@@ -114,15 +111,6 @@ func defaultFailOn() (conditions []string) {
 		conditions = append(conditions, c.String())
 	}
 	return conditions
-}
-
-// completeList makes shells complete a flag's values.
-func completeList[T ~string](cmd *cobra.Command, flag string, values []T) {
-	var choices []cobra.Completion
-	for _, v := range values {
-		choices = append(choices, string(v))
-	}
-	app.Complete(cmd, flag, cobra.FixedCompletions(choices, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // formatSARIF is the format of code scanners.
@@ -161,6 +149,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 // secretsView returns the report in every output format.
 func secretsView(r *secrets.Report, failOn secrets.FailOn, limit int) output.Result {
 	return output.Result{
+		Routine:  r.Verdict(failOn) == nil,
 		JSON:     r,
 		Simple:   func(w io.Writer) { printSecrets(w, r, limit) },
 		Table:    func() ([]string, [][]string) { return secretsTable(r) },

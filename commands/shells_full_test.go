@@ -48,6 +48,10 @@ func TestShellsComplete(t *testing.T) {
 		{"etcdkit member remove m", "etcdkit member remove m1"},
 		{"etcdkit --context la", "etcdkit --context lab"},
 		{"etcdkit health --endpoints " + endpoint[:len(endpoint)-2], "etcdkit health --endpoints " + endpoint},
+		{"etcdkit health --context x,la", "etcdkit health --context x,lab"},
+		{"etcdkit defrag-all --members a,b:1,m", "etcdkit defrag-all --members a,b:1,m1"},
+		{"etcdkit kube du --from=@m\tl", "etcdkit kube du --from=@main/latest"},
+		{"etcdkit disk check --require=p99=1ms,io", "etcdkit disk check --require=p99=1ms,iops="},
 		{"etcdkit snapshot list @ma", "etcdkit snapshot list @main"},
 		{"etcdkit snapshot show @main 2", "etcdkit snapshot show @main " + backup},
 		{"etcdkit --endpoints 127.0.0.1:1 put /reg", "etcdkit --endpoints 127.0.0.1:1 put /reg"}, // a dead cluster offers nothing

@@ -48,7 +48,6 @@ recent enough is unreadable or has a date in the future.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
-	cmd.ValidArgsFunction = f.complete(a)
 	fs := cmd.Flags()
 	fs.Var(&f.limit, "max", "maximum age of the newest good backup, such as 26h or 2d; 0 for no limit")
 	fs.Var(&f.verifiedLimit, "verified-max", "maximum age of the newest verified backup, such as 8d (default no limit)")
@@ -114,7 +113,8 @@ func ageMetrics(f *repository.Freshness) []metricsfile.Gauge {
 // ageFleet shows the ages of the backups of several clusters. Each has its own repository.
 func ageFleet() app.Fleet {
 	return app.Fleet{
-		Header: []string{"age", "verified", "newest"},
+		Routine: func([]string) bool { return true },
+		Header:  []string{"age", "verified", "newest"},
 		Rows: func(result []byte) ([][]string, error) {
 			var f repository.Freshness
 			if err := json.Unmarshal(result, &f); err != nil {

@@ -54,7 +54,6 @@ configuration; 5 with --once, another run archives the cluster.`,
 	f.bindTrust()
 	f.bindSigning()
 	f.bindEncryption()
-	cmd.ValidArgsFunction = f.complete(a)
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "use all members of the cluster, not only --endpoints")
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")

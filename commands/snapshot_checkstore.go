@@ -44,7 +44,6 @@ or feature is missing; 4 REPO is unreachable.`,
 		}),
 	}
 	f.bindS3(cmd, "")
-	cmd.ValidArgsFunction = f.complete(a)
 	return cmd
 }
 

@@ -59,7 +59,6 @@ configuration.`,
 	from.bindS3(cmd, "")
 	from.bindTrust()
 	to.bindS3(cmd, "to-")
-	cmd.ValidArgsFunction = from.completeBackups(a, 2)
 	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster")
 	return cmd
 }

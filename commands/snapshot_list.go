@@ -55,7 +55,6 @@ usage or configuration.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
-	cmd.ValidArgsFunction = f.complete(a)
 	bindCluster(cmd.Flags(), &cluster, "list only backups of this cluster")
 	return cmd
 }

@@ -48,7 +48,6 @@ configuration; 5 refused, because a clock may be wrong.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
-	cmd.ValidArgsFunction = f.complete(a)
 	f.keep.bind(cmd.Flags())
 	fs := cmd.Flags()
 	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong")

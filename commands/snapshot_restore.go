@@ -21,7 +21,6 @@ type restoreSources struct {
 func (s *restoreSources) Bind(cmd *cobra.Command) {
 	s.repo.bindS3(cmd, "")
 	s.repo.bindTrust()
-	cmd.ValidArgsFunction = s.repo.complete(s.a)
 	s.repo.bindIdentity()
 	cmd.Flags().BoolVar(&s.anyQuorum, "any-quorum", false, "allow latest to select a backup from a member without quorum, whose data may be outdated")
 	cmd.Flags().BoolVar(&s.olderOK, "older-ok", false, "allow latest to skip newer backups that are incomplete or unreadable")

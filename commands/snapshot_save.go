@@ -65,7 +65,6 @@ TARGET is a file that must not be replaced.`,
 	f.bindS3(cmd, "")
 	f.bindTrust()
 	f.bindSigning()
-	cmd.ValidArgsFunction = f.complete(a)
 	f.bindEncryption()
 	f.keep.bind(cmd.Flags())
 	f.monitoring.bind(cmd.Flags())

@@ -45,7 +45,6 @@ wrong usage or configuration.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
-	cmd.ValidArgsFunction = f.completeBackups(a, 1)
 	bindCluster(cmd.Flags(), &cluster, "consider only backups of this cluster")
 	return cmd
 }

@@ -64,7 +64,6 @@ not be read, has neither a SHA-256 nor a manifest, or requires another identity.
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
-	cmd.ValidArgsFunction = f.completeBackups(a, 1)
 	f.bindIdentity()
 	f.bindSigning()
 	fs := cmd.Flags()

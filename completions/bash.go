@@ -3,6 +3,7 @@ package completions
 import (
 	"bytes"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -49,13 +50,29 @@ fi
 
 `
 
+// forLists adapts cobra's script to words with commas and @. The script would quote a comma, and
+// then no candidate would continue a list. Bash may also start a new word at an @.
+func forLists(script string) string {
+	return strings.NewReplacer(
+		`[[ $comp == "$cur"* ]]`, `[[ ${comp//\\,/,} == "$cur"* ]]`,
+		"-n =:", "-n =:@",
+		`__etcdkit_handle_special_char "$cur" :`, `COMPREPLY=("${COMPREPLY[@]//\\,/,}")
+    __etcdkit_handle_special_char "$cur" :`,
+		`_handle_special_char "$cur" =`, `_handle_special_char "$cur" =
+    local last=${cur##*[:=]}
+    if [[ $last == *@* && $COMP_WORDBREAKS == *@* ]]; then
+        COMPREPLY=("${COMPREPLY[@]#"${last%@*}"}")
+    fi`,
+	).Replace(script)
+}
+
 // Bash writes the completion script for bash.
 func Bash(w io.Writer, root *cobra.Command) error {
 	var script bytes.Buffer
 	if err := root.GenBashCompletionV2(&script, true); err != nil {
 		return err
 	}
-	first, rest, _ := bytes.Cut(script.Bytes(), []byte("\n\n")) // the first line is a comment for editors
-	_, err := w.Write(bytes.Join([][]byte{first, []byte("\n\n"), []byte(withoutPackage), rest}, nil))
+	first, rest, _ := strings.Cut(script.String(), "\n\n") // the first line is a comment for editors
+	_, err := io.WriteString(w, first+"\n\n"+withoutPackage+forLists(rest))
 	return err
 }

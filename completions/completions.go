@@ -48,6 +48,10 @@ func Offer(word, description string) []string {
 type Cluster interface {
 	MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error)
 	Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error)
+	Leases(ctx context.Context) (*clientv3.LeaseLeasesResponse, error)
+	UserList(ctx context.Context) (*clientv3.AuthUserListResponse, error)
+	UserGet(ctx context.Context, name string) (*clientv3.AuthUserGetResponse, error)
+	RoleList(ctx context.Context) (*clientv3.AuthRoleListResponse, error)
 }
 
 // MemberIDs returns the IDs of the members, described by their names.
@@ -73,6 +77,53 @@ func Members(ctx context.Context, c Cluster) ([]string, error) {
 	}
 	ids, err := MemberIDs(ctx, c)
 	return append(names, ids...), err
+}
+
+// Learners returns the names of the learners that have started.
+func Learners(ctx context.Context, c Cluster) ([]string, error) {
+	return members(ctx, c, func(m *pb.Member) []string {
+		if !m.GetIsLearner() {
+			return nil
+		}
+		return Offer(m.GetName(), fmt.Sprintf("%x", m.GetID()))
+	})
+}
+
+// Leases returns the IDs of the leases.
+func Leases(ctx context.Context, c Cluster) (ids []string, err error) {
+	resp, err := c.Leases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, lease := range resp.Leases {
+		ids = append(ids, fmt.Sprintf("%016x", lease.ID))
+	}
+	return ids, nil
+}
+
+// Users returns the names of the users.
+func Users(ctx context.Context, c Cluster) ([]string, error) {
+	resp, err := c.UserList(ctx)
+	return offerAll((*pb.AuthUserListResponse)(resp).GetUsers()), err
+}
+
+// Roles returns the names of the roles.
+func Roles(ctx context.Context, c Cluster) ([]string, error) {
+	resp, err := c.RoleList(ctx)
+	return offerAll((*pb.AuthRoleListResponse)(resp).GetRoles()), err
+}
+
+// RolesOf returns the roles of a user.
+func RolesOf(ctx context.Context, c Cluster, user string) ([]string, error) {
+	resp, err := c.UserGet(ctx, user)
+	return offerAll((*pb.AuthUserGetResponse)(resp).GetRoles()), err
+}
+
+func offerAll(words []string) (all []string) {
+	for _, word := range words {
+		all = append(all, Offer(word, "")...)
+	}
+	return all
 }
 
 // Endpoints returns the client URLs of the members, described by the members'
@@ -121,13 +172,18 @@ func Keys(ctx context.Context, c Cluster, typed string) ([]string, error) {
 		}
 		key := string(resp.Kvs[0].Key)
 		word := upToSlash(key, len(typed))
-		all = append(all, Offer(kube.ShownKey([]byte(word)), "")...) // a token is not offered
+		all = append(all, Key(key, typed)...)
 		from = key + "\x00"
 		if strings.HasSuffix(word, "/") && word != key {
 			from = clientv3.GetPrefixRangeEnd(word)
 		}
 	}
 	return slices.Compact(all), nil // a key may have the same name as a folder
+}
+
+// Key returns the candidate for a key that begins with typed. It does not offer a token.
+func Key(key, typed string) []string {
+	return Offer(kube.ShownKey([]byte(upToSlash(key, len(typed)))), "")
 }
 
 // upToSlash returns key up to and including the first slash after its first n

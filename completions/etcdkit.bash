@@ -174,8 +174,13 @@ __etcdkit_process_completion_results() {
         __etcdkit_handle_completion_types
     fi
 
+    COMPREPLY=("${COMPREPLY[@]//\\,/,}")
     __etcdkit_handle_special_char "$cur" :
     __etcdkit_handle_special_char "$cur" =
+    local last=${cur##*[:=]}
+    if [[ $last == *@* && $COMP_WORDBREAKS == *@* ]]; then
+        COMPREPLY=("${COMPREPLY[@]#"${last%@*}"}")
+    fi
 
     # Print the activeHelp statements before we finish
     __etcdkit_handle_activeHelp
@@ -338,7 +343,7 @@ __etcdkit_handle_standard_completion_case() {
         printf -v comp "%q" "${compline%%$tab*}" &>/dev/null || comp=$(printf "%q" "${compline%%$tab*}")
 
         # Only consider the completions that match
-        [[ $comp == "$cur"* ]] || continue
+        [[ ${comp//\\,/,} == "$cur"* ]] || continue
 
         # The completions matches.  Add it to the list of full completions including
         # its description.  We don't escape the completion because it may get printed
@@ -434,9 +439,9 @@ __start_etcdkit()
     # Call _init_completion from the bash-completion package
     # to prepare the arguments properly
     if declare -F _init_completion >/dev/null 2>&1; then
-        _init_completion -n =: || return
+        _init_completion -n =:@ || return
     else
-        __etcdkit_init_completion -n =: || return
+        __etcdkit_init_completion -n =:@ || return
     fi
 
     __etcdkit_debug

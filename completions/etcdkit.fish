@@ -42,7 +42,7 @@ function __etcdkit_perform_completion
 
     # For Fish, when completing a flag with an = (e.g., <program> -n=<TAB>)
     # completions must be prefixed with the flag
-    set -l flagPrefix (string match -r -- '-.*=' "$lastArg")
+    set -l flagPrefix (string match -r -- '^-[^=]*=' "$lastArg")
 
     __etcdkit_debug "Comps: $comps"
     __etcdkit_debug "DirectiveLine: $directiveLine"
@@ -186,7 +186,7 @@ function __etcdkit_prepare_completions
             # able to check what the actual completion will be.
             # We don't need descriptions anyway since there is only a single
             # real completion which the shell will expand immediately.
-            set -l split (string split --max 1 \t $__etcdkit_comp_results[1])
+            set -l split (string split --max 1 -- \t $__etcdkit_comp_results[1])
 
             # Fish won't add a space if the completion ends with any
             # of the following characters: @=/:.,

@@ -65,6 +65,9 @@ func (r Requirements) needBandwidth() bool {
 
 const metricNames = "p50, p90, p95, p99, p99.9, max, mean, iops, write, read"
 
+// MetricNames returns the metrics that a requirement can limit.
+func MetricNames() []string { return strings.Split(metricNames, ", ") }
+
 func metricNamed(name string) (Metric, bool) {
 	if name == "p999" {
 		return P999, true

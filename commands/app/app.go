@@ -70,6 +70,10 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 // Prepare is the root's PersistentPreRunE in the native dialect. It fills in the
 // flags and rejects invalid ones before anything is sent.
 func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
+	if cmd.Name() == cobra.ShellCompRequestCmd { // completion fills in the flags of the completed command
+		return nil
+	}
+	a.Global.IgnoreContext, a.Global.CreatesFile = cmd.Annotations[contextsMark] != "", cmd.Annotations[contextsMark] == addsContexts
 	if err := a.Global.Fill(cmd.Flags(), a.Env); err != nil {
 		return cli.Usage(err)
 	}

@@ -7,10 +7,15 @@ func Complete(cmd *cobra.Command, flag string, fn cobra.CompletionFunc) {
 	Must(cmd.RegisterFlagCompletionFunc(flag, fn))
 }
 
-// CompleteValues makes shells complete a flag with these values, and with files like
-// upstream.
+// CompleteValues makes shells complete a flag with these values. Under upstream's names, they
+// also offer files, like upstream.
 func CompleteValues(cmd *cobra.Command, flag string, values ...string) {
-	Complete(cmd, flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveDefault))
+	Complete(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if cmd.Root().Name() == "etcdkit" {
+			return values, cobra.ShellCompDirectiveNoFileComp
+		}
+		return values, cobra.ShellCompDirectiveDefault
+	})
 }
 
 // Must panics if a flag does not exist, which is a bug that every test finds.

@@ -27,7 +27,10 @@ const clustersAtOnce = 8
 
 // A Fleet is a command that can run for several contexts, and shows one table.
 type Fleet struct {
-	Header []string
+	// Routine reports whether the row of a successful run has no news, so that --quiet hides it.
+	// It is nil for a command whose table is the answer.
+	Routine func(row []string) bool
+	Header  []string
 	// Rows returns the rows of one context from the JSON of its run.
 	Rows func(result []byte) ([][]string, error)
 	// Check refuses flags and arguments that make no sense for several contexts.
@@ -48,11 +51,17 @@ func (a *App) checkFleet(cmd *cobra.Command) error {
 	if len(a.Global.Several) == 0 {
 		return nil
 	}
-	if _, ok := a.fleets[cmd]; !ok || a.Rerun == nil {
+	if !a.HasFleet(cmd) || a.Rerun == nil {
 		return cli.Usage(hint.With(fmt.Errorf("%s works on one context, got %d", cmd.CommandPath(), len(a.Global.Several)),
 			"only health, endpoint status and snapshot age accept several contexts"))
 	}
 	return nil
+}
+
+// HasFleet reports whether cmd accepts several contexts.
+func (a *App) HasFleet(cmd *cobra.Command) bool {
+	_, ok := a.fleets[cmd]
+	return ok
 }
 
 // contextRun is the result of a command for one context.
@@ -95,6 +104,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 			Contexts []contextRun `json:"contexts"`
 		}{runs},
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
+		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(row[2:]) }),
 		Optional: fleet.Optional,
 		After:    func(w io.Writer) { printErrors(w, runs) },
 	})

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/dirfd"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // fileLock is a maintenance lock that covers only this host. It is used if etcd cannot
@@ -29,7 +31,7 @@ func (a *App) localLockFree() error {
 	if _, err := os.Lstat(filepath.Join(dir, localLockFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	lock, err := openLocalLock(dir)
+	lock, err := openLocalLock(dir, localLockFile)
 	if err != nil {
 		return err
 	}
@@ -41,7 +43,7 @@ func (a *App) localLock() (maintain.Lock, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("acquire local lock: %w", err)
 	}
-	lock, err := openLocalLock(dir)
+	lock, err := openLocalLock(dir, localLockFile)
 	if err != nil {
 		return nil, err
 	}
@@ -49,13 +51,29 @@ func (a *App) localLock() (maintain.Lock, error) {
 	return lock, nil
 }
 
-func openLocalLock(dir string) (*fileLock, error) {
+// LockConfig waits until no other command of this user edits a configuration file. A user
+// without a state folder edits without a lock.
+func (a *App) LockConfig(ctx context.Context) (unlock func(), err error) {
+	defer a.Waiting(longWait, "another command to finish its change of the configuration file")()
+	_ = os.MkdirAll(a.StateDir(), 0o700) // opening fails, too
+	for ; err == nil; err = sleep.For(ctx, 20*time.Millisecond) {
+		switch lock, err := openLocalLock(a.StateDir(), "config.lock"); {
+		case err == nil:
+			return func() { _ = lock.close() }, nil
+		case !errors.Is(err, maintain.ErrLocked):
+			return func() {}, nil
+		}
+	}
+	return nil, err
+}
+
+func openLocalLock(dir, name string) (*fileLock, error) {
 	at, err := dirfd.Open(dir)
 	if err != nil {
 		return nil, fmt.Errorf("acquire local lock: %w", err)
 	}
-	path := filepath.Join(dir, localLockFile)
-	file, err := scratch.OpenOrCreate(at, localLockFile)
+	path := filepath.Join(dir, name)
+	file, err := scratch.OpenOrCreate(at, name)
 	switch {
 	case errors.Is(err, scratch.ErrLocked):
 		return nil, errors.Join(fmt.Errorf("%w on this host: %s", maintain.ErrLocked, path), at.Close())

@@ -6,42 +6,35 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Annotations that every command sets. A test fails for a command without them.
 const (
-	changesMark   = "etcdkit_changes"   // number of arguments for the journal; "" for a command that changes no cluster
-	completesMark = "etcdkit_completes" // an Argument
-)
-
-// Argument is the kind of the first argument of a command. Shells complete it with
-// what the cluster has.
-type Argument string
-
-// The kinds of arguments.
-const (
-	Key    Argument = "key"
-	Member Argument = "member"
+	// changesMark is the number of arguments for the journal, or "" for a command that changes
+	// no cluster. A test fails for a command without it.
+	changesMark = "etcdkit_changes"
+	// contextsMark is set by ManagesContexts.
+	contextsMark = "etcdkit_contexts"
+	addsContexts = "adds"
 )
 
 // Changes returns the annotations of a command that changes a cluster. The journal
 // records its runs with the given number of arguments: keys, members and names, but no
 // values and no passwords ("user add NAME:PASSWORD").
-func Changes(arguments int, first ...Argument) map[string]string {
-	return nature(strconv.Itoa(arguments), first)
+func Changes(arguments int) map[string]string {
+	return map[string]string{changesMark: strconv.Itoa(arguments)}
 }
 
 // ChangesNothing returns the annotations of a command that changes no cluster.
-func ChangesNothing(first ...Argument) map[string]string { return nature("", first) }
+func ChangesNothing() map[string]string { return map[string]string{changesMark: ""} }
 
-func nature(changes string, first []Argument) map[string]string {
-	marks := map[string]string{changesMark: changes}
-	for _, argument := range first {
-		marks[completesMark] = string(argument)
-	}
-	return marks
+// ManagesContexts returns the annotations of a command that lists or edits contexts. It does not
+// use the selected context, so it also works if that context is broken.
+func ManagesContexts() map[string]string {
+	return map[string]string{changesMark: "", contextsMark: "manages"}
 }
 
-// Completes returns the kind of the first argument of cmd, or "".
-func Completes(cmd *cobra.Command) Argument { return Argument(cmd.Annotations[completesMark]) }
+// AddsContexts is ManagesContexts for a command that creates a missing configuration file.
+func AddsContexts() map[string]string {
+	return map[string]string{changesMark: "", contextsMark: addsContexts}
+}
 
 // HasNature reports whether cmd says if it changes a cluster.
 func HasNature(cmd *cobra.Command) bool {

@@ -51,10 +51,13 @@ PowerShell:
   # and source this file from your PowerShell profile.
 `
 
-const nativeCompletionHelp = `Prints a script that makes the shell complete commands, flags, members,
-endpoints, contexts, backups and keys. The packages install it. Without a
-package, load it in the shell's start file, or save it to a file that the shell
-reads:
+const nativeCompletionHelp = `Prints a script that makes the shell complete commands, flags and their values:
+contexts, members, keys, users, backups, moments of a log and Kubernetes
+objects. Keys and objects also come from a file or a backup of up to 64 MiB.
+Completion waits about a second at most, and never asks for a password.
+
+The packages install the script. Without a package, load it in the shell's start
+file, or save it to a file that the shell reads:
 
   bash         /etc/bash_completion.d/etcdkit, which the package bash-completion
                reads, or ~/.bashrc: source <(etcdkit completion bash)
@@ -97,9 +100,15 @@ func runCompletion(t *tree, shell string) error {
 		}
 		return completions.Bash(t.Out, root)
 	case "zsh":
-		return root.GenZshCompletion(t.Out)
+		if t.upstream() {
+			return root.GenZshCompletion(t.Out)
+		}
+		return completions.Zsh(t.Out, root)
 	case "fish":
-		return root.GenFishCompletion(t.Out, true)
+		if t.upstream() {
+			return root.GenFishCompletion(t.Out, true)
+		}
+		return completions.Fish(t.Out, root)
 	}
 	return root.GenPowerShellCompletionWithDesc(t.Out)
 }

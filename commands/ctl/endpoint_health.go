@@ -260,8 +260,9 @@ func hintOr(err error, other string) string {
 
 func (t *tree) healthResult(all []endpointHealth) result {
 	r := result{
-		json:   all,
-		simple: func(w io.Writer) { t.healthSimple(w, all) },
+		routine: !slices.ContainsFunc(all, func(h endpointHealth) bool { return !h.Health || h.Error != "" }),
+		json:    all,
+		simple:  func(w io.Writer) { t.healthSimple(w, all) },
 		fields: func(w io.Writer) {
 			for _, h := range all {
 				fmt.Fprintf(w, "\"Endpoint\" : %q\n", h.Endpoint)

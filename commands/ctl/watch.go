@@ -40,7 +40,7 @@ Exit codes: 1 failed, or the revision is compacted; 2 wrong usage; 129, 130,
 func newWatchCmd(t *tree) *cobra.Command {
 	var opts watchOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(app.Key),
+		Annotations: app.ChangesNothing(),
 		Use:         "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
 		Short:       "Watches events stream on keys or prefixes",
 		Long:        t.long("", watchHelp),
@@ -67,7 +67,10 @@ func runWatch(ctx context.Context, t *tree, args []string, opts watchOptions) er
 	if err != nil {
 		return coded(exitBadArgs, err)
 	}
-	if len(target.keys) == 0 && (!t.upstream() || t.cmd.Flags().NFlag() == 0) {
+	if len(target.keys) == 0 && !t.upstream() {
+		return badArgs("missing argument <key>: want a key, or a prefix with --prefix")
+	}
+	if len(target.keys) == 0 && t.cmd.Flags().NFlag() == 0 {
 		return coded(exitBadArgs, errWatchArgs)
 	}
 	client, err := t.client(ctx)

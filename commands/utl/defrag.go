@@ -56,7 +56,8 @@ func runDefrag(ctx context.Context, t *tree, dir string) error {
 		return err
 	}
 	return t.print(output.Result{
-		JSON: defragmented{DataDir: d.DataDir, BytesBefore: d.Before, BytesAfter: d.After},
+		Routine: true,
+		JSON:    defragmented{DataDir: d.DataDir, BytesBefore: d.Before, BytesAfter: d.After},
 		Simple: func(w io.Writer) {
 			fmt.Fprintf(w, "defragmented %s: %s\n", d.DataDir, output.SizeChange(d.Before, d.After))
 		},

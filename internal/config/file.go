@@ -181,10 +181,18 @@ func (f *File) context(name string) (Context, error) {
 		return settings, nil
 	}
 	if f.Path == "" {
-		return nil, hint.With(fmt.Errorf("context %q: no configuration file found", name), "create ~/.config/etcdkit/config.yaml or set --config")
+		return nil, hint.With(fmt.Errorf("context %q: no configuration file found", name), "set --config, or %s", AddContext(name))
 	}
 	err := fmt.Errorf("context %q is not in the configuration file %s", name, f.Path)
+	if len(f.Contexts) == 0 {
+		return nil, hint.With(err, "%s", AddContext(name))
+	}
 	return nil, hint.With(err, "%s", Known("contexts", slices.Sorted(maps.Keys(f.Contexts)), name))
+}
+
+// AddContext returns the next step for a user without contexts.
+func AddContext(name string) string {
+	return "add a context:" + hint.Command("etcdkit", "config", "set-context", name, "--endpoints", "HOST:PORT")
 }
 
 // Known returns a hint for a name that is not in the configuration file: the same

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -34,12 +35,18 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 		}
 	}
 	file, err := Load(f.ConfigFile, env)
+	if f.CreatesFile && errors.Is(err, os.ErrNotExist) {
+		file, err = &File{}, nil
+	}
 	if err != nil {
 		return err
 	}
 	f.File = file
 	if err := f.selectSeveral(file); err != nil || f.Several != nil {
 		return errors.Join(err, f.fillShared(fs, env))
+	}
+	if f.IgnoreContext {
+		return f.fillAll(fs, env, contextChoice{})
 	}
 	settings, err := file.context(f.Context)
 	if err != nil {
@@ -51,15 +58,19 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if !choice.typed {
 		choice.variable = strings.TrimPrefix(f.sources["context"], sourcePrefix)
 	}
+	if err := f.fillAll(fs, env, choice); err != nil {
+		return err
+	}
+	return f.refuseMixture(choice)
+}
+
+func (f *Flags) fillAll(fs *pflag.FlagSet, env *cli.Env, choice contextChoice) (err error) {
 	fs.VisitAll(func(flag *pflag.Flag) {
 		if err == nil {
 			err = f.fillFlag(flag, env, choice)
 		}
 	})
-	if err != nil {
-		return err
-	}
-	return f.refuseMixture(choice)
+	return err
 }
 
 // fillShared sets the flags that belong to no cluster, for a run that has one for each

@@ -41,6 +41,9 @@ type Flags struct {
 	Resolve         []string
 	Color           string
 
+	IgnoreContext bool // Fill takes no settings from a context
+	CreatesFile   bool // Fill accepts that the file of --config is missing
+
 	Root  fs.FS      // the files that discovery looks at, nil means the machine's
 	Found etcd.Found // what discovery found, after Connection
 

@@ -17,7 +17,7 @@ func (f *Flags) selectSeveral(file *File) error {
 			return errors.New("--context and --all-contexts cannot be used together")
 		}
 		if len(file.Contexts) == 0 {
-			return hint.With(errors.New("--all-contexts: no contexts are configured"), "print a file to start from:\n  etcdkit config example")
+			return hint.With(errors.New("--all-contexts: no contexts are configured"), "%s", AddContext("NAME"))
 		}
 		f.Several = slices.Sorted(maps.Keys(file.Contexts))
 		return nil

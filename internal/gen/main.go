@@ -85,7 +85,7 @@ func hideShared(root *cobra.Command, hidden bool) {
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { f.Hidden = hidden })
 }
 
-// header is what all man pages share. They carry a date, reproducible ones this.
+// header is what all man pages share. "make release-files" replaces its date.
 func header() *doc.GenManHeader {
 	epoch := time.Unix(0, 0).UTC()
 	return &doc.GenManHeader{Section: "1", Source: "etcdkit", Manual: "etcdkit", Date: &epoch}
@@ -123,11 +123,11 @@ func completions(root *cobra.Command, dir string) error {
 	for i := range files {
 		files[i] = filepath.Join(dir, files[i])
 	}
-	var bash bytes.Buffer
+	var bash, zsh, fish bytes.Buffer
 	return errors.Join(
 		generated.Bash(&bash, root), os.WriteFile(files[0], bash.Bytes(), 0o644),
-		root.GenZshCompletionFile(files[1]),
-		root.GenFishCompletionFile(files[2], true),
+		generated.Zsh(&zsh, root), os.WriteFile(files[1], zsh.Bytes(), 0o644),
+		generated.Fish(&fish, root), os.WriteFile(files[2], fish.Bytes(), 0o644),
 		root.GenPowerShellCompletionFileWithDesc(files[3]),
 	)
 }

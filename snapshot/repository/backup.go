@@ -95,21 +95,6 @@ func List(ctx context.Context, repo store.Store, cluster string) ([]*Backup, err
 	return l.Backups(ctx)
 }
 
-// Names returns the names of the backups in a repository, newest first. It is fast, because
-// it reads no manifest.
-func Names(ctx context.Context, repo store.Store) ([]string, error) {
-	l, err := ReadListing(ctx, repo, "")
-	if err != nil {
-		return nil, err
-	}
-	names := make([]string, len(l.Manifests))
-	for i, o := range l.Manifests {
-		names[i] = o.Base
-	}
-	slices.Reverse(names)
-	return names, nil
-}
-
 // Clusters returns the sorted cluster IDs of backups.
 func Clusters(all []*Backup) []string {
 	ids := map[string]bool{}

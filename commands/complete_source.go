@@ -1,0 +1,227 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+func offerFiles(_ context.Context, p *prompt) []string {
+	p.directive = cobra.ShellCompDirectiveDefault
+	return nil
+}
+
+func offerFolders(_ context.Context, p *prompt) []string {
+	p.directive = cobra.ShellCompDirectiveFilterDirs
+	return nil
+}
+
+// offerFileNames lists files and folders where the shell does not: beside other candidates, and
+// in the middle of a word.
+func offerFileNames(_ context.Context, p *prompt) (names []string) {
+	dir, begun := path.Split(p.typed)
+	entries, _ := os.ReadDir(cmp.Or(dir, "."))
+	for _, entry := range entries {
+		name := entry.Name()
+		if !strings.HasPrefix(name, begun) || begun == "" && name[0] == '.' {
+			continue
+		}
+		if info, err := os.Stat(dir + name); err == nil && info.IsDir() {
+			name += "/"
+		}
+		names = append(names, dir+name)
+	}
+	return names
+}
+
+func offerFolderNames(ctx context.Context, p *prompt) []string {
+	return slices.DeleteFunc(offerFileNames(ctx, p), func(name string) bool { return !strings.HasSuffix(name, "/") })
+}
+
+func offerFileList(ctx context.Context, p *prompt) []string {
+	if strings.Contains(p.typed, ",") {
+		return offerList(offerFileNames)(ctx, p)
+	}
+	return offerFiles(ctx, p)
+}
+
+// offerFilesOr offers files and some words. It leaves the files to the shell if no word fits,
+// because only the shell can quote their names.
+func offerFilesOr(words ...string) completer {
+	return func(ctx context.Context, p *prompt) []string {
+		if !slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, p.typed) }) {
+			return offerFiles(ctx, p)
+		}
+		return slices.Concat(words, offerFileNames(ctx, p))
+	}
+}
+
+// repositoryNames returns the configured repositories as @NAME.
+func (p *prompt) repositoryNames() []string {
+	if p.Global.File == nil {
+		return nil
+	}
+	return affixed("@", slices.Sorted(maps.Keys(p.Global.File.Repositories)), "")
+}
+
+func offerTargets(ctx context.Context, p *prompt) []string {
+	return offerFilesOr(p.repositoryNames()...)(ctx, p)
+}
+
+func offerRepositories(ctx context.Context, p *prompt) []string {
+	if names := p.repositoryNames(); names != nil && (p.typed == "" || p.typed[0] == '@') {
+		return append(names, offerFolderNames(ctx, p)...)
+	}
+	return offerFolders(ctx, p)
+}
+
+// offerBackupPaths completes a file, a repository, or REPO/NAME.
+func offerBackupPaths(ctx context.Context, p *prompt) []string {
+	dir, _ := path.Split(p.typed)
+	if l := p.listing(ctx, dir); len(l.Manifests) > 0 {
+		return affixed(dir, p.entriesOf(l), "")
+	}
+	return offerTargets(ctx, p)
+}
+
+func offerSources(ctx context.Context, p *prompt) []string { return p.sources(ctx) }
+
+func offerSourcesOrLive(ctx context.Context, p *prompt) []string { return p.sources(ctx, "live") }
+
+// sources completes a SOURCE, or one of the other words.
+func (p *prompt) sources(ctx context.Context, others ...string) []string {
+	dir, begun := path.Split(p.typed)
+	l := p.listing(ctx, dir)
+	if len(l.Manifests) == 0 {
+		return offerFilesOr(append(affixed("", p.repositoryNames(), "/"), others...)...)(ctx, p)
+	}
+	entries := p.entriesOf(l)
+	switch {
+	case len(l.Logs) == 0, len(l.Clusters()) > 1, p.cmd.Name() == "scan":
+	case strings.HasPrefix(begun, "@"):
+		revisions, times := momentsOf(ctx, l)
+		entries = affixed("@", append(revisions, times...), "")
+	default:
+		entries = slices.Insert(entries, 1, "@"+endOfLog)
+	}
+	return affixed(dir, entries, "")
+}
+
+// entriesOf returns what can follow REPO/: the backups, or the clusters if there are several.
+func (p *prompt) entriesOf(l *repository.Listing) []string {
+	p.directive = cobra.ShellCompDirectiveKeepOrder // with files: the shell has expanded a ~, and then no candidate fits
+	if clusters := l.Clusters(); len(clusters) > 1 {
+		return affixed("", clusters, "/")
+	}
+	return backupNames(l)
+}
+
+// backupNames returns the names of the backups, the newest first.
+func backupNames(l *repository.Listing) (names []string) {
+	if len(l.Clusters()) == 1 {
+		names = []string{"latest"}
+	}
+	for _, o := range slices.Backward(l.Manifests) {
+		names = append(names, o.Base)
+	}
+	return names
+}
+
+const endOfLog = "end\tthe end of the log"
+
+// momentsOf returns the limits of what a log can restore.
+func momentsOf(ctx context.Context, l *repository.Listing) (revisions, times []string) {
+	if len(l.Logs) == 0 {
+		return nil, nil
+	}
+	revisions = []string{endOfLog}
+	backups, _ := l.Backups(ctx)
+	windows, _ := l.Windows(ctx, backups)
+	for _, w := range slices.Backward(windows) {
+		revisions = append(revisions, strconv.FormatInt(w.Last, 10)+"\tlast revision", strconv.FormatInt(w.First, 10)+"\tfirst revision")
+		if from := w.From.Truncate(time.Second).Add(time.Second); from.Before(w.To) {
+			times = append(times, w.To.UTC().Format(time.RFC3339)+"\tlast time", from.UTC().Format(time.RFC3339)+"\tfirst time")
+		}
+	}
+	return revisions, times
+}
+
+func offerBackups(ctx context.Context, p *prompt) []string {
+	p.directive |= cobra.ShellCompDirectiveKeepOrder
+	return backupNames(p.listing(ctx, p.firstArgument()))
+}
+
+func offerClusterIDs(ctx context.Context, p *prompt) []string {
+	return p.listing(ctx, p.firstArgument()).Clusters()
+}
+
+func offerLineages(ctx context.Context, p *prompt) []string {
+	backups, _ := p.listing(ctx, p.firstArgument()).Backups(ctx)
+	return repository.Lineages(backups)
+}
+
+func offerRevisions(ctx context.Context, p *prompt) []string {
+	revisions, _ := momentsOf(ctx, p.listing(ctx, p.firstArgument()))
+	return revisions
+}
+
+func offerTimes(ctx context.Context, p *prompt) []string {
+	_, times := momentsOf(ctx, p.listing(ctx, p.firstArgument()))
+	return times
+}
+
+func (p *prompt) firstArgument() string {
+	if len(p.args) == 0 {
+		return ""
+	}
+	return p.args[0]
+}
+
+// listing lists a repository or one of its clusters. It is empty for any other location.
+func (p *prompt) listing(ctx context.Context, location string) *repository.Listing {
+	if p.Global.File == nil || !strings.HasPrefix(location, "@") && !store.IsS3(location) && !hasClusterFolder(location) {
+		return &repository.Listing{}
+	}
+	cluster := p.flag("cluster-id")
+	if repo, err := p.readingFlags().places(ctx, p.App, location, &cluster); err == nil {
+		if l, err := repository.ReadListing(ctx, repo, cluster); err == nil {
+			return l
+		}
+	}
+	return &repository.Listing{}
+}
+
+// hasClusterFolder reports whether dir is or contains the folder of a cluster. Listing any other
+// folder as a repository would walk a whole tree of files.
+func hasClusterFolder(dir string) bool {
+	isCluster := func(name string) bool {
+		_, err := strconv.ParseUint(name, 16, 64)
+		return err == nil && len(name) == 16
+	}
+	entries, _ := os.ReadDir(dir)
+	return isCluster(path.Base(dir)) || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isCluster(e.Name()) })
+}
+
+// readingFlags returns the flags of the command line that are needed to list a source.
+func (p *prompt) readingFlags() *kubeFlags {
+	f, holder := &kubeFlags{}, &cobra.Command{}
+	f.bind(holder, false)
+	holder.Flags().VisitAll(func(flag *pflag.Flag) {
+		if value := p.flag(flag.Name); value != "" && value != flag.DefValue && flag.Name != "encryption-config" { // names are not encrypted
+			_ = holder.Flags().Set(flag.Name, value) // the command's own flag has accepted the value
+		}
+	})
+	return f
+}

@@ -1,0 +1,64 @@
+package commands
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+)
+
+// Every argument and every flag for text has a completer, unless the user invents its value.
+func TestEveryArgumentAndFlagIsCompleted(t *testing.T) {
+	t.Parallel()
+	freeArguments := []string{"compaction", "elect", "lease grant", "make-mirror", "member add", "role add", "user add"}
+	freeFlags := strings.Fields(`auth-jwt-token dest-password dest-prefix dest-user discovery-srv discovery-srv-name expect-cluster-id
+		initial-advertise-peer-urls initial-cluster initial-cluster-token label lock-until metrics-urls min-free name new-user-password
+		owner password peer-urls ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region selector user`)
+	eachCommand(Tree("etcdkit", &cli.Env{}), func(cmd *cobra.Command) {
+		path := pathOf(cmd)
+		takesArguments := strings.Contains(cmd.Use, " ") && !cmd.HasSubCommands()
+		if takesArguments && argumentCompleter(path) == nil && cmd.ValidArgs == nil && cmd.ValidArgsFunction == nil && !slices.Contains(freeArguments, path) {
+			t.Errorf("%s: add its arguments to argumentCompleter", path)
+		}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			_, own := cmd.GetFlagCompletionFunc(f.Name)
+			free := slices.Contains(freeFlags, strings.TrimPrefix(f.Name, "to-")) || !strings.HasPrefix(f.Value.Type(), "string")
+			if !own && !free && flagCompleter(path, f.Name) == nil {
+				t.Errorf("%s --%s: add it to flagCompleter, or to freeFlags", path, f.Name)
+			}
+			if values := strings.Fields(valuesOf(f.Name)); len(values) > 0 && f.DefValue != "" &&
+				!slices.ContainsFunc(values, func(v string) bool { return strings.HasPrefix(v, f.DefValue) }) {
+				t.Errorf("%s --%s: %q lacks the default %q", path, f.Name, values, f.DefValue)
+			}
+		})
+	})
+}
+
+func TestCompletionAsksForNoPassword(t *testing.T) {
+	t.Parallel()
+	env := &cli.Env{Out: io.Discard, Err: io.Discard, Now: time.Now, TTY: func() (cli.Terminal, error) {
+		t.Error("the terminal was opened")
+		return nil, cli.ErrNoTerminal
+	}}
+	Main(t.Context(), strings.Fields("etcdkit __complete get --config none --endpoints 127.0.0.1:1 --user ops /"), env)
+}
+
+func TestABlockedCompleterDoesNotBlockThePrompt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		a, cmd, release := app.New("etcdkit", cli.Native, &cli.Env{}), &cobra.Command{}, make(chan []string)
+		defer close(release)
+		a.Global.ConfigFile = "none"
+		cmd.SetContext(t.Context())
+		completer(func(context.Context, *prompt) []string { return <-release }).forShell(a)(cmd, nil, "")
+	})
+}
