@@ -58,22 +58,44 @@ func (f *copyFile) finish(size int64) error {
 // bytes, and lets the kernel write a part to the disk when it is probably complete: most of
 // it was overwritten, and after that most of another part.
 type overwriter struct {
-	file    *os.File
-	written map[int64]int // bytes, by the offset of their part
-	waiting int64         // offset of the last part that was mostly overwritten, or -1
+	*os.File
+	written  map[int64]int // bytes, by the offset of their part
+	waiting  int64         // offset of the last part that was mostly overwritten, or -1
+	complete chan int64    // offsets of parts; another goroutine waits for a busy disk
+	done     chan struct{}
 }
 
-func newOverwriter(f *os.File) *overwriter {
-	return &overwriter{file: f, written: make(map[int64]int), waiting: -1}
+func openOverwriter(path string) (*overwriter, error) {
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	const ahead = 64 // parts that may wait for the disk
+	w := &overwriter{File: f, written: make(map[int64]int), waiting: -1, complete: make(chan int64, ahead), done: make(chan struct{})}
+	go func() {
+		defer close(w.done)
+		for part := range w.complete {
+			startWriting(f, part, writeBehind)
+		}
+	}()
+	return w, nil
 }
 
 func (w *overwriter) WriteAt(b []byte, at int64) (int, error) {
 	part := at / writeBehind * writeBehind
 	if w.written[part] += len(b); w.written[part] > writeBehind*3/4 {
 		if w.waiting >= 0 {
-			startWriting(w.file, w.waiting, writeBehind)
+			w.complete <- w.waiting
 		}
 		w.written[part], w.waiting = 0, part
 	}
-	return w.file.WriteAt(b, at)
+	return w.File.WriteAt(b, at)
+}
+
+// Close does not wait for the remaining parts: a later sync writes them.
+func (w *overwriter) Close() error {
+	close(w.complete)
+	err := w.File.Close()
+	<-w.done
+	return err
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -154,14 +155,12 @@ func TestWhichChangesSurviveARestoreToARevision(t *testing.T) {
 	} {
 		s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3})
 		words := strings.Fields(tc.changes)
-		for _, w := range words {
+		for i, w := range slices.Backward(words) { // the log can be faster than the database
 			m := recordMark{key: s.keys.ID([]byte(w[:1])), rev: int64(w[1] - '0'), deleted: strings.HasSuffix(w, "-")}
 			if strings.HasSuffix(w, "+") {
 				m.lease = 7
 			}
-			if err := s.add(m); err != nil {
-				t.Fatal(err)
-			}
+			s.add(uint32(i), m)
 		}
 		var left []string
 		for i, w := range words {
@@ -211,10 +210,8 @@ func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 	t.Parallel()
 	const changes = 130
 	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 1})
-	for range changes {
-		if err := s.add(recordMark{key: s.keys.ID([]byte("a")), rev: 1}); err != nil {
-			t.Fatal(err)
-		}
+	for i := range uint32(changes) {
+		s.add(i*7%changes, recordMark{key: s.keys.ID([]byte("a")), rev: 1})
 	}
 	for i := range uint32(changes) {
 		if s.isRemoved(i) != (i < changes-1) {

@@ -22,11 +22,13 @@ type ChangeLog interface {
 	// calls lease for the leases of their keys, with a time to live in seconds, or 0 if
 	// that is unknown. It returns an error unless all changes are there.
 	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
+	// IsRemote reports whether the changes must be downloaded.
+	IsRemote() bool
 }
 
 // logRange is the part of a log that a restore applies. A restore needs it twice: to find the
-// changes that survive, and to write them. The log may be far away, so the first read keeps a
-// copy in a temporary file if the disk has room for it.
+// changes that survive, and to write them. The first read of a remote log keeps a copy in a
+// temporary file if the disk has room for it.
 type logRange struct {
 	log         ChangeLog // nil if there are no changes
 	after, upTo int64
@@ -91,7 +93,7 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 // space, because the database can grow by more than its size.
 func (c *logRange) keepCopyIn(dir string) {
 	free, err := freespace.Of(dir)
-	if c.log == nil || err != nil {
+	if c.log == nil || !c.log.IsRemote() || err != nil {
 		return
 	}
 	if f, err := os.CreateTemp(dir, "changes-"); err == nil {

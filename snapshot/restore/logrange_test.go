@@ -18,6 +18,8 @@ type countedLog struct {
 
 const countedChanges = 256
 
+func (*countedLog) IsRemote() bool { return true }
+
 func (l *countedLog) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) (err error) {
 	l.reads++
 	for i := 0; i < countedChanges && err == nil; i++ {
@@ -38,10 +40,10 @@ func TestTheLogIsReadAgainOnlyWithoutRoomForACopy(t *testing.T) {
 		reads    int
 		want     error
 	}{
-		"enough room":      {func(c *logRange) { c.room = 2 << 20 }, false, 1, nil},
-		"too little room":  {func(c *logRange) { c.room = 1 << 19 }, false, 2, nil},
-		"a write fails":    {func(c *logRange) { c.copy.Close() }, false, 2, nil},
-		"the log is other": {func(c *logRange) { c.room = 0 }, true, 2, ErrChanged},
+		"enough room":     {func(c *logRange) { c.room = 2 << 20 }, false, 1, nil},
+		"too little room": {func(c *logRange) { c.room = 1 << 19 }, false, 2, nil},
+		"a write fails":   {func(c *logRange) { c.copy.Close() }, false, 2, nil},
+		"the log changes": {func(c *logRange) { c.room = 0 }, true, 2, ErrChanged},
 	} {
 		log, dir, good := &countedLog{unstable: tc.unstable}, t.TempDir(), 0
 		c := &logRange{log: log}

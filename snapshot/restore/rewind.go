@@ -31,7 +31,7 @@ type Rewound struct {
 // rewind changes the copied database to its state at opts.ToRevision, if opts.Accept agrees, and
 // then checks it again. The result is what etcd has after a compaction at this revision, if no
 // later change follows.
-func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) error {
+func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (err error) {
 	if err := checkRange(src, c.Report, opts); err != nil {
 		return err
 	}
@@ -45,8 +45,13 @@ func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Opti
 	if err := opts.Accept(*c); err != nil {
 		return err
 	}
+	out, err := openOverwriter(t.database())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }()
 	keys := s.keys.Len()
-	r, err := s.rewrite(ctx, t.database(), opts)
+	r, err := s.rewrite(ctx, out, opts)
 	if err != nil {
 		return fmt.Errorf("restore revision %d: %w", s.at, err)
 	}

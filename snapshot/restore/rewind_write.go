@@ -18,13 +18,14 @@ import (
 	"github.com/etcdkit/etcdkit/internal/repack"
 )
 
-// rewrite removes all records from the database at path that do not survive, adds those of
+// rewrite removes all records from the database in out that do not survive, adds those of
 // the log that do, and marks the revision as compacted. It does not sync the file, because a
 // later step does.
-func (s *survivors) rewrite(ctx context.Context, path string, opts Options) (_ *Rewound, err error) {
+func (s *survivors) rewrite(ctx context.Context, out *overwriter, opts Options) (_ *Rewound, err error) {
+	path := out.Name()
 	s.keys = nil
 	releaseTables(int(s.count))
-	if err := withDatabase(path, func(f *os.File, db *mvccdb.DB) error { return s.repack(ctx, f, db) }); err != nil {
+	if err := withDatabase(path, func(_ *os.File, db *mvccdb.DB) error { return s.repack(ctx, out, db) }); err != nil {
 		return nil, err
 	}
 	if err := withDatabase(path, addEmptyFreelist); err != nil {
@@ -36,7 +37,7 @@ func (s *survivors) rewrite(ctx context.Context, path string, opts Options) (_ *
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	db.NoSync, db.NoGrowSync = true, true
-	r := &Rewound{Revision: s.at, Applied: int(s.count - s.inFile)}
+	r := &Rewound{Revision: s.at, Applied: int(s.count) - s.inFile}
 	for _, word := range s.removed {
 		r.Removed += bits.OnesCount64(word)
 	}
@@ -48,7 +49,7 @@ func (s *survivors) rewrite(ctx context.Context, path string, opts Options) (_ *
 }
 
 // repack replaces the records in f, the file of db, with those that survive.
-func (s *survivors) repack(ctx context.Context, f *os.File, db *mvccdb.DB) error {
+func (s *survivors) repack(ctx context.Context, f *overwriter, db *mvccdb.DB) error {
 	var number uint32 // of the next record
 	survives := func() bool {
 		number++
@@ -62,7 +63,7 @@ func (s *survivors) repack(ctx context.Context, f *os.File, db *mvccdb.DB) error
 			return put(key, value)
 		})
 	}
-	size, err := repack.Run(ctx, db, newOverwriter(f), repack.Options{Used: &s.pages, Keep: survives, Append: appendLog})
+	size, err := repack.Run(ctx, db, f, repack.Options{Used: &s.pages, Keep: survives, Append: appendLog})
 	if err != nil {
 		return err
 	}

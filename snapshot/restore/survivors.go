@@ -5,6 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -16,21 +19,23 @@ import (
 // Records are numbered in their order, first those of the database, then those of the log.
 // The memory for each key is that of [mvccdb.Keys], and one bit for each record.
 type survivors struct {
-	at      int64
-	whole   bool             // superseded records survive, too
+	at    int64
+	whole bool // superseded records survive, too
+
+	mu      sync.Mutex
 	keys    *mvccdb.Keys     // number of the last record of each key
 	removed []uint64         // one bit for each record that does not survive
 	leases  map[uint32]int64 // leases of the surviving records
 	count   uint32
 
-	inFile  uint32         // number of records in the database
+	inFile  int            // number of records in the database
 	pages   mvccdb.PageSet // those that the database uses
 	changes logRange       // those after the database
 }
 
 // newSurvivors prepares the search in a source whose database has a report.
 func newSurvivors(src Source, r *mvccdb.Report, opts Options) *survivors {
-	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
+	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, inFile: r.Revisions, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
 	s.keys.Reserve(r.LiveKeys)
 	if s.at > r.Revision {
 		s.changes = logRange{log: src.Changes, after: r.Revision, upTo: s.at}
@@ -50,74 +55,85 @@ func (s *survivors) markOf(r *mvccdb.Record) recordMark {
 	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
 }
 
-// find adds all records of a database that has passed its check, and then the changes after it.
+// find adds the records of a database that has passed its check and, at the same time, the
+// changes after it.
 func (s *survivors) find(ctx context.Context, db *mvccdb.DB) error {
-	opts := mvccdb.Options{Reached: &s.pages, Damage: mvccdb.IgnoreMetaDamage}
-	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.addDatabase(ctx, db) })
+	g.Go(func() error { return s.addChanges(ctx) })
+	return g.Wait()
+}
+
+func (s *survivors) addDatabase(ctx context.Context, db *mvccdb.DB) error {
+	next, opts := 0, mvccdb.Options{Reached: &s.pages, Damage: mvccdb.IgnoreMetaDamage}
+	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
 		marks := make([]recordMark, len(b.Records))
 		for i := range b.Records {
 			marks[i] = s.markOf(&b.Records[i])
 		}
 		return marks, nil
-	}, s.addAll)
-	if s.inFile = s.count; err != nil {
-		return err
-	}
-	marks := make([]recordMark, 0, 256)
-	err = s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
+	}, func(marks []recordMark) error { return s.addAll(&next, marks) })
+}
+
+func (s *survivors) addChanges(ctx context.Context) error {
+	next, marks := s.inFile, make([]recordMark, 0, 256)
+	err := s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
 		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
-			err, marks = s.addAll(marks), marks[:0]
+			err, marks = s.addAll(&next, marks), marks[:0]
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return s.addAll(marks)
+	return s.addAll(&next, marks)
 }
 
-// addAll adds the next records.
-func (s *survivors) addAll(marks []recordMark) error {
+// addAll adds records whose numbers begin at next, and advances next. Several goroutines may
+// call it at the same time.
+func (s *survivors) addAll(next *int, marks []recordMark) error {
+	if uint64(*next+len(marks)) > math.MaxUint32 {
+		return errors.New("more than four billion revisions")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for i := range marks {
 		s.keys.Prefetch(marks[i].key)
 	}
 	for _, m := range marks {
-		if err := s.add(m); err != nil {
-			return err
-		}
+		s.add(uint32(*next), m)
+		*next++
 	}
 	return nil
 }
 
-// add adds the next record.
-func (s *survivors) add(m recordMark) error {
-	if s.count == math.MaxUint32 {
-		return errors.New("more than four billion revisions")
-	}
-	number := s.count
+// add adds a record. The result does not depend on the order of the calls.
+func (s *survivors) add(number uint32, m recordMark) {
 	s.count++
-	if number%64 == 0 {
+	for len(s.removed) <= int(number/64) {
 		s.removed = append(s.removed, 0)
 	}
 	if m.rev > s.at {
 		s.remove(number)
-		return nil
-	}
-	before, known := s.keys.Set(m.key, number)
-	switch {
-	case !known:
-	case s.whole:
-		delete(s.leases, before)
-	default:
-		s.remove(before)
-	}
-	if m.deleted && m.rev < s.at && !s.whole {
-		s.remove(number)
+		return
 	}
 	if m.lease != 0 {
 		s.leases[number] = m.lease
 	}
-	return nil
+	if m.deleted && m.rev < s.at && !s.whole {
+		s.remove(number)
+	}
+	other, known := s.keys.Set(m.key, number)
+	if other > number {
+		s.keys.Set(m.key, other)
+	}
+	switch older := min(other, number); {
+	case !known:
+	case s.whole:
+		delete(s.leases, older)
+	default:
+		s.remove(older)
+	}
 }
 
 func (s *survivors) remove(number uint32) {
