@@ -92,12 +92,18 @@ func openWritten(ctx context.Context, a *app.App, given []string) (keys *openKey
 	if keys, err = new(sourceFlags).keys(ctx, a, "", progress.Discard); err != nil {
 		return nil, nil, err
 	}
-	if prefixes = etcdPrefixes(given); prefixes == nil {
-		if prefixes, _, err = keys.Kubernetes(ctx); err != nil {
-			return nil, nil, errors.Join(err, keys.Close())
-		}
+	if prefixes, err = writtenPrefixes(ctx, keys, given); err != nil {
+		return nil, nil, errors.Join(err, keys.Close())
 	}
 	return keys, prefixes, nil
+}
+
+// writtenPrefixes returns the given etcd prefixes of Kubernetes, or else those in the keys.
+func writtenPrefixes(ctx context.Context, keys *openKeys, given []string) (prefixes []string, err error) {
+	if prefixes = etcdPrefixes(given); prefixes == nil {
+		prefixes, _, err = keys.Kubernetes(ctx)
+	}
+	return prefixes, err
 }
 
 // countWrites adds every change to w until ctx ends or the watch fails.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -187,12 +188,17 @@ func (f *sourceFlags) keys(ctx context.Context, a *app.App, source string, updat
 		if err != nil {
 			return nil, err
 		}
-		live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: watchStall}
-		return &openKeys{Source: live, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}, nil
+		return liveKeys(a, client), nil
 	}
 	db, taken, err := f.database(ctx, a, source)
 	if err != nil {
 		return nil, err
 	}
 	return &openKeys{Source: db.Keyspace(update), File: db, Name: source, Taken: taken, Close: db.Close}, nil
+}
+
+// liveKeys returns the keys of a running cluster. Closing them closes the client.
+func liveKeys(a *app.App, client *clientv3.Client) *openKeys {
+	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: watchStall}
+	return &openKeys{Source: live, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}
 }

@@ -87,7 +87,8 @@ func (o topOptions) monitor(ctx context.Context, a *app.App) (*live.Monitor, err
 		return nil, err
 	}
 	const reads = 3 // for each member and measurement: they count as its requests, too
-	return &live.Monitor{Doors: doors, Endpoints: endpoints, Options: health.Options{
+	patience := max(time.Second, a.Global.CommandTimeout/5)
+	return &live.Monitor{Doors: doors, Endpoints: endpoints, Patience: patience, Options: health.Options{
 		Timeout: a.Global.CommandTimeout, Sample: time.Second, Reads: reads, Quota: o.quota,
 	}}, nil
 }
@@ -135,6 +136,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		return noScreen()
 	}
 	defer terminal.Close()
+	source := &panelSource{}
 	p := &top.Program{
 		Terminal: terminal,
 		Interval: opts.interval,
@@ -143,11 +145,12 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
 			return m.Run(ctx, opts.interval, func(t *live.Tick) error {
 				adviseNext(a, t)
+				source.tick.Store(t)
 				send(func(d *top.Data) { d.Tick = t })
 				return nil
 			})
 		},
-		Panels: opts.panels(a),
+		Panels: opts.panels(a, source),
 	}
 	return app.Judged(p.Run(ctx))
 }

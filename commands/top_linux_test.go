@@ -4,6 +4,7 @@ import (
 	"context"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -151,4 +152,29 @@ func found(t *testing.T, term *pty.Terminal, pattern string) string {
 		t.Fatalf("no %q in\n%s", pattern, term.Text())
 	}
 	return m[1]
+}
+
+func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	// The panels connect to the first endpoint.
+	endpoints := slices.Sorted(slices.Values(servers.Endpoints()))
+	hung := servers.Members[slices.Index(servers.Endpoints(), endpoints[0])]
+	term := pty.Start(t, 80, program(t, "etcdkit", hung.Endpoint, "top --interval 500ms"))
+	client := etcdtest.Client(t, endpoints[1:]...)
+	showsWriter := func(key string) {
+		etcdtest.Until(t, key+" on the screen", func(ctx context.Context) bool {
+			_, err := client.Put(ctx, key, "1")
+			return err == nil && strings.Contains(strings.Join(term.Screen(), "\n"), key)
+		})
+	}
+	shows(t, term, "3 of 3 voters alive")
+	term.Type("3")
+	showsWriter("/before")
+	hung.Pause()
+	shows(t, term, " since ")
+	shows(t, term, "2 of 3 voters alive")
+	showsWriter("/after")
+	term.Type("q")
+	term.End()
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/objects"
 )
@@ -23,37 +23,49 @@ const (
 )
 
 // panels returns the feeds of the panels that ask the cluster for more than its metrics.
-func (o topOptions) panels(a *app.App) map[top.Panel]top.Feed {
-	found := &foundPrefixes{}
-	return map[top.Panel]top.Feed{top.Writers: o.writers(a, found), top.Leases: o.leases(a, found)}
+func (o topOptions) panels(a *app.App, source *panelSource) map[top.Panel]top.Feed {
+	return map[top.Panel]top.Feed{top.Writers: o.writers(a, source), top.Leases: o.leases(a, source)}
 }
 
-// foundPrefixes are the etcd prefixes of Kubernetes. They are looked for only once, because this takes
-// many requests, which the view would count as those of the cluster.
-type foundPrefixes struct {
-	mu    sync.Mutex
-	known bool
-	all   []string
+// panelSource opens the cluster for a panel. It looks for the etcd prefixes of Kubernetes only once, because this
+// takes many requests, which the view would count as those of the cluster.
+type panelSource struct {
+	tick atomic.Pointer[live.Tick] // the last measurement
+
+	mu       sync.Mutex
+	known    bool
+	prefixes []string
 }
 
-// open opens the live cluster and returns its prefixes. The caller closes the keys.
-func (f *foundPrefixes) open(ctx context.Context, a *app.App, given []string) (keys *openKeys, prefixes []string, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.known {
-		keys, err = new(sourceFlags).keys(ctx, a, "", progress.Discard)
-		return keys, f.all, err
+// open connects to a member that is alive, and returns the prefixes. The caller closes the keys.
+func (s *panelSource) open(ctx context.Context, a *app.App, given []string) (*openKeys, []string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conn, err := a.Connection()
+	if err != nil {
+		return nil, nil, err
 	}
-	if keys, f.all, err = openWritten(ctx, a, given); err == nil {
-		f.known = true
+	if t := s.tick.Load(); t != nil && t.Serving() != nil {
+		conn = conn.At(t.Serving()[0])
 	}
-	return keys, f.all, err
+	client, err := a.Dial(ctx, conn)
+	if err != nil {
+		return nil, nil, err
+	}
+	keys := liveKeys(a, client)
+	if !s.known {
+		if s.prefixes, err = writtenPrefixes(ctx, keys, given); err != nil {
+			return nil, nil, errors.Join(err, keys.Close())
+		}
+		s.known = true
+	}
+	return keys, s.prefixes, nil
 }
 
 // writers watches all keys, and sends who writes them.
-func (o topOptions) writers(a *app.App, found *foundPrefixes) top.Feed {
+func (o topOptions) writers(a *app.App, source *panelSource) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
-		keys, prefixes, err := found.open(ctx, a, o.prefixes)
+		keys, prefixes, err := source.open(ctx, a, o.prefixes)
 		if err != nil {
 			return err
 		}
@@ -82,9 +94,9 @@ func (o topOptions) writers(a *app.App, found *foundPrefixes) top.Feed {
 }
 
 // leases sends the leases that expire first.
-func (o topOptions) leases(a *app.App, found *foundPrefixes) top.Feed {
+func (o topOptions) leases(a *app.App, source *panelSource) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
-		keys, prefixes, err := found.open(ctx, a, o.prefixes)
+		keys, prefixes, err := source.open(ctx, a, o.prefixes)
 		if err != nil {
 			return err
 		}

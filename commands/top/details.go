@@ -40,7 +40,7 @@ func factLines(facts []fact, width int) (all []line) {
 func (d Data) memberDetail(i int) detail {
 	m, load := d.Tick.Members[i], d.Tick.Load[i]
 	return func(width int) []line {
-		facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", load.State}, {"endpoint", m.Endpoint}, {"error", m.Error}}
+		facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(load.State + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
 		if s := m.Status; s != nil {
 			facts = append(facts, fact{"version", s.Version}, fact{"revision", fmt.Sprint(s.Revision)},
 				fact{"raft index", fmt.Sprintf("%d, applied %d", s.Index, s.Applied)},

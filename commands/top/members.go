@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
@@ -50,9 +51,13 @@ func (d Data) memberTable(s Screen, bars int) table {
 			reads, writes = numberCell(perSecond(r.Range), r.Range), numberCell(perSecond(r.Writes()), r.Writes())
 			trip = numberCell(seconds(longest), orZero(longest))
 		}
+		state := cell{line: line{d.state(m, load)}}
+		if since := d.silentSince(load); since != "" {
+			state.rest = line{{" " + since, bad}}
+		}
 		t.rows = append(t.rows, row{[]cell{
 			textCell(m.Label()),
-			{line: line{d.state(m, load)}},
+			state,
 			lag,
 			timing(load.Fsync, bars, fullFsync, s), timing(load.Commit, bars, fullCommit, s),
 			reads, writes, trip, size, inUse, version,
@@ -118,4 +123,16 @@ func longestTrip(m health.Member) (longest *float64) {
 		}
 	}
 	return longest
+}
+
+// silentSince says since when a member does not answer, "" if it does.
+func (d Data) silentSince(load live.Load) string {
+	if load.SilentSince == nil {
+		return ""
+	}
+	text := "since " + load.SilentSince.Local().Format(time.TimeOnly)
+	if age := d.Tick.Time.Sub(*load.SilentSince).Round(time.Second); age > 0 {
+		text += " (" + output.Duration(age) + ")"
+	}
+	return text
 }

@@ -35,6 +35,7 @@ type cell struct {
 	line
 	value float64
 	short line // replaces the text of the last column if the screen would cut it
+	rest  line // replaces the following cells
 }
 
 type table struct {
@@ -156,6 +157,9 @@ func (t table) join(cells []cell, widths []int, width int) (l line) {
 		}
 		if c.short != nil && l.width()+c.width() > width {
 			c.line = c.short
+		}
+		if c.rest != nil {
+			return slices.Concat(l, c.line, c.rest).cut(width)
 		}
 		l = append(l, c.pad(widths[i], t.columns[i].right)...)
 	}

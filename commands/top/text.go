@@ -20,6 +20,7 @@ const (
 	good    look = "32"
 	warning look = "33"
 	bad     look = "31"
+	advised look = "36"
 
 	selected look = "7;1" // also without colours: nothing else shows it
 
@@ -132,7 +133,7 @@ func unbroken(s string, width int) (all []line) {
 		if part == "" { // a single wide character
 			part = s
 		}
-		l := line{{part, strong}}
+		l := line{{part, advised}}
 		if len(all) > 0 {
 			l = append(line{{"", joined}}, l...)
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -77,7 +78,11 @@ func (p *Program) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case change := <-s.changes:
+			before := s.fresh.Tick
 			s.change(change, time.Now())
+			if before != nil && !slices.Equal(before.Serving(), s.fresh.Tick.Serving()) {
+				s.open(ctx) // the feed may be waiting for a member that hangs
+			}
 		case keys := <-typed:
 			quit, err = s.press(ctx, keys, false)
 		case <-p.Terminal.Continued():
@@ -152,7 +157,7 @@ func (s *session) change(change func(*Data), now time.Time) {
 }
 
 // noteSilence notes how long no member has answered, or how long the cluster has not been measured, if the
-// next measurement is late. Members that hang take up the whole timeout, and the screen would look as if
+// next measurement is late. A slow read can take up the whole timeout, and the screen would look as if
 // nothing had happened.
 func (s *session) noteSilence(now time.Time) {
 	silence := now.Sub(s.measured).Truncate(time.Second)

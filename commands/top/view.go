@@ -142,7 +142,7 @@ func (v View) read(key string) View {
 // steps returns by how many lines or rows a key moves.
 func steps(key string) int {
 	const page, all = 10, 1 << 20
-	return map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "home": -all, "end": all}[key]
+	return map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "home": -all, "end": all, "G": all}[key]
 }
 
 // typed changes the filter.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
@@ -94,5 +95,71 @@ func TestEveryVersionIsMeasured(t *testing.T) {
 				t.Errorf("got %+v, %v; want the lease with its key", list, err)
 			}
 		})
+	}
+}
+
+// The timeout is longer than the test, so a single request that waits for it fails the test.
+func TestMembersThatHangDelayNoMeasurement(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: health.Options{
+		Timeout: time.Hour, Sample: 10 * time.Millisecond, Limits: healthtest.Lenient(),
+	}}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	first, second := servers.Members[0], servers.Members[1]
+	steps := []struct {
+		alive, silent int
+		then          func()
+	}{
+		{3, 0, first.Pause},
+		{2, 1, second.Pause},
+		{0, 2, func() { first.Resume(); second.Resume() }},
+		{3, 0, cancel},
+	}
+	err := m.Run(ctx, 50*time.Millisecond, func(tick *live.Tick) error {
+		silent, measured := 0, 0
+		for _, load := range tick.Load {
+			if load.SilentSince != nil {
+				silent++
+			} else if load.Measured {
+				measured++
+			}
+		}
+		if tick.Cluster.Alive == steps[0].alive && silent == steps[0].silent && measured == 3-silent {
+			steps[0].then()
+			steps = steps[1:]
+		}
+		return nil
+	})
+	if len(steps) > 0 {
+		t.Errorf("no measurement with %d alive and %d silent members: %v", steps[0].alive, steps[0].silent, err)
+	}
+}
+
+func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
+	t.Parallel()
+	const patience = 20 * time.Millisecond
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	doors := healthtest.Doors()
+	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		if err := sleep.For(ctx, 25*patience); err != nil {
+			return nil, err
+		}
+		return healthtest.Doors().Dial(ctx, endpoint)
+	}
+	m := &live.Monitor{Doors: doors, Endpoints: servers.Endpoints(), Patience: patience, Options: health.Options{Timeout: time.Minute}}
+	done, ticks := errors.New("measured"), 0
+	err := m.Run(t.Context(), patience, func(tick *live.Tick) error {
+		if !tick.Answered() {
+			return errors.New(tick.Members[0].Error)
+		}
+		if ticks++; ticks == 2 {
+			return done
+		}
+		return nil
+	})
+	if !errors.Is(err, done) {
+		t.Error(err)
 	}
 }

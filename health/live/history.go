@@ -13,6 +13,7 @@ type history struct {
 	points []point
 	begin  health.Samples // what the counters had when the monitor started
 	grows  time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
+	silent *time.Time     // since when the member does not answer; nil if it does
 }
 
 type point struct {
@@ -38,6 +39,11 @@ func (h *history) add(at time.Time, m health.Member) {
 		if p.size < h.size() || refusesWrites(m) {
 			h.grows = at
 		}
+	}
+	if m.Reachable {
+		h.silent = nil
+	} else if h.silent == nil {
+		h.silent = &at
 	}
 	old := 0
 	for old < len(h.points) && at.Sub(h.points[old].at) > Window {

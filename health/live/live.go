@@ -3,6 +3,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -19,6 +20,8 @@ type Monitor struct {
 	Doors     health.Doors
 	Endpoints []string // of the caller
 	Options   health.Options
+	// Patience is the least time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
+	Patience time.Duration
 
 	last   *health.Report
 	newest int64 // the last known revision
@@ -42,17 +45,32 @@ func (t *Tick) Answered() bool {
 	return slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Reachable })
 }
 
+// Serving returns the sorted endpoints of the voters that are alive.
+func (t *Tick) Serving() (endpoints []string) {
+	for _, m := range t.Members {
+		if !m.Learner && m.Life().Alive {
+			endpoints = append(endpoints, m.Endpoint)
+		}
+	}
+	slices.Sort(endpoints)
+	return endpoints
+}
+
 // RefusesWrites reports whether the quota is used up: an alarm NOSPACE is armed.
 func (t *Tick) RefusesWrites() bool { return slices.ContainsFunc(t.Members, refusesWrites) }
 
 // Measure checks the cluster once. An error means that no further measurement can succeed; a
 // cluster that is unhealthy or does not answer is no error.
 func (m *Monitor) Measure(ctx context.Context) (*Tick, error) {
+	return m.measureThrough(ctx, m.doors())
+}
+
+func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors) (*Tick, error) {
 	opts := m.Options
 	if m.last != nil {
 		opts.Previous = &m.last.Facts
 	}
-	report, err := health.Check(ctx, m.doors(), m.Endpoints, opts)
+	report, err := health.Check(ctx, doors, m.Endpoints, opts)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
@@ -69,11 +87,23 @@ func (m *Monitor) Measure(ctx context.Context) (*Tick, error) {
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick) error) error {
 	next := time.NewTicker(interval)
 	defer next.Stop()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	dog := &watchdog{
+		doors: m.doors(), least: m.Patience, timeout: cmp.Or(m.Options.Timeout, health.DefaultTimeout),
+		background: func(work func(context.Context)) { go work(ctx) }, pulses: map[string]*pulse{},
+	}
+	var known []health.Member
 	for {
-		tick, err := m.Measure(ctx)
+		doors := dog.doors
+		if m.Patience > 0 {
+			doors = dog.watchedDoors(known)
+		}
+		tick, err := m.measureThrough(ctx, doors)
 		if err != nil {
 			return err
 		}
+		known = tick.Members
 		if err := fn(tick); err != nil {
 			return err
 		}

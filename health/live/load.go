@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 )
@@ -19,6 +20,8 @@ type Load struct {
 	Leases      Leases   `json:"leases"`
 	// Operations are sorted by the number of slow ones.
 	Operations []Operation `json:"operations"`
+	// SilentSince is the time of the first measurement in a row without an answer.
+	SilentSince *time.Time `json:"silentSince,omitempty"`
 
 	// Fsync and Commit are the p99 in seconds at each tick of the last Window, NaN without events.
 	Fsync  []float64 `json:"-"`
@@ -85,7 +88,7 @@ func (m *Monitor) ownOf(r health.Report, member health.Member) (own Requests) {
 
 func loadOf(cluster health.Cluster, m health.Member, h *history, own Requests) Load {
 	l := Load{
-		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{},
+		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent,
 		Fsync:  h.series(func(p point) float64 { return p.fsync }),
 		Commit: h.series(func(p point) float64 { return p.commit }),
 	}

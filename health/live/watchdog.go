@@ -1,0 +1,230 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+)
+
+// errSilent ends the requests to a member that hangs.
+var errSilent = errors.New("it does not respond")
+
+// A watchdog keeps a member that hangs from delaying the measurement of the others.
+//
+// If a request takes long, the watchdog pings the member: it asks for its status in the background. A member that
+// answers is only slow, and the request keeps its whole timeout. While a ping is overdue, the member is silent, and
+// all requests to it fail at once.
+type watchdog struct {
+	doors      health.Doors
+	least      time.Duration               // patience with the fastest member
+	timeout    time.Duration               // of one attempt of a ping
+	background func(func(context.Context)) // starts work that outlives a measurement
+
+	mu     sync.Mutex
+	pulses map[string]*pulse // by endpoint
+	latest time.Duration     // how long the last answer of any member took; 0 before the first one
+}
+
+// pulse is what a watchdog knows about one endpoint.
+type pulse struct {
+	took       time.Duration // to connect and read the status, the last time
+	pinged     time.Time     // start of the ping in progress
+	leaderless bool          // according to the last status
+}
+
+// pulseOf returns the pulse of an endpoint, and how long a ping may take. The patience grows with the time that
+// answers take, so a slow link is not taken for silence. The caller holds the lock.
+func (w *watchdog) pulseOf(endpoint string) (_ *pulse, patience time.Duration) {
+	const margin = 3
+	endpoint = health.WithoutScheme(endpoint)
+	if w.pulses[endpoint] == nil {
+		w.pulses[endpoint] = &pulse{}
+	}
+	p := w.pulses[endpoint]
+	return p, max(w.least, margin*cmp.Or(p.took, w.latest))
+}
+
+// state returns a copy of the pulse of an endpoint, and its patience. The error is errSilent or nil.
+func (w *watchdog) state(endpoint string) (pulse, time.Duration, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p, patience := w.pulseOf(endpoint)
+	if w.latest > 0 && !p.pinged.IsZero() && time.Since(p.pinged) >= patience {
+		return *p, patience, errSilent
+	}
+	return *p, patience, nil
+}
+
+func (w *watchdog) update(endpoint string, change func(*pulse)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p, _ := w.pulseOf(endpoint)
+	change(p)
+}
+
+// noteStatus notes the first answer on a new connection. status is nil if the member refused to return it.
+func (w *watchdog) noteStatus(endpoint string, dialed time.Time, status *clientv3.StatusResponse) {
+	w.update(endpoint, func(p *pulse) {
+		p.took, p.leaderless = time.Since(dialed), status != nil && status.Leader == 0
+		w.latest = p.took
+	})
+}
+
+// startPing starts a ping unless one is in progress.
+func (w *watchdog) startPing(endpoint string) {
+	w.update(endpoint, func(p *pulse) {
+		if !p.pinged.IsZero() {
+			return
+		}
+		p.pinged = time.Now()
+		w.background(func(ctx context.Context) {
+			for ended := false; !ended; {
+				ended = w.ping(ctx, endpoint) || ctx.Err() != nil
+			}
+			w.update(endpoint, func(p *pulse) { p.pinged = time.Time{} })
+		})
+	})
+}
+
+// ping reports whether the endpoint answers, or fails so quickly that a measurement can wait for the cause.
+func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	dialed := time.Now()
+	var status *clientv3.StatusResponse
+	client, err := w.doors.Dial(ctx, endpoint)
+	if err == nil {
+		status, err = client.Status(ctx, endpoint)
+		_ = client.Close() // the client only read
+	}
+	if err == nil || health.Denied(err) {
+		w.noteStatus(endpoint, dialed, status)
+		return true
+	}
+	return time.Since(dialed) < w.least*3/2
+}
+
+// supervise waits for a reason to end a request, or until ctx ends.
+func (w *watchdog) supervise(ctx context.Context, endpoint string, needsLeader bool) error {
+	const looks = 10 // during the least patience
+	for since := time.Now(); sleep.For(ctx, w.least/looks) == nil; {
+		p, patience, err := w.state(endpoint)
+		switch {
+		case err != nil:
+			return err
+		case time.Since(since) < patience/2:
+		case needsLeader && p.leaderless:
+			return rpctypes.ErrNoLeader
+		default:
+			w.startPing(endpoint)
+			since = time.Now()
+		}
+	}
+	return nil
+}
+
+// watched runs a request to an endpoint, unless the endpoint is silent or becomes so.
+func watched[T any](ctx context.Context, w *watchdog, endpoint string, needsLeader bool, request func(context.Context) (T, error)) (result T, err error) {
+	if _, _, err := w.state(endpoint); err != nil {
+		return result, err
+	}
+	ctx, abort := context.WithCancelCause(ctx) // otherwise it ends with its parent: a new client keeps it
+	running, done := context.WithCancel(ctx)
+	defer done()
+	go func() {
+		if reason := w.supervise(running, endpoint, needsLeader); reason != nil {
+			abort(reason)
+		}
+	}()
+	if result, err = request(ctx); err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		err = context.Cause(ctx)
+	}
+	return result, err
+}
+
+// watchedDoors returns doors whose requests are watched. The known members tell to whom a URL belongs.
+func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
+	d := w.doors
+	d.Dial, d.Explain = w.dial, w.explain
+	if d.Scrape != nil {
+		d.Scrape = func(ctx context.Context, endpoint string) (health.Samples, error) {
+			return watched(ctx, w, endpoint, false, func(ctx context.Context) (health.Samples, error) { return w.doors.Scrape(ctx, endpoint) })
+		}
+	}
+	if d.Handshake != nil {
+		d.Handshake = func(ctx context.Context, url string) ([]health.Certificate, error) {
+			handshake := func(ctx context.Context) ([]health.Certificate, error) { return w.doors.Handshake(ctx, url) }
+			for _, m := range known {
+				if m.Endpoint != "" && (m.Endpoint == url || health.HasURL(m.ClientURLs, url) || health.HasURL(m.PeerURLs, url)) {
+					return watched(ctx, w, m.Endpoint, false, handshake)
+				}
+			}
+			return handshake(ctx)
+		}
+	}
+	return d
+}
+
+func (w *watchdog) dial(ctx context.Context, endpoint string) (health.Client, error) {
+	dialed := time.Now()
+	client, err := watched(ctx, w, endpoint, false, func(ctx context.Context) (health.Client, error) { return w.doors.Dial(ctx, endpoint) })
+	if err != nil {
+		return nil, err
+	}
+	return &watchedClient{Client: client, dog: w, endpoint: endpoint, dialed: dialed}, nil
+}
+
+// explain does not look for the cause of silence, because that would wait for the member again.
+func (w *watchdog) explain(ctx context.Context, endpoint string, err error) error {
+	switch {
+	case errors.Is(err, errSilent):
+		return hint.With(err, "check the etcd process on that host, its disk and the network")
+	case w.doors.Explain == nil:
+		return err
+	}
+	return w.doors.Explain(ctx, endpoint, err)
+}
+
+// watchedClient is a client whose requests a watchdog can end.
+type watchedClient struct {
+	health.Client
+	dog      *watchdog
+	endpoint string
+	dialed   time.Time
+	first    sync.Once // status
+}
+
+func (c *watchedClient) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	status, err := watched(ctx, c.dog, c.endpoint, false, func(ctx context.Context) (*clientv3.StatusResponse, error) {
+		return c.Client.Status(ctx, endpoint)
+	})
+	if err == nil || health.Denied(err) {
+		c.first.Do(func() { c.dog.noteStatus(c.endpoint, c.dialed, status) })
+	}
+	return status, err
+}
+
+func (c *watchedClient) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	return watched(ctx, c.dog, c.endpoint, true, func(ctx context.Context) (*clientv3.GetResponse, error) {
+		return c.Client.Get(ctx, key, opts...)
+	})
+}
+
+func (c *watchedClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	return watched(ctx, c.dog, c.endpoint, false, func(ctx context.Context) (*clientv3.MemberListResponse, error) {
+		return c.Client.MemberList(ctx, opts...)
+	})
+}
+
+func (c *watchedClient) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
+	return watched(ctx, c.dog, c.endpoint, true, c.Client.AlarmList)
+}
