@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -84,7 +86,9 @@ func consistencyWords(w io.Writer, c health.Consistency) {
 	if c.Ahead != "" {
 		output.Text(w, 0, c.Ahead)
 	}
-	for _, m := range c.Members {
+	members := slices.Clone(c.Members)
+	sort.SliceStable(members, func(i, j int) bool { return members[i].Member < members[j].Member })
+	for _, m := range members {
 		if m.Error != "" {
 			output.Text(w, 4, fmt.Sprintf("  %s: %s", m.Member, m.Error))
 			continue

@@ -164,7 +164,7 @@ func newConfigExampleCmd(a *app.App) *cobra.Command {
 		Example:     "  etcdkit config example > ~/.config/etcdkit/config.yaml",
 		Args:        cobra.NoArgs,
 		RunE: a.Run(func(context.Context, []string) error {
-			_, err := io.WriteString(a.Out, configExample)
+			_, err := io.WriteString(output.YAML.Document(a.Screen(a.Out)), configExample)
 			return err
 		}),
 	}

@@ -94,7 +94,8 @@ func placeWords(fs disk.Filesystem) string {
 }
 
 func printSyncs(w io.Writer, r *disk.Report) {
-	fmt.Fprintf(w, "%s, %s:\n\n", syncWords(r), roundWords(r))
+	output.Lead(w, 0, output.Strong, syncWords(r), ", "+roundWords(r)+":")
+	fmt.Fprintln(w)
 	f := r.Fsync
 	for _, column := range []struct {
 		name    string
@@ -183,12 +184,12 @@ func printVerdict(w io.Writer, r *disk.Report) {
 	if r.Verdict == "" { // the error says why
 		return
 	}
-	fmt.Fprint(w, "verdict: ")
+	output.Paint(w, output.Strong, "verdict: ")
 	output.State(w, string(r.Verdict))
 	fmt.Fprintln(w, strings.TrimPrefix(verdictWords(r), string(r.Verdict)))
 	for _, c := range r.Checks {
-		output.State(w, map[bool]string{true: "  ok      ", false: "  not met "}[c.OK])
-		fmt.Fprintf(w, "%s (%s)\n", c, c.Source)
+		state := map[bool]string{true: "  ok      ", false: "  not met "}[c.OK]
+		output.Lead(w, len(state), output.ToneOf(state), state, fmt.Sprintf("%s (%s)", c, c.Source))
 	}
 	for _, c := range r.Borderline {
 		output.Text(w, 4, fmt.Sprintf("  borderline: in the worst round, %s; measure again with more --rounds", c))
@@ -196,7 +197,7 @@ func printVerdict(w io.Writer, r *disk.Report) {
 	if r.Class == disk.Unknown {
 		return
 	}
-	fmt.Fprintf(w, "class: %s\n", classWords(r.Class))
+	output.Lead(w, 2, output.Strong, "class: ", classWords(r.Class))
 	for _, c := range r.Blockers {
 		if !slices.Contains(r.Checks, c) { // printed above
 			output.Text(w, 4, fmt.Sprintf("  for %s: %s (%s)", r.Next, c, c.Source))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -117,9 +118,11 @@ func (h healthWatch) page(r health.Report, columns, rows int) []string {
 
 // continued breaks a command that is wider than the screen, so that a shell still reads it as one.
 func continued(line string, columns int) (lines []string) {
-	if columns < 3 || strings.Contains(line, "\x1b") { // coloured text fits already
+	plain := regexp.MustCompile(`\x1b\[\d+m`).ReplaceAllString(line, "")
+	if columns < 3 || displaywidth.String(plain) <= columns {
 		return []string{line}
 	}
+	line = plain
 	for displaywidth.String(line) > columns {
 		part := displaywidth.TruncateString(line, columns-1, "")
 		lines, line = append(lines, part+`\`), line[len(part):]

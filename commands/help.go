@@ -3,7 +3,6 @@ package commands
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -12,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -21,6 +19,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 	width := cmp.Or(a.Width, app.HelpWidth)
 	wrapped := fmt.Sprintf(".FlagUsagesWrapped %d", width)
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", wrapped)
+	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see keepAbbreviations
 	root.SetHelpCommand(newHelpCmd())
 	help := root.HelpFunc()
@@ -36,7 +35,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
 			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), cmd.LocalFlags(), width)
 		}
-		printPage(output.Screen(a.Out, width), text)
+		_ = a.PrintHelp(text) // cobra has no way to report the error
 		if bucket {
 			fmt.Fprint(a.Out, "\nUse \"etcdkit options\" for the global flags and the bucket flags (--s3-...).\n")
 			return
@@ -63,26 +62,6 @@ func joinWideParagraphs(page string, width int) string {
 		}
 	}
 	return strings.Join(paragraphs, "\n\n")
-}
-
-// printPage writes a help page. It breaks long lines, except in examples, below the
-// beginning of their text.
-func printPage(screen io.Writer, page string) {
-	examples := false
-	for line := range strings.Lines(page) {
-		line = strings.TrimSuffix(line, "\n")
-		examples = line == "Examples:" || examples && line != ""
-		if examples {
-			fmt.Fprintln(screen, line)
-			continue
-		}
-		name := strings.TrimLeft(line, " ")
-		indent := len(line) - len(name)
-		if title := strings.Index(name, "  "); indent > 0 && title > 0 { // the name of a command, and its description
-			indent += len(name[:title]) + len(name[title:]) - len(strings.TrimLeft(name[title:], " "))
-		}
-		output.Text(screen, indent, line)
-	}
 }
 
 func eachCommand(cmd *cobra.Command, do func(*cobra.Command)) {

@@ -329,12 +329,12 @@ func (d *kubeDiff) each(fn func(objectChange) error) error {
 }
 
 func (d *kubeDiff) list() stream[objectChange] {
-	text := objectChange.line
+	text, paint := objectChange.line, output.Changes
 	if d.options.Patches {
-		text = objectChange.patch
+		text, paint = objectChange.patch, output.Patch
 	}
 	return stream[objectChange]{
-		each: d.each, text: text, patches: d.options.Patches,
+		each: d.each, text: text, paint: paint,
 		header: []string{"change", "resource", "namespace", "name", "fields"},
 		row: func(c objectChange) []string {
 			return []string{c.Change, c.Resource, c.Namespace, c.Name, strings.Join(c.Fields, ", ")}

@@ -29,7 +29,7 @@ type listFormat struct {
 }
 
 func newObjectList(a *app.App, single bool) *objectList {
-	l := &objectList{w: bufio.NewWriter(a.Out), decoder: objects.NewDecoder()}
+	l := &objectList{w: bufio.NewWriter(a.Stream()), decoder: objects.NewDecoder()}
 	switch {
 	case a.Format == output.YAML && single:
 		l.format = listFormat{object: func(o *objects.Object) ([]byte, error) { return output.MarshalYAML(o) }}

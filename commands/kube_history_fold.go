@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -87,25 +86,6 @@ func (v *historyView) shorten(limit int) {
 // older says how many entries --limit has omitted.
 func (v *historyView) older(w io.Writer) {
 	if v.hidden > 0 {
-		output.Text(w, 2, fmt.Sprintf("%s not shown; --limit sets how many are shown", output.Count(v.hidden, "older entry")))
+		output.Remark(w, fmt.Sprintf("%s not shown; --limit sets how many are shown", output.Count(v.hidden, "older entry")))
 	}
-}
-
-// paintPatch writes a unified diff, with its lines in colours if w shows them.
-func paintPatch(w io.Writer, patch string) {
-	for line := range strings.Lines(patch) {
-		text := strings.TrimSuffix(line, "\n")
-		output.Paint(w, toneOfPatch(text), text)
-		_, _ = io.WriteString(w, line[len(text):])
-	}
-}
-
-func toneOfPatch(line string) output.Tone {
-	switch {
-	case strings.HasPrefix(line, "+"):
-		return output.Good
-	case strings.HasPrefix(line, "-"):
-		return output.Bad
-	}
-	return output.Neutral
 }

@@ -139,8 +139,8 @@ func historyHeader() []string { return []string{"revision", "action", "time", "m
 // diffs writes a unified diff for each event, after a line that says what it is.
 func (v *historyView) diffs(w io.Writer) {
 	for _, e := range v.Events {
-		fmt.Fprintf(w, "# revision %s, %s, %s, by %s: %s\n", e.revision(), e.Action, e.when(), e.who(), e.details())
-		paintPatch(w, e.Diff)
+		output.Heading(w, fmt.Sprintf("# revision %s, %s, %s, by %s: %s", e.revision(), e.Action, e.when(), e.who(), e.details()))
+		output.Patch(w, e.Diff)
 	}
 	v.older(w)
 }

@@ -120,9 +120,11 @@ func outcomeTable(o *maintain.Outcome) (header []string, rows [][]string) {
 }
 
 func writePlan(w io.Writer, title string, plan []maintain.Action) {
-	fmt.Fprintln(w, title)
+	output.Heading(w, title)
 	for i, action := range plan {
-		output.Text(w, 5, fmt.Sprintf("  %d. %s", i+1, actionWords(action)))
+		words := fmt.Sprintf("  %d. %s", i+1, actionWords(action))
+		what, _, _ := strings.Cut(words, ": ")
+		output.Lead(w, 5, output.Strong, what, words[len(what):])
 	}
 	if len(plan) == 0 {
 		fmt.Fprintln(w, "  nothing to do")

@@ -152,14 +152,14 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 	}
 	fmt.Fprintln(w)
 	for _, v := range vars {
-		fmt.Fprintf(w, "  export %s\n", strings.ReplaceAll(v, "http://", ""))
+		output.Commands(w, "  export "+strings.ReplaceAll(v, "http://", ""))
 	}
 	if dir := missingInPath(o.a.Getenv("PATH")); dir != "" {
-		fmt.Fprintf(w, "  export PATH=$PATH:%s\n", hint.ShellLine(dir))
+		output.Commands(w, "  export PATH=$PATH:"+hint.ShellLine(dir))
 	}
 	for line := range strings.SplitSeq("  etcdkit health\n"+advice+"\nPress Ctrl-C to stop the cluster and delete its data.", "\n") {
 		if hint.IsCommand(line) {
-			fmt.Fprintln(w, line)
+			output.Commands(w, line)
 		} else {
 			output.Text(w, 0, line)
 		}

@@ -26,7 +26,7 @@ func writeProblems(w io.Writer, problems []health.Problem) {
 // writeGaps lists the missing evidence. Members that lack the same have one line.
 func writeGaps(w io.Writer, gaps []health.Gap) {
 	if len(gaps) > 0 {
-		fmt.Fprintln(w, "\nnot checked:")
+		output.Heading(w, "\nnot checked:")
 	}
 	for _, g := range health.JoinGaps(gaps) {
 		required := ""

@@ -5,7 +5,6 @@ package commands
 
 import (
 	"context"
-	"io"
 	"path/filepath"
 	"strings"
 
@@ -91,8 +90,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 		SilenceUsage:      true,
 		PersistentPreRunE: a.Prepare,
 		RunE: a.Run(func(context.Context, []string) error {
-			_, err := io.WriteString(a.Out, welcome)
-			return err
+			return a.PrintHelp(welcome)
 		}),
 	}
 	a.Global.Bind(root.PersistentFlags(), a.Dialect)

@@ -14,7 +14,8 @@ import (
 
 // printSecrets shows a report in words.
 func printSecrets(w io.Writer, r *secrets.Report, limit int) {
-	fmt.Fprintf(w, "%s, revision %d, Kubernetes under %s\n\n", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", ")))
+	output.Text(w, 2, fmt.Sprintf("%s, revision %d, Kubernetes under %s", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", "))))
+	fmt.Fprintln(w)
 	if len(r.Summary) == 0 {
 		fmt.Fprintln(w, "no matching objects found")
 	} else {
@@ -32,12 +33,12 @@ func printSecrets(w io.Writer, r *secrets.Report, limit int) {
 	printKeys(w, r)
 	printPlaces(w, r)
 	if len(r.Next) > 0 {
-		fmt.Fprintln(w, "\nnext steps:")
+		output.Heading(w, "\nnext steps:")
 	}
 	for i, step := range r.Next {
 		output.Text(w, 5, fmt.Sprintf("  %d. %s", i+1, printable(step.Why)))
 		if step.Command != "" {
-			fmt.Fprintf(w, "       %s\n", printable(step.Command))
+			output.Commands(w, "       "+printable(step.Command))
 		}
 	}
 }
@@ -75,7 +76,8 @@ func printFindings(w io.Writer, r *secrets.Report, state secrets.State, limit in
 	if len(found) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\n%s (%d):\n", state, total)
+	fmt.Fprintln(w)
+	output.Text(w, 0, fmt.Sprintf("%s (%d):", state, total))
 	for _, f := range found[:shownOf(len(found), limit)] {
 		output.Text(w, 11, fmt.Sprintf("  %-8s %s %s%s%s", f.Place, printable(f.Resource), objectName(f.Namespace, f.Name), written(f.Revision, f.CreateRevision, f.Index), inFile(f.File)))
 	}
@@ -116,7 +118,7 @@ func printKeys(w io.Writer, r *secrets.Report) {
 	if len(r.Keys) == 0 {
 		return
 	}
-	fmt.Fprint(w, "\nkeys:\n")
+	output.Heading(w, "\nkeys:")
 	for _, k := range r.Keys {
 		var uses []string
 		for _, place := range secrets.Places() {
@@ -147,7 +149,7 @@ func printDetected(w io.Writer, r *secrets.Report, limit int) {
 	if len(r.Credentials) == 0 {
 		return
 	}
-	fmt.Fprint(w, "\npossible credentials in clear text:\n")
+	output.Heading(w, "\npossible credentials in clear text:")
 	for _, c := range r.Credentials {
 		fmt.Fprintf(w, "  %-8s %s %s: %d\n", c.Place, printable(c.Resource), c.Rule, c.Count)
 	}
@@ -179,7 +181,7 @@ func printPlaces(w io.Writer, r *secrets.Report) {
 		for i, place := range r.NotLookedAt {
 			places[i] = string(place)
 		}
-		output.Text(w, 2, "not scanned: "+strings.Join(places, ", "))
+		output.Lead(w, 2, output.Warning, "not scanned: ", strings.Join(places, ", "))
 	}
 	for _, prefix := range r.OtherPrefixes {
 		output.Text(w, 2, fmt.Sprintf("the control plane under %s was not scanned: --etcd-prefix does not include it", printable(prefix)))

@@ -131,7 +131,7 @@ func prunedResult(p *retention.Pruned) output.Result {
 		Routine: !p.DryRun,
 		Simple: func(w io.Writer) {
 			for _, row := range rows() {
-				output.Text(w, 13, fmt.Sprintf("%-12s %s: %s", row[0], row[1], row[3]))
+				output.Lead(w, 13, output.ToneOfChange(row[0]), fmt.Sprintf("%-12s ", row[0]), row[1]+": "+row[3])
 			}
 		},
 		Table: func() ([]string, [][]string) { return []string{"action", "name", "stored", "reason"}, rows() },

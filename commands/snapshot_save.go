@@ -338,10 +338,10 @@ func savedResult(o outcome) output.Result {
 		Routine: true,
 		Simple: func(w io.Writer) {
 			if o.saved.Unchanged {
-				output.Text(w, 2, fmt.Sprintf("Unchanged since backup %s, revision %d", m.Name, m.RevisionAfter))
+				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
 				return
 			}
-			output.Text(w, 2, fmt.Sprintf("Saved %s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, backupPath(o.target, m)))
+			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, backupPath(o.target, m)))
 			output.Text(w, 2, fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds)))
 			if o.pruned != nil {
 				fmt.Fprintf(w, "Pruned %d of %s\n", countDeleted(o.pruned), output.Count(len(o.pruned.Decisions), "backup"))

@@ -20,14 +20,14 @@ type stream[T any] struct {
 	// optional are the columns that a narrow terminal omits, the least important first.
 	optional []string
 	row      func(T) []string
-	patches  bool // the text consists of unified diffs
+	paint    func(io.Writer, string) // writes the text in colours; may be nil
 }
 
 func (s stream[T]) print(a *app.App) error {
 	if a.Format == output.Table || a.Format == output.Simple && (s.text == nil || a.Wide()) {
 		return s.table(a)
 	}
-	w := bufio.NewWriter(a.Out)
+	w := bufio.NewWriter(a.Stream())
 	var err error
 	switch a.Format {
 	case output.JSON:
@@ -43,9 +43,8 @@ func (s stream[T]) print(a *app.App) error {
 		})
 	default:
 		err = s.each(func(v T) error {
-			if s.patches && a.OutTTY {
-				paintPatch(a.Screen(a.Out), s.text(v)+"\n")
-				return nil
+			if s.paint != nil && a.Color() {
+				return a.Print(output.Result{Simple: func(w io.Writer) { s.paint(w, s.text(v)+"\n") }})
 			}
 			_, err := fmt.Fprintln(w, s.text(v))
 			return err

@@ -5,11 +5,11 @@ import "github.com/spf13/cobra"
 // welcome is the output of etcdkit without arguments.
 const welcome = `etcdkit backs up, checks and repairs etcd clusters.
 
-  etcdkit health                             check the cluster and show what to do
-  etcdkit snapshot save s3://bucket/etcd/    save and verify a backup
-  etcdkit snapshot restore SOURCE            restore a member from a backup
-  etcdkit secrets scan                       find unencrypted Kubernetes Secrets
-  etcdkit disk check DIR                     check whether a disk is fast enough
+  etcdkit health                           check the cluster and show what to do
+  etcdkit snapshot save s3://bucket/etcd/  save and verify a backup
+  etcdkit snapshot restore SOURCE          restore a member from a backup
+  etcdkit secrets scan                     find unencrypted Kubernetes Secrets
+  etcdkit disk check DIR                   check whether a disk is fast enough
 
 It includes all commands of etcdctl and etcdutl, and replaces each of them when
 called by its name.

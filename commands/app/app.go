@@ -5,6 +5,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -311,18 +312,38 @@ func (a *App) Screen(w io.Writer) io.Writer {
 	return w
 }
 
+// Stream returns standard output for a result that is written while it is read. On a terminal, JSON and YAML have colours.
+func (a *App) Stream() io.Writer { return a.Format.Document(a.Screen(a.Out)) }
+
+// PrintHelp writes a help page, which has a limited width in a pipe, too.
+func (a *App) PrintHelp(page string) error {
+	screen := output.Screen(a.Out, cmp.Or(a.Width, HelpWidth))
+	if a.Color() {
+		screen = output.Colored(screen)
+	}
+	return output.HelpPage(screen, page)
+}
+
 // Wide reports whether --write-out is wide.
 func (a *App) Wide() bool { return a.allColumns }
 
 // Color reports whether text on standard output may be coloured.
 func (a *App) Color() bool {
-	switch a.Global.Color {
+	switch a.colorMode() {
 	case config.ColorAlways:
 		return true
 	case config.ColorNever:
 		return false
 	}
 	return a.Env.Color()
+}
+
+// colorMode returns the value of --color. Help pages and usage errors come before variables have set the flags.
+func (a *App) colorMode() string {
+	if !a.ran && a.Global.Color == "auto" {
+		return a.Getenv("ETCDKIT_COLOR")
+	}
+	return a.Global.Color
 }
 
 // Note prints information on standard error. --quiet hides it.
@@ -353,19 +374,18 @@ func (a *App) tell(kind, text string) {
 		return
 	}
 	var message strings.Builder
-	output.Advice(output.Screen(&message, a.ErrWidth), label, text)
-	tone := map[string]output.Tone{"error: ": output.Bad, "warning: ": output.Warning, "hint: ": output.Advised}[kind]
-	label = strings.TrimSpace(label)
-	if tone == output.Neutral || !a.errColor() || !strings.HasPrefix(message.String(), label) {
-		_, _ = io.WriteString(a.Err, message.String())
-		return
+	screen := output.Screen(&message, a.ErrWidth)
+	if a.errColor() {
+		screen = output.Colored(screen)
 	}
-	output.PaintStart(a.Err, tone, len(label), message.String())
+	tone := map[string]output.Tone{"error: ": output.Bad, "warning: ": output.Warning, "hint: ": output.Advised}[kind]
+	output.Message(screen, tone, label, text)
+	output.Raw(a.Err, message.String()) // Message has made the text printable
 }
 
 // errColor reports whether messages on standard error may be coloured: only on a terminal.
 func (a *App) errColor() bool {
-	color := a.Global.Color
+	color := a.colorMode()
 	return a.Live && color != config.ColorNever && (color == config.ColorAlways || a.Getenv("NO_COLOR") == "")
 }
 

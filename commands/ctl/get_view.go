@@ -66,7 +66,7 @@ type getView struct {
 var errNoKey = cli.Verdict(errors.New("no key matches"))
 
 func newGetView(t *tree, opts getOptions) *getView {
-	g := &getView{out: bufio.NewWriterSize(t.Out, 64<<10), exitMissing: opts.exitMissing}
+	g := &getView{out: bufio.NewWriterSize(t.Stream(), 64<<10), exitMissing: opts.exitMissing}
 	g.form = func() (rangeWriter, error) { return rangeForm(t, opts, g.out) }
 	return g
 }

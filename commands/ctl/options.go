@@ -26,9 +26,8 @@ func newOptionsCmd(t *tree) *cobra.Command {
 				return err
 			}
 			width := cmp.Or(t.Width, app.HelpWidth)
-			_, err := fmt.Fprintf(t.Out, "Flags of all commands:\n%s\nFlags of commands that work with a bucket:\n%s",
-				app.FlagUsages("options", global, width), bucketFlags(t.cmd.Root()).FlagUsagesWrapped(width))
-			return err
+			return t.PrintHelp(fmt.Sprintf("Flags of all commands:\n%s\nFlags of commands that work with a bucket:\n%s",
+				app.FlagUsages("options", global, width), bucketFlags(t.cmd.Root()).FlagUsagesWrapped(width)))
 		}),
 	}
 	if !t.upstream() {

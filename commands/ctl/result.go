@@ -28,7 +28,7 @@ type result struct {
 
 // print shows r on standard output in the format asked for.
 func (t *tree) print(r result) error {
-	if !t.upstream() && r.table != nil && t.Color() {
+	if !t.upstream() && t.Color() {
 		return t.printTo(t.Out, r) // colours bypass the guard of the terminal, so nothing may wait in a buffer
 	}
 	out := bufio.NewWriter(t.Out)

@@ -38,8 +38,12 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
 	return t.print(output.Result{
-		JSON:   map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases},
-		Simple: func(w io.Writer) { printPlan(w, plan, files) },
+		JSON: map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases},
+		Simple: func(w io.Writer) {
+			var script strings.Builder
+			printPlan(&script, plan, files)
+			output.Commands(w, strings.TrimSuffix(script.String(), "\n"))
+		},
 	})
 }
 

@@ -91,12 +91,12 @@ func list(all []string) []string { return append([]string{}, all...) }
 func (v restoredView) simple(w io.Writer) {
 	row := func(name, format string, args ...any) {
 		text, commands, _ := strings.Cut(fmt.Sprintf("%-9s "+format, append([]any{name}, args...)...), "\n")
-		output.Text(w, 10, text)
+		output.Lead(w, 10, output.Strong, name, text[len(name):])
 		if commands != "" { // never broken, so that they can be copied
-			fmt.Fprintln(w, commands)
+			output.Commands(w, commands)
 		}
 	}
-	output.Text(w, 2, fmt.Sprintf("Restored %s to %s", v.Source, v.start.DataDir))
+	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
 	row("member", "%s, ID %s, cluster %s, token %s", v.Name, v.MemberID, v.ClusterID, v.Token)
 	if v.BumpedBy > 0 {
 		row("revision", "%d, bumped by %s from %d; older revisions are compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)

@@ -14,7 +14,9 @@ const (
 	Good         // green
 	Warning      // yellow
 	Bad          // red
-	Advised      // cyan, for next steps
+	Advised      // cyan, for what a person can type: commands, flags and names of fields
+	Strong       // bold, for headings
+	Faint        // for remarks
 )
 
 // ToneOf returns the tone of a verdict or a state, such as "healthy" or "no answer".
@@ -28,9 +30,22 @@ func ToneOf(state string) Tone {
 		"pending", "terminating", "containercreating", "podinitializing":
 		return Warning
 	case "critical", "unhealthy", "bad", "not ready", "no answer", "differ", "failed", "damaged", "plain", "slow", "not met",
-		"nospace", "corrupt", "false",
+		"gap", "nospace", "corrupt", "false",
 		"error", "evicted", "oomkilled", "notready", "lost", "crashloopbackoff", "imagepullbackoff", "errimagepull",
 		"invalidimagename", "createcontainerconfigerror", "createcontainererror", "runcontainererror":
+		return Bad
+	}
+	return Neutral
+}
+
+// ToneOfChange returns the tone of what happens to a key, an object or a backup.
+func ToneOfChange(change string) Tone {
+	switch strings.TrimSpace(change) {
+	case "added", "created", "keep":
+		return Good
+	case "changed", "updated", "modified":
+		return Warning
+	case "removed", "deleted", "would delete":
 		return Bad
 	}
 	return Neutral
@@ -48,18 +63,13 @@ func State(w io.Writer, state string) { Paint(w, ToneOf(state), state) }
 
 // Paint writes text in the colour of a tone, if w shows colours.
 func Paint(w io.Writer, tone Tone, text string) {
-	if tone == Neutral || !screenOf(w).colors {
+	if tone == Neutral || text == "" || !screenOf(w).colors {
 		_, _ = io.WriteString(w, text)
 		return
 	}
 	Raw(w, tone.sequence())
 	_, _ = io.WriteString(w, text)
 	Raw(w, "\x1b[0m")
-}
-
-// PaintStart writes text at once, with its first bytes in the colour of a tone. The text must be printable.
-func PaintStart(w io.Writer, tone Tone, length int, text string) {
-	_, _ = io.WriteString(Unguarded(w), tone.sequence()+text[:length]+"\x1b[0m"+text[length:])
 }
 
 // sequence returns the control sequence that starts the colour.
@@ -73,6 +83,10 @@ func (t Tone) sequence() string {
 		return "\x1b[31m"
 	case Advised:
 		return "\x1b[36m"
+	case Strong:
+		return "\x1b[1m"
+	case Faint:
+		return "\x1b[2m"
 	case Neutral:
 	}
 	return "\x1b[39m"
@@ -93,11 +107,19 @@ func leadingState(line string) string {
 	return line[:end]
 }
 
-// isStateColumn reports whether the cells of a column are states.
-func isStateColumn(title string) bool {
-	switch strings.ToLower(title) {
-	case "status", "state", "result", "verdict", "severity", "health", "ok", "alarm", "role":
-		return true
+// toneOfCell returns the tone of a cell in the column with this title.
+func toneOfCell(title, cell string) Tone {
+	switch title, cell = strings.ToLower(title), strings.TrimSpace(cell); {
+	case title == "role" && cell == "leader", title == "is leader" && cell == "true":
+		return Strong
+	case title == "verified" && cell == "never":
+		return Warning
 	}
-	return false
+	switch title {
+	case "status", "state", "result", "verdict", "severity", "health", "ok", "alarm", "role":
+		return ToneOf(cell)
+	case "change", "action":
+		return ToneOfChange(cell)
+	}
+	return Neutral
 }

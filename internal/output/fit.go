@@ -97,14 +97,14 @@ func chosenCells(rows [][]string, kept []bool) [][]string {
 // above writes what every row has in common.
 func (f fitted) above(w io.Writer) {
 	if len(f.same) > 0 {
-		Text(w, 2, "same in every row: "+strings.Join(f.same, ", "))
+		Remark(w, "same in every row: "+strings.Join(f.same, ", "))
 	}
 }
 
 // below names the columns without room.
 func (f fitted) below(w io.Writer) {
 	if len(f.omitted) > 0 {
-		Text(w, 2, fmt.Sprintf("-w wide also shows: %s", strings.Join(f.omitted, ", ")))
+		Remark(w, fmt.Sprintf("-w wide also shows: %s", strings.Join(f.omitted, ", ")))
 	}
 }
 

@@ -79,7 +79,7 @@ func TestStatesAreColored(t *testing.T) {
 				t.Errorf("%s: no %q in %q", format, want, text)
 			}
 		}
-		if n := strings.Count(text, end); n != 3 {
+		if n := strings.Count(text, "\x1b[3"); n != 3 {
 			t.Errorf("%s: %d coloured words, want 3: %q", format, n, text)
 		}
 	}

@@ -135,7 +135,7 @@ func (r Result) columns(w io.Writer) {
 		if !narrow(widths(fitted.header, fitted.rows), fitted.header, room, narrowestText) {
 			header, rows = r.Brief()
 			writeColumns(w, header, rows, narrowest)
-			Text(w, 2, "-w wide shows everything")
+			Remark(w, "-w wide shows everything")
 			return
 		}
 	}
@@ -152,7 +152,7 @@ func (r Result) after(w io.Writer) {
 // printJSON writes one line, so that grep, wc and read work on it, and indents
 // it for a person at a terminal.
 func printJSON(w io.Writer, v any) error {
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(JSON.Document(w))
 	enc.SetEscapeHTML(false)
 	if IsScreen(w) {
 		enc.SetIndent("", "  ")
@@ -168,7 +168,7 @@ func printYAML(w io.Writer, v any) error {
 	if err != nil {
 		return fmt.Errorf("print yaml: %w", err)
 	}
-	_, err = w.Write(b)
+	_, err = YAML.Document(w).Write(b)
 	return err
 }
 

@@ -55,7 +55,7 @@ func (r *Rows) Flush() error {
 		if !first {
 			fmt.Fprintln(&text)
 		}
-		blocks(&text, r.header, rows)
+		text.blocks(r.header, rows)
 	default:
 		if first && !r.NoHeader {
 			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))

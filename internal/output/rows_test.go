@@ -103,7 +103,7 @@ func TestRowsShowStatesInColour(t *testing.T) {
 	if err := errors.Join(rows.Add([]string{"web", "CrashLoopBackOff"}), rows.Add([]string{"running", "Running"}), rows.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	if want := "NAME      STATUS\nweb       \x1b[31mCrashLoopBackOff\x1b[0m\nrunning   \x1b[32mRunning\x1b[0m\n"; strings.Join(strings.Fields(out.String()), " ") != strings.Join(strings.Fields(want), " ") {
+	if want := "\x1b[1mNAME\x1b[0m \x1b[1mSTATUS\x1b[0m\nweb       \x1b[31mCrashLoopBackOff\x1b[0m\nrunning   \x1b[32mRunning\x1b[0m\n"; strings.Join(strings.Fields(out.String()), " ") != strings.Join(strings.Fields(want), " ") {
 		t.Errorf("got %q", out.String())
 	}
 }

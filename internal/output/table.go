@@ -65,7 +65,9 @@ func writeColumns(w io.Writer, header []string, rows [][]string, least int, opti
 	fitted := fit(header, rows, optional, room, columnsWidth)
 	columns := widths(fitted.header, fitted.rows)
 	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room, least) {
-		blocks(w, header, rows)
+		var c canvas
+		c.blocks(header, rows)
+		c.flush(w)
 		return
 	}
 	fitted.above(w)
@@ -114,17 +116,20 @@ func narrow(columns []int, header []string, room, least int) bool {
 	return true
 }
 
-// line adds a row to c. Cells in a header's columns for states get their colour. What
+// line adds a row to c. Without a header, the row consists of the titles. What
 // follows a cell that is wider than its column begins on the next line, in its place.
 // The last cell is broken between its words if its column is narrower.
 func (c *canvas) line(columns []int, header, row []string) {
 	start := 0 // where the cell's column begins
 	for i, cell := range row {
-		isState := i < len(header) && isStateColumn(header[i])
+		tone := Strong
+		if i < len(header) {
+			tone = toneOfCell(header[i], cell)
+		}
 		if i == len(columns)-1 {
 			cell = strings.Join(Wrap(cell, columns[i], columns[i]), "\n"+strings.Repeat(" ", start))
 		}
-		c.cell(cell, isState)
+		c.paint(tone, cell)
 		if i == len(row)-1 {
 			break
 		}
@@ -142,9 +147,9 @@ func (c *canvas) line(columns []int, header, row []string) {
 	c.WriteByte('\n')
 }
 
-// blocks writes a row's cells one below the other. A row that has only its
+// blocks adds a row's cells one below the other. A row that has only its
 // first cell is a heading.
-func blocks(w io.Writer, header []string, rows [][]string) {
+func (c *canvas) blocks(header []string, rows [][]string) {
 	label := 0
 	for _, row := range rows {
 		for j, cell := range row[1:] {
@@ -156,15 +161,18 @@ func blocks(w io.Writer, header []string, rows [][]string) {
 	label = max(label, displaywidth.String(header[0])+len(":"))
 	for i, row := range rows {
 		if i > 0 {
-			fmt.Fprintln(w)
+			fmt.Fprintln(c)
 		}
 		if strings.Join(row[1:], "") == "" {
-			fmt.Fprintln(w, row[0])
+			c.paint(Strong, row[0])
+			fmt.Fprintln(c)
 			continue
 		}
 		for j, cell := range row {
 			if cell != "" {
-				fmt.Fprintf(w, "%-*s %s\n", label, strings.ToLower(header[j])+":", cell)
+				fmt.Fprintf(c, "%-*s ", label, strings.ToLower(header[j])+":")
+				c.paint(toneOfCell(header[j], cell), cell)
+				fmt.Fprintln(c)
 			}
 		}
 	}

@@ -12,7 +12,19 @@ import (
 // Text writes a line of words. On a narrow [Screen], it breaks the line between two words, and
 // indents the following lines by indent columns. The line is made [Printable]. A verdict or a severity at its beginning is coloured.
 func Text(w io.Writer, indent int, text string) {
-	text = Printable(text)
+	words := strings.TrimLeft(text, " ")
+	state := leadingState(words)
+	end := len(text) - len(words) + len(state)
+	Lead(w, indent, ToneOf(state), text[:end], text[end:])
+}
+
+// Remark is [Text] for a faint line about the output itself.
+func Remark(w io.Writer, text string) { Lead(w, 2, Faint, text, "") }
+
+// Lead is [Text] for a line whose beginning has this tone.
+func Lead(w io.Writer, indent int, tone Tone, lead, rest string) {
+	lead = Printable(lead)
+	text := lead + Printable(rest)
 	lines, room := []string{text}, roomOf(w)
 	if room > 2*indent && displaywidth.String(text) > room {
 		words := strings.TrimLeft(text, " ")
@@ -20,14 +32,20 @@ func Text(w io.Writer, indent int, text string) {
 		lines = Wrap(words, room-begin, room-indent)
 		lines[0] = text[:begin] + lines[0]
 	}
-	begin := len(lines[0]) - len(strings.TrimLeft(lines[0], " "))
-	state := leadingState(lines[0][begin:])
-	_, _ = io.WriteString(w, lines[0][:begin])
-	State(w, state)
-	_, _ = io.WriteString(w, lines[0][begin+len(state):]+"\n")
-	for _, line := range lines[1:] {
-		_, _ = io.WriteString(w, strings.Repeat(" ", indent)+line+"\n")
+	var c canvas
+	for i, line := range lines {
+		if i > 0 {
+			line = strings.Repeat(" ", indent) + line
+		}
+		words := strings.TrimLeft(line, " ")
+		lead = strings.Trim(lead, " ")
+		n := min(len(lead), len(words))
+		c.WriteString(line[:len(line)-len(words)])
+		c.paint(tone, words[:n])
+		c.WriteString(words[n:] + "\n")
+		lead = lead[n:]
 	}
+	c.flush(w)
 }
 
 // Wrap breaks text between words into a first line and others of these widths, in columns of
@@ -54,18 +72,21 @@ func Wrap(text string, first, others int) []string {
 // Advice writes a next step below what it is about (see package hint). label comes before its
 // first line. Sentences are broken between words. A command has a line of its own that is never
 // broken, however narrow the terminal is, so that it can be copied.
-func Advice(w io.Writer, label, text string) {
+func Advice(w io.Writer, label, text string) { Message(w, Strong, label, text) }
+
+// Message is [Advice] with a label in this tone.
+func Message(w io.Writer, tone Tone, label, text string) {
 	begin := len(label) - len(strings.TrimLeft(label, " "))
 	margin := strings.Repeat(" ", begin)
 	for line := range strings.SplitSeq(text, "\n") {
 		switch {
 		case !hint.IsCommand(line):
-			Text(w, begin+len(hint.Indent), label+line)
+			Lead(w, begin+len(hint.Indent), tone, label, line)
 		case label != margin: // no explanation comes before the command
-			_, _ = io.WriteString(w, strings.TrimRight(label, " ")+"\n")
+			Lead(w, begin, tone, strings.TrimRight(label, " "), "")
 			fallthrough
 		default:
-			_, _ = io.WriteString(w, margin+Printable(line)+"\n")
+			Commands(w, margin+Printable(line))
 		}
 		label = margin
 	}
