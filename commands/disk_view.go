@@ -15,7 +15,9 @@ import (
 
 // printDisk shows a report in words.
 func printDisk(w io.Writer, r *disk.Report) {
-	fmt.Fprintf(w, "%s\n%s\n\n", r.Path, placeWords(r.Filesystem))
+	output.Heading(w, r.Path)
+	output.Lead(w, 0, output.Neutral, "", placeWords(r.Filesystem))
+	fmt.Fprintln(w)
 	if r.Fsync.Count > 0 {
 		printSyncs(w, r)
 	}

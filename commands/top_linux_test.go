@@ -27,7 +27,6 @@ func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	given := servers.Members[2]
-	// A request to a member that is killed meanwhile takes the whole timeout.
 	cmd := program(t, "etcdkit", given.Endpoint, "top --interval 500ms --command-timeout 10s")
 	term := pty.Start(t, 80, cmd)
 	shows(t, term, "3 of 3 voters alive")

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,6 +81,9 @@ func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *boo
 	if err != nil {
 		return err
 	}
+	if *cluster && !t.forScripts() {
+slices.Sort(targets)
+}
 	all := make([]endpointStatus, len(targets))
 	errs, err := t.visit(ctx, c, targets, func(ctx context.Context, i int, client *clientv3.Client) error {
 		resp, err := client.Status(ctx, targets[i])

@@ -16,6 +16,7 @@ import (
 // Data is what was measured. A part that is nil has not been measured yet.
 type Data struct {
 	Endpoints string // that the caller named
+	Context   string // of the configuration file, "" without one
 	Tick      *live.Tick
 	Last      *live.Tick    // the last one in which a member answered
 	Silence   time.Duration // since the last measurement, if the next one is late; since Last if nobody answers
@@ -189,6 +190,9 @@ func dimmed(items []item) []item {
 func (d Data) summary() []line {
 	t, c := d.Tick, d.Tick.Cluster
 	verdict := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}
+	if d.Context != "" {
+		verdict = append(verdict, piece{text: "   context "}, styled(d.Context, strong))
+	}
 	switch {
 	case d.silent():
 		return []line{
@@ -273,8 +277,8 @@ func growth(t *live.Tick) line {
 	switch {
 	case t.RefusesWrites():
 		return line{styled("quota used up, writes refused", bad)}
-	case g.BytesPerSecond == 0:
-		return nil
+	case g.BytesPerSecond == 0: // keeps its place, so that the lines below do not move
+		return text("no growth seen")
 	case g.BytesPerSecond < 0:
 		return text("shrinking by " + speed)
 	case g.QuotaSeconds == nil:
@@ -367,7 +371,7 @@ func helpLines() (all []line) {
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
 		{"Enter", "show everything about the selected row; Esc closes it"},
 		{"space", "pause all panels, or continue"},
-		{"s, S", "sort by the next or the previous column: the members if one is selected"},
+		{"s, S", "sort the list of the selected row by the next or the previous column"},
 		{"/", "show only rows that contain a text"},
 		{"Esc", "show all rows again, in their own order"},
 		{"g", "group writers by resource, namespace, field manager or object"},

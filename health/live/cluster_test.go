@@ -163,3 +163,31 @@ func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// killingClient kills its member just before a read.
+type killingClient struct {
+	health.Client
+	kill func()
+}
+
+func (c killingClient) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	c.kill()
+	return c.Client.Get(ctx, key, opts...)
+}
+
+func TestAMemberThatDiesDuringAMeasurementDoesNotDelayIt(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	doors := healthtest.Doors()
+	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		client, err := healthtest.Doors().Dial(ctx, endpoint)
+		return killingClient{client, servers.Members[0].Kill}, err
+	}
+	m := &live.Monitor{Doors: doors, Endpoints: servers.Endpoints(), Patience: time.Second, Options: health.Options{Timeout: time.Hour}}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	done := errors.New("measured")
+	if err := m.Run(ctx, time.Second, func(*live.Tick) error { return done }); !errors.Is(err, done) {
+		t.Error(err)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -39,6 +40,7 @@ type pulse struct {
 	took       time.Duration // to connect and read the status, the last time
 	pinged     time.Time     // start of the ping in progress
 	leaderless bool          // according to the last status
+	refusal    error         // of the last ping, if nothing listened
 }
 
 // pulseOf returns the pulse of an endpoint, and how long a ping may take. The patience grows with the time that
@@ -75,7 +77,7 @@ func (w *watchdog) update(endpoint string, change func(*pulse)) {
 func (w *watchdog) noteStatus(endpoint string, dialed time.Time, status *clientv3.StatusResponse) {
 	w.update(endpoint, func(p *pulse) {
 		p.took, p.leaderless = time.Since(dialed), status != nil && status.Leader == 0
-		w.latest = p.took
+		w.latest, p.refusal = p.took, nil
 	})
 }
 
@@ -85,7 +87,7 @@ func (w *watchdog) startPing(endpoint string) {
 		if !p.pinged.IsZero() {
 			return
 		}
-		p.pinged = time.Now()
+		p.pinged, p.refusal = time.Now(), nil
 		w.background(func(ctx context.Context) {
 			for ended := false; !ended; {
 				ended = w.ping(ctx, endpoint) || ctx.Err() != nil
@@ -110,23 +112,28 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 		w.noteStatus(endpoint, dialed, status)
 		return true
 	}
+	if _, refused := errors.AsType[*etcd.NoConnectionError](err); refused || errors.Is(err, etcd.ErrConnectionRefused) {
+		w.update(endpoint, func(p *pulse) { p.refusal = err })
+	}
 	return time.Since(dialed) < w.least*3/2
 }
 
 // supervise waits for a reason to end a request, or until ctx ends.
 func (w *watchdog) supervise(ctx context.Context, endpoint string, needsLeader bool) error {
 	const looks = 10 // during the least patience
-	for since := time.Now(); sleep.For(ctx, w.least/looks) == nil; {
+	for since, pinged := time.Now(), false; sleep.For(ctx, w.least/looks) == nil; {
 		p, patience, err := w.state(endpoint)
 		switch {
 		case err != nil:
 			return err
+		case pinged && p.refusal != nil: // the member died during the request
+			return p.refusal
 		case time.Since(since) < patience/2:
 		case needsLeader && p.leaderless:
 			return rpctypes.ErrNoLeader
 		default:
 			w.startPing(endpoint)
-			since = time.Now()
+			since, pinged = time.Now(), true
 		}
 	}
 	return nil
