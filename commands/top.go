@@ -141,7 +141,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Terminal: terminal,
 		Interval: opts.interval,
 		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
-		Data:     top.Data{Endpoints: strings.Join(m.Endpoints, ", "), Context: a.Global.Context},
+		Data:     top.Data{Endpoints: strings.Join(m.Endpoints, ", "), Context: a.Global.ContextInUse()},
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
 			return m.Run(ctx, opts.interval, func(t *live.Tick) error {
 				adviseNext(a, t)

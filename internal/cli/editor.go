@@ -4,6 +4,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"sync/atomic"
 
 	"golang.org/x/term"
 )
@@ -16,8 +17,9 @@ type Editor interface {
 
 type editor struct {
 	*term.Terminal
-	restore func() error
-	rest    string // of the last line
+	restore   func() error
+	rest      string      // of the last line
+	prompting atomic.Bool // the cursor is behind a prompt
 }
 
 // openEditor opens an editor on the terminal of the standard streams.
@@ -50,10 +52,12 @@ func openEditor(prompt string) (Editor, error) {
 
 func (e *editor) Read(p []byte) (int, error) {
 	if e.rest == "" {
+		e.prompting.Store(true)
 		line, err := e.ReadLine()
 		if err != nil {
 			return 0, err
 		}
+		e.prompting.Store(false)
 		e.rest = line + "\n"
 	}
 	n := copy(p, e.rest)
@@ -61,5 +65,10 @@ func (e *editor) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close gives the terminal its settings back.
-func (e *editor) Close() error { return e.restore() }
+// Close ends an unfinished line, and gives the terminal its settings back.
+func (e *editor) Close() error {
+	if e.prompting.Load() {
+		_, _ = io.WriteString(os.Stdout, "\n")
+	}
+	return e.restore()
+}
