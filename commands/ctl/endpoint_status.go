@@ -82,8 +82,8 @@ func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *boo
 		return err
 	}
 	if *cluster && !t.forScripts() {
-slices.Sort(targets)
-}
+		slices.Sort(targets)
+	}
 	all := make([]endpointStatus, len(targets))
 	errs, err := t.visit(ctx, c, targets, func(ctx context.Context, i int, client *clientv3.Client) error {
 		resp, err := client.Status(ctx, targets[i])

@@ -20,8 +20,8 @@ type Load struct {
 	Leases      Leases   `json:"leases"`
 	// Operations are sorted by the number of slow ones.
 	Operations []Operation `json:"operations"`
-	// SilentSince is the time of the first measurement in a row without an answer.
-	SilentSince *time.Time `json:"silentSince,omitempty"`
+	// SilentSince is the time of the first measurement in a row without an answer; null if the member answers.
+	SilentSince *time.Time `json:"silentSince"`
 
 	// Fsync and Commit are the p99 in seconds at each tick of the last Window, NaN without events.
 	Fsync  []float64 `json:"-"`

@@ -51,7 +51,7 @@ func Picture(lines []string, columns int) string {
 	const width, height, margin = 8.4, 18, 12
 	colours := map[string]string{
 		"1": `fill="#fff" font-weight="bold"`, "2": `fill="#8b949e"`, "7": `fill="#58a6ff" font-weight="bold"`,
-		"32": `fill="#3fb950"`, "33": `fill="#d29922"`, "1;31": `fill="#f85149" font-weight="bold"`,
+		"32": `fill="#3fb950"`, "33": `fill="#d29922"`, "36": `fill="#39c5cf"`, "1;31": `fill="#f85149" font-weight="bold"`,
 	}
 	var b strings.Builder
 	w, h := float64(columns)*width+2*margin, len(lines)*height+2*margin
