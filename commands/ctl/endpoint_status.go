@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -79,6 +80,9 @@ func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *boo
 	c, targets, err := t.looking(ctx, args, cluster)
 	if err != nil {
 		return err
+	}
+	if *cluster && !t.forScripts() {
+		slices.Sort(targets)
 	}
 	all := make([]endpointStatus, len(targets))
 	errs, err := t.visit(ctx, c, targets, func(ctx context.Context, i int, client *clientv3.Client) error {
