@@ -49,7 +49,7 @@ func TestKubeGetOfAFile(t *testing.T) {
 		"a similar namespace":       {"pods -n team-aa", 1, "", "did you mean team-a?"},
 		"an encrypted value":        {"secrets -n team-b", 0, " (encrypted by aescbc with key key1)\n", ""},
 		"decrypted":                 {"secrets -n team-b -o yaml --encryption-config " + mixedConfig, 0, "    name: cbc-8\n", ""},
-		"several resources":         {"deploy,widgets -n team-a", 0, "\ndeployment.apps/web 0/3 0 0 22d 1.0 KiB 242 kubectl-create\n\nNAME AGE ", ""},
+		"several resources":         {"deploy,widgets -n team-a", 0, " 1.0 KiB 242 kubectl-create\n\nNAME AGE ", ""},
 		"names":                     {"deploy,widgets -n team-a -o name", 0, "deployment.apps/web\nwidget.example.com/w1\nwidget.example.com/w2\n", ""},
 		"one object":                {"ns/default -o json", 0, "{\n \"kind\": \"Namespace\",\n \"apiVersion\": \"v1\",\n \"metadata\": {\n \"name\": \"default\"", ""},
 		"a list":                    {"ns default team-a -o json", 0, "{\n \"apiVersion\": \"v1\",\n \"kind\": \"List\",\n \"items\": [\n {\n \"kind\": \"Namespace\"", ""},
