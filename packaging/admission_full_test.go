@@ -37,6 +37,7 @@ func TestAnAPIServerAdmitsTheJobs(t *testing.T) {
 	c := kubetest.Start(t, "--admission-control-config-file="+config)
 	c.Kubectl(t, "create namespace unlabelled", "")
 	for _, name := range overlays() {
+		c.Kubectl(t, "apply -k "+filepath.Join(folders, "namespace"), "")
 		c.Kubectl(t, "apply --warnings-as-errors -k "+filepath.Join(folders, name), "")
 		c.Kubectl(t, "wait --for=create --timeout=90s serviceaccount/default -n unlabelled", "")
 		c.Kubectl(t, "wait --for=create --timeout=90s serviceaccount/default -n etcdkit", "")

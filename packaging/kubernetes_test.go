@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -40,6 +41,15 @@ type pod struct {
 		RunAsUser      int                   `yaml:"runAsUser"`
 		SeccompProfile struct{ Type string } `yaml:"seccompProfile"`
 	} `yaml:"securityContext"`
+	Affinity struct {
+		Node struct {
+			Required struct {
+				Terms []struct {
+					Match []struct{ Key string } `yaml:"matchExpressions"`
+				} `yaml:"nodeSelectorTerms"`
+			} `yaml:"requiredDuringSchedulingIgnoredDuringExecution"`
+		} `yaml:"nodeAffinity"`
+	}
 	Containers []container
 	Volumes    []struct {
 		Name     string
@@ -96,40 +106,97 @@ func TestJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 	}
 }
 
-// overlays returns the folders that a user applies. withArchive makes the last one.
+// overlays returns the folders that a user applies. withArchive makes those that end with -archive.
 func overlays() []string {
-	return []string{"kubeadm", "k3s", "rke2", "talos", "openshift", "disk", "with-archive"}
+	names := []string{"disk"}
+	for _, name := range []string{"kubeadm", "k3s", "rke2", "talos", "openshift"} {
+		names = append(names, name, name+"-archive")
+	}
+	return names
 }
 
-// withArchive copies the folders of manifests, and adds with-archive: the one of kubeadm
-// with the archive, as a user combines them.
+// withArchive copies the folders of manifests. As the guide says, it sets a version, and adds
+// the archive to a copy of each distribution.
 func withArchive(t *testing.T) string {
 	t.Helper()
 	folders := t.TempDir()
 	fail(t, os.CopyFS(folders, os.DirFS("kubernetes")))
-	added := filepath.Join(folders, "with-archive")
-	fail(t, os.Mkdir(added, 0o755))
-	text := "resources: [../kubeadm]\ncomponents: [../archive]\n"
-	fail(t, os.WriteFile(filepath.Join(added, "kustomization.yaml"), []byte(text), 0o644))
+	base := filepath.Join(folders, "base/kustomization.yaml")
+	fail(t, os.WriteFile(base, []byte(strings.Replace(read(t, base), "newTag: latest", "newTag: v1.2.3", 1)), 0o644))
+	for _, name := range overlays() {
+		if distribution, ok := strings.CutSuffix(name, "-archive"); ok {
+			fail(t, os.CopyFS(filepath.Join(folders, name), os.DirFS("kubernetes/"+distribution)))
+			file := filepath.Join(folders, name, "kustomization.yaml")
+			fail(t, os.WriteFile(file, []byte(read(t, file)+"components: [../archive]\n"), 0o644))
+		}
+	}
 	return folders
 }
 
-// The patches for each distribution must keep the rules, too. Kustomize warns of deprecated fields.
+// buildOverlay returns the objects of a folder. Kustomize warns of deprecated fields.
+func buildOverlay(t *testing.T, kustomize, folder string) []manifest {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), kustomize, "build", folder)
+	var warnings strings.Builder
+	cmd.Stderr = &warnings
+	out, err := cmd.Output()
+	if err != nil || warnings.Len() > 0 {
+		t.Fatalf("%v\n%s", err, warnings.String())
+	}
+	return manifests(t, string(out))
+}
+
+// runsOn reports whether the pod can run on a node that has only this role.
+func (p pod) runsOn(role string) bool {
+	terms := p.Affinity.Node.Required.Terms
+	for _, term := range terms {
+		if len(term.Match) == 1 && term.Match[0].Key == "node-role.kubernetes.io/"+role {
+			return true
+		}
+	}
+	return len(terms) == 0
+}
+
+func TestJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
+	t.Parallel()
+	kustomize, folders := tool(t, "kustomize"), withArchive(t)
+	for name, role := range map[string]string{"kubeadm": "control-plane", "talos": "control-plane", "k3s": "etcd", "rke2": "etcd", "openshift": "master"} {
+		pods := map[string]pod{}
+		for _, m := range buildOverlay(t, kustomize, filepath.Join(folders, name+"-archive")) {
+			switch m.Kind {
+			case "CronJob":
+				pods[m.Metadata.Name] = m.Spec.JobTemplate.Spec.Template.Spec
+			case "Deployment":
+				pods[m.Metadata.Name] = m.Spec.Template.Spec
+			}
+		}
+		for job, p := range pods {
+			if p.runsOn("worker") || p.HostNetwork && (!p.runsOn(role) || role == "etcd" && p.runsOn("control-plane")) {
+				t.Errorf("%s: %s runs on the wrong nodes: %+v", name, job, p.Affinity)
+			}
+			args := p.Containers[0].Args
+			if i := slices.Index(args, "--metrics-file"); i >= 0 &&
+				!strings.Contains(read(t, "prometheus/rules.yaml"), "?"+strings.Replace(filepath.Base(args[i+1]), ".", "[.]", 1)) {
+				t.Errorf("%s: the alerts do not know that %s moves between nodes", name, args[i+1])
+			}
+		}
+		backup, archive := pods["etcd-backup"], pods["etcd-archive"]
+		archive.Containers[0].Args = backup.Containers[0].Args
+		if !reflect.DeepEqual(archive, backup) {
+			t.Errorf("%s: the pods of the archive and the backup differ:\n%+v\n%+v", name, archive, backup)
+		}
+	}
+}
+
+// The patches for each distribution must keep the rules, too.
 func TestKustomizedJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 	t.Parallel()
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)
 	for _, name := range overlays() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cmd := exec.CommandContext(t.Context(), kustomize, "build", filepath.Join(folders, name))
-			var warnings strings.Builder
-			cmd.Stderr = &warnings
-			out, err := cmd.Output()
-			if err != nil || warnings.Len() > 0 {
-				t.Fatalf("%v\n%s", err, warnings.String())
-			}
 			checked, privileged := 0, false
-			for _, m := range manifests(t, string(out)) {
+			for _, m := range buildOverlay(t, kustomize, filepath.Join(folders, name)) {
 				checked += checkJob(t, m.Metadata.Name, m)
 				if m.Kind == "Namespace" {
 					privileged = m.Metadata.Labels["pod-security.kubernetes.io/enforce"] == "privileged"
@@ -137,8 +204,9 @@ func TestKustomizedJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 					t.Errorf("%s %s is in namespace %q", m.Kind, m.Metadata.Name, m.Metadata.Namespace)
 				}
 			}
-			if checked == 0 || !privileged {
-				t.Errorf("%d jobs in a namespace that admits them: %t", checked, privileged)
+			// Deleting the disk job must not delete the namespace of the other jobs.
+			if checked == 0 || privileged == (name == "disk") {
+				t.Errorf("%d jobs; contains a namespace that admits them: %t", checked, privileged)
 			}
 		})
 	}

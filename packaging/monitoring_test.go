@@ -25,6 +25,7 @@ type alertRules struct {
 
 type alertRule struct {
 	Alert       string
+	Record      string
 	Expr        string
 	For         string
 	Labels      struct{ Severity string }
@@ -43,7 +44,7 @@ func readAlerts(t *testing.T) []alertRule {
 	for _, group := range file.Groups {
 		all = append(all, group.Rules...)
 	}
-	return all
+	return slices.DeleteFunc(all, func(rule alertRule) bool { return rule.Record != "" })
 }
 
 func TestAlertsNameTheNextCommand(t *testing.T) {
@@ -143,7 +144,10 @@ type dashboard struct {
 		Type    string
 		Title   string
 		GridPos struct{ X, Y, W, H int }
-		Targets []struct{ Expr string }
+		Targets []struct {
+			Expr    string
+			Instant bool
+		}
 	}
 }
 
@@ -151,6 +155,18 @@ func readDashboard(t *testing.T) (d dashboard) {
 	t.Helper()
 	fail(t, json.Unmarshal([]byte(read(t, "grafana/etcdkit.json")), &d))
 	return d
+}
+
+// A query over a range would still show HEALTHY for a machine that stopped reporting days ago.
+func TestTheDashboardShowsOnlyCurrentValuesAsCurrent(t *testing.T) {
+	t.Parallel()
+	for _, p := range readDashboard(t).Panels {
+		for _, target := range p.Targets {
+			if p.Type == "stat" && !target.Instant {
+				t.Errorf("%s can show an old value", p.Title)
+			}
+		}
+	}
 }
 
 func TestDashboardPanelsDoNotOverlap(t *testing.T) {

@@ -1,10 +1,25 @@
 # Alerts on the metrics files of etcdkit. docs/monitoring.md explains each alert.
 # Delete the group of a command that you do not run.
+#
+# Pods move between nodes, and leave their files (pod-*.prom) behind. Only the newest file of a
+# cluster counts. If you watch several clusters, give their machines the label cluster.
 groups:
   - name: etcdkit-backup
     rules:
+      - record: etcdkit:backup:pod_file_time
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-backup[.]prom"})
+
+      - record: etcdkit:backup:left_behind
+        expr: etcdkit:backup:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:backup:pod_file_time)
+
+      - record: etcdkit:backup:last_success # for pods, on any node
+        expr: >-
+          0 * etcdkit:backup:pod_file_time + on (cluster) group_left ()
+          max by (cluster) (etcdkit_backup_last_success_timestamp_seconds and etcdkit:backup:pod_file_time)
+          or etcdkit_backup_last_success_timestamp_seconds
+
       - alert: EtcdBackupFailed
-        expr: etcdkit_backup_success == 0
+        expr: etcdkit_backup_success == 0 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
         annotations:
           summary: The last backup of etcd on {{ $labels.instance }} failed
@@ -13,7 +28,7 @@ groups:
               etcdkit snapshot save @main --cluster
 
       - alert: EtcdBackupNeverSucceeded
-        expr: etcdkit_backup_success == 0 unless etcdkit_backup_last_success_timestamp_seconds
+        expr: etcdkit_backup_success == 0 unless etcdkit:backup:last_success unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: critical}
         annotations:
           summary: No backup of etcd on {{ $labels.instance }} has succeeded yet
@@ -23,13 +38,22 @@ groups:
               etcdkit snapshot save @main --cluster
 
       - alert: EtcdBackupTooOld
-        expr: time() - etcdkit_backup_last_success_timestamp_seconds > 26 * 3600
+        expr: time() - etcdkit:backup:last_success > 26 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: critical}
         annotations:
           summary: The last successful backup of etcd on {{ $labels.instance }} is {{ $value | humanizeDuration }} old
           description: |-
             Check that the timer is active (systemctl list-timers 'etcdkit-*'), then take a backup:
               etcdkit snapshot save @main --cluster
+
+      - alert: EtcdBackupNotRun
+        expr: time() - etcdkit_backup_last_run_timestamp_seconds > 3 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has not tried a backup of etcd for {{ $value | humanizeDuration }}'
+          description: |-
+            The job does not start, is killed, or has an invalid configuration. Read its log, and check the configuration:
+              etcdkit config validate
 
       - alert: EtcdBackupMetricsMissing
         expr: absent(etcdkit_backup_success)
@@ -42,7 +66,7 @@ groups:
               etcdkit snapshot age @main --max 26h
 
       - alert: EtcdBackupWithoutQuorum
-        expr: etcdkit_backup_quorum == 0
+        expr: etcdkit_backup_quorum == 0 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
         annotations:
           summary: The last backup of etcd on {{ $labels.instance }} was taken without quorum
@@ -61,7 +85,7 @@ groups:
               etcdkit snapshot list @main
 
       - alert: EtcdBackupSlow
-        expr: etcdkit_backup_duration_seconds > 1800
+        expr: etcdkit_backup_duration_seconds > 1800 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
         annotations:
           summary: The last backup of etcd on {{ $labels.instance }} took {{ $value | humanizeDuration }}
@@ -103,14 +127,30 @@ groups:
 
   - name: etcdkit-archive
     rules:
+      - record: etcdkit:archive:pod_file_time
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-archive[.]prom"})
+
+      - record: etcdkit:archive:left_behind
+        expr: etcdkit:archive:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:archive:pod_file_time)
+
       - alert: EtcdArchiveBehind
-        expr: etcdkit_archive_lag_seconds > 300 and etcdkit_archive_active == 1
+        expr: etcdkit_archive_lag_seconds > 300 and etcdkit_archive_active == 1 unless time() - etcdkit_archive_updated_timestamp_seconds > 600
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: The archive that {{ $labels.instance }} writes is {{ $value | humanizeDuration }} behind
           description: |-
             If the cluster is lost now, the changes of this time are lost, too. Test the access to the store:
+              etcdkit snapshot check-store @main
+
+      - alert: EtcdArchiveNotStarted
+        expr: etcdkit_archive_active == 1 unless etcdkit_archive_lag_seconds unless time() - etcdkit_archive_updated_timestamp_seconds > 600
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: The archive that {{ $labels.instance }} writes has stored no changes yet
+          description: |-
+            Read the errors of the run (journalctl -u etcdkit-archive), and test the access to the store:
               etcdkit snapshot check-store @main
 
       - alert: EtcdArchiveGap
@@ -123,8 +163,8 @@ groups:
               etcdkit snapshot list @main
 
       - alert: EtcdArchiveInactive
-        # If you archive several clusters, give their machines the label cluster.
-        expr: max by (cluster) (etcdkit_archive_active) == 0
+        # The file of a killed run still says that the run is active.
+        expr: max by (cluster) (0 * (time() - etcdkit_archive_updated_timestamp_seconds > 600) or etcdkit_archive_active) == 0
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -135,7 +175,7 @@ groups:
               etcdkit health
 
       - alert: EtcdArchiveStopped
-        expr: time() - etcdkit_archive_updated_timestamp_seconds > 600
+        expr: time() - etcdkit_archive_updated_timestamp_seconds > 600 unless on (cluster, instance) etcdkit:archive:left_behind
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} no longer archives etcd"
@@ -196,8 +236,20 @@ groups:
 
   - name: etcdkit-secrets
     rules:
+      - record: etcdkit:secrets:pod_file_time
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-secrets[.]prom"})
+
+      - record: etcdkit:secrets:left_behind
+        expr: etcdkit:secrets:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:secrets:pod_file_time)
+
+      - record: etcdkit:secrets:last_success # for pods, on any node
+        expr: >-
+          0 * etcdkit:secrets:pod_file_time + on (cluster) group_left ()
+          max by (cluster) (etcdkit_secrets_last_success_timestamp_seconds and etcdkit:secrets:pod_file_time)
+          or etcdkit_secrets_last_success_timestamp_seconds
+
       - alert: EtcdSecretsInClearText
-        expr: etcdkit_secrets_hits > 0
+        expr: etcdkit_secrets_hits > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: critical}
         annotations:
           summary: etcd of {{ $labels.instance }} stores {{ $value }} Secrets that are not encrypted as required
@@ -206,7 +258,7 @@ groups:
               etcdkit secrets scan
 
       - alert: EtcdSecretsNotDecryptable
-        expr: etcdkit_secrets_unopened > 0
+        expr: etcdkit_secrets_unopened > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} values in etcd of {{ $labels.instance }} could not be decrypted'
@@ -215,7 +267,7 @@ groups:
               etcdkit secrets scan --decrypt-check
 
       - alert: EtcdCredentialsInClearText
-        expr: sum by (instance, resource, rule) (etcdkit_secrets_credentials) > 0
+        expr: sum without (place) (etcdkit_secrets_credentials) > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.resource }} in etcd of {{ $labels.instance }} contain possible credentials ({{ $labels.rule }})'
@@ -224,17 +276,20 @@ groups:
               etcdkit secrets scan --detect
 
       - alert: EtcdSecretsOldKey
-        expr: sum by (instance, resource, provider, key) (etcdkit_secrets_objects{place="live", state="stale"}) > 0
+        # Without the label instance, the day does not begin again when a pod moves.
+        expr: >-
+          max by (cluster, resource, provider, key)
+          (etcdkit_secrets_objects{place="live", state="stale"} > 0 unless on (cluster, instance) etcdkit:secrets:left_behind)
         for: 1d
         labels: {severity: info}
         annotations:
-          summary: '{{ $value }} {{ $labels.resource }} in etcd of {{ $labels.instance }} still need the old key {{ $labels.key }}'
+          summary: '{{ $value }} {{ $labels.resource }} in etcd{{ with $labels.cluster }} of cluster {{ . }}{{ end }} still need the old key {{ $labels.key }}'
           description: |-
             Rewrite these objects before you remove the key from the encryption configuration. Show them:
               etcdkit secrets scan --fail-on stale@live
 
       - alert: EtcdSecretsScanFailed
-        expr: etcdkit_secrets_success == 0
+        expr: etcdkit_secrets_success == 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}
         annotations:
           summary: The last scan for unencrypted Secrets on {{ $labels.instance }} is incomplete
@@ -243,7 +298,7 @@ groups:
               etcdkit secrets scan
 
       - alert: EtcdSecretsNotScanned
-        expr: time() - etcdkit_secrets_last_success_timestamp_seconds > 3 * 86400
+        expr: time() - etcdkit:secrets:last_success > 3 * 86400 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}
         annotations:
           summary: The last complete scan for unencrypted Secrets on {{ $labels.instance }} is {{ $value | humanizeDuration }} old

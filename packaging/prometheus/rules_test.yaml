@@ -257,3 +257,108 @@ tests:
           - {labels: '{alertname="EtcdSecretsNotScanned"}', value: 1}
           - {labels: '{alertname="EtcdSecretsOldKey"}', value: 1}
           - {labels: '{alertname="EtcdSecretsScanFailed"}', value: 1}
+
+  - name: the backup pod moves from cp1 to cp2, then fails on cp3, then no longer starts
+    interval: 1h
+    input_series:
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="/var/lib/etcdkit/pod-backup.prom"}', values: '-400000x30'}
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '0x30'}
+      - {series: 'etcdkit_backup_quorum{instance="cp1"}', values: '0x30'}
+      - {series: 'etcdkit_backup_duration_seconds{instance="cp1"}', values: '2400x30'}
+      - {series: 'etcdkit_backup_last_run_timestamp_seconds{instance="cp1"}', values: '-400000x30'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="cp1"}', values: '-500000x30'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="/var/lib/etcdkit/pod-backup.prom"}', values: '0x30'}
+      - {series: 'etcdkit_backup_success{instance="cp2"}', values: '1x30'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="cp2"}', values: '0x30'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp3", file="/var/lib/etcdkit/pod-backup.prom"}', values: '_ 3600x29'}
+      - {series: 'etcdkit_backup_success{instance="cp3"}', values: '_ 0x29'}
+      - {series: 'etcdkit_backup_last_run_timestamp_seconds{instance="cp3"}', values: '_ 3600x29'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 0h, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="EtcdBackupFailed", instance="cp3"}', value: 1}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 27h
+        exp_samples:
+          - {labels: '{alertname="EtcdBackupFailed", instance="cp3"}', value: 1}
+          - {labels: '{alertname="EtcdBackupNotRun", instance="cp3"}', value: 1}
+          - {labels: '{alertname="EtcdBackupTooOld", instance="cp3"}', value: 1}
+
+  - name: a pod hides neither a timer nor another cluster
+    interval: 1h
+    input_series:
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="/var/lib/etcdkit/pod-backup.prom"}', values: '0'}
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="cp1"}', values: '0'}
+      - {series: 'node_textfile_mtime_seconds{instance="timer", file="/var/lib/etcdkit/backup.prom"}', values: '-400000'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="timer"}', values: '-400000'}
+      - {series: 'node_textfile_mtime_seconds{instance="other", cluster="b", file="/var/lib/etcdkit/pod-backup.prom"}', values: '-400000'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="other", cluster="b"}', values: '-400000'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 0h
+        exp_samples:
+          - {labels: '{alertname="EtcdBackupTooOld", instance="timer"}', value: 1}
+          - {labels: '{alertname="EtcdBackupTooOld", instance="other"}', value: 1}
+
+  - name: the scan moves to another node after the Secrets were encrypted
+    interval: 1h
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="/var/lib/etcdkit/pod-secrets.prom"}', values: '-400000x1'}
+      - {series: 'etcdkit_secrets_hits{instance="cp1"}', values: '3x1'}
+      - {series: 'etcdkit_secrets_success{instance="cp1"}', values: '0x1'}
+      - {series: 'etcdkit_secrets_last_success_timestamp_seconds{instance="cp1"}', values: '-400000x1'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="/var/lib/etcdkit/pod-secrets.prom"}', values: '0 3600'}
+      - {series: 'etcdkit_secrets_hits{instance="cp2"}', values: '0 1'}
+      - {series: 'etcdkit_secrets_last_success_timestamp_seconds{instance="cp2"}', values: '0 3600'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 0h, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="EtcdSecretsInClearText", instance="cp2"}', value: 1}
+
+  - name: the file of a killed archive pod neither causes nor hides an alert
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="/var/lib/etcdkit/pod-archive.prom"}', values: '-9000x30'}
+      - {series: 'etcdkit_archive_updated_timestamp_seconds{instance="cp1"}', values: '-9000x30'}
+      - {series: 'etcdkit_archive_active{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_archive_lag_seconds{instance="cp1"}', values: '900x30'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="/var/lib/etcdkit/pod-archive.prom"}', values: '0+300x30'}
+      - {series: 'etcdkit_archive_updated_timestamp_seconds{instance="cp2"}', values: '0+300x30'}
+      - {series: 'etcdkit_archive_active{instance="cp2"}', values: '1x6 0x23'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="EtcdArchiveInactive"}', value: 1}
+
+  - name: an archive is active, but never stores a change
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_archive_active{instance="cp1"}', values: '1x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 55m, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="EtcdArchiveNotStarted", instance="cp1"}', value: 1}
+
+  - name: an invalid configuration leaves the file of the last success
+    interval: 1h
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_backup_last_run_timestamp_seconds{instance="cp1"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 3h, exp_samples: []}
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 4h
+        exp_samples:
+          - {labels: '{alertname="EtcdBackupNotRun", instance="cp1"}', value: 1}

@@ -1,12 +1,14 @@
-# Archives every change of etcd. Of the two pods, one is active and the other one on standby. The certificates are
-# those of kubeadm; for another distribution, copy their place from the patch in its folder.
+# Archives every change of etcd. Of the two pods, one is active and the other one on standby. The folder of
+# the distribution adds the certificates.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: etcd-archive
   namespace: etcdkit
 spec:
-  replicas: 2
+  replicas: 2 # 1 if the cluster has only one control-plane node
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1} # there may be no node for an additional pod
   selector:
     matchLabels: {app: etcd-archive}
   template:
@@ -23,6 +25,8 @@ spec:
             nodeSelectorTerms:
               - matchExpressions:
                   - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+              - matchExpressions:
+                  - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift, if installed before 4.12
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
@@ -40,10 +44,9 @@ spec:
       containers:
         - name: etcdkit
           image: etcdkit
-          args: [snapshot, archive, "@main", --cluster, --spool, /var/lib/etcdkit/spool, --metrics-file, /var/lib/etcdkit/archive.prom]
+          args: [snapshot, archive, "@main", --cluster, --spool, /var/lib/etcdkit/spool, --metrics-file, /var/lib/etcdkit/pod-archive.prom]
           env:
             - {name: XDG_STATE_HOME, value: /var/lib}
-            - {name: ETCDKIT_DISCOVER, value: kubeadm}
           envFrom:
             - secretRef: {name: etcdkit-s3}
           securityContext:
@@ -55,11 +58,8 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/etcdkit, readOnly: true}
             - {name: state, mountPath: /var/lib/etcdkit}
-            - {name: certificates, mountPath: /etc/kubernetes/pki/etcd, readOnly: true}
       volumes:
         - name: config
           configMap: {name: etcdkit}
         - name: state
           hostPath: {path: /var/lib/etcdkit, type: DirectoryOrCreate} # for the spool and the metrics file
-        - name: certificates
-          hostPath: {path: /etc/kubernetes/pki/etcd, type: Directory}

@@ -5,7 +5,8 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:
   - deployment.yaml
-images:
-  - name: etcdkit
-    newName: ghcr.io/etcdkit/etcdkit
-    newTag: latest # set the version that you have tested
+replacements: # use the version of the other jobs
+  - source: {kind: CronJob, name: etcd-backup, fieldPath: spec.jobTemplate.spec.template.spec.containers.0.image}
+    targets:
+      - select: {kind: Deployment, name: etcd-archive}
+        fieldPaths: [spec.template.spec.containers.0.image]

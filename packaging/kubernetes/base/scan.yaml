@@ -25,6 +25,8 @@ spec:
                 nodeSelectorTerms:
                   - matchExpressions:
                       - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+                  - matchExpressions:
+                      - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift, if installed before 4.12
           tolerations:
             - {key: node-role.kubernetes.io/control-plane, operator: Exists}
             - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift
@@ -37,7 +39,7 @@ spec:
           containers:
             - name: etcdkit
               image: etcdkit
-              args: [secrets, scan, --metrics-file, /var/lib/etcdkit/secrets.prom]
+              args: [secrets, scan, --metrics-file, /var/lib/etcdkit/pod-secrets.prom]
               env:
                 - {name: XDG_STATE_HOME, value: /var/lib}
               securityContext:

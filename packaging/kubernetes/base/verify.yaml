@@ -18,6 +18,19 @@ spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           dnsPolicy: Default # works even if the DNS of the cluster does not
+          affinity: # a worker must not get the backups, which contain all Secrets
+            nodeAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                nodeSelectorTerms:
+                  - matchExpressions:
+                      - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+                  - matchExpressions:
+                      - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift, if installed before 4.12
+          tolerations:
+            - {key: node-role.kubernetes.io/control-plane, operator: Exists}
+            - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift
+            - {key: node-role.kubernetes.io/etcd, operator: Exists} # RKE2
+            - {key: CriticalAddonsOnly, operator: Exists} # k3s, RKE2
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

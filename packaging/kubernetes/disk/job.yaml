@@ -20,6 +20,7 @@ spec:
       securityContext:
         runAsUser: 0 # the data folder of etcd belongs to root
         runAsGroup: 0
+        seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: etcdkit
@@ -37,4 +38,4 @@ spec:
             - {name: data, mountPath: /var/lib/etcd}
       volumes:
         - name: data
-          hostPath: {path: /var/lib/etcd, type: DirectoryOrCreate}
+          hostPath: {path: /var/lib/etcd, type: DirectoryOrCreate} # k3s, RKE2: /var/lib/rancher

@@ -1,9 +1,9 @@
-# Measures the disk of one node before etcd runs on it.
+# Measures the disk of one node before etcd runs on it. The namespace is not a part of this
+# folder, because "kubectl delete -k" would delete the backup jobs with it.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: etcdkit
 resources:
-  - ../namespace
   - job.yaml
 images:
   - name: etcdkit

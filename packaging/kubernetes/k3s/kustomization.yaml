@@ -15,6 +15,14 @@ patches:
           spec:
             template:
               spec:
+                affinity: # etcd can have nodes of its own
+                  nodeAffinity:
+                    requiredDuringSchedulingIgnoredDuringExecution:
+                      nodeSelectorTerms:
+                        - matchExpressions:
+                            - {key: node-role.kubernetes.io/etcd, operator: Exists}
+                securityContext:
+                  seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
                 containers:
                   - name: etcdkit
                     env:
@@ -24,3 +32,29 @@ patches:
                 volumes:
                   - name: certificates
                     hostPath: {path: /var/lib/rancher/k3s/server/tls/etcd, type: Directory}
+  - target: {kind: Deployment, name: etcd-archive} # only with the component ../archive
+    patch: |-
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: any
+      spec:
+        template:
+          spec:
+            affinity: # etcd can have nodes of its own
+              nodeAffinity:
+                requiredDuringSchedulingIgnoredDuringExecution:
+                  nodeSelectorTerms:
+                    - matchExpressions:
+                        - {key: node-role.kubernetes.io/etcd, operator: Exists}
+            securityContext:
+              seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
+            containers:
+              - name: etcdkit
+                env:
+                  - {name: ETCDKIT_DISCOVER, value: k3s}
+                volumeMounts:
+                  - {name: certificates, mountPath: /var/lib/rancher/k3s/server/tls/etcd, readOnly: true}
+            volumes:
+              - name: certificates
+                hostPath: {path: /var/lib/rancher/k3s/server/tls/etcd, type: Directory}

@@ -15,6 +15,8 @@ patches:
           spec:
             template:
               spec:
+                securityContext:
+                  seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
                 containers:
                   - name: etcdkit
                     env:
@@ -24,3 +26,23 @@ patches:
                 volumes:
                   - name: certificates
                     hostPath: {path: /etc/kubernetes/pki/etcd, type: Directory}
+  - target: {kind: Deployment, name: etcd-archive} # only with the component ../archive
+    patch: |-
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: any
+      spec:
+        template:
+          spec:
+            securityContext:
+              seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
+            containers:
+              - name: etcdkit
+                env:
+                  - {name: ETCDKIT_DISCOVER, value: kubeadm}
+                volumeMounts:
+                  - {name: certificates, mountPath: /etc/kubernetes/pki/etcd, readOnly: true}
+            volumes:
+              - name: certificates
+                hostPath: {path: /etc/kubernetes/pki/etcd, type: Directory}

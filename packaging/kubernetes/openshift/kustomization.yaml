@@ -27,6 +27,26 @@ patches:
                 volumes:
                   - name: certificates
                     hostPath: {path: /etc/kubernetes/static-pod-resources/etcd-certs, type: Directory}
+  - target: {kind: Deployment, name: etcd-archive} # only with the component ../archive
+    patch: |-
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata:
+        name: any
+      spec:
+        template:
+          spec:
+            securityContext:
+              seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
+            containers:
+              - name: etcdkit
+                env:
+                  - {name: ETCDKIT_DISCOVER, value: openshift}
+                volumeMounts:
+                  - {name: certificates, mountPath: /etc/kubernetes/static-pod-resources/etcd-certs, readOnly: true}
+            volumes:
+              - name: certificates
+                hostPath: {path: /etc/kubernetes/static-pod-resources/etcd-certs, type: Directory}
   - target: {kind: Namespace, name: etcdkit}
     patch: |-
       apiVersion: v1
