@@ -10,4 +10,5 @@ if command -v update-alternatives >/dev/null 2>&1; then
 fi
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
+	systemctl try-restart etcdkit-archive.service || true # after an upgrade, it still runs the old program
 fi

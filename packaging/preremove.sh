@@ -1,6 +1,6 @@
 #!/bin/sh
-# Removes the alternatives and disables the timers when the package is removed, but not
-# on an upgrade.
+# Removes the alternatives and disables the timers and the archive when the package is
+# removed, but not on an upgrade.
 set -e
 case "$1" in
 remove | deconfigure | 0)
@@ -10,7 +10,8 @@ remove | deconfigure | 0)
 		done
 	fi
 	if [ -d /run/systemd/system ]; then
-		systemctl disable --now etcdkit-backup.timer etcdkit-verify.timer etcdkit-age.timer etcdkit-health.timer etcdkit-scan.timer || true
+		systemctl disable --now etcdkit-backup.timer etcdkit-verify.timer etcdkit-age.timer etcdkit-health.timer etcdkit-scan.timer \
+			etcdkit-archive.service || true
 	fi
 	;;
 esac

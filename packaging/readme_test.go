@@ -1,10 +1,8 @@
 package packaging_test
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,20 +23,26 @@ func TestTheREADMEInstallsARelease(t *testing.T) {
 
 	dir := t.TempDir()
 	base := "https://github.com/" + owner[1] + "/" + owner[2] + "/releases/download/v" + version + "/"
-	for name, script := range map[string]string{
+	programs := map[string]string{
 		"curl": `[ "$*" = "-fL -O ` + base + deb + ` -O ` + base + sums + `" ] || { echo "curl $*"; exit 22; }
 echo package >` + deb + `; sha256sum ` + deb + ` >` + sums,
-		"sudo": `echo "$*" >installed`,
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		"sudo": `echo "sudo $*"`,
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", block[1])
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
-	out, err := cmd.CombinedOutput()
-	installed, _ := os.ReadFile(filepath.Join(dir, "installed"))
-	if err != nil || string(installed) != "dpkg -i "+deb+"\n" {
-		t.Errorf("%v: installed %q:\n%s", err, installed, out)
+	if out, err := runScript(t, dir, programs, block[1]); err != nil || !strings.HasSuffix(out, "sudo dpkg -i "+deb+"\n") {
+		t.Errorf("%v:\n%s", err, out)
+	}
+	programs["curl"] += "; echo changed >" + deb
+	if out, _ := runScript(t, dir, programs, block[1]); strings.Contains(out, "dpkg") {
+		t.Errorf("a changed package is installed:\n%s", out)
+	}
+}
+
+// make release-check runs the command of the guide.
+func TestTheREADMEVerifiesAsTheGuideDoes(t *testing.T) {
+	t.Parallel()
+	command := regexp.MustCompile(`cosign verify-blob(.*\\\n)*.*`)
+	got, want := command.FindString(read(t, "../README.md")), command.FindString(read(t, "../docs/release.md"))
+	if got == "" || !slices.Equal(strings.Fields(got), strings.Fields(want)) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -1,7 +1,7 @@
 // Command image writes a container image of etcdkit to a folder, as an OCI layout. It needs
 // neither a container engine nor a base image. The same programs always give the same image.
 //
-//	image -version v1.2.3 -created 1767225600 -sbom FILE -o FOLDER linux/amd64=PROGRAM...
+//	image -version v1.2.3 -created 1767225600 -docs FOLDER -o FOLDER linux/amd64=PROGRAM...
 package main
 
 import (
@@ -32,7 +32,7 @@ const (
 	program   = "usr/bin/etcdkit"
 	roots     = "etc/ssl/certs/ca-certificates.crt"
 	timeZones = "usr/share/zoneinfo.zip"
-	sbomFile  = "usr/share/doc/etcdkit/sbom.cdx.json"
+	docs      = "usr/share/doc/etcdkit/"
 	nobody    = "65532:65532" // the usual user of images without a shell
 )
 
@@ -40,7 +40,7 @@ const (
 type release struct {
 	version, revision string
 	created           time.Time
-	sbom              string // path of the list of modules in the program
+	docs              string // folder with the licences and the list of modules
 }
 
 func main() {
@@ -48,7 +48,7 @@ func main() {
 	var created string
 	flag.StringVar(&r.version, "version", "", "version of the program")
 	flag.StringVar(&r.revision, "revision", "", "commit of the program")
-	flag.StringVar(&r.sbom, "sbom", "", "file with the software bill of materials")
+	flag.StringVar(&r.docs, "docs", "", "folder with the licences and the list of modules")
 	flag.StringVar(&created, "created", "0", "time of the commit, in seconds since 1970")
 	out := flag.String("o", "", "folder to create")
 	flag.Parse()
@@ -120,7 +120,9 @@ func (r release) image(platform *v1.Platform, path string) (v1.Image, error) {
 		t.file(program, 0o755, path)
 		t.link("usr/bin/etcdctl", "etcdkit")
 		t.link("usr/bin/etcdutl", "etcdkit")
-		t.file(sbomFile, 0o644, r.sbom)
+		for _, name := range []string{"LICENSE", "THIRD_PARTY_NOTICES.md", "sbom.cdx.json"} {
+			t.file(docs+name, 0o644, filepath.Join(r.docs, name))
+		}
 		return t.err
 	})
 	if err != nil {
@@ -150,7 +152,7 @@ func (r release) image(platform *v1.Platform, path string) (v1.Image, error) {
 
 // baseFiles adds what a static program needs from a system.
 func (r release) baseFiles(t *archive) error {
-	for _, dir := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "usr/share/", "usr/share/doc/", "usr/share/doc/etcdkit/"} {
+	for _, dir := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "usr/share/", "usr/share/doc/", docs} {
 		t.folder(dir, 0o755)
 	}
 	t.folder("tmp/", 0o1777)

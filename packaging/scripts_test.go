@@ -1,0 +1,78 @@
+package packaging_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// runScript runs shell commands in dir, with programs replaced by functions. $SOURCE is the root
+// of the repository. As in a terminal, a failed command does not stop the next one.
+func runScript(t *testing.T, dir string, programs map[string]string, script string) (string, error) {
+	t.Helper()
+	source, err := filepath.Abs("..")
+	fail(t, err)
+	for name, body := range programs {
+		script = name + "() (\n" + body + "\n)\nexport -f " + name + "\n" + script
+	}
+	cmd := exec.CommandContext(t.Context(), "bash", "-c", script)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "SOURCE="+source, "HOME="+dir)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+func TestTheExampleInstallsANode(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	programs := map[string]string{
+		"ssh":       `bash -c "${2//\/etc\/etcdkit/$PWD/node}"`,
+		"dpkg":      "true",
+		"systemctl": `echo "$*"`,
+		"etcdkit":   `[ "$1" = health ] || ETCDKIT_CONFIG=$HOME/node/config.yaml command etcdkit "$@"`,
+	}
+	install := func(config, nodes string) (string, error) {
+		return runScript(t, dir, programs, `touch a.deb; sha256sum a.deb >etcdkit_1_SHA256SUMS; printf KEY=1 >backup.env
+printf '`+config+`' >config.yaml; "$SOURCE/packaging/install-on-nodes.example" a.deb config.yaml `+nodes)
+	}
+	const valid = "repositories: {main: {url: /var/backups/etcd/}}"
+	if out, err := install(valid, ""); err == nil {
+		t.Errorf("success without a node:\n%s", out)
+	}
+	if out, err := install(valid, "cp1"); err != nil || !strings.Contains(out, "start etcdkit-verify.service") {
+		t.Errorf("no backup is verified: %v\n%s", err, out)
+	}
+	if out, err := install("repositorys: {}", "cp1"); err == nil || read(t, filepath.Join(dir, "node/config.yaml")) != valid {
+		t.Errorf("an invalid configuration is installed: %v\n%s", err, out)
+	}
+	if read(t, filepath.Join(dir, "node/backup.env")) != "KEY=1" {
+		t.Error("the node lacks the access keys")
+	}
+}
+
+func TestAnImageReplacesOnlyAnImage(t *testing.T) {
+	t.Parallel()
+	out, err := runScript(t, t.TempDir(), map[string]string{"go": "false"}, `touch notes; "$SOURCE/internal/tools/image/build" "$PWD" v1 linux/amd64`)
+	if err == nil || !strings.Contains(out, "refusing to replace") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestTheAlertURLIsNotAnArgument(t *testing.T) {
+	t.Parallel()
+	out, err := runScript(t, t.TempDir(), map[string]string{"curl": `echo "$*"; grep -q /token`},
+		`ALERT_URL=https://example.org/token bash "$SOURCE/packaging/systemd/on-failure.example" test`)
+	if err != nil || strings.Contains(out, "/token") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestRemovalDisablesEveryUnit(t *testing.T) {
+	t.Parallel()
+	for _, path := range append(units(t, "*.service"), units(t, "*.timer")...) {
+		if strings.Contains(read(t, path), "\n[Install]\n") && !strings.Contains(read(t, "preremove.sh"), filepath.Base(path)) {
+			t.Errorf("%s stays enabled after the package is removed", path)
+		}
+	}
+}
