@@ -4,6 +4,7 @@ project_name: etcdkit
 
 before:
   hooks:
+    - bash internal/tools/maintainer {{ .IsSnapshot }}
     - go run ./internal/gen -check
     - make release-files
 
@@ -30,14 +31,16 @@ archives:
     format_overrides:
       - goos: windows
         formats: [zip]
+    # Without an owner, tar as root gives the program to the user who has the ID of the builder.
+    builds_info: { owner: root, group: root }
     files:
-      - { src: LICENSE, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: README.md, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: CHANGELOG.md, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: .release/THIRD_PARTY_NOTICES.md, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: ".release/man/*.1", dst: man, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: "completions/_etcdkit", dst: completions, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
-      - { src: "completions/etcdkit.*", dst: completions, strip_parent: true, info: { mtime: "{{ .CommitDate }}" } }
+      - { src: LICENSE, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: README.md, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: CHANGELOG.md, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: .release/THIRD_PARTY_NOTICES.md, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: ".release/man/*.1", dst: man, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: "completions/_etcdkit", dst: completions, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
+      - { src: "completions/etcdkit.*", dst: completions, strip_parent: true, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
 
 checksum:
   name_template: "{{ .ProjectName }}_{{ .Version }}_SHA256SUMS"
@@ -67,7 +70,7 @@ nfpms:
   - id: packages
     package_name: etcdkit
     vendor: etcdkit
-    maintainer: The etcdkit authors <etcdkit@googlegroups.com>
+    maintainer: 'The etcdkit authors <{{ envOrDefault "MAINTAINER_EMAIL" "etcdkit@example.org" }}>'
     description: |-
       Looks after etcd clusters: backups that are known to be good, health,
       defragmentation, recovery, and proof that Secrets are encrypted.
@@ -79,7 +82,7 @@ nfpms:
     mtime: "{{ .CommitDate }}"
     # Packages are signed if PACKAGE_KEY_FILE is set. NFPM_PASSPHRASE is the passphrase of the key.
     deb: { signature: { key_file: '{{ envOrDefault "PACKAGE_KEY_FILE" "" }}' } }
-    rpm: { signature: { key_file: '{{ envOrDefault "PACKAGE_KEY_FILE" "" }}' } }
+    rpm: { buildhost: localhost, signature: { key_file: '{{ envOrDefault "PACKAGE_KEY_FILE" "" }}' } }
     contents:
       - { src: LICENSE, dst: /usr/share/doc/etcdkit/copyright }
       - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md }
@@ -125,5 +128,6 @@ changelog:
 
 release:
   github: { owner: etcdkit, name: etcdkit }
+  prerelease: auto # v1.2.3-rc.1 must not become the latest release
   extra_files:
     - glob: .release/*.asc

@@ -11,7 +11,8 @@ body:
     attributes:
       label: Command and output
       description: |
-        Run the command again with `--debug` and paste everything that it prints. etcdkit never prints passwords or tokens.
+        If it is safe to repeat, run the command again with `--debug` and paste what it prints. `--debug` adds no passwords or tokens.
+        Remove passwords from your command line, and the values that commands such as `get` print.
         Names of keys, members and hosts do appear; replace them if they are confidential.
       render: console
       placeholder: |

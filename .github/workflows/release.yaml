@@ -7,8 +7,29 @@ on:
 permissions:
   contents: read
 
+env:
+  MAINTAINER_EMAIL: ${{ vars.MAINTAINER_EMAIL }}
+
 jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: internal/tools/maintainer
+      # Without root, the checks that need namespaces are skipped.
+      - run: sudo cp -r . /root/etcdkit
+      - run: sudo -H env PATH="$PATH" make -C /root/etcdkit release-check
+
   release:
+    needs: check
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
@@ -16,15 +37,14 @@ jobs:
       id-token: write # signs as this workflow, without a key
       attestations: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         with:
           go-version-file: go.mod
           cache: false # a release never uses files that another run has written
-      - run: make release-check
       - name: Write the key of the packages to a file
         run: |
           [ -n "$PACKAGE_KEY" ] || exit 0 # packages are then not signed
@@ -38,7 +58,8 @@ jobs:
           HOMEBREW_TAP_TOKEN: ${{ secrets.HOMEBREW_TAP_TOKEN }}
           NFPM_PASSPHRASE: ${{ secrets.PACKAGE_KEY_PASSPHRASE }}
       - run: cp dist/*_SHA256SUMS "$RUNNER_TEMP/SHA256SUMS"
-      - uses: actions/attest@v4 # the provenance of every file in the release
+      - name: Record the provenance of every file
+        uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
         with:
           subject-checksums: ${{ runner.temp }}/SHA256SUMS
 
@@ -52,11 +73,11 @@ jobs:
       id-token: write
       attestations: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0
           persist-credentials: false
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         with:
           go-version-file: go.mod
           cache: false
@@ -70,7 +91,7 @@ jobs:
           case $GITHUB_REF_NAME in *-*) ;; *) tags+=(latest) ;; esac # no prerelease
           digest=$(internal/tools/image/push dist/image ghcr.io/etcdkit/etcdkit "${tags[@]}")
           echo "digest=$digest" >>"$GITHUB_OUTPUT"
-      - uses: actions/attest@v4
+      - uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
         with:
           subject-name: ghcr.io/etcdkit/etcdkit
           subject-digest: ${{ steps.push.outputs.digest }}
