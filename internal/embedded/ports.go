@@ -26,35 +26,49 @@ const (
 // same port.
 type Port struct {
 	port int
-	lock *scratch.Lock
-	dir  *dirfd.Dir // of the lock
+	lock *scratch.Lock // nil if no lock file can be created
+	dir  *dirfd.Dir    // of the lock
 }
 
 // ReservePort finds a free loopback port and keeps it until Release.
 func ReservePort() (*Port, error) {
-	dir, err := dirfd.Open(os.TempDir())
-	if err != nil {
-		return nil, fmt.Errorf("find a free loopback port: %w", err)
+	if dir, err := dirfd.Open(os.TempDir()); err == nil {
+		if p, err := reserveLocked(dir); err == nil {
+			return p, nil
+		}
+		_ = dir.Close() // nothing was written
 	}
+	// In a container, the folder can be missing or read-only. The locks only make a collision less likely.
 	for range portTries {
-		port := firstPort + rand.IntN(lastPort-firstPort)
-		var lock *scratch.Lock
-		if lock, err = scratch.OpenOrCreate(dir, fmt.Sprintf("etcdkit-port-%d.lock", port)); err != nil {
+		if port := randomPort(); isUnused(port) {
+			return &Port{port: port}, nil
+		}
+	}
+	return nil, errNoPort
+}
+
+var errNoPort = errors.New("find a free loopback port: every port tried was in use")
+
+func randomPort() int { return firstPort + rand.IntN(lastPort-firstPort) }
+
+// reserveLocked finds a free port whose lock file in dir it can take.
+func reserveLocked(dir *dirfd.Dir) (*Port, error) {
+	for range portTries {
+		port := randomPort()
+		lock, err := scratch.OpenOrCreate(dir, fmt.Sprintf("etcdkit-port-%d.lock", port))
+		if err != nil {
 			continue // taken, perhaps by another user
 		}
-		if free(port) {
+		if isUnused(port) {
 			return &Port{port: port, lock: lock, dir: dir}, nil
 		}
 		_ = lock.Remove()
 	}
-	if errors.Is(err, scratch.ErrLocked) || err == nil {
-		err = errors.New("every port tried was in use")
-	}
-	return nil, errors.Join(fmt.Errorf("find a free loopback port: %w", err), dir.Close())
+	return nil, errNoPort
 }
 
-// free reports whether the port is unused.
-func free(port int) bool {
+// isUnused reports whether the port is unused.
+func isUnused(port int) bool {
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	if err != nil {
 		return false
@@ -67,6 +81,9 @@ func (r *Port) Addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa
 
 // Release releases the port.
 func (r *Port) Release() {
+	if r.lock == nil {
+		return
+	}
 	_ = r.lock.Remove()
 	_ = r.dir.Close()
 }
