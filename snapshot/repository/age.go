@@ -16,7 +16,7 @@ import (
 var (
 	// ErrTooOld means that the newest backup is older than allowed, or that there is no
 	// backup.
-	ErrTooOld = errors.New("the newest backup is too old")
+	ErrTooOld = errors.New("the age check failed")
 	// ErrClock means that the age is unknown because a clock is wrong.
 	ErrClock = errors.New("the age of the newest backup is unknown")
 	// ErrUnread means that the age is unknown because a backup that may be newer could not

@@ -68,7 +68,7 @@ func (s *survivors) repack(ctx context.Context, f *overwriter, db *mvccdb.DB) er
 		return err
 	}
 	if number != s.count {
-		return fmt.Errorf("%d revisions were read at first, but %d now", s.count, number)
+		return fmt.Errorf("the number of revisions changed from %d to %d", s.count, number)
 	}
 	return f.Truncate(size)
 }
