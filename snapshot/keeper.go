@@ -22,7 +22,8 @@ type keeper struct {
 	warnings []string
 	at       *candidate // member that served the snapshot, or was found unchanged
 	cleaned  []retention.Leftover
-	listing  *repository.Listing // before the save, nil if the listing failed
+	listing  *repository.Listing       // before the save, nil if the listing failed
+	logs     map[string][]store.Object // by cluster, listed before the snapshot and never again
 	earlier  earlier
 	again    bool // clean up again after the save: the last request of a recently killed run may still take effect
 }
@@ -171,6 +172,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = examine(ctx, m, folder.Path(m.ClusterID+"/"+m.Data))
 	}
 	if err == nil {
+		saved.apart = k.contradictingLogs(ctx, m)
 		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -90,6 +91,22 @@ func (e *earlier) ask(ctx context.Context, c *candidate, repo store.Store, m *re
 		found = found || e.answers[b.Name].relation != another
 	}
 	return found
+}
+
+// contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
+// back can still continue the last backup, but a restore must not apply the old log to the new backup.
+func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) (lineages []string) {
+	if k.opts.Apart != "" {
+		lineages = append(lineages, k.opts.Apart)
+	}
+	if !m.Quorum {
+		return lineages
+	}
+	// The listing is older than the snapshot, so in one history it contains no later revision.
+	if later := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], max(m.LatestRevision(), m.RevisionBefore)); later != nil {
+		lineages = append(lineages, later.Lineage)
+	}
+	return lineages
 }
 
 // recentLineages reads more of the newest backups than a save usually needs.
@@ -300,6 +317,8 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 		return another, fmt.Sprintf("the log index of the cluster decreased from %d to %d", b.AppliedIndex, s.after.index)
 	case s.after.term > 0 && s.after.term < b.RaftTerm:
 		return another, fmt.Sprintf("the raft term of the cluster decreased from %d to %d", b.RaftTerm, s.after.term)
+	case slices.ContainsFunc(s.apart, func(lineage string) bool { return lineage == b.Lineage || slices.Contains(b.Joined, lineage) }):
+		return another, "the cluster lacks changes that were archived"
 	case m.SnapshotSHA256 != "" && m.SnapshotSHA256 == b.SnapshotSHA256:
 		return same, ""
 	case b.LatestRevision() == 1: // every history begins with an empty keyspace

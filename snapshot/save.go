@@ -65,6 +65,9 @@ type SaveOptions struct {
 	// returns receives the snapshot as etcd sends it.
 	Copy func(size int64) io.Writer
 
+	// Apart is a lineage whose log of changes the cluster is known not to continue.
+	Apart string
+
 	examineFile bool // examine the stored file instead of the stream
 
 	Host, ToolVersion string
@@ -111,6 +114,7 @@ type Saved struct {
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 
 	after position // of the cluster, after the snapshot
+	apart []string // lineages whose logs of changes contradict the snapshot
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
@@ -130,6 +134,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	if err := k.clean(ctx); err != nil {
 		k.run.End()
 		return nil, fmt.Errorf("save snapshot: %w", err)
+	}
+	if k.listing != nil {
+		k.logs = k.listing.Logs
 	}
 	saved, err := src.capture(ctx, opts, k.run.ID, k.sink(ctx))
 	if saved == nil {

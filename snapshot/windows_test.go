@@ -57,6 +57,10 @@ func TestAWeekIsListedWithTenRequests(t *testing.T) {
 	if n := repo.requests.Load(); n > 10 {
 		t.Errorf("%d requests, want at most 10", n)
 	}
+	repo.requests.Store(0)
+	if err := found.FindUntimed(t.Context(), repo); err != nil || repo.requests.Load() > 1 {
+		t.Errorf("%v; %d requests for the times of one run, want 1", err, repo.requests.Load())
+	}
 }
 
 // A database that is rebuilt to be read also contains the revisions before the moment.

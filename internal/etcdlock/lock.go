@@ -22,6 +22,8 @@ var (
 	// ErrNoLease means that etcd refuses to grant the lease of the lock, because alarm NOSPACE or
 	// CORRUPT is armed.
 	ErrNoLease = errors.New("etcd refuses to grant a lease")
+	// ErrExpired means that the lease of a process ended while it waited for the lock.
+	ErrExpired = concurrency.ErrSessionExpired
 )
 
 const (
@@ -48,9 +50,17 @@ func Try(ctx context.Context, client *clientv3.Client, key string, ttl time.Dura
 // Wait acquires the lock with a key as soon as no other process holds it.
 func Wait(ctx context.Context, client *clientv3.Client, key string, ttl time.Duration) (*Lock, error) {
 	return acquire(ctx, client, key, ttl, func(l *Lock) error {
+		// A restored cluster may contain neither this lease nor the key for whose deletion the mutex waits.
+		waiting, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(l.session.Ctx(), cancel)()
 		for {
+			err := l.mutex.Lock(waiting)
+			if ctx.Err() == nil && waiting.Err() != nil {
+				return ErrExpired
+			}
 			// If the connection was lost after a compaction, the mutex cannot continue its watch.
-			if err := l.mutex.Lock(ctx); !etcd.Is(err, rpctypes.ErrCompacted) {
+			if !etcd.Is(err, rpctypes.ErrCompacted) {
 				return err
 			}
 		}
@@ -75,6 +85,7 @@ func acquire(ctx context.Context, client *clientv3.Client, key string, ttl time.
 		_ = l.closeSession(ctx)
 		return nil, explain(err)
 	}
+	go l.renew()
 	return l, nil
 }
 

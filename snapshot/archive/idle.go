@@ -22,6 +22,24 @@ type Idle struct {
 	Lineage   string `json:"lineage"`
 	Since     Mark   `json:"since"` // the first mark of the last revision
 	Until     Mark   `json:"until"` // the newest mark of the same revision
+	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
+	LastTransaction string `json:"lastTransaction,omitempty"`
+}
+
+// WithIdle completes the position after a backup with what an earlier run has stored about this revision.
+func (p Position) WithIdle(ctx context.Context, repo store.Store) Position {
+	if i := readIdle(ctx, repo, p.ClusterID); i.continues(p.Lineage, p.First-1) {
+		p.LastTransaction = i.LastTransaction
+	}
+	return p
+}
+
+// LastIdle returns the last moment at which the log contained every change, or nil if that is unknown.
+func (l *Log) LastIdle(ctx context.Context) *Mark {
+	if i := readIdle(ctx, l.Repository, l.ClusterID); i != nil && i.Lineage == l.Lineage {
+		return &i.Until
+	}
+	return nil
 }
 
 const (

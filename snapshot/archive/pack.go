@@ -81,10 +81,15 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	if err != nil {
 		return removed, err
 	}
+	var damaged []error // one hour does not stop the others
 	for _, group := range hoursOf(newLinker(all, nil, 0, End).all, now) {
 		locked, err := l.isLocked(ctx, group, now)
 		if err == nil && !locked {
 			err = l.storePack(ctx, group, run)
+		}
+		if IsDamage(err) || errors.Is(err, store.ErrNotExist) {
+			damaged = append(damaged, err)
+			continue
 		}
 		if err != nil {
 			return removed, err
@@ -97,7 +102,7 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 			return removed, err
 		}
 	}
-	return removed, nil
+	return removed, errors.Join(damaged...)
 }
 
 // hoursOf returns the segments that can be merged: those of one hour that is over, which continue each other.
@@ -147,7 +152,7 @@ func (l *Log) isLocked(ctx context.Context, segments []*Manifest, now time.Time)
 	return false, nil
 }
 
-// storePack stores the data of segments as one object, then its manifest, and checks that both are there.
+// storePack stores the data of segments as one object, then its manifest, and reads both back.
 func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string) error {
 	raw, err := json.Marshal(pack{Schema: Schema, Segments: segments})
 	if err != nil {
@@ -157,25 +162,39 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string) e
 	for _, m := range segments {
 		size += m.StoredBytes
 	}
+	if only := segments[0].Writer.Run; !slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Writer.Run != only }) {
+		run = only // the name then shows that the log was not interrupted
+	} else { // two such packs in a row must not look like one run
+		sum := sha256.Sum256([]byte(run + segments[0].Name))
+		run = hex.EncodeToString(sum[:4])
+	}
 	key := Folder(l.ClusterID) + nameOf(segments[0].First, segments[len(segments)-1].Last, run) + packSuffix
 	data := &packedData{ctx: ctx, repo: l.Repository, rest: segments}
 	_, err = l.Repository.Put(ctx, key, data, store.PutOptions{Size: size})
 	if err := errors.Join(err, data.close()); err != nil {
 		return fmt.Errorf("merge log segments: %w", err)
 	}
+	if err := l.checkPack(ctx, key, segments); err != nil {
+		return err
+	}
 	if _, err := l.Repository.Put(ctx, key+manifestSuffix, bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))}); err != nil {
 		return fmt.Errorf("merge log segments: %w", err)
 	}
-	for key, want := range map[string]int64{key: size, key + manifestSuffix: int64(len(raw))} {
-		stored, err := l.Repository.Stat(ctx, key)
-		if err == nil && stored.Size != want {
-			err = fmt.Errorf("%s has %d bytes instead of %d", key, stored.Size, want)
-		}
-		if err != nil {
-			return fmt.Errorf("merge log segments: %w", err)
-		}
+	stored, err := l.readManifest(ctx, key+manifestSuffix)
+	if err == nil && !bytes.Equal(stored, raw) {
+		err = fmt.Errorf("%s: %w: it has changed in the repository", path.Base(key), ErrManifest)
 	}
-	return nil
+	return err
+}
+
+// checkPack reads the data of a pack and compares it with its segments, whose only copy it is about to become.
+func (l *Log) checkPack(ctx context.Context, key string, segments []*Manifest) error {
+	body, _, err := l.Repository.Get(ctx, key)
+	if err != nil {
+		return fmt.Errorf("check merged log segments: %w", err)
+	}
+	_, err = io.Copy(io.Discard, &inspected{src: body, name: path.Base(key), rest: segments, sum: sha256.New()})
+	return errors.Join(err, body.Close())
 }
 
 // removePacked removes segments that are also in a pack, because an earlier Merge was killed.
@@ -189,10 +208,15 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 		if err != nil {
 			return removed, err
 		}
-		if data, err := l.Repository.Stat(ctx, segments[0].pack); err != nil || data.Size != p.bytes {
-			return removed, errors.Join(err, ctx.Err())
+		if !slices.ContainsFunc(spans, func(s *span) bool {
+			return inside(s) && slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Name == s.name })
+		}) {
+			continue
 		}
 		if locked, err := l.isLocked(ctx, segments, now); locked {
+			return removed, err
+		}
+		if err := l.checkPack(ctx, segments[0].pack, segments); err != nil {
 			return removed, err
 		}
 		n, err := l.removeSegments(ctx, spans, segments)

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -18,22 +19,26 @@ type Period struct {
 const leastUntimed = 10 * time.Second
 
 // FindUntimed sets the periods of a window in which only revisions are exact: an archiver that was stopped or cut off
-// reads the changes later, without their times. It reads the manifests of all segments in the window.
-func (w *Window) FindUntimed(ctx context.Context, repo store.Store, bases []Base) error {
-	h, err := (&Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage}).History(ctx, w.First, w.Last)
+// reads the changes later, without their times. objects is a listing of the log. Each connection of an archiver has
+// names of its own, so FindUntimed only reads the manifests at which the names change.
+func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []store.Object, bases []Base) error {
+	log := &Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
+	segments, _, err := log.manifests(ctx, w.joints(objects), w.First, w.Last)
+	// A joint may have been merged after the listing, or may lack a time.
+	if errors.Is(err, store.ErrNotExist) || slices.ContainsFunc(segments, func(m *Manifest) bool { return m.FirstMark == nil }) {
+		var h *History
+		if h, err = log.History(ctx, w.First, w.Last); err == nil {
+			segments = h.Segments
+		}
+	}
 	if err != nil {
 		return err
 	}
-	var timed [][2]Mark // each from its first to its last mark
+	timed := w.runTimes(segments)
 	for _, b := range bases {
 		if slices.Contains(w.Bases, b.Name) {
 			at := Mark{Revision: b.Revision, To: b.At}
 			timed = append(timed, [2]Mark{at, at})
-		}
-	}
-	for _, m := range h.Segments {
-		if m.FirstMark != nil {
-			timed = append(timed, [2]Mark{*m.FirstMark, *m.LastMark})
 		}
 	}
 	slices.SortStableFunc(timed, func(a, b [2]Mark) int { return a[0].To.Compare(b[0].To) })
@@ -43,9 +48,40 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, bases []Base
 		if next.Revision > before.Revision && next.To.Sub(before.To) >= leastUntimed {
 			w.Untimed = append(w.Untimed, Period{before.To, next.To})
 		}
-		if timed[i][1].To.Before(before.To) { // a base inside a segment
+		if timed[i][1].To.Before(before.To) { // a base inside a run
 			timed[i][1] = before
 		}
 	}
 	return nil
+}
+
+// joints returns the first segment or pack of a window, and those whose neighbor belongs to another run.
+func (w *Window) joints(objects []store.Object) (some []*span) {
+	all := slices.DeleteFunc(spansOf(w.ClusterID, objects), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
+	for i, s := range all {
+		if i == 0 || s.run() != all[i-1].run() || i+1 < len(all) && s.run() != all[i+1].run() {
+			some = append(some, s)
+		}
+	}
+	return some
+}
+
+// runTimes returns the first and the last mark of each run. The last run lasts until the end of the window.
+func (w *Window) runTimes(segments []*Manifest) (timed [][2]Mark) {
+	runs := make(map[string]int)
+	for _, m := range segments {
+		i, known := runs[m.Writer.Run]
+		switch {
+		case m.FirstMark == nil:
+		case known:
+			timed[i][1] = *m.LastMark
+		default:
+			runs[m.Writer.Run] = len(timed)
+			timed = append(timed, [2]Mark{*m.FirstMark, *m.LastMark})
+		}
+	}
+	if len(timed) > 0 {
+		timed[len(timed)-1][1] = Mark{Revision: w.Last, To: w.To}
+	}
+	return timed
 }

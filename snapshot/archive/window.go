@@ -36,8 +36,24 @@ type Window struct {
 	// window and the backup before or after it.
 	MissingBefore int64 `json:"missingBefore,omitempty"`
 	MissingAfter  int64 `json:"missingAfter,omitempty"`
+	// BrokenUpTo is the end of the log, if a missing or damaged segment follows the window and no backup follows that.
+	// The revisions after Last were archived, but cannot be restored.
+	BrokenUpTo int64 `json:"brokenUpTo,omitempty"`
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
+}
+
+// Break describes the revisions up to BrokenUpTo.
+func (w Window) Break() string {
+	return fmt.Sprintf("the revisions %d to %d cannot be restored, because a log segment is missing or damaged", w.Last+1, w.BrokenUpTo)
+}
+
+// FirstSecond returns the first whole second in the window. From, if it is printed without its fraction, is before it.
+func (w Window) FirstSecond() time.Time {
+	if up := w.From.Add(time.Second - 1).Truncate(time.Second); !up.After(w.To) {
+		return up
+	}
+	return w.From
 }
 
 // Windows returns what can be restored from the bases and the log of a cluster, oldest first. objects is a listing
@@ -50,13 +66,17 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 			f.idle = readIdle(ctx, repo, clusterID)
 		}
 		all, err := f.find(ctx)
-		if err == nil && len(all) < 2 || err != nil && !errors.Is(err, store.ErrNotExist) || try == 2 {
+		if err == nil && len(all) < 2 && !isBroken(all) || err != nil && !errors.Is(err, store.ErrNotExist) || try == 2 {
 			return all, err
 		}
 		if objects, err = repo.List(ctx, Folder(clusterID)); err != nil {
 			return nil, fmt.Errorf("list the log: %w", err)
 		}
 	}
+}
+
+func isBroken(all []Window) bool {
+	return slices.ContainsFunc(all, func(w Window) bool { return w.BrokenUpTo > 0 })
 }
 
 // windowFinder finds the windows of a cluster.
@@ -66,6 +86,7 @@ type windowFinder struct {
 	spans     []*span
 	bases     []Base
 	idle      *Idle // nil if there is none
+	bad       []unreadable
 }
 
 // stretch is a part of the log without a gap.
@@ -95,7 +116,7 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 			}
 		}
 		all, err := f.windows(ctx, lineages)
-		if !errors.Is(err, errLineage) {
+		if !errors.Is(err, errLineage) && !IsDamage(err) && !isBroken(all) {
 			return all, err
 		}
 	}
@@ -123,7 +144,8 @@ var errLineage = errors.New("the log has several lineages")
 
 // readLineages reads all manifests of the log, and adds their segments to their lineages.
 func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]part) error {
-	all, _, err := (&Log{Repository: f.repo, ClusterID: f.clusterID}).manifests(ctx, f.spans, 0, End)
+	all, bad, err := (&Log{Repository: f.repo, ClusterID: f.clusterID}).manifests(ctx, f.spans, 0, End)
+	f.bad = bad
 	for _, m := range newLinker(all, nil, 0, End).all {
 		lineages[m.Lineage] = append(lineages[m.Lineage], part{m.First, m.Last, m.StoredBytes, nil, m})
 	}
@@ -167,7 +189,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 	var used [][]*stretch // by each window
 	for _, b := range bases {
 		i := slices.IndexFunc(log, func(s *stretch) bool { return s.first <= b.Revision+1 && b.Revision < s.last })
-		if len(all) == 0 || b.Revision > all[len(all)-1].Last+1 {
+		if len(all) == 0 || b.Revision > all[len(all)-1].Last {
 			all = append(all, Window{ClusterID: f.clusterID, Lineage: lineage, First: b.Revision, Last: b.Revision, From: b.At, To: b.At})
 			used = append(used, nil)
 		}
@@ -189,6 +211,9 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if i+1 < len(all) && len(used[i+1]) == 0 && !f.idle.continues(lineage, all[i+1].Last) {
 			w.MissingAfter = all[i+1].First - w.Last - 1
 		}
+		if i+1 == len(all) {
+			w.BrokenUpTo = f.endAfter(log, max(w.Last, bases[len(bases)-1].Revision))
+		}
 		switch {
 		case len(used[i]) > 0:
 			if err := f.complete(ctx, &w, used[i]); err != nil {
@@ -196,12 +221,25 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			}
 		case f.idle.continues(lineage, w.Last):
 			w.To = latest(w.To, f.idle.Until.To)
-		default:
+		case w.BrokenUpTo == 0:
 			continue // a backup without a log
 		}
 		some = append(some, w)
 	}
 	return some, nil
+}
+
+// endAfter returns the last revision of a log if it is after the last one that can be restored, else 0.
+func (f *windowFinder) endAfter(log []*stretch, restorable int64) (end int64) {
+	if len(log) > 0 && log[len(log)-1].last > restorable {
+		end = log[len(log)-1].last
+	}
+	for _, b := range f.bad {
+		if b.first <= restorable+1 && restorable < b.last {
+			end = max(end, b.last)
+		}
+	}
+	return end
 }
 
 // complete sets the size and the end of a window. For the latter, it reads Idle or the last manifest.

@@ -66,7 +66,7 @@ type Options struct {
 
 	Report func(Event)
 	Saved  func(*snapshot.Saved) // called with each base
-	// Observe, if set, is called once an interval, and at the end.
+	// Observe, if set, is called once an interval, after each segment, and at the end.
 	Observe func(Status)
 }
 
@@ -103,6 +103,7 @@ type archiver struct {
 	writer archive.Writer
 	end    *archive.Position // of the log, nil if a base must be saved first
 	fresh  bool              // end is the end of a base that was just saved
+	unsure bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
 	member int               // index of the endpoint to watch
 	begun  bool              // something was archived, so every failure can pass
 	behind bool              // the clock is behind the last time in the log, which was reported
@@ -120,6 +121,7 @@ func (a *archiver) warn(format string, args ...any) {
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
 	a := &archiver{Options: o.withDefaults()}
+	a.state.changed = make(chan struct{}, 1)
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	if a.out, err = openOutbox(ctx, a); err != nil {
 		return err

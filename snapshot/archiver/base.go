@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -53,7 +52,7 @@ func (a *archiver) save(ctx context.Context, reason string, copied func(size int
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
 	opts := a.Save
-	opts.Copy = copied
+	opts.Copy, opts.Apart = copied, a.state.apartLineage()
 	if a.Protect != nil {
 		opts.Lock = a.Protect()
 	}
@@ -92,15 +91,15 @@ func (a *archiver) begin(ctx context.Context) error {
 }
 
 // catchUp saves a base and continues the log with the changes in it.
-func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, behind int64) error {
+func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason string) error {
 	c := &databaseCopy{dir: a.Temp}
 	defer c.close()
 	from := a.Save.Now()
-	base, err := a.save(ctx, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")), c.create)
+	base, err := a.save(ctx, reason, c.create)
 	if err != nil {
 		return err
 	}
-	a.begun = true
+	a.begun, a.unsure = true, false
 	to := a.Save.Now()
 	db, err := c.open()
 	if err != nil || base.Lineage != a.end.Lineage {
@@ -108,7 +107,7 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, behind int6
 		if err == nil {
 			err = fmt.Errorf("%w: base %s has another lineage", archive.ErrHistory, base.Name)
 		}
-		a.warn("gap in the log: the revisions %d to %d are missing: %v%s", a.end.First, revisionOf(base), err, timeOf(a.end))
+		a.warn("gap in the log: it ends at revision %d, and continues after revision %d: %v%s", a.end.First-1, revisionOf(base), err, timeOf(a.end))
 		a.continueAt(positionAfter(base))
 		a.fresh = true
 		return nil
@@ -177,7 +176,7 @@ func (a *archiver) merge(ctx context.Context) {
 	}
 }
 
-// keepBases saves a new base whenever one is due, and merges the log every hour, until ctx is done.
+// keepBases saves a new base whenever one is due, and merges and checks the log every hour, until ctx is done.
 func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -190,6 +189,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 		}
 		if time.Since(merged) >= time.Hour {
 			a.merge(ctx)
+			a.checkRestorable(ctx)
 			merged = time.Now()
 		}
 		if !failed.IsZero() && time.Since(failed) < retryBase {

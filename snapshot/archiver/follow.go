@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 const (
@@ -32,6 +34,7 @@ func (a *archiver) archive(ctx context.Context) error {
 	}
 	a.state.setActive(true)
 	if !a.Once {
+		a.note("storing new changes every %s in %s, until stopped", output.Duration(a.Interval), a.Repository.URL())
 		background, stop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -47,12 +50,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ignoreEnd(ctx, err)
 		case done:
-			if err := a.storeIdle(ctx); err != nil {
-				a.warn("%v", err)
-			}
-			a.merge(ctx)
-			a.note("the archive contains every change up to revision %d", a.end.First-1)
-			return a.saveIfDue(ctx)
+			return a.finish(ctx)
 		case err == nil:
 			continue
 		case time.Since(started) > steady:
@@ -80,26 +78,50 @@ func (a *archiver) resume(ctx context.Context) error {
 	defer client.Close()
 	cluster := output.ID(now.Header.GetClusterId())
 	newest, err := a.out.newest(ctx, cluster, now.Header.GetRevision())
-	if err != nil {
+	damaged := isUnusable(err)
+	if err != nil && !damaged {
 		return err
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
-	a.end = nil
+	a.end, a.unsure = nil, false
 	a.state.forget()
 	base := a.latestBase(ctx, cluster)
 	if newest != nil {
 		end := newest.End()
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
-	if base != nil && (newest == nil || base.Lineage != newest.Lineage && revisionOf(base) >= newest.Last) {
-		end := positionAfter(base)
-		a.end = &end
+	if base != nil && (newest == nil || supersedes(base, newest)) {
+		end := positionAfter(base).WithIdle(ctx, a.Repository)
+		a.end, a.unsure = &end, end.LastTransaction == ""
+	}
+	if damaged && (a.end == nil || a.unsure) {
+		a.warn("gap in the log: %v", err)
+		a.state.addGap()
+		a.end = nil
 	}
 	if a.end != nil {
 		a.state.resume(*a.end, base)
 		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	}
 	return nil
+}
+
+// supersedes reports whether a base begins a new lineage after the last segment.
+func supersedes(base *repository.Manifest, last *archive.Manifest) bool {
+	return base.Lineage != last.Lineage && (revisionOf(base) >= last.Last || slices.Contains(base.Apart, last.Lineage))
+}
+
+// finish ends a single run. It fails if the changes are only in the spool, which is lost with this machine.
+func (a *archiver) finish(ctx context.Context) error {
+	if err := a.out.flush(ctx); err != nil {
+		return err
+	}
+	if err := a.storeIdle(ctx); err != nil {
+		a.warn("%v", err)
+	}
+	a.merge(ctx)
+	a.checkRestorable(ctx)
+	return a.saveIfDue(ctx)
 }
 
 // newRun returns a random ID for the names of segments.
@@ -161,7 +183,13 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer client.Close()
 	f := a.follower(client)
 	if behind := now.Header.GetRevision() - a.end.First + 1; behind > a.MaxBacklog && !a.fresh {
-		return false, a.catchUp(ctx, f, behind)
+		return false, a.catchUp(ctx, f, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
+	}
+	if a.unsure {
+		return false, a.catchUp(ctx, f, "the latest backup has no log")
+	}
+	if a.fresh && a.end.LastTransaction == "" {
+		a.learnLastTransaction(ctx, client)
 	}
 	a.fresh = false
 	if a.Once {
@@ -179,6 +207,15 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		err = fmt.Errorf("%s: %w", a.state.watched(), err)
 	}
 	return a.Once && err == nil, err
+}
+
+// learnLastTransaction reads the last transaction of a new base. Until the log has a segment, only this transaction
+// proves to the next connection, or the next run, that the cluster has the same history.
+func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the first revision, and a bumped one, have no transaction
+	defer cancel()
+	a.end.LastTransaction = archive.LastTransactionOf(ctx, client, *a.end)
+	a.state.begin(*a.end)
 }
 
 // errStore means that a segment could not be stored, which is not the fault of the member.
@@ -224,6 +261,7 @@ func (a *archiver) repair(err error) bool {
 	case errors.Is(err, archive.ErrHistory):
 		a.state.addGap()
 		a.warn("%v; the log of lineage %s ends at revision %d%s, and a new one begins with a new base", err, a.end.Lineage, a.end.First-1, timeOf(a.end))
+		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
 		return true
@@ -255,7 +293,7 @@ func (a *archiver) continueAt(next archive.Position) {
 	if a.end != nil && next.LastMark == nil {
 		next.LastMark = a.end.LastMark // times never decrease
 	}
-	a.end = &next
+	a.end, a.unsure = &next, false
 	a.state.begin(next)
 }
 

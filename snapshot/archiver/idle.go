@@ -16,7 +16,7 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 
 // keepIdle calls storeIdle once an interval until ctx is done. It reports each error once.
 func (a *archiver) keepIdle(ctx context.Context) {
-	tick := time.NewTicker(a.Interval)
+	tick := time.NewTicker(min(a.Interval, time.Second)) // a new archive shows its window at once
 	defer tick.Stop()
 	reported := ""
 	for {
@@ -24,6 +24,9 @@ func (a *archiver) keepIdle(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		}
+		if a.state.idle() != nil {
+			tick.Reset(a.Interval)
 		}
 		err := a.storeIdle(ctx)
 		if err == nil || ctx.Err() != nil {

@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes.
@@ -37,6 +38,10 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 	}
 	for tries := 1; ; tries++ {
 		h, err := a.tryLock(ctx)
+		if errors.Is(err, etcdlock.ErrExpired) {
+			a.begun = true // the cluster was reachable, so the next failure can pass
+			continue
+		}
 		if !errors.Is(err, ErrActive) || a.Once {
 			return h, err
 		}
@@ -58,12 +63,18 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := etcdlock.Try(ctx, client, LockKey, lockTTL)
+	if a.Once {
+		_, err = etcdlock.AwaitAbandoned(ctx, client, LockKey, a.note)
+	}
+	var lock *etcdlock.Lock
+	if err == nil {
+		lock, err = etcdlock.Try(ctx, client, LockKey, lockTTL)
+	}
 	switch {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
-		a.note("%v; this one is on standby", ErrActive)
+		a.note("another run holds the lock of this cluster; this one is on standby, and takes over at most %s after that run has ended", output.Duration(lockTTL))
 		lock, err = etcdlock.Wait(ctx, client, LockKey, lockTTL)
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
@@ -43,6 +45,9 @@ type outbox struct {
 	wake  chan struct{} // has a value if a segment was added
 
 	bypassed bool // the last segment did not go through the spool; only used by put
+
+	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
+	flushed bool                         // the last upload of this run was tried
 
 	uploading sync.Mutex      // held during an upload
 	damaged   map[string]bool // keys of manifests in the spool that cannot be uploaded
@@ -281,7 +286,7 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 			continue
 		}
 		err := o.uploadOne(ctx, key)
-		if isDamage(err) {
+		if archive.IsDamage(err) {
 			o.damaged[key] = true
 			o.count(-1, 0)
 			o.state.lose()
@@ -292,12 +297,9 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 			return err
 		}
 	}
+	o.stuckAt.Store(nil)
+	o.state.notify()
 	return nil
-}
-
-// isDamage reports whether a segment in the spool can never be uploaded.
-func isDamage(err error) bool {
-	return errors.Is(err, archive.ErrManifest) || errors.Is(err, archive.ErrForeign) || errors.Is(err, archive.ErrDamaged)
 }
 
 func (o *outbox) uploadOne(ctx context.Context, key string) error {
@@ -314,6 +316,9 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 	}
 	if sum := sha256.Sum256(data); hex.EncodeToString(sum[:]) != m.StoredSHA256 {
 		return fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
+	}
+	if end := o.stuckAt.Load(); end == nil || end.Revision != m.First-1 {
+		o.stuckAt.Store(&archive.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &archive.Mark{To: o.Save.Now()}).To})
 	}
 	if err := o.store(ctx, m, data); err != nil {
 		return err
@@ -376,9 +381,21 @@ func (o *outbox) close(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastUpload)
 	defer cancel()
-	if err := o.uploadAll(ctx); err != nil {
-		segments, _ := o.waiting()
-		o.warn("the spool %s still contains %s for the next run: %v", o.spool.URL(), output.Count(segments, "segment"), err)
+	if err := o.flush(ctx); err != nil {
+		o.warn("%v", err)
 	}
 	return o.lock.Close()
+}
+
+// flush uploads the spool at the end of a run. A second call does nothing.
+func (o *outbox) flush(ctx context.Context) error {
+	if o.spool == nil || o.flushed {
+		return nil
+	}
+	err := o.uploadAll(ctx)
+	if o.flushed = ctx.Err() == nil; err != nil {
+		segments, _ := o.waiting()
+		return fmt.Errorf("the spool %s still contains %s for the next run: %w", o.spool.URL(), output.Count(segments, "segment"), err)
+	}
+	return nil
 }

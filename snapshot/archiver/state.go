@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -49,6 +50,9 @@ type state struct {
 	endpoint  string       // of the watched member
 	interrupt func()       // ends the watch
 	next      *repository.Manifest
+	apart     string        // the last lineage whose log the cluster did not continue
+	lastTxn   string        // fingerprint of the transaction with which the log ends, "" if it is unknown
+	changed   chan struct{} // has a value if the status is worth a report
 
 	// For the decision whether a new base is due.
 	base     *repository.Manifest // nil if there is none from which the log can be applied
@@ -73,7 +77,7 @@ func (s *state) due(now time.Time, every time.Duration) string {
 		return "the last base is older than " + output.Duration(every)
 	case s.logBytes > max(leastLog, s.base.StoredBytes):
 		return "the log since the last base is larger than that base"
-	case s.auth != s.baseAuth && now.Sub(s.base.CreatedAt) >= authPause:
+	case s.auth > s.baseAuth && now.Sub(s.base.CreatedAt) >= authPause:
 		return "users or roles have changed"
 	}
 	return ""
@@ -85,10 +89,13 @@ func (s *state) resume(end archive.Position, base *repository.Manifest) {
 	defer s.mu.Unlock()
 	s.cluster = end.ClusterID
 	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.AuthRevision, end.AuthRevision, 0
-	s.status.Revision = end.First - 1
+	s.status.Revision, s.lastTxn = end.First-1, end.LastTransaction
 	s.base = base
 	if base != nil && base.Lineage != end.Lineage {
 		s.base = nil
+	}
+	if s.base != nil && s.base.AuthRevision > 0 {
+		s.baseAuth = int64(s.base.AuthRevision)
 	}
 	if end.LastMark != nil {
 		s.status.CompleteUntil = end.LastMark.To
@@ -107,8 +114,10 @@ func (s *state) begin(end archive.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lineage != end.Lineage {
-		s.live, s.since = archive.Mark{}, archive.Mark{}
+		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, 0
 	}
+	s.lastTxn = end.LastTransaction
+	s.notify()
 	s.cluster, s.lineage, s.status.Revision = end.ClusterID, end.Lineage, end.First-1
 	if s.base != nil && (s.base.Lineage != end.Lineage || revisionOf(s.base) < end.First-1) {
 		s.base = nil
@@ -119,7 +128,34 @@ func (s *state) begin(end archive.Position) {
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.base, s.why, s.logBytes, s.baseAuth = base, "", 0, s.auth
+	s.base, s.why, s.logBytes, s.baseAuth = base, "", 0, cmp.Or(int64(base.AuthRevision), s.auth)
+}
+
+// notify causes a report of the status.
+func (s *state) notify() {
+	select {
+	case s.changed <- struct{}{}:
+	default: // a report is already due
+	}
+}
+
+// setLogBytes sets the size of the log after the base, which earlier runs may have written.
+func (s *state) setLogBytes(size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.logBytes = size
+}
+
+func (s *state) setApart(lineage string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.apart = lineage
+}
+
+func (s *state) apartLineage() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.apart
 }
 
 // stored adds a segment.
@@ -129,7 +165,8 @@ func (s *state) stored(m *archive.Manifest) {
 	s.status.Segments++
 	s.status.Bytes += m.StoredBytes
 	s.logBytes += m.StoredBytes
-	s.status.Revision = m.Last
+	s.status.Revision, s.lastTxn = m.Last, m.LastTransaction
+	s.notify()
 	if m.LastMark != nil {
 		s.status.CompleteUntil = m.LastMark.To
 	}
@@ -160,7 +197,7 @@ func (s *state) idle() *archive.Idle {
 	if s.lineage == "" || s.next != nil || s.live.Revision != s.status.Revision {
 		return nil
 	}
-	return &archive.Idle{ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live}
+	return &archive.Idle{ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn}
 }
 
 // log returns the cluster and the lineage of the log, which is "" if there is none.
@@ -195,6 +232,7 @@ func (s *state) setActive(active bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Active = active
+	s.notify()
 }
 
 func (s *state) setWatched(endpoint string) {
@@ -257,6 +295,7 @@ func (a *archiver) observe(ctx context.Context) {
 		a.reportStatus()
 		select {
 		case <-tick.C:
+		case <-a.state.changed:
 		case <-ctx.Done():
 			return
 		}
@@ -270,5 +309,9 @@ func (a *archiver) reportStatus() {
 	}
 	now := a.state.current()
 	now.SpoolSegments, now.SpoolBytes = a.out.waiting()
+	if end := a.out.stuckAt.Load(); end != nil { // the spool is not a part of the archive
+		now.Lag += max(0, now.Revision-end.Revision)
+		now.Revision, now.CompleteUntil = end.Revision, end.To
+	}
 	a.Observe(now)
 }

@@ -120,6 +120,9 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 	for _, w := range windows {
 		if w.Lineage == newest.Lineage && slices.Contains(w.Bases, newest.Name) {
 			f.LogRevision, f.LogEnd = w.Last, w.To
+			if w.BrokenUpTo > 0 {
+				f.Notes = append(f.Notes, w.Break())
+			}
 		}
 	}
 }

@@ -62,6 +62,15 @@ func (r *route) open(ctx context.Context, repo store.Store, opts OpenOptions) (*
 	return o.withQuorumNote(), nil
 }
 
+// describe returns a note about a route with a log.
+func (r *route) describe() string {
+	note := fmt.Sprintf("using backup %s and its log", r.base.Name)
+	if r.auth == 0 { // else a restore reports whether they have changed
+		note += "; users and roles are those of the backup"
+	}
+	return note
+}
+
 // routeFinder finds the route to a moment.
 type routeFinder struct {
 	*Listing
@@ -177,6 +186,7 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	}
 	f.lineage = before.Lineage
 	log := f.logOf(before)
+	idle := log.LastIdle(ctx) // first, because the log grows
 	h, err := log.History(ctx, before.LatestRevision(), upTo)
 	if err != nil {
 		return err
@@ -187,6 +197,9 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		}
 		r.revision = h.Last
 		r.notes = append(r.notes, fmt.Sprintf("the log ends at revision %d", h.Last)+lastTime(h))
+		if idle != nil && idle.Revision > h.Last {
+			r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, stamp(idle.To)))
+		}
 		return nil
 	}
 	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
@@ -249,7 +262,7 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 		}
 	}
 	if r.base != nil {
-		r.notes = append(r.notes, fmt.Sprintf("using backup %s of revision %d and the log after it; users and roles are those of the backup", r.base.Name, r.base.LatestRevision()))
+		r.notes = append(r.notes, r.describe())
 		return nil
 	}
 	for _, b := range slices.Backward(bases) { // a backup contains its history back to the last compaction
@@ -283,6 +296,9 @@ func (f *routeFinder) bases() (bases []*Backup) {
 
 // refuse returns an error that names what can be restored.
 func (f *routeFinder) refuse(ctx context.Context, cause error) error {
+	if archive.IsDamage(cause) { // the windows trust the names of segments
+		return hint.With(cause, "select a revision from before the damage with REPO/@REVISION; to check the whole log, run:\n  etcdkit snapshot verify REPO --chain")
+	}
 	all, err := f.Backups(ctx)
 	if err != nil {
 		return cause
@@ -291,14 +307,40 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if err != nil || len(windows) == 0 {
 		return cause
 	}
-	var text []string
-	for i, w := range windows {
-		if i > 0 && f.Time.After(windows[i-1].To) && f.Time.Before(w.From) {
-			before := windows[i-1]
-			cause = fmt.Errorf("%s: %w: it is in a gap of %s, between revision %d of %s and revision %d of %s", stamp(f.Time), ErrMoment,
-				output.Duration(w.From.Sub(before.To).Round(time.Second)), before.Last, stamp(before.To), w.First, stamp(w.From))
+	text := "the repository can restore:"
+	for _, w := range windows {
+		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, second(w.FirstSecond()), second(w.To))
+		if w.Lineage != windows[len(windows)-1].Lineage {
+			text += fmt.Sprintf("\n%[1]s%[1]s(an earlier history: select a time, or the backup %[2]s)", hint.Indent, w.Bases[0])
 		}
-		text = append(text, fmt.Sprintf("revisions %d to %d, from %s to %s, with backup %s", w.First, w.Last, stamp(w.From), stamp(w.To), w.Bases[0]))
 	}
-	return hint.With(cause, "the repository can restore the %s", strings.Join(text, "; the "))
+	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
+		text += "\nfor the newest state, use REPO/@end"
+	}
+	return hint.With(cmp.Or(outside(windows, f.Time), cause), "%s", text)
 }
+
+// outside says where a time is if it is before, between or after intact windows. Otherwise it returns nil.
+func outside(windows []archive.Window, at time.Time) error {
+	span := func(from, to time.Time) string {
+		return output.Duration(max(time.Second, to.Sub(from).Round(time.Second)))
+	}
+	switch first, last := windows[0], windows[len(windows)-1]; {
+	case at.IsZero():
+		return nil
+	case at.Before(first.From):
+		return fmt.Errorf("%w: %s is %s before its beginning", ErrMoment, second(at), span(at, first.From))
+	case at.After(last.To) && last.BrokenUpTo == 0:
+		return fmt.Errorf("%w: %s is %s after its end", archive.ErrTime, second(at), span(last.To, at))
+	}
+	for i, w := range windows[1:] {
+		if before := windows[i]; at.After(before.To) && at.Before(w.From) {
+			return fmt.Errorf("%w: %s is in a gap of %s, between revision %d of %s and revision %d of %s", ErrMoment, second(at),
+				span(before.To, w.From), before.Last, stamp(before.To), w.First, stamp(w.From))
+		}
+	}
+	return nil
+}
+
+// second formats a time so that it can be used as a moment.
+func second(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -15,6 +15,8 @@ import (
 type Contents struct {
 	Backups []*Backup
 	Windows []archive.Window // spans of revisions, each of which can be restored
+
+	logs map[string][]store.Object // by cluster
 }
 
 // ReadContents returns the backups of a repository like List, and the windows of its logs. If only a log cannot be
@@ -33,14 +35,14 @@ func ReadContents(ctx context.Context, repo store.Store, cluster string) (*Conte
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows}, err
+	return &Contents{Backups: all, Windows: windows, logs: l.Logs}, err
 }
 
 // FindUntimed finds the periods of each window in which only revisions are exact.
 func (c *Contents) FindUntimed(ctx context.Context, repo store.Store) error {
 	for i := range c.Windows {
 		w := &c.Windows[i]
-		if err := w.FindUntimed(ctx, repo, basesOf(c.Backups, w.ClusterID)); err != nil {
+		if err := w.FindUntimed(ctx, repo, c.logs[w.ClusterID], basesOf(c.Backups, w.ClusterID)); err != nil {
 			return fmt.Errorf("find the times in the log: %w", err)
 		}
 	}

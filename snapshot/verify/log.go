@@ -62,10 +62,10 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			}
 			before = b
 		}
-		switch {
-		case w.Last > before.LatestRevision():
-			links = append(links, v.verify(ctx, before, nil, w.Last))
-		case len(w.Bases) == 1:
+		switch end := max(w.Last, w.BrokenUpTo); {
+		case end > before.LatestRevision():
+			links = append(links, v.verify(ctx, before, nil, end))
+		case w.First == w.Last:
 			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
 		}
 		if w.MissingBefore > 0 {

@@ -1,0 +1,82 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+// IsDamage reports whether an error means that a stored segment is wrong.
+func IsDamage(err error) bool {
+	return errors.Is(err, ErrManifest) || errors.Is(err, ErrForeign) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrForked)
+}
+
+// Check returns the stored size of the revisions after one up to another. It returns an error unless their segments
+// continue each other and their data is complete. It needs no identity, because it only compares sizes.
+func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err error) {
+	segments, err := l.Segments(ctx, after, upTo)
+	if err != nil {
+		return 0, err
+	}
+	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
+	if err != nil {
+		return 0, fmt.Errorf("list the log: %w", err)
+	}
+	listed := make(map[string]int64, len(objects))
+	for _, o := range objects {
+		listed[o.Key] = o.Size
+	}
+	for i, m := range segments {
+		key, end := m.DataKey(), m.offset+m.StoredBytes
+		if m.pack != "" {
+			key = m.pack
+		}
+		if size += m.StoredBytes; listed[key] >= end {
+			continue
+		}
+		stored, err := l.Repository.Stat(ctx, key) // the listing may be outdated
+		if err != nil && !errors.Is(err, store.ErrNotExist) {
+			return 0, err
+		}
+		if stored.Size < end {
+			return 0, fmt.Errorf("%s: %w: it is missing or truncated%s", path.Base(key), ErrDamaged, lastGood(segments[:i]))
+		}
+	}
+	return size, nil
+}
+
+// Beyond returns the newest segment in a listing that contains a later revision than the given one. It returns nil if
+// there is no such segment, or if its manifest cannot be read.
+func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) *Manifest {
+	for _, o := range slices.Backward(manifestsIn(objects)) {
+		if lastIn(o.Key) > revision {
+			m, _ := (&Log{Repository: repo, ClusterID: clusterID}).segment(ctx, o.Key)
+			return m
+		}
+	}
+	return nil
+}
+
+// LastTransactionOf returns Position.LastTransaction for the position after a new backup, or "" if the cluster
+// does not return this transaction before ctx is done.
+func LastTransactionOf(ctx context.Context, c Client, at Position) string {
+	at.First--
+	stream, changes, err := openStream(ctx, c, at)
+	for err == nil && len(changes) == 0 {
+		changes, err = stream.next()
+	}
+	seen := newSequence(at.First)
+	for _, r := range changes {
+		if r.Rev.Main != at.First || seen.event(r) != nil {
+			break
+		}
+	}
+	if seen.events == 0 {
+		return ""
+	}
+	return seen.fingerprint()
+}

@@ -1,0 +1,43 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// checkRestorable makes a new base due if the end of the log cannot be restored, because objects were deleted or
+// damaged. Otherwise, all changes up to the next regular base would be stored in vain.
+func (a *archiver) checkRestorable(ctx context.Context) {
+	cluster, lineage := a.state.log()
+	end := a.state.current().Revision
+	if waiting, _ := a.out.waiting(); lineage == "" || waiting > 0 || a.state.due(a.Save.Now(), a.BaseEvery) != "" {
+		return
+	}
+	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
+	if err == nil && base.Lineage != lineage {
+		a.state.renew("the latest backup has another lineage than the log")
+		return
+	}
+	size := int64(0)
+	if err == nil {
+		log := archive.Log{Repository: a.Repository, ClusterID: cluster, Lineage: lineage}
+		size, err = log.Check(ctx, base.LatestRevision(), end)
+	}
+	switch {
+	case err == nil:
+		a.state.setLogBytes(size)
+	case isUnusable(err), errors.Is(err, repository.ErrNoBackup):
+		a.warn("the end of the archive cannot be restored: %v", err)
+		a.state.lose()
+	case ctx.Err() == nil:
+		a.warn("check the archive: %v", err)
+	}
+}
+
+// isUnusable reports whether a part of the log stays unusable, however often it is read.
+func isUnusable(err error) bool {
+	return archive.IsDamage(err) || errors.Is(err, archive.ErrGap) || errors.Is(err, repository.ErrUntrusted)
+}

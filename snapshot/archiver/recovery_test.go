@@ -1,0 +1,252 @@
+package archiver_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// once archives the changes up to now.
+func (r *rig) once() {
+	r.t.Helper()
+	opts := r.Options
+	opts.Once, opts.Interval = true, time.Hour
+	fail(r.t, archiver.Run(r.t.Context(), opts))
+}
+
+// checkEnd restores the end of the archive as a user does, and compares it with the cluster.
+func (r *rig) checkEnd(atLeast int64) {
+	r.t.Helper()
+	ctx := r.t.Context()
+	o, err := repository.OpenBackup(ctx, r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	fail(r.t, err)
+	defer o.Close()
+	if now := r.revision(); o.Revision < atLeast || o.Revision > now {
+		r.t.Fatalf("the archive ends at revision %d, want %d to %d: %q", o.Revision, atLeast, now, r.events)
+	}
+	contentOf := func(src restore.Source) string {
+		opts := snapshottest.Single(filepath.Join(r.t.TempDir(), "restored"))
+		opts.ToRevision = o.Revision
+		restored, err := restore.Run(ctx, src, opts)
+		fail(r.t, err)
+		return snapshottest.ContentOf(r.t, restored.DataDir)
+	}
+	live := snapshottest.Take(r.t, r.client)
+	got := contentOf(restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes})
+	if want := contentOf(restore.Source{Name: "live", Reader: bytes.NewReader(live), Size: int64(len(live))}); got != want {
+		r.t.Errorf("revision %d:\n%s\nwant\n%s\n%q", o.Revision, got, want, r.events)
+	}
+}
+
+func (r *rig) bases() []*repository.Backup {
+	r.t.Helper()
+	all, err := repository.List(r.t.Context(), r.Repository, "")
+	fail(r.t, err)
+	return all
+}
+
+// copyDisk copies the data directory, like a snapshot of a virtual machine. rollBack returns the member to the copy.
+func (r *rig) copyDisk() (rollBack func()) {
+	m, saved := r.servers.Members[0], filepath.Join(r.t.TempDir(), "disk")
+	stopped := func(change func() error) {
+		m.Kill()
+		fail(r.t, change())
+		m.Start()
+		r.client = etcdtest.Client(r.t, r.servers.Endpoints()...)
+	}
+	stopped(func() error { return os.CopyFS(saved, os.DirFS(m.DataDir)) })
+	return func() {
+		stopped(func() error { return errors.Join(os.RemoveAll(m.DataDir), os.Rename(saved, m.DataDir)) })
+	}
+}
+
+// A disk that is rolled back still continues the last backup, but not the log after it. The log of one history must
+// never be applied to a backup of the other.
+func TestARolledBackDiskBeginsANewLineage(t *testing.T) {
+	t.Parallel()
+	for name, after := range map[string]func(*rig){
+		"the cluster has passed the end of the log": func(r *rig) { r.write(60) },
+		"a backup is taken first": func(r *rig) {
+			end := r.write(3)
+			_, err := snapshot.Save(r.t.Context(), r.Source, r.Repository, r.Save)
+			fail(r.t, err)
+			r.checkEnd(end)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			etcdtest.Fill(t, r.client, "old/", 20, 10)
+			r.once()
+			rollBack := r.copyDisk()
+			r.write(30)
+			r.once()
+			rollBack()
+			after(r)
+			r.once()
+			bases := r.bases()
+			if bases[0].Lineage == bases[len(bases)-1].Lineage {
+				t.Errorf("both histories have one lineage: %q", r.events)
+			}
+			end := r.write(3)
+			r.once()
+			r.checkEnd(end)
+			if len(r.bases()) != len(bases) {
+				t.Errorf("the next run did not continue the new log: %q", r.events)
+			}
+		})
+	}
+}
+
+// A log without segments has nothing to compare. It must not begin after a backup of another history.
+func TestALogDoesNotContinueAForeignBackup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	rollBack := r.copyDisk()
+	etcdtest.Fill(t, r.client, "lost/", 3, 10)
+	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	fail(t, err)
+	rollBack()
+	end := r.write(20)
+	r.once()
+	r.checkEnd(end)
+}
+
+// Changes after a lost object cannot be restored, so the archiver must notice it and take a base.
+func TestADamagedArchiveGetsANewBase(t *testing.T) {
+	t.Parallel()
+	garble := func(path string) error { return os.WriteFile(path, []byte("x"), 0o600) }
+	for name, damage := range map[string]func(dir string, all []*archive.Manifest) error{
+		"a missing segment":       func(dir string, all []*archive.Manifest) error { return os.Remove(dir + all[0].Key()) },
+		"truncated data":          func(dir string, all []*archive.Manifest) error { return garble(dir + all[0].DataKey()) },
+		"a damaged last manifest": func(dir string, all []*archive.Manifest) error { return garble(dir + all[1].Key()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			for range 3 {
+				r.write(3)
+				r.once()
+			}
+			fail(t, damage(r.Repository.URL()+"/", r.segments()))
+			r.once()
+			end := r.write(3)
+			r.once()
+			r.checkEnd(end)
+			if found, err := repository.ReadContents(t.Context(), r.Repository, ""); err != nil || len(found.Backups) != 2 {
+				t.Errorf("%v; want exactly one new base: %q", err, r.events)
+			}
+		})
+	}
+}
+
+// A base is taken at most every 10 minutes. A later run must still know that one is due.
+func TestChangedUsersAreNotForgotten(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	_, err := r.client.RoleAdd(t.Context(), "reader")
+	fail(t, err)
+	r.once()
+	r.Repository, r.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(time.Hour) }
+	r.once()
+	r.once()
+	if !r.reported("users or roles have changed") || len(r.bases()) != 2 {
+		t.Errorf("want one base for the new role: %q", r.events)
+	}
+}
+
+// clockless is a repository that does not tell its time.
+type clockless struct{ store.Store }
+
+func (clockless) Now(context.Context) (time.Time, error) { return time.Time{}, errors.ErrUnsupported }
+
+// The spool is lost with its machine, so cron and the monitoring must see that the repository lacks the changes.
+func TestSpooledChangesDoNotCountAsArchived(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo := &unreliable{Store: r.Repository}
+	r.Repository, r.Spool, r.Once = repo, t.TempDir(), true
+	r.once()
+	repo.down.Store(true)
+	end := r.write(5)
+	var last atomic.Pointer[archiver.Status]
+	r.Observe = func(s archiver.Status) { last.Store(&s) }
+	if err := archiver.Run(t.Context(), r.Options); !errors.Is(err, store.ErrUnreachable) {
+		t.Errorf("%v, want ErrUnreachable", err)
+	}
+	if s := last.Load(); s.Revision >= end || s.Lag == 0 {
+		t.Errorf("%+v, although the repository lacks revision %d", s, end)
+	}
+}
+
+// A restored cluster contains the lock of the archiver that took the backup, and those of its standbys.
+func TestOnceWaitsForAnAbandonedLock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	for _, ttl := range []int64{4, 5} {
+		lease, err := r.client.Grant(t.Context(), ttl)
+		fail(t, err)
+		_, err = r.client.Put(t.Context(), fmt.Sprintf("%s/%x", archiver.LockKey, lease.ID), "", clientv3.WithLease(lease.ID))
+		fail(t, err)
+	}
+	r.once()
+}
+
+// The key for whose deletion a standby waits does not exist in a cluster that was restored from an older backup.
+func TestAStandbyTakesOverARestoredCluster(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	rollBack := r.copyDisk()
+	_, err := r.client.Put(t.Context(), archiver.LockKey+"/other", "", clientv3.WithLease(r.lease))
+	fail(t, err)
+	start(t, r.Options)
+	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.watchers() > 0 })
+	rollBack()
+	etcdtest.Until(t, "a base", func(context.Context) bool { return len(r.bases()) > 0 })
+}
+
+// truncating is a repository that stores only the beginning of each pack.
+type truncating struct{ store.Store }
+
+func (s truncating) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.HasSuffix(key, ".pack") {
+		src, opts.Size = io.LimitReader(src, 10), 10
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+func TestADamagedPackDoesNotReplaceItsSegments(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	for range 5 {
+		r.write(2)
+		r.once()
+	}
+	log := archive.Log{Repository: truncating{r.Repository}, ClusterID: r.bases()[0].ClusterID}
+	for range 2 {
+		if removed, _ := log.Merge(t.Context(), time.Now().Add(2*time.Hour), "0123abcd"); removed > 0 {
+			t.Errorf("%d segments were removed", removed)
+		}
+	}
+	r.checkEnd(r.revision() - 1)
+}
