@@ -93,6 +93,10 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 		}
 	}
 	out, err := maintain.Recover(ctx, tools, endpoints, opts)
+	if a.LockExpired(ctx, &out.Outcome, err) {
+		report.plans, report.steps = 0, 0
+		out, err = maintain.Recover(ctx, tools, endpoints, opts)
+	}
 	return errors.Join(a.Print(recoveryResult(report, out, err)), app.Judged(err))
 }
 

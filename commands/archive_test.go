@@ -3,12 +3,14 @@ package commands_test
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -106,12 +108,68 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	if _, errs := do(0, "snapshot", "restore", repo, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x")); strings.Contains(errs, "/@end") {
 		t.Errorf("a restore of the end of the log suggests the same: %s", errs)
 	}
-	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "can restore the revisions") {
+	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after its end") {
 		t.Errorf("a time in the future: %s", errs)
 	}
 	do(2, "snapshot", "restore", repo, "--to-time", "yesterday", "--data-dir", filepath.Join(t.TempDir(), "x"))
 	if out, _ := do(0, "snapshot", "verify", repo, "--chain"); !strings.Contains(out, "OK: from "+base.Name) {
 		t.Errorf("verify --chain:\n%s", out)
+	}
+}
+
+// A deletion is found without knowing a key, and a lost segment is never hidden.
+func TestADeletionAndALostSegmentAreFound(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	repo := t.TempDir() + "/"
+	do := func(want int, line, pattern string) {
+		t.Helper()
+		code, out, errs := kit(t, strings.Fields(strings.ReplaceAll(line, "REPO/", repo)+" --endpoints "+endpoint)...)
+		if code != want || !regexp.MustCompile(pattern).MatchString(out+errs) {
+			t.Errorf("%s: exit code %d, want %d and %s\n%s%s", line, code, want, pattern, out, errs)
+		}
+	}
+	for _, change := range []string{"put shop/a 1", "put shop/b 2", "del shop/ --prefix", "put other 3"} {
+		do(0, change, "")
+		do(0, "snapshot archive REPO/ --once", "")
+	}
+	do(0, "db history REPO/ shop/ --prefix --deleted", `KEY\n8 .* 0 +2 +shop/a\n(?s:.*)restore \S+/@7`)
+	do(0, "db history REPO/ shop/ --prefix --limit 1", "newest 1 of 2")
+	do(1, "db history REPO/ shop/", "shop/ --prefix")
+	do(2, "db history live shop/ --prefix", "requires a whole repository")
+	do(0, "db get REPO/ shop/a", "/@end")
+
+	segments, err := filepath.Glob(repo + "*/log/0*.json")
+	if err != nil || len(segments) != 3 || os.Remove(segments[1]) != nil {
+		t.Fatalf("%q, %v", segments, err)
+	}
+	do(3, "snapshot verify REPO/ --chain", "BAD.*revisions 7 to 9 are missing")
+	do(0, "snapshot list REPO/", "7 to 12 cannot be restored")
+	do(0, "snapshot age REPO/", "7 to 12 cannot be restored")
+	do(4, "db history REPO/ other", "7 to 12 cannot be restored")
+	if err := os.Remove(segments[2]); err != nil {
+		t.Fatal(err)
+	}
+	do(0, "db get REPO/@end shop/a", "7 to 12 .* MISSING")
+}
+
+// A backup that was taken during maintenance contains the lock, and so does a cluster that is restored from it.
+func TestMaintenanceWaitsForAnAbandonedLock(t *testing.T) {
+	t.Parallel()
+	endpoints := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 1}).Endpoints()
+	client := etcdtest.Client(t, endpoints...)
+	args := []string{"defrag-all", "--all", "--yes", "--endpoints", endpoints[0]}
+	if _, err := maintain.AcquireLock(t.Context(), client, 8*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errs := kit(t, args...); code != 5 {
+		t.Errorf("while the lock is renewed: exit code %d\n%s", code, errs)
+	}
+	if err := client.Lease.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, errs := kit(t, args...); code != 0 {
+		t.Errorf("afterwards: exit code %d\n%s", code, errs)
 	}
 }
 

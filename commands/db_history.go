@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 const dbHistoryHelp = `Shows every revision of a key that is still stored: when it was created, updated and
@@ -29,15 +29,35 @@ history of all its backups and of its log is shown. "live" is the live cluster.
 Exit codes: 0 shown; 1 the key was not found; 2 wrong usage; 4 a source or a
 revision cannot be read.`
 
+// prefixHistoryLimit is the default of --limit.
+const prefixHistoryLimit = 50
+
 func newDBHistoryCmd(a *app.App) *cobra.Command {
 	var o kubeHistoryOptions
+	var filter archive.Filter
+	var prefix bool
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
 		Use:         "history SOURCE KEY", Short: "Show when a key was written and deleted", Long: dbHistoryHelp,
-		Example: "  etcdkit db history s3://backups/prod/ /config/app\n  etcdkit db history live /config/app -w json",
-		Args:    cobra.ExactArgs(2),
-		RunE:    a.Run(func(ctx context.Context, args []string) error { return runDBHistory(ctx, a, &o, args[0], args[1]) }),
+		Example: "  etcdkit db history s3://backups/prod/ /config/app\n  etcdkit db history s3://backups/prod/ /config/ --prefix --deleted\n" +
+			"  etcdkit db history live /config/app -w json",
+		Args: cobra.ExactArgs(2),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			switch {
+			case filter.Limit < 0:
+				return cli.Usagef("invalid --limit %d: want 0 or more", filter.Limit)
+			case prefix:
+				filter.Prefix = []byte(args[1])
+				return runPrefixHistory(ctx, &historyReader{kubeHistoryOptions: &o, app: a}, args[0], filter)
+			case filter.Deleted || filter.Limit != prefixHistoryLimit:
+				return cli.Usagef("--deleted and --limit require --prefix")
+			}
+			return runDBHistory(ctx, a, &o, args[0], args[1])
+		}),
 	}
+	cmd.Flags().BoolVar(&prefix, "prefix", false, "show each revision in the log of changes that wrote or deleted keys beginning with KEY")
+	cmd.Flags().BoolVar(&filter.Deleted, "deleted", false, "with --prefix, show only deletions")
+	cmd.Flags().IntVar(&filter.Limit, "limit", prefixHistoryLimit, "with --prefix, show only the newest N revisions; 0 for all")
 	o.sourceFlags.bind(cmd)
 	o.bindTimeout(cmd)
 	return cmd
@@ -52,13 +72,19 @@ func runDBHistory(ctx context.Context, a *app.App, o *kubeHistoryOptions, source
 	}
 	events := r.history.Events(key)
 	if len(events) == 0 {
-		return hint.With(fmt.Errorf("key %q was not found in %s", key, source), "list the keys:\n  %s", hint.ShellLine("etcdkit", "db", "keys", source))
+		err := fmt.Errorf("key %q was not found in %s", key, source)
+		if r.hasLog {
+			err = hint.With(err, "show the changes of all keys that begin with it:%s", hint.Command("etcdkit", "db", "history", source, key, "--prefix"))
+		}
+		return r.orIncomplete(hint.With(err, "list the keys:%s", hint.Command("etcdkit", "db", "keys", source)))
 	}
-	err := a.Print(keyHistoryResult(key, events))
-	if r.unread > 0 {
-		err = errors.Join(err, cli.CannotTell(errors.New("revisions may be missing, because not everything could be read")))
+	if err := a.Print(keyHistoryResult(key, events)); err != nil {
+		return err
 	}
-	return err
+	if last := events[len(events)-1]; last.Action == objects.Deleted && last.Source == logSource {
+		noteBeforeDeletion(a, source, last.Revision)
+	}
+	return r.orIncomplete(nil)
 }
 
 // keyEvent is a change of a key, for programs.
@@ -112,6 +138,8 @@ func between(earliest, latest time.Time) string {
 		return "after " + from
 	case latest.Sub(earliest) < 2*time.Second: // as exact as the log is
 		return to
+	case from[:len(time.DateOnly)] == to[:len(time.DateOnly)]:
+		return from[:len(time.DateTime)] + " to" + to[len(time.DateOnly):]
 	}
 	return from + " to " + to
 }

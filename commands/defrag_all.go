@@ -108,6 +108,10 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 		run = maintain.DefragDryRun
 	}
 	out, err := run(ctx, tools, endpoints, opts.DefragOptions)
+	if a.LockExpired(ctx, out, err) {
+		report.plans, report.steps = 0, 0
+		out, err = run(ctx, tools, endpoints, opts.DefragOptions)
+	}
 	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
 }
 

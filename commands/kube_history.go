@@ -114,6 +114,7 @@ type historyReader struct {
 	unread  int // number of sources that could not be read
 
 	elsewhere string // the other namespaces in which an object of this name exists
+	hasLog    bool   // the source is a repository with a log of changes
 }
 
 // readAll reads the source, or all backups if it is a repository.

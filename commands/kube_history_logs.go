@@ -12,6 +12,9 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
+// logSource is the source of the events that were found in a log.
+const logSource = "log of changes"
+
 // withoutLogged removes the backups whose revisions are in a log. Only the first one of each window contains earlier
 // ones.
 func withoutLogged(backups []*repository.Backup, windows []archive.Window) []*repository.Backup {
@@ -23,7 +26,7 @@ func withoutLogged(backups []*repository.Backup, windows []archive.Window) []*re
 // readLogs adds the revisions in the logs of changes, which also contain the time of each. A log that cannot be read
 // is reported and counted.
 func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *repository.Contents) (err error) {
-	if len(found.Windows) == 0 {
+	if r.hasLog = len(found.Windows) > 0; !r.hasLog {
 		return nil
 	}
 	identities, err := r.identities(r.app)
@@ -37,7 +40,7 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 	defer func() { err = errors.Join(err, closeOpener()) }()
 	reader := &objects.Reader{Prefixes: r.prefixes, Opener: opener}
 	keys := r.history.Selection.Keys(r.prefixes)
-	for _, w := range found.Windows {
+	for _, w := range r.windowsOf(found) {
 		begin := archive.Mark{Revision: w.First}
 		for _, b := range found.Backups {
 			if b.Name == w.Bases[0] {
@@ -51,10 +54,32 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 			r.unread++
 		}
 		for _, c := range changes {
-			r.history.AddChange(ctx, "log of changes", reader, recordOf(c), c.After, c.Before)
+			r.history.AddChange(ctx, logSource, reader, recordOf(c), c.After, c.Before)
 		}
 	}
 	return nil
+}
+
+// windowsOf returns the windows that have the history of the newest backup. The same revision means another change
+// in the others. A broken log is reported and counted.
+func (r *historyReader) windowsOf(found *repository.Contents) (windows []archive.Window) {
+	var apart []string
+	for _, b := range slices.Backward(found.Backups) {
+		if !slices.Contains(apart, b.Lineage) {
+			apart = append(apart, b.Apart...)
+		}
+	}
+	for _, w := range found.Windows {
+		if slices.Contains(apart, w.Lineage) {
+			continue
+		}
+		if w.BrokenUpTo > 0 {
+			r.app.Warn("changes may be missing: %s", w.Break())
+			r.unread++
+		}
+		windows = append(windows, w)
+	}
+	return windows
 }
 
 func recordOf(c archive.Change) *keyspace.Record {

@@ -97,5 +97,9 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	}
 	opts.Progress = app.TellPromotion(report.progress)
 	out, err := maintain.Replace(ctx, tools, endpoints, opts)
+	if a.LockExpired(ctx, out, err) {
+		report.plans, report.steps = 0, 0
+		out, err = maintain.Replace(ctx, tools, endpoints, opts)
+	}
 	return errors.Join(a.Print(report.result(out, err)), app.Judged(err))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -42,6 +43,9 @@ of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and
 continues where the last run ended. If several runs archive one cluster,
 one is active and the others are on standby.
+
+"etcdkit snapshot list REPO" shows what can be restored. The archive grows until
+you delete its old parts with "etcdkit snapshot prune REPO --keep-log 7d".
 
 Exit codes: 0 stopped, or with --once done; 1 failed; 2 wrong usage or
 configuration; 5 with --once, another run archives the cluster.`,
@@ -113,7 +117,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, target
 	err = archiver.Run(ctx, opts)
 	done()
 	if errors.Is(err, archiver.ErrActive) {
-		return cli.Guard(err)
+		return cli.Guard(hint.With(err, "only one run can archive a cluster; to keep a second archive, copy the first one:\n  etcdkit snapshot copy REPO OTHER"))
 	}
 	return storeKind(err)
 }
@@ -189,6 +193,8 @@ func archiveLine(s archiver.Status, now time.Time) string {
 	switch {
 	case !s.Active || s.Revision == 0: // it starts, or is on standby
 		return ""
+	case s.SpoolSegments > 1: // one is normal, during its upload
+		return fmt.Sprintf("archived up to revision %d; %d segments wait in the spool", s.Revision, s.SpoolSegments)
 	case s.CompleteUntil.IsZero():
 		return fmt.Sprintf("archived up to revision %d", s.Revision)
 	}

@@ -97,10 +97,9 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 			}
 			header, rows := listTable(all, now)
 			output.Columns(w, header, rows, optionalInList()...)
-			for _, window := range found.Windows {
-				output.Text(w, 2, windowLine(window))
-			}
+			writeWindows(w, found.Windows, now)
 		},
+		After:    func(w io.Writer) { writeWindows(w, found.Windows, now) },
 		Optional: optionalInList(),
 		Table:    func() ([]string, [][]string) { return listTable(all, now) },
 	}
@@ -110,33 +109,54 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 // also in its name, and its age remains.
 func optionalInList() []string { return []string{"stored", "revision", "created", "size", "cluster"} }
 
-// windowLine describes what can be restored from a log.
-func windowLine(w archive.Window) string {
-	line := fmt.Sprintf("window: every second from %s to %s, revisions %d to %d, %s, %s",
-		output.Time(w.From), output.Time(w.To), w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes))
-	if len(w.Untimed) > 0 {
-		longest := slices.MaxFunc(w.Untimed, func(a, b archive.Period) int { return cmp.Compare(a.To.Sub(a.From), b.To.Sub(b.From)) })
-		line += fmt.Sprintf("; from %s to %s only by revision", output.Time(longest.From), output.Time(longest.To))
-		if more := len(w.Untimed) - 1; more > 0 {
-			line += fmt.Sprintf(", and in %s", output.Count(more, "shorter period"))
+// writeWindows describes what can be restored from the logs, and how.
+func writeWindows(w io.Writer, windows []archive.Window, now time.Time) {
+	if len(windows) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	several := slices.ContainsFunc(windows, func(other archive.Window) bool { return other.Lineage != windows[0].Lineage })
+	for _, window := range windows {
+		output.Text(w, 2, fmt.Sprintf("window: every second from %s to %s", output.Time(window.FirstSecond()), output.Time(window.To)))
+		for _, line := range windowDetails(window, now) {
+			output.Text(w, 4, "  "+line)
+		}
+		if several { // a revision can then be in more than one window
+			output.Text(w, 4, fmt.Sprintf("  cluster %s, lineage %s", window.ClusterID, window.Lineage))
 		}
 	}
+	output.Text(w, 2, "to read or restore a moment, use REPO/@REVISION, REPO/@TIME or REPO/@end")
+}
+
+// windowDetails returns a line for each fact about a window.
+func windowDetails(w archive.Window, now time.Time) []string {
+	lines := []string{fmt.Sprintf("revisions %d to %d, %s, %s, complete up to %s ago",
+		w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes), output.Age(max(0, now.Sub(w.To))))}
+	if len(w.Untimed) > 0 {
+		longest := slices.MaxFunc(w.Untimed, func(a, b archive.Period) int { return cmp.Compare(a.To.Sub(a.From), b.To.Sub(b.From)) })
+		line := "only by revision: " + between(longest.From, longest.To)
+		if more := len(w.Untimed) - 1; more > 0 {
+			line += ", and " + output.Count(more, "shorter period")
+		}
+		lines = append(lines, line)
+	}
 	if w.GapSeconds > 0 {
-		line += fmt.Sprintf("; before it, the log has a gap of %s", output.Duration(time.Duration(w.GapSeconds*float64(time.Second))))
+		lines = append(lines, fmt.Sprintf("begins after a gap of %s", output.Seconds(w.GapSeconds)))
 	}
-	for _, gap := range gapsOf(w) {
-		line += "; " + gap
+	lines = append(lines, gapsOf(w)...)
+	if w.BrokenUpTo > 0 {
+		lines = append(lines, "BAD: "+w.Break())
 	}
-	return line
+	return lines
 }
 
 // gapsOf describes the revisions that are missing before and after a window.
 func gapsOf(w archive.Window) (gaps []string) {
 	if w.MissingBefore > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d before it are missing", w.First-w.MissingBefore, w.First-1))
+		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log", w.First-w.MissingBefore, w.First-1))
 	}
 	if w.MissingAfter > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d after it are missing", w.Last+1, w.Last+w.MissingAfter))
+		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log, or not archived yet", w.Last+1, w.Last+w.MissingAfter))
 	}
 	return gaps
 }

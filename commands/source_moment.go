@@ -35,7 +35,9 @@ func splitMoment(source string, now time.Time) (repo string, moment repository.M
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 {
 		return repo, repository.Moment{Revision: n}, nil
 	}
-	if moment.Time, err = app.ParseMoment(text, now); err != nil {
+	if moment.Time, err = app.ParseMoment(text, now); errors.Is(err, app.ErrNoZone) {
+		err = cli.Usage(err)
+	} else if err != nil {
 		err = cli.Usagef("invalid moment %q in %s: want a revision, a time such as 2026-01-31T12:00:00Z, how long ago, such as 5m or 2d, or end", text, source)
 	}
 	return repo, moment, err

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -138,4 +139,23 @@ func Judged(err error) error {
 		return cli.Guard(err)
 	}
 	return err
+}
+
+// LockExpired reports whether a maintenance command was refused before its first step because of a lock that nobody
+// renews. It returns after that lock has expired. The command must then plan again, because its facts are old.
+func (a *App) LockExpired(ctx context.Context, out *maintain.Outcome, err error) bool {
+	if !errors.Is(err, maintain.ErrLocked) || out.Lock != "" {
+		return false
+	}
+	conn, err := a.Connection()
+	if err != nil {
+		return false
+	}
+	client, err := a.Dial(ctx, conn)
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	expired, _ := etcdlock.AwaitAbandoned(ctx, client, maintain.LockKey, a.Note) // the command reports its own error
+	return expired
 }

@@ -1,20 +1,27 @@
 package app
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// ParseTime parses a time with its zone: as RFC 3339 writes it, or as etcdkit prints it on
+// ParseTime parses a time with its zone: as RFC 3339, date or a database write it, or as etcdkit prints it on
 // this machine (see output.Time).
 func ParseTime(s string) (time.Time, error) {
 	t, err := time.Parse(time.RFC3339, s)
 	if err == nil {
 		return t, nil
+	}
+	for _, layout := range []string{"2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z07", "2006-01-02 15:04:05 Z0700"} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t, nil
+		}
 	}
 	// Go invents a zone without an offset for an abbreviation that it does not know.
 	if t, err := time.ParseInLocation(output.TimeLayout, s, time.Local); err == nil && (t.Location() == time.Local || t.Location() == time.UTC) {
@@ -28,13 +35,55 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 	if t, err := ParseTime(s); err == nil {
 		return t, nil
 	}
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		if n, err := strconv.ParseUint(days, 10, 16); err == nil {
-			return now.AddDate(0, 0, -int(n)), nil
-		}
-	}
-	if d, err := time.ParseDuration(s); err == nil && d >= 0 {
+	if d, ok := parseAgo(s); ok {
 		return now.Add(-d), nil
 	}
-	return time.Time{}, fmt.Errorf("invalid time %q: want a time such as 2026-01-31T12:00:00Z, or how long ago, such as 5m or 2d", s)
+	if t, ok := parseWithoutZone(s, now); ok { // a guess could restore a state from after the mistake
+		next := "if the time is in UTC, use " + t.Format(time.RFC3339)
+		local := time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), 0, now.Location())
+		if !local.Equal(t) {
+			next += "; if it is the time of this machine, use " + local.Format(time.RFC3339)
+		}
+		return time.Time{}, hint.With(fmt.Errorf("invalid time %q: %w", s, ErrNoZone), "%s", next)
+	}
+	err := fmt.Errorf("invalid time %q: want a time such as 2026-01-31T12:00:00Z, or how long ago, such as 5m or 2d", s)
+	if _, notNumber := strconv.ParseUint(s, 10, 63); notNumber == nil {
+		err = hint.With(err, "for a revision, use REPO/@%s", s)
+	} else if s == "now" || s == "latest" || s == "end" {
+		err = hint.With(err, "for the newest state, use REPO/@end")
+	}
+	return time.Time{}, err
+}
+
+// ErrNoZone means that a time is ambiguous.
+var ErrNoZone = errors.New("the time zone is missing")
+
+// parseAgo parses how long ago something was: 5m, 1d12h, or "5 minutes ago".
+func parseAgo(s string) (d time.Duration, ok bool) {
+	s = strings.NewReplacer(
+		"seconds", "s", "second", "s", "minutes", "m", "minute", "m", "min", "m", "hours", "h", "hour", "h", "days", "d", "day", "d",
+	).Replace(strings.TrimSuffix(s, " ago"))
+	s = strings.NewReplacer(" s", "s", " m", "m", " h", "h", " d", "d").Replace(s)
+	s = strings.NewReplacer("m ", "m", "h ", "h", "d ", "d").Replace(s)
+	if days, rest, found := strings.Cut(s, "d"); found {
+		n, err := strconv.ParseUint(days, 10, 16)
+		if err != nil {
+			return 0, false
+		}
+		s = fmt.Sprintf("%dh%s", 24*n, rest)
+	}
+	d, err := time.ParseDuration(s)
+	return d, err == nil && d >= 0
+}
+
+// parseWithoutZone parses a date, a time of today, or both, as if they were in UTC.
+func parseWithoutZone(s string, now time.Time) (time.Time, bool) {
+	for _, text := range []string{strings.Replace(s, "T", " ", 1), now.Format(time.DateOnly) + " " + s} {
+		for _, layout := range []string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+			if t, err := time.Parse(layout, text); err == nil {
+				return t, true
+			}
+		}
+	}
+	return time.Time{}, false
 }
