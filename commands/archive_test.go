@@ -129,7 +129,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 			t.Errorf("%s: exit code %d, want %d and %s\n%s%s", line, code, want, pattern, out, errs)
 		}
 	}
-	for _, change := range []string{"put shop/a 1", "put shop/b 2", "del shop/ --prefix", "put other 3"} {
+	for _, change := range []string{"put shop/a 1", "put shop/b 2", "del shop/ --prefix --yes", "put other 3"} {
 		do(0, change, "")
 		do(0, "snapshot archive REPO/ --once", "")
 	}

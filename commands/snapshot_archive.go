@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -116,6 +118,14 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, target
 	done := f.report(a, &opts)
 	err = archiver.Run(ctx, opts)
 	done()
+	return explainArchive(err)
+}
+
+// explainArchive adds the exit code and the next step to the error of a run.
+func explainArchive(err error) error {
+	if etcd.Is(err, rpctypes.ErrPermissionDenied) {
+		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", archiver.LockKey)
+	}
 	if errors.Is(err, archiver.ErrActive) {
 		return cli.Guard(hint.With(err, "only one run can archive a cluster; to keep a second archive, copy the first one:\n  etcdkit snapshot copy REPO OTHER"))
 	}

@@ -144,7 +144,7 @@ func Judged(err error) error {
 // LockExpired reports whether a maintenance command was refused before its first step because of a lock that nobody
 // renews. It returns after that lock has expired. The command must then plan again, because its facts are old.
 func (a *App) LockExpired(ctx context.Context, out *maintain.Outcome, err error) bool {
-	if !errors.Is(err, maintain.ErrLocked) || out.Lock != "" {
+	if !errors.Is(err, maintain.ErrLocked) || out.Lock != "none" {
 		return false
 	}
 	conn, err := a.Connection()

@@ -21,6 +21,7 @@ type Transaction struct {
 // Filter selects transactions.
 type Filter struct {
 	Prefix  []byte // only keys with this prefix count
+	Except  []byte // if set, keys with this prefix do not count
 	Deleted bool   // only deletions count
 	Limit   int    // number of the newest transactions that are returned, 0 for all
 }
@@ -36,7 +37,7 @@ func (l *Log) Transactions(ctx context.Context, w Window, f Filter) (all []Trans
 		since = m.From
 	}
 	err = marked.Each(ctx, w.First, w.Last, func(r *mvccdb.Record) error {
-		if !bytes.HasPrefix(r.Key, f.Prefix) || f.Deleted && !r.Tombstone {
+		if !bytes.HasPrefix(r.Key, f.Prefix) || f.Except != nil && bytes.HasPrefix(r.Key, f.Except) || f.Deleted && !r.Tombstone {
 			return nil
 		}
 		if len(all) == 0 || all[len(all)-1].Revision != r.Rev.Main {
