@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -79,6 +80,9 @@ func (d *download) explain(err error) error {
 	text := err.Error()
 	if answer, ok := status.FromError(err); ok {
 		text = answer.Message()
+	}
+	if text == rpctypes.ErrPermissionDenied.Error() {
+		return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "use a user with the role root, which a snapshot requires")
 	}
 	return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "the member or the connection to it failed; check the cluster, then save again:\n  etcdkit health")
 }

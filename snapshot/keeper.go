@@ -173,6 +173,9 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	}
 	if err == nil {
 		saved.apart = k.contradictingLogs(ctx, m)
+		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
+			saved.logged = k.opts.Continues()
+		}
 		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
 	}

@@ -21,6 +21,7 @@ import (
 //  2. The content of the earlier backup, unless it is encrypted: the member that served the
 //     new backup is asked whether it has the same data (askMember).
 //  3. The fingerprints of both backups (sameKeys), which remain after every compaction.
+//  4. A log of changes that leads from the lineage to this cluster (loggedLineage).
 //
 // Without proof a new lineage begins, because pruning, also by earlier releases, never goes
 // beyond a lineage. Manifest.Unproven names the backup that the new lineage may continue,
@@ -45,6 +46,7 @@ type earlier struct {
 	backups []*repository.Backup
 	err     error                           // why the backups could not be read
 	answers map[string]answer               // answers of the member, by name of the backup
+	logged  string                          // see loggedLineage
 	more    func() []*repository.Backup     // reads more backups, of other lineages
 	named   func(string) *repository.Backup // reads one backup; nil if it is not usable
 }
@@ -69,6 +71,9 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 		e.backups = e.more()
 		e.ask(ctx, c, k.repo, m, heads(e.backups))
 	}
+	if k.opts.Continues == nil && len(k.logs[m.ClusterID]) > 0 && e.answers[first[0].Name].relation == unproven {
+		e.logged = k.loggedLineage(ctx, c, m)
+	}
 	if before := first[0].Unproven; before != "" {
 		if b := e.named(before); b != nil {
 			e.ask(ctx, c, k.repo, m, []*repository.Backup{b})
@@ -91,6 +96,21 @@ func (e *earlier) ask(ctx context.Context, c *candidate, repo store.Store, m *re
 		found = found || e.answers[b.Name].relation != another
 	}
 	return found
+}
+
+// loggedLineage returns the lineage of a log whose archiver holds its lock in this cluster, or "". The key of a lock
+// is unique, so this also proves the lineage of encrypted backups whose keys prove nothing.
+func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
+	lineage, lock := archive.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
+	if lock == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if found, err := c.client.Get(ctx, lock); err != nil || found.Count == 0 {
+		return ""
+	}
+	return lineage
 }
 
 // contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
@@ -327,10 +347,15 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 	if asked := answers[b.Name]; asked.relation != unproven {
 		return asked.relation, asked.why
 	}
+	older, newer := &b.Manifest, m
 	if m.Revision > 0 && m.Revision < b.Revision {
-		return sameKeys(m, &b.Manifest)
+		older, newer = newer, older
 	}
-	return sameKeys(&b.Manifest, m)
+	found, why := sameKeys(older, newer)
+	if found == unproven && s.logged != "" && s.logged == b.Lineage {
+		return same, ""
+	}
+	return found, why
 }
 
 // logIsShorter reports whether a higher revision than that of before was reached with fewer

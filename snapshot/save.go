@@ -67,6 +67,9 @@ type SaveOptions struct {
 
 	// Apart is a lineage whose log of changes the cluster is known not to continue.
 	Apart string
+	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
+	// continue, or "". Any contradiction counts more.
+	Continues func() string
 
 	examineFile bool // examine the stored file instead of the stream
 
@@ -113,8 +116,9 @@ type Saved struct {
 	Notes     []string
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 
-	after position // of the cluster, after the snapshot
-	apart []string // lineages whose logs of changes contradict the snapshot
+	after  position // of the cluster, after the snapshot
+	apart  []string // lineages whose logs of changes contradict the snapshot
+	logged string   // lineage whose log of changes leads to the snapshot
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.

@@ -121,6 +121,9 @@ func Holder(ctx context.Context, client *clientv3.Client, key string) (lease cli
 // process was suspended.
 func (l *Lock) Lost() <-chan struct{} { return l.session.Done() }
 
+// Key returns the key of this holder, which contains the ID of its lease.
+func (l *Lock) Key() string { return l.mutex.Key() }
+
 // Client returns the client through which the lock is held.
 func (l *Lock) Client() *clientv3.Client { return l.session.Client() }
 

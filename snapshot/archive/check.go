@@ -80,3 +80,16 @@ func LastTransactionOf(ctx context.Context, c Client, at Position) string {
 	}
 	return seen.fingerprint()
 }
+
+// LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.
+func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string) {
+	if hasIdle(clusterID, objects) {
+		if i := readIdle(ctx, repo, clusterID); i != nil {
+			return i.Lineage, i.Lock
+		}
+	}
+	if m := Beyond(ctx, repo, clusterID, objects, 0); m != nil {
+		return m.Lineage, m.Lock
+	}
+	return "", ""
+}

@@ -29,7 +29,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	s := f.begin(at)
 	seen := newSequence(last)
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
-	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsFrom(b, last) },
+	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, End) },
 		func(some []*mvccdb.Record) error {
 			n := 0
 			for ; n < len(some) && some[n].Rev.Main == last; n++ {
@@ -60,6 +60,23 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	return s.end, err
 }
 
+// IsIn reports whether a snapshot contains the last transaction before the position.
+func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
+	last := p.First - 1
+	seen := newSequence(last)
+	err := mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
+		func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, last) },
+		func(some []*mvccdb.Record) error {
+			for _, r := range some {
+				if err := seen.event(r); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	return err == nil && seen.events > 0 && seen.fingerprint() == p.LastTransaction
+}
+
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
 func (p Position) compare(seen *sequence) error {
 	if p.LastTransaction != "" && seen.fingerprint() != p.LastTransaction {
@@ -68,10 +85,10 @@ func (p Position) compare(seen *sequence) error {
 	return nil
 }
 
-// recordsFrom copies the records of a batch from a revision on.
-func recordsFrom(b *mvccdb.Batch, rev int64) (all []*mvccdb.Record, err error) {
+// recordsIn copies the records of a batch from one revision up to another.
+func recordsIn(b *mvccdb.Batch, first, last int64) (all []*mvccdb.Record, err error) {
 	for _, r := range b.Records {
-		if r.Rev.Main < rev {
+		if r.Rev.Main < first || r.Rev.Main > last {
 			continue
 		}
 		kept, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: slices.Clone(r.RawKey), RawValue: slices.Clone(r.RawValue)})

@@ -24,6 +24,7 @@ type Idle struct {
 	Until     Mark   `json:"until"` // the newest mark of the same revision
 	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
 	LastTransaction string `json:"lastTransaction,omitempty"`
+	Lock            string `json:"lock,omitempty"` // as in a Manifest
 }
 
 // WithIdle completes the position after a backup with what an earlier run has stored about this revision.

@@ -75,6 +75,9 @@ type Manifest struct {
 	// AuthRevision is the revision of users and roles, which are only in backups. It is 0 if it
 	// is unknown.
 	AuthRevision int64 `json:"authRevision,omitempty"`
+	// Lock is the key with which the writer held its lock in etcd. It is "" if the writer had no lock, or no proof
+	// that the cluster belongs to the lineage.
+	Lock string `json:"lock,omitempty"`
 	// ClockBehindSince is since when the clock of the writer has been behind the last mark, by this clock. If
 	// that lasts, the next segment begins with an earlier time.
 	ClockBehindSince time.Time `json:"clockBehindSince,omitzero"`

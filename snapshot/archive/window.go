@@ -211,7 +211,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if i+1 < len(all) && len(used[i+1]) == 0 && !f.idle.continues(lineage, all[i+1].Last) {
 			w.MissingAfter = all[i+1].First - w.Last - 1
 		}
-		if i+1 == len(all) {
+		if i+1 == len(all) && lineage == f.bases[len(f.bases)-1].Lineage {
 			w.BrokenUpTo = f.endAfter(log, max(w.Last, bases[len(bases)-1].Revision))
 		}
 		switch {

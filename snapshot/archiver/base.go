@@ -46,13 +46,21 @@ func (a *archiver) latestBase(ctx context.Context, cluster string) *repository.M
 	return &b.Manifest
 }
 
-// save saves a base, if possible from another member than the watched one.
-func (a *archiver) save(ctx context.Context, reason string, copied func(size int64) io.Writer) (*repository.Manifest, error) {
+// save saves a base, if possible from another member than the watched one. Only the goroutine that follows the
+// cluster may pass a copy.
+func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
 	opts := a.Save
-	opts.Copy, opts.Apart = copied, a.state.apartLineage()
+	opts.Apart, opts.Continues = a.state.apartLineage(), a.state.continued
+	if copied != nil {
+		opts.Copy, opts.Continues = copied.create, func() string {
+			db, err := copied.open()
+			a.state.setFollowing(err == nil && a.end.IsIn(ctx, db))
+			return a.state.continued()
+		}
+	}
 	if a.Protect != nil {
 		opts.Lock = a.Protect()
 	}
@@ -95,17 +103,23 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 	c := &databaseCopy{dir: a.Temp}
 	defer c.close()
 	from := a.Save.Now()
-	base, err := a.save(ctx, reason, c.create)
+	base, err := a.save(ctx, reason, c)
 	if err != nil {
 		return err
 	}
-	a.begun, a.unsure = true, false
+	a.begun = true
+	if a.unsure && base.Lineage != a.end.Lineage { // there was no log, so this is not a gap
+		a.continueAt(positionAfter(base))
+		a.fresh = true
+		return nil
+	}
+	a.unsure = false
 	to := a.Save.Now()
 	db, err := c.open()
 	if err != nil || base.Lineage != a.end.Lineage {
 		a.state.addGap()
 		if err == nil {
-			err = fmt.Errorf("%w: base %s has another lineage", archive.ErrHistory, base.Name)
+			err = fmt.Errorf("base %s has another lineage, so it may have another history", base.Name)
 		}
 		a.warn("gap in the log: it ends at revision %d, and continues after revision %d: %v%s", a.end.First-1, revisionOf(base), err, timeOf(a.end))
 		a.continueAt(positionAfter(base))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 const (
@@ -50,7 +49,11 @@ func (a *archiver) archive(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ignoreEnd(ctx, err)
 		case done:
-			return a.finish(ctx)
+			if err := a.finish(ctx); err != nil || !a.state.hasSwitch() {
+				return err
+			}
+			a.BaseEvery = max(a.BaseEvery, DefaultBaseEvery) // the log of the new lineage begins, without a further base
+			continue
 		case err == nil:
 			continue
 		case time.Since(started) > steady:
@@ -90,9 +93,11 @@ func (a *archiver) resume(ctx context.Context) error {
 		end := newest.End()
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
-	if base != nil && (newest == nil || supersedes(base, newest)) {
+	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
 		end := positionAfter(base).WithIdle(ctx, a.Repository)
-		a.end, a.unsure = &end, end.LastTransaction == ""
+		if newest == nil || end.LastTransaction != "" || slices.Contains(base.Apart, newest.Lineage) {
+			a.end, a.unsure = &end, end.LastTransaction == ""
+		}
 	}
 	if damaged && (a.end == nil || a.unsure) {
 		a.warn("gap in the log: %v", err)
@@ -104,11 +109,6 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	}
 	return nil
-}
-
-// supersedes reports whether a base begins a new lineage after the last segment.
-func supersedes(base *repository.Manifest, last *archive.Manifest) bool {
-	return base.Lineage != last.Lineage && (revisionOf(base) >= last.Last || slices.Contains(base.Apart, last.Lineage))
 }
 
 // finish ends a single run. It fails if the changes are only in the spool, which is lost with this machine.
@@ -168,6 +168,7 @@ func (a *archiver) connectTo(ctx context.Context, endpoint string) (Client, *cli
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	if base := a.state.takeSwitch(); base != nil {
 		a.continueAt(positionAfter(base))
+		a.fresh = true
 	}
 	if a.end == nil {
 		return false, a.begin(ctx)
@@ -200,6 +201,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer cancel()
 	a.state.setInterrupt(cancel)
 	end, err := f.Follow(running, *a.end)
+	a.state.setFollowing(err == nil)
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
 	if err != nil && !errors.Is(err, errStore) {
@@ -229,7 +231,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
-			m.ToolVersion = a.Save.ToolVersion
+			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
@@ -241,6 +243,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
 func (a *archiver) seen(s archive.Seen) {
+	a.state.setFollowing(true)
 	a.state.seen(s.Mark, s.AuthRevision)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
@@ -279,6 +282,7 @@ func (a *archiver) skip(err error) {
 		next.First = max(first, compacted.Revision+1)
 	}
 	a.state.addGap()
+	a.state.setGapped()
 	if next.First > first {
 		a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", first, next.First-1, timeOf(a.end))
 	} else {

@@ -82,6 +82,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
+	a.state.setLock(lock.Key())
 	h := &held{make(chan struct{}), func(ctx context.Context) error { return errors.Join(lock.Release(ctx), client.Close()) }}
 	go func() {
 		<-lock.Lost() // also closed by the release
@@ -137,6 +138,7 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 		}
 		lock, err := etcdlock.Try(ctx, client, LockKey, lockTTL)
 		if err == nil {
+			a.state.setLock(lock.Key())
 			a.note("etcd grants leases again; this run now holds the lock")
 			return lock
 		}

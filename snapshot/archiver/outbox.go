@@ -47,7 +47,7 @@ type outbox struct {
 	bypassed bool // the last segment did not go through the spool; only used by put
 
 	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
-	flushed bool                         // the last upload of this run was tried
+	gaveUp  bool                         // the last upload of this run has failed
 
 	uploading sync.Mutex      // held during an upload
 	damaged   map[string]bool // keys of manifests in the spool that cannot be uploaded
@@ -387,13 +387,13 @@ func (o *outbox) close(ctx context.Context) error {
 	return o.lock.Close()
 }
 
-// flush uploads the spool at the end of a run. A second call does nothing.
+// flush uploads the spool at the end of a run. It does not try again after a failure.
 func (o *outbox) flush(ctx context.Context) error {
-	if o.spool == nil || o.flushed {
+	if o.spool == nil || o.gaveUp {
 		return nil
 	}
 	err := o.uploadAll(ctx)
-	if o.flushed = ctx.Err() == nil; err != nil {
+	if o.gaveUp = err != nil && ctx.Err() == nil; err != nil {
 		segments, _ := o.waiting()
 		return fmt.Errorf("the spool %s still contains %s for the next run: %w", o.spool.URL(), output.Count(segments, "segment"), err)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -249,4 +250,26 @@ func TestADamagedPackDoesNotReplaceItsSegments(t *testing.T) {
 		}
 	}
 	r.checkEnd(r.revision() - 1)
+}
+
+// Keys without UUIDs prove nothing about an encrypted backup. If each base began a lineage, the archive would
+// never be pruned, and a backlog would be a gap.
+func TestAnEncryptedArchiveKeepsItsLineage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.Save.Recipients, r.MaxBacklog = []age.Recipient{id.Recipient()}, 10
+	stop := start(t, r.Options)
+	r.awaitLog()
+	_, err = snapshot.Save(t.Context(), r.Source, r.Repository, r.Save) // a timer beside the archiver
+	fail(t, err)
+	fail(t, stop())
+	r.write(30)
+	r.once()
+	r.BaseEvery = time.Nanosecond
+	r.once()
+	if all := r.bases(); len(all) != 4 || len(repository.Lineages(all)) != 1 || r.reported("gap") {
+		t.Errorf("%d bases in the lineages %q, want 4 in one: %q", len(all), repository.Lineages(all), r.events)
+	}
 }

@@ -54,6 +54,11 @@ type state struct {
 	lastTxn   string        // fingerprint of the transaction with which the log ends, "" if it is unknown
 	changed   chan struct{} // has a value if the status is worth a report
 
+	// For the proof that a new backup belongs to the lineage.
+	lock      string // key of this run's lock
+	following bool   // the cluster continues the end of the log
+	gapped    bool   // changes were compacted, and no base has proven the lineage since
+
 	// For the decision whether a new base is due.
 	base     *repository.Manifest // nil if there is none from which the log can be applied
 	why      string               // why a new one is needed, "" if it is not
@@ -107,6 +112,7 @@ func (s *state) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lineage, s.live, s.since = "", archive.Mark{}, archive.Mark{}
+	s.following = false
 }
 
 // begin sets the end of the log after a gap, or after a base.
@@ -114,7 +120,7 @@ func (s *state) begin(end archive.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lineage != end.Lineage {
-		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, 0
+		s.live, s.since, s.auth, s.gapped = archive.Mark{}, archive.Mark{}, 0, false
 	}
 	s.lastTxn = end.LastTransaction
 	s.notify()
@@ -128,6 +134,7 @@ func (s *state) begin(end archive.Position) {
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.gapped = s.gapped && base.Lineage != s.lineage
 	s.base, s.why, s.logBytes, s.baseAuth = base, "", 0, cmp.Or(int64(base.AuthRevision), s.auth)
 }
 
@@ -144,18 +151,6 @@ func (s *state) setLogBytes(size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.logBytes = size
-}
-
-func (s *state) setApart(lineage string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.apart = lineage
-}
-
-func (s *state) apartLineage() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.apart
 }
 
 // stored adds a segment.
@@ -197,7 +192,7 @@ func (s *state) idle() *archive.Idle {
 	if s.lineage == "" || s.next != nil || s.live.Revision != s.status.Revision {
 		return nil
 	}
-	return &archive.Idle{ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn}
+	return &archive.Idle{ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.provingLock()}
 }
 
 // log returns the cluster and the lineage of the log, which is "" if there is none.
@@ -267,6 +262,12 @@ func (s *state) switchTo(base *repository.Manifest) {
 	if s.interrupt != nil {
 		s.interrupt()
 	}
+}
+
+func (s *state) hasSwitch() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.next != nil
 }
 
 // takeSwitch returns the base after which the log is to continue, or nil.

@@ -1,0 +1,58 @@
+package archiver
+
+// A backup can only be compared with an encrypted one by a few of its keys. The archiver knows more, because it
+// has followed the cluster from one base to the next.
+
+// continued returns the lineage that the cluster is proven to continue, or "".
+func (s *state) continued() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.following || s.gapped {
+		return ""
+	}
+	return s.lineage
+}
+
+// provingLock returns the value for Manifest.Lock. The caller holds s.mu.
+func (s *state) provingLock() string {
+	if s.gapped {
+		return ""
+	}
+	return s.lock
+}
+
+func (s *state) segmentLock() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.provingLock()
+}
+
+func (s *state) setLock(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lock = key
+}
+
+func (s *state) setFollowing(following bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.following = following
+}
+
+func (s *state) setGapped() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gapped = true
+}
+
+func (s *state) setApart(lineage string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.apart = lineage
+}
+
+func (s *state) apartLineage() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.apart
+}
