@@ -3,6 +3,7 @@ package retention
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -41,8 +42,9 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 				upTo = b.EarliestRevision()
 			}
 		}
+		needed := append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)
 		for _, decision := range d.decisions {
-			if decision.Backup.Name == first {
+			if slices.Contains(needed, decision.Backup.Name) {
 				if !decision.Keep {
 					decision.Reasons = nil
 				}
@@ -51,6 +53,22 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		}
 	}
 	return upTo, nil
+}
+
+// laterBases returns the first base in each period after a time. The log can only begin at a base, so without them it
+// would keep its present beginning, and grow forever.
+func laterBases(all []*repository.Backup, w archive.Window, since time.Time, period time.Duration) (names []string) {
+	var last time.Time
+	for _, b := range all { // oldest first
+		at := b.CompletedAt()
+		if !slices.Contains(w.Bases, b.Name) || !at.Truncate(period).After(last) {
+			continue
+		}
+		if last = at.Truncate(period); at.After(since) {
+			names = append(names, b.Name)
+		}
+	}
+	return names
 }
 
 // logPlan says which part of a cluster's log is no longer needed.
