@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -32,6 +33,7 @@ func (a *archiver) archive(ctx context.Context) error {
 	}
 	a.state.setActive(true)
 	if !a.Once {
+		a.note("storing new changes every %s in %s, until stopped", output.Duration(a.Interval), a.Repository.URL())
 		background, stop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		defer wg.Wait()
@@ -47,12 +49,11 @@ func (a *archiver) archive(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ignoreEnd(ctx, err)
 		case done:
-			if err := a.storeIdle(ctx); err != nil {
-				a.warn("%v", err)
+			if err := a.finish(ctx); err != nil || !a.state.hasSwitch() {
+				return err
 			}
-			a.merge(ctx)
-			a.note("the archive contains every change up to revision %d", a.end.First-1)
-			return a.saveIfDue(ctx)
+			a.BaseEvery = max(a.BaseEvery, DefaultBaseEvery) // the log of the new lineage begins, without a further base
+			continue
 		case err == nil:
 			continue
 		case time.Since(started) > steady:
@@ -80,26 +81,47 @@ func (a *archiver) resume(ctx context.Context) error {
 	defer client.Close()
 	cluster := output.ID(now.Header.GetClusterId())
 	newest, err := a.out.newest(ctx, cluster, now.Header.GetRevision())
-	if err != nil {
+	damaged := isUnusable(err)
+	if err != nil && !damaged {
 		return err
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
-	a.end = nil
+	a.end, a.unsure = nil, false
 	a.state.forget()
 	base := a.latestBase(ctx, cluster)
 	if newest != nil {
 		end := newest.End()
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
-	if base != nil && (newest == nil || base.Lineage != newest.Lineage && revisionOf(base) >= newest.Last) {
-		end := positionAfter(base)
-		a.end = &end
+	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
+		end := positionAfter(base).WithIdle(ctx, a.Repository)
+		if newest == nil || end.LastTransaction != "" || slices.Contains(base.Apart, newest.Lineage) {
+			a.end, a.unsure = &end, end.LastTransaction == ""
+		}
+	}
+	if damaged && (a.end == nil || a.unsure) {
+		a.warn("gap in the log: %v", err)
+		a.state.addGap()
+		a.end = nil
 	}
 	if a.end != nil {
 		a.state.resume(*a.end, base)
 		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	}
 	return nil
+}
+
+// finish ends a single run. It fails if the changes are only in the spool, which is lost with this machine.
+func (a *archiver) finish(ctx context.Context) error {
+	if err := a.out.flush(ctx); err != nil {
+		return err
+	}
+	if err := a.storeIdle(ctx); err != nil {
+		a.warn("%v", err)
+	}
+	a.merge(ctx)
+	a.checkRestorable(ctx)
+	return a.saveIfDue(ctx)
 }
 
 // newRun returns a random ID for the names of segments.
@@ -146,6 +168,7 @@ func (a *archiver) connectTo(ctx context.Context, endpoint string) (Client, *cli
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	if base := a.state.takeSwitch(); base != nil {
 		a.continueAt(positionAfter(base))
+		a.fresh = true
 	}
 	if a.end == nil {
 		return false, a.begin(ctx)
@@ -161,7 +184,13 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer client.Close()
 	f := a.follower(client)
 	if behind := now.Header.GetRevision() - a.end.First + 1; behind > a.MaxBacklog && !a.fresh {
-		return false, a.catchUp(ctx, f, behind)
+		return false, a.catchUp(ctx, f, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
+	}
+	if a.unsure {
+		return false, a.catchUp(ctx, f, "the latest backup has no log")
+	}
+	if a.fresh && a.end.LastTransaction == "" {
+		a.learnLastTransaction(ctx, client)
 	}
 	a.fresh = false
 	if a.Once {
@@ -172,6 +201,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer cancel()
 	a.state.setInterrupt(cancel)
 	end, err := f.Follow(running, *a.end)
+	a.state.setFollowing(err == nil)
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
 	if err != nil && !errors.Is(err, errStore) {
@@ -179,6 +209,15 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		err = fmt.Errorf("%s: %w", a.state.watched(), err)
 	}
 	return a.Once && err == nil, err
+}
+
+// learnLastTransaction reads the last transaction of a new base. Until the log has a segment, only this transaction
+// proves to the next connection, or the next run, that the cluster has the same history.
+func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the first revision, and a bumped one, have no transaction
+	defer cancel()
+	a.end.LastTransaction = archive.LastTransactionOf(ctx, client, *a.end)
+	a.state.begin(*a.end)
 }
 
 // errStore means that a segment could not be stored, which is not the fault of the member.
@@ -192,7 +231,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
-			m.ToolVersion = a.Save.ToolVersion
+			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
@@ -204,6 +243,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
 func (a *archiver) seen(s archive.Seen) {
+	a.state.setFollowing(true)
 	a.state.seen(s.Mark, s.AuthRevision)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
@@ -224,6 +264,7 @@ func (a *archiver) repair(err error) bool {
 	case errors.Is(err, archive.ErrHistory):
 		a.state.addGap()
 		a.warn("%v; the log of lineage %s ends at revision %d%s, and a new one begins with a new base", err, a.end.Lineage, a.end.First-1, timeOf(a.end))
+		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
 		return true
@@ -241,6 +282,7 @@ func (a *archiver) skip(err error) {
 		next.First = max(first, compacted.Revision+1)
 	}
 	a.state.addGap()
+	a.state.setGapped()
 	if next.First > first {
 		a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", first, next.First-1, timeOf(a.end))
 	} else {
@@ -255,7 +297,7 @@ func (a *archiver) continueAt(next archive.Position) {
 	if a.end != nil && next.LastMark == nil {
 		next.LastMark = a.end.LastMark // times never decrease
 	}
-	a.end = &next
+	a.end, a.unsure = &next, false
 	a.state.begin(next)
 }
 
