@@ -63,10 +63,13 @@ linters:
         health:
           files: ["${base-path}/health/**", "!$test"]
           deny: *domain
-        # Judging, then maintenance and the live view.
+        # Judging, then keys and upgrades, then maintenance and the live view.
         judging:
           files: ["${base-path}/health/**", "!${base-path}/health/maintain/**", "!$test"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/health/maintain, desc: "maintain imports health, never the reverse" }]
+        checking:
+          files: ["${base-path}/health/*.go", "${base-path}/health/content/**", "${base-path}/health/upgrade/**", "!$test"]
+          deny: [{ pkg: github.com/etcdkit/etcdkit/health/, desc: "health imports no subpackage; content and upgrade import only health" }]
         maintenance:
           files: ["${base-path}/health/maintain/**", "!$test"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/health/live, desc: "maintain and live use health, but not each other" }]

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -87,7 +87,7 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	report := newOutcomeReport(a)
 	report.follow(&tools)
 	if report.prints {
-		opts.Surveyed = func(c health.Content) {
+		opts.Surveyed = func(c content.Usage) {
 			report.clear()
 			report.print(func(w io.Writer) { writeContent(w, c) })
 		}
@@ -118,7 +118,7 @@ func recoveryResult(report *outcomeReport, r *maintain.Recovery, err error) outp
 }
 
 // writeContent shows what fills the database.
-func writeContent(w io.Writer, c health.Content) {
+func writeContent(w io.Writer, c content.Usage) {
 	output.Text(w, 2, fmt.Sprintf("%s in use: %s in %s, %s in history and overhead",
 		output.Bytes(c.InUseBytes), output.Bytes(c.LiveBytes), output.Count(int(c.Keys), "live key"), output.Bytes(c.RestBytes)))
 	for _, p := range c.Prefixes {

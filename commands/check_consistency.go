@@ -14,12 +14,13 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 func newCheckConsistencyCmd(a *app.App) *cobra.Command {
-	var opts health.ConsistencyOptions
+	var opts content.ConsistencyOptions
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
 		Use:         "consistency",
@@ -39,7 +40,7 @@ differ; 4 not all members could be compared.`,
 			if err != nil {
 				return err
 			}
-			found, err := health.CheckConsistency(ctx, doors, endpoints, opts)
+			found, err := content.CheckConsistency(ctx, doors, endpoints, opts)
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
@@ -57,7 +58,7 @@ differ; 4 not all members could be compared.`,
 	return cmd
 }
 
-func consistencyView(c health.Consistency) output.Result {
+func consistencyView(c content.Consistency) output.Result {
 	return output.Result{
 		JSON:     c,
 		Routine:  c.Result == health.HashesEqual,
@@ -73,7 +74,7 @@ func consistencyView(c health.Consistency) output.Result {
 	}
 }
 
-func consistencyWords(w io.Writer, c health.Consistency) {
+func consistencyWords(w io.Writer, c content.Consistency) {
 	if c.Result == health.HashesSingle {
 		fmt.Fprintln(w, "SINGLE MEMBER: nothing to compare")
 		return

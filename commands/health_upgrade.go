@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -28,13 +29,13 @@ type upgradeFlags struct {
 
 func (u *upgradeFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	steps := strings.Join(health.UpgradeSteps(), " or ")
+	steps := strings.Join(upgrade.Targets(), " or ")
 	f.StringVar(&u.to, "upgrade-to", "", "check whether the cluster is ready for an upgrade to "+steps)
 	f.StringVar(&u.snapshot, "snapshot", "", "with --upgrade-to: new snapshot file; its members are compared with the member list")
 	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (folder, URL or @NAME) that must hold a backup less than one day old")
 	u.repo.bindS3(cmd, "")
 	u.repo.bindTrust()
-	app.CompleteValues(cmd, "upgrade-to", health.UpgradeSteps()...)
+	app.CompleteValues(cmd, "upgrade-to", upgrade.Targets()...)
 }
 
 func (u *upgradeFlags) check(watching bool) error {
@@ -43,8 +44,8 @@ func (u *upgradeFlags) check(watching bool) error {
 		return cli.Usagef("--snapshot and --repository require --upgrade-to")
 	case u.to == "":
 		return nil
-	case !slices.Contains(health.UpgradeSteps(), u.to):
-		return cli.Usagef("invalid --upgrade-to %q: want %s", u.to, strings.Join(health.UpgradeSteps(), " or "))
+	case !slices.Contains(upgrade.Targets(), u.to):
+		return cli.Usagef("invalid --upgrade-to %q: want %s", u.to, strings.Join(upgrade.Targets(), " or "))
 	case watching:
 		return cli.Usagef("--upgrade-to cannot be used with --watch")
 	}
@@ -53,7 +54,7 @@ func (u *upgradeFlags) check(watching bool) error {
 
 // judge adds to the report whether the cluster is ready.
 func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Report) error {
-	var e health.UpgradeEvidence
+	var e upgrade.Evidence
 	e.Skipped = "the members stored in the database were not checked: save a snapshot, and pass it with --snapshot"
 	if u.snapshot != "" {
 		stored, err := storedMembers(ctx, a, u.snapshot)
@@ -65,11 +66,11 @@ func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Rep
 	if u.repository != "" {
 		e.Backup = u.newestBackup(ctx, a, report.Cluster.IDHex)
 	}
-	return health.JudgeUpgrade(report, u.to, e)
+	return upgrade.Judge(report, u.to, e)
 }
 
 // storedMembers reads the members that a snapshot holds.
-func storedMembers(ctx context.Context, a *app.App, path string) (stored *health.StoredMembers, err error) {
+func storedMembers(ctx context.Context, a *app.App, path string) (stored *upgrade.StoredMembers, err error) {
 	const lockWait = 10 * time.Second
 	f, err := dbfile.Open(ctx, path, lockWait)
 	if err != nil {
@@ -89,16 +90,16 @@ func storedMembers(ctx context.Context, a *app.App, path string) (stored *health
 	if s.Integrity == dbfile.Broken {
 		return nil, cli.CannotTell(hint.With(fmt.Errorf("--snapshot %s: %s", path, s.Reason), "save another snapshot:\n  etcdkit snapshot save new.db"))
 	}
-	stored = &health.StoredMembers{Source: path, Removed: s.State.RemovedMembers}
+	stored = &upgrade.StoredMembers{Source: path, Removed: s.State.RemovedMembers}
 	for _, m := range s.State.Members {
-		stored.Members = append(stored.Members, health.StoredMember{ID: m.ID, Name: m.Name, Learner: m.Learner})
+		stored.Members = append(stored.Members, upgrade.StoredMember{ID: m.ID, Name: m.Name, Learner: m.Learner})
 	}
 	return stored, nil
 }
 
 // newestBackup looks for the newest good backup of the cluster.
-func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster string) *health.BackupAge {
-	b := &health.BackupAge{Where: u.repository}
+func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster string) *upgrade.BackupAge {
+	b := &upgrade.BackupAge{Where: u.repository}
 	repo, err := u.repo.places(ctx, a, u.repository, &cluster)
 	if err != nil {
 		b.Error = err.Error()

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -92,8 +93,8 @@ func degradedCluster() health.Report {
 	return r
 }
 
-func sampleHashes() health.Consistency {
-	c := health.Consistency{Hashes: health.Hashes{Revision: 4200, Result: health.HashesDiffer}}
+func sampleHashes() content.Consistency {
+	c := content.Consistency{Hashes: health.Hashes{Revision: 4200, Result: health.HashesDiffer}}
 	for i, name := range []string{"m1", "m2", "m3"} {
 		c.Members = append(c.Members, health.MemberHash{
 			Member: name, Endpoint: "https://etcd-" + name + ".example.com:2379", Hash: 0xcafe + uint32(i/2), Revision: 4200, CompactRevision: 4000,

@@ -88,8 +88,14 @@ type Gap struct {
 type Report struct {
 	Verdict  Verdict   `json:"verdict"`
 	Problems []Problem `json:"problems"`
-	Upgrade  *Upgrade  `json:"upgrade,omitempty"` // of JudgeUpgrade
+	Upgrade  *Upgrade  `json:"upgrade,omitempty"` // set by upgrade.Judge
 	Facts
+}
+
+// Upgrade is whether the cluster is ready for an upgrade.
+type Upgrade struct {
+	To    string `json:"to"`
+	Ready bool   `json:"ready"`
 }
 
 // Facts is the gathered evidence, before any judgement.

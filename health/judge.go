@@ -146,7 +146,7 @@ func Judge(facts Facts, opts Options) Report {
 	j.hash()
 	j.tolerance()
 	j.downgrade()
-	sortProblems(j.problems)
+	SortProblems(j.problems)
 	required := j.require()
 	if j.facts.Gaps == nil {
 		j.facts.Gaps = []Gap{}
@@ -154,8 +154,8 @@ func Judge(facts Facts, opts Options) Report {
 	return Report{Verdict: j.verdict(required), Problems: j.problems, Facts: j.facts}
 }
 
-// sortProblems puts the worst problems first.
-func sortProblems(problems []Problem) {
+// SortProblems puts the worst problems first.
+func SortProblems(problems []Problem) {
 	slices.SortStableFunc(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
 }
 

@@ -135,14 +135,13 @@ func TestReleasesThatLoseData(t *testing.T) {
 	}
 }
 
-func TestABackupBeforeAnUpgradeIsADayOldAtMost(t *testing.T) {
-	t.Parallel()
-	for age, ready := range map[time.Duration]bool{24 * time.Hour: true, 24*time.Hour + time.Second: false} {
-		members := threeOf("3.5.26", "")
-		report := Report{Verdict: Healthy, Facts: Facts{Members: members}}
-		evidence := UpgradeEvidence{Stored: storedOf(members), Backup: &BackupAge{Where: "@main", Name: "b", Age: age}}
-		if err := JudgeUpgrade(&report, "3.6", evidence); (err == nil) != ready {
-			t.Errorf("%s old: got %v, want it ready: %t", age, err, ready)
+func TestAnEnabledDowngradeIsShown(t *testing.T) {
+	members := sound().Members
+	members[1].Status.DowngradeTarget = "3.6.0"
+	for _, p := range Judge(Facts{Members: members}, Options{}).Problems {
+		if p.Check == KindVersion && p.Severity == Info && strings.Contains(p.Evidence, "downgrade to 3.6.0") && strings.Contains(p.Next, "downgrade cancel") {
+			return
 		}
 	}
+	t.Error("no problem reports the downgrade")
 }

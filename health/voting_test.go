@@ -131,3 +131,22 @@ func TestWhichVotersAreCounted(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestTwoVotersTolerateNoFailure(t *testing.T) {
+	members := sound().Members[:2]
+	report := Judge(Facts{Members: members}, Options{})
+	found := false
+	for _, p := range report.Problems {
+		found = found || p.Severity == Info && strings.Contains(p.Evidence, "2 voters tolerate 0 failures")
+	}
+	if !found {
+		t.Errorf("no problem reports this: %+v", report.Problems)
+	}
+	for _, n := range []int{1, 3} {
+		for _, p := range Judge(Facts{Members: sound().Members[:n]}, Options{}).Problems {
+			if strings.Contains(p.Evidence, "tolerate 0 failures") {
+				t.Errorf("%d voters: %s", n, p.Evidence)
+			}
+		}
+	}
+}

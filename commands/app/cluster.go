@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -131,9 +132,9 @@ func Judged(err error) error {
 	switch {
 	case errors.Is(err, health.ErrNoMember), errors.Is(err, health.ErrAmbiguous), errors.Is(err, health.ErrTwoClusters):
 		return cli.Usage(err)
-	case errors.Is(err, health.ErrUnhealthy), errors.Is(err, health.ErrDiffers):
+	case errors.Is(err, health.ErrUnhealthy), errors.Is(err, content.ErrDiffers):
 		return cli.Verdict(err)
-	case errors.Is(err, health.ErrUnknown), errors.Is(err, health.ErrNotCompared):
+	case errors.Is(err, health.ErrUnknown), errors.Is(err, content.ErrNotCompared):
 		return cli.CannotTell(err)
 	case errors.Is(err, maintain.ErrRefused), errors.Is(err, maintain.ErrLocked):
 		return cli.Guard(err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
@@ -37,7 +38,7 @@ func TestFiveMembersOfTwoVersions(t *testing.T) {
 			if err != nil || len(out.Leftover) > 0 {
 				t.Errorf("defragment: %v, steps %s", err, done(out))
 			}
-			if got, err := health.CheckConsistency(t.Context(), tools.Doors, endpoints, health.ConsistencyOptions{}); err != nil || got.Result != health.HashesEqual {
+			if got, err := content.CheckConsistency(t.Context(), tools.Doors, endpoints, content.ConsistencyOptions{}); err != nil || got.Result != health.HashesEqual {
 				t.Errorf("consistency: %s, %v, %+v", got.Result, err, got.Gaps)
 			}
 			m6 := servers.Join(t)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -34,14 +35,14 @@ type RecoverOptions struct {
 	Defrag      DefragOptions // timeouts and checks; Recover selects the members
 
 	// Surveyed, if set, receives what fills the database, before the plan.
-	Surveyed func(health.Content)
+	Surveyed func(content.Usage)
 }
 
 // Recovery is the plan and the result of a recovery from a used-up quota.
 type Recovery struct {
 	Outcome
-	Content   *health.Content `json:"content,omitempty"`
-	QuotaUsed float64         `json:"quotaUsed"` // of the member with the fullest database, before the recovery
+	Content   *content.Usage `json:"content,omitempty"`
+	QuotaUsed float64        `json:"quotaUsed"` // of the member with the fullest database, before the recovery
 }
 
 const (

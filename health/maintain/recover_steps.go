@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -28,7 +29,7 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 			return "", err
 		}
 		defer func() { _ = client.Close() }()
-		c, err := health.Survey(ctx, client)
+		c, err := content.Survey(ctx, client)
 		if err != nil {
 			return "", err
 		}

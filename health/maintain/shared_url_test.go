@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 )
@@ -43,7 +44,7 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 			t.Errorf("the next step is a restore although reads succeed: %+v", p)
 		}
 	}
-	if c, err := health.Compare(t.Context(), healthtest.Doors(), listen[:1], opts); !errors.Is(err, health.ErrNotCompared) {
+	if c, err := content.Compare(t.Context(), healthtest.Doors(), listen[:1], opts); !errors.Is(err, content.ErrNotCompared) {
 		t.Errorf("compare: %v, %+v; want ErrNotCompared", err, c.Hashes)
 	}
 	out, err := maintain.Defrag(t.Context(), toolsFor(t, cluster), listen[:1], maintain.DefragOptions{All: true})
@@ -58,7 +59,7 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 	both := []string{one.Endpoints()[0], two.Endpoints()[0]}
 	tools := toolsFor(t, one)
 	_, checked := health.Check(t.Context(), healthtest.Doors(), both, health.Options{})
-	_, compared := health.CheckConsistency(t.Context(), healthtest.Doors(), both, health.ConsistencyOptions{})
+	_, compared := content.CheckConsistency(t.Context(), healthtest.Doors(), both, content.ConsistencyOptions{})
 	_, defragmented := maintain.Defrag(t.Context(), tools, both, maintain.DefragOptions{All: true})
 	_, recovered := maintain.Recover(t.Context(), tools, both, maintain.RecoverOptions{})
 	_, replaced := maintain.Replace(t.Context(), tools, both, maintain.ReplaceOptions{Old: "m1", Name: "m2", PeerURLs: []string{"http://127.0.0.1:1"}})

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -73,11 +74,11 @@ func Healthy(t *testing.T, d health.Doors, endpoints []string, opts health.Optio
 
 // Consistency compares the members until the result is known. On a loaded machine, a member
 // may not answer in time.
-func Consistency(t *testing.T, endpoints []string) (got health.Consistency, err error) {
+func Consistency(t *testing.T, endpoints []string) (got content.Consistency, err error) {
 	t.Helper()
 	Poll(t, "a comparison of all members", func() (bool, any) {
-		got, err = health.CheckConsistency(t.Context(), Doors(), endpoints, health.ConsistencyOptions{})
-		return err == nil || errors.Is(err, health.ErrDiffers), fmt.Sprintf("%v: %+v", err, got.Gaps)
+		got, err = content.CheckConsistency(t.Context(), Doors(), endpoints, content.ConsistencyOptions{})
+		return err == nil || errors.Is(err, content.ErrDiffers), fmt.Sprintf("%v: %+v", err, got.Gaps)
 	})
 	return got, err
 }

@@ -1,4 +1,5 @@
-package health
+// Package upgrade judges whether a cluster is ready for the next minor version of etcd.
+package upgrade
 
 import (
 	"fmt"
@@ -8,37 +9,38 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// KindUpgrade is the check for reasons against an upgrade. It runs only on request.
-const KindUpgrade Kind = "upgrade"
+// Kind is the check for reasons against an upgrade. It runs only on request.
+const Kind health.Kind = "upgrade"
 
 // maxBackupAge is the maximum age of the newest backup before an upgrade.
 const maxBackupAge = 24 * time.Hour
 
-// UpgradeSteps returns the target versions that JudgeUpgrade supports.
-func UpgradeSteps() []string { return []string{"3.6", "3.7"} }
+// Targets returns the target versions that Judge supports.
+func Targets() []string { return []string{"3.6", "3.7"} }
 
-// upgradeStep is the requirements of an upgrade by one minor version.
-type upgradeStep struct {
+// requirements are the conditions for an upgrade by one minor version.
+type requirements struct {
 	from, patch string // the minor version before the upgrade, and its oldest safe patch
 	why         string // the problem with older patches
 }
 
-// upgradeStepTo returns the requirements from etcd's upgrade guides.
-func upgradeStepTo(to string) (upgradeStep, bool) {
-	step, ok := map[string]upgradeStep{
+// stepTo returns the requirements from etcd's upgrade guides.
+func stepTo(to string) (requirements, bool) {
+	step, ok := map[string]requirements{
 		"3.6": {"3.5", "3.5.26", "after an upgrade from an older patch, removed members can come back and promoted members can lose their vote (etcd-io/etcd#19557, #20793)"},
 		"3.7": {"3.6", "3.6.11", "an older patch may not work beside 3.7 during a rolling upgrade"},
 	}[to]
 	return step, ok
 }
 
-// UpgradeEvidence is evidence for JudgeUpgrade beyond the facts. In its zero value, neither the
+// Evidence is what Judge needs beyond the facts. In its zero value, neither the
 // stored members nor the backups were checked.
-type UpgradeEvidence struct {
+type Evidence struct {
 	Stored  *StoredMembers
 	Backup  *BackupAge
 	Skipped string // why the stored members were not checked
@@ -67,59 +69,53 @@ type BackupAge struct {
 	Error string // why the newest backup is unknown
 }
 
-// Upgrade is whether the cluster is ready for an upgrade.
-type Upgrade struct {
-	To    string `json:"to"`
-	Ready bool   `json:"ready"`
-}
-
-// JudgeUpgrade adds the reasons against an upgrade to the report, each with its next step. The
-// target version must be one of UpgradeSteps.
-func JudgeUpgrade(report *Report, to string, evidence UpgradeEvidence) error {
-	step, ok := upgradeStepTo(to)
+// Judge adds the reasons against an upgrade to the report, each with its next step. The
+// target version must be one of Targets.
+func Judge(report *health.Report, to string, evidence Evidence) error {
+	step, ok := stepTo(to)
 	if !ok {
-		return fmt.Errorf("cannot judge an upgrade to %q; supported: %s", to, strings.Join(UpgradeSteps(), ", "))
+		return fmt.Errorf("cannot judge an upgrade to %q; supported: %s", to, strings.Join(Targets(), ", "))
 	}
-	u := &upgradeJudge{report: report, to: to, step: step}
+	u := &judge{report: report, to: to, step: step}
 	u.versions()
 	u.members()
 	u.stored(evidence)
 	u.backup(evidence.Backup)
-	sortProblems(report.Problems)
-	ready := report.Verdict != Unhealthy && report.Verdict != Unknown && !u.blocked
-	report.Upgrade = &Upgrade{To: to, Ready: ready}
+	health.SortProblems(report.Problems)
+	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown && !u.blocked
+	report.Upgrade = &health.Upgrade{To: to, Ready: ready}
 	switch {
 	case ready:
 		return nil
-	case u.blocked && report.Verdict != Unhealthy:
-		report.Verdict = Unhealthy
+	case u.blocked && report.Verdict != health.Unhealthy:
+		report.Verdict = health.Unhealthy
 	}
-	if report.Verdict == Unknown {
-		return fmt.Errorf("%w: cannot decide whether the cluster is ready for %s", ErrUnknown, to)
+	if report.Verdict == health.Unknown {
+		return fmt.Errorf("%w: cannot decide whether the cluster is ready for %s", health.ErrUnknown, to)
 	}
-	return fmt.Errorf("%w: not ready for %s", ErrUnhealthy, to)
+	return fmt.Errorf("%w: not ready for %s", health.ErrUnhealthy, to)
 }
 
-type upgradeJudge struct {
-	report  *Report
+type judge struct {
+	report  *health.Report
 	to      string
-	step    upgradeStep
+	step    requirements
 	blocked bool
 }
 
-func (u *upgradeJudge) block(member, next, format string, args ...any) {
+func (u *judge) block(member, next, format string, args ...any) {
 	u.blocked = true
-	u.find(Critical, member, next, format, args...)
+	u.find(health.Critical, member, next, format, args...)
 }
 
-func (u *upgradeJudge) find(severity Severity, member, next, format string, args ...any) {
-	u.report.Problems = append(u.report.Problems, Problem{
-		Severity: severity, Member: member, Check: KindUpgrade, Evidence: fmt.Sprintf(format, args...), Next: next,
+func (u *judge) find(severity health.Severity, member, next, format string, args ...any) {
+	u.report.Problems = append(u.report.Problems, health.Problem{
+		Severity: severity, Member: member, Check: Kind, Evidence: fmt.Sprintf(format, args...), Next: next,
 	})
 }
 
 // versions requires that every member runs a patch release from which the upgrade is safe.
-func (u *upgradeJudge) versions() {
+func (u *judge) versions() {
 	patch, target := semver.New(u.step.patch), semver.New(u.to+".0")
 	for _, m := range u.report.Members {
 		if !m.Listed {
@@ -138,7 +134,7 @@ func (u *upgradeJudge) versions() {
 		next := fmt.Sprintf("upgrade it to the newest patch of %s first, at least %s", u.step.from, u.step.patch)
 		switch {
 		case v.Major == target.Major && v.Minor == target.Minor:
-			u.find(Info, m.Label(), "upgrade the others", "already runs %s", v)
+			u.find(health.Info, m.Label(), "upgrade the others", "already runs %s", v)
 		case target.LessThan(plain):
 			u.block(m.Label(), "choose a newer version to upgrade to", "it runs %s, which is newer", v)
 		case v.Major != patch.Major || v.Minor != patch.Minor:
@@ -152,7 +148,7 @@ func (u *upgradeJudge) versions() {
 
 // storage requires that the previous upgrade is complete. Since 3.6, the storage version shows
 // this.
-func (u *upgradeJudge) storage(m Member) {
+func (u *judge) storage(m health.Member) {
 	if u.step.from == "3.5" || strings.HasPrefix(m.Status.StorageVersion, u.step.from+".") || strings.HasPrefix(m.Status.StorageVersion, u.to+".") {
 		return
 	}
@@ -165,7 +161,7 @@ func (u *upgradeJudge) storage(m Member) {
 }
 
 // members requires that no promotion and no downgrade is in progress.
-func (u *upgradeJudge) members() {
+func (u *judge) members() {
 	for _, m := range u.report.Members {
 		if m.Listed && m.Learner {
 			u.block(m.Label(), "give it a vote:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")+"\nor remove it:"+hint.Command("etcdkit", "member", "remove", m.IDHex), "it is still a learner")
@@ -178,14 +174,14 @@ func (u *upgradeJudge) members() {
 
 // stored compares the member list with the members in the database, which etcd uses after the
 // upgrade.
-func (u *upgradeJudge) stored(evidence UpgradeEvidence) {
+func (u *judge) stored(evidence Evidence) {
 	s := evidence.Stored
 	if s == nil {
-		u.report.Gaps = append(u.report.Gaps, Gap{Check: KindUpgrade, Reason: evidence.Skipped})
+		u.report.Gaps = append(u.report.Gaps, health.Gap{Check: Kind, Reason: evidence.Skipped})
 		return
 	}
 	listed := func(m StoredMember) bool {
-		return slices.ContainsFunc(u.report.Members, func(l Member) bool { return l.Listed && l.ID == m.ID })
+		return slices.ContainsFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
 	}
 	if !slices.ContainsFunc(s.Members, listed) {
 		u.block("", "save a snapshot of this cluster:\n  etcdkit snapshot save now.db", "%s contains no member of this cluster", s.Source)
@@ -194,7 +190,7 @@ func (u *upgradeJudge) stored(evidence UpgradeEvidence) {
 	var stored []uint64
 	for _, m := range s.Members {
 		stored = append(stored, m.ID)
-		i := slices.IndexFunc(u.report.Members, func(l Member) bool { return l.Listed && l.ID == m.ID })
+		i := slices.IndexFunc(u.report.Members, func(l health.Member) bool { return l.Listed && l.ID == m.ID })
 		switch {
 		case i < 0:
 			u.block(m.Name, u.syncNext(), "%s contains member %s, which is not in the member list: it would come back after the upgrade to %s", s.Source, output.ID(m.ID), u.to)
@@ -212,14 +208,14 @@ func (u *upgradeJudge) stored(evidence UpgradeEvidence) {
 }
 
 // syncNext returns the next step if the two stores have different members.
-func (u *upgradeJudge) syncNext() string {
+func (u *judge) syncNext() string {
 	return fmt.Sprintf("upgrade every member to %s or newer, which synchronizes both stores when it starts; then save another snapshot and check again", u.step.patch)
 }
 
 // backup requires a recent good backup.
-func (u *upgradeJudge) backup(b *BackupAge) {
+func (u *judge) backup(b *BackupAge) {
 	if b == nil {
-		u.report.Gaps = append(u.report.Gaps, Gap{Check: KindUpgrade, Reason: "backups were not checked: pass a repository with --repository"})
+		u.report.Gaps = append(u.report.Gaps, health.Gap{Check: Kind, Reason: "backups were not checked: pass a repository with --repository"})
 		return
 	}
 	next := "save a backup:" + hint.Command("etcdkit", "snapshot", "save", b.Where)

@@ -1,4 +1,4 @@
-package health
+package content
 
 import (
 	"context"
@@ -12,33 +12,34 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // A comparison passes only if all voters agree. Otherwise its error says why.
 func TestTheResultOfAComparison(t *testing.T) {
 	t.Parallel()
-	gaps := []Gap{{Member: "b", Reason: "refused"}}
-	hashed, failed := []MemberHash{{Member: "a"}}, []MemberHash{{Member: "a", Error: "denied"}}
+	gaps := []health.Gap{{Member: "b", Reason: "refused"}}
+	hashed, failed := []health.MemberHash{{Member: "a"}}, []health.MemberHash{{Member: "a", Error: "denied"}}
 	for name, tc := range map[string]struct {
 		result     Consistency
 		silent     bool
 		want       error
 		says, next string
 	}{
-		"all agree":                    {Consistency{Hashes: Hashes{Result: HashesEqual}}, false, nil, "", ""},
-		"a single voter":               {Consistency{Hashes: Hashes{Result: HashesSingle}}, false, nil, "", ""},
-		"one did not answer":           {Consistency{Hashes: Hashes{Result: HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
-		"they differ":                  {Consistency{Hashes: Hashes{Result: HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
-		"one has more":                 {Consistency{Hashes: Hashes{Result: HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "one-member-is-corrupt"},
-		"none answered":                {Consistency{Hashes: Hashes{Result: HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
-		"none returned a hash":         {Consistency{Hashes: Hashes{Result: HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
-		"none was asked for a hash":    {Consistency{Hashes: Hashes{Result: HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},
-		"one does not catch up":        {Consistency{Hashes: Hashes{Result: HashesUnknown, Members: hashed, Behind: "b is behind"}, Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
-		"one is ahead for a moment":    {Consistency{Hashes: Hashes{Result: HashesUnknown, Members: hashed, Ahead: "b is ahead"}, Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
-		"they were compacted meantime": {Consistency{Hashes: Hashes{Result: HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
+		"all agree":                    {Consistency{Hashes: health.Hashes{Result: health.HashesEqual}}, false, nil, "", ""},
+		"a single voter":               {Consistency{Hashes: health.Hashes{Result: health.HashesSingle}}, false, nil, "", ""},
+		"one did not answer":           {Consistency{Hashes: health.Hashes{Result: health.HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
+		"they differ":                  {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
+		"one has more":                 {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "one-member-is-corrupt"},
+		"none answered":                {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
+		"none returned a hash":         {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
+		"none was asked for a hash":    {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},
+		"one does not catch up":        {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed, Behind: "b is behind"}, Gaps: gaps}, false, ErrNotCompared, "b is behind", "check that member"},
+		"one is ahead for a moment":    {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed, Ahead: "b is ahead"}, Gaps: gaps}, false, ErrNotCompared, "b is ahead", "try again"},
+		"they were compacted meantime": {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
 	} {
-		err := tc.result.err(Facts{Members: []Member{{Reachable: !tc.silent}}})
+		err := tc.result.err(health.Facts{Members: []health.Member{{Reachable: !tc.silent}}})
 		if !errors.Is(err, tc.want) || err != nil && !strings.Contains(err.Error(), tc.says) || !strings.Contains(hint.Of(err), tc.next) {
 			t.Errorf("%s: got %v (%s), want %v, %q and %q", name, err, hint.Of(err), tc.want, tc.says, tc.next)
 		}
@@ -48,20 +49,19 @@ func TestTheResultOfAComparison(t *testing.T) {
 // Only gaps that concern the data of voters make a comparison incomplete.
 func TestWhichGapsMakeAComparisonIncomplete(t *testing.T) {
 	t.Parallel()
-	facts := sound()
-	facts.Cluster.Hash = &Hashes{Result: HashesEqual}
-	facts.Gaps = []Gap{{Member: "a", Check: KindMetrics}, {Member: "a", Check: KindHash}, {Member: "a", Check: KindMembers}}
-	down(&facts.Members[1])
-	down(&facts.Members[2])
-	facts.Members[2].Error = NotAsked
-	learner := facts.Members[1]
-	learner.Name, learner.Learner = "learner", true
-	facts.Members = append(facts.Members, learner)
+	facts := health.Facts{Members: []health.Member{
+		{Name: "a", Reachable: true},
+		{Name: "b", Error: "connection refused"},
+		{Name: "c", Error: health.NotAsked},
+		{Name: "learner", Learner: true, Error: "connection refused"},
+	}}
+	facts.Cluster.Hash = &health.Hashes{Result: health.HashesEqual}
+	facts.Gaps = []health.Gap{{Member: "a", Check: health.KindMetrics}, {Member: "a", Check: health.KindHash}, {Member: "a", Check: health.KindMembers}}
 	var got []string
 	for _, g := range consistencyOf(facts).Gaps {
 		got = append(got, g.Member+" "+string(g.Check))
 	}
-	want := []string{"a " + string(KindHash), "a " + string(KindMembers), "b " + string(KindReach)}
+	want := []string{"a " + string(health.KindHash), "a " + string(health.KindMembers), "b " + string(health.KindReach)}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -69,7 +69,7 @@ func TestWhichGapsMakeAComparisonIncomplete(t *testing.T) {
 
 // paged is a member that returns two keys at a time, and only at one revision.
 type paged struct {
-	Client
+	health.Client
 	id  uint64
 	at  int64
 	kvs []*mvccpb.KeyValue
@@ -110,20 +110,20 @@ func TestWhichKeysDiffer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, clients := Consistency{Hashes: Hashes{Revision: 9}, cluster: 1}, map[string]Client{}
+			c, clients := Consistency{Hashes: health.Hashes{Revision: 9}, cluster: 1}, map[string]health.Client{}
 			keys := map[string]bool{}
 			for i, words := range tc.keys {
-				member := Member{Name: fmt.Sprint("m", i), ID: uint64(i + 1), Endpoint: fmt.Sprint("e", i)}
+				member := health.Member{Name: fmt.Sprint("m", i), ID: uint64(i + 1), Endpoint: fmt.Sprint("e", i)}
 				client := paged{id: member.ID, at: 9}
 				for word := range strings.FieldsSeq(words) {
 					keys[word[:1]] = true
 					client.kvs = append(client.kvs, &mvccpb.KeyValue{Key: []byte(word[:1]), Value: []byte(word[1:])})
 				}
 				clients[member.Endpoint] = client
-				c.members, c.Members = append(c.members, member), append(c.Members, MemberHash{Member: member.Name})
+				c.members, c.Members = append(c.members, member), append(c.Members, health.MemberHash{Member: member.Name})
 			}
-			c.Members = append(c.Members, MemberHash{Member: "m3", Error: "denied"}) // is not asked
-			doors := Doors{Dial: func(_ context.Context, endpoint string) (Client, error) { return clients[endpoint], nil }}
+			c.Members = append(c.Members, health.MemberHash{Member: "m3", Error: "denied"}) // is not asked
+			doors := health.Doors{Dial: func(_ context.Context, endpoint string) (health.Client, error) { return clients[endpoint], nil }}
 			if err := c.narrow(t.Context(), doors, ConsistencyOptions{MaxDifferences: tc.most}); err != nil {
 				t.Fatal(err)
 			}
@@ -208,10 +208,13 @@ func TestWhenKeysAreCompared(t *testing.T) {
 				"http://m1:2379": {paged{id: 1, at: 9, kvs: []*mvccpb.KeyValue{a, b}}, 7},
 				"http://m2:2379": {paged{id: 2, at: tc.readable, kvs: []*mvccpb.KeyValue{a, other}}, tc.hash},
 			}
-			got, err := CheckConsistency(t.Context(), Doors{
-				Dial:      func(_ context.Context, endpoint string) (Client, error) { return members[endpoint], nil },
-				Scrape:    func(context.Context, string) (Samples, error) { t.Error("read metrics"); return nil, nil },
-				Handshake: func(context.Context, string) ([]Certificate, error) { t.Error("read certificates"); return nil, nil },
+			got, err := CheckConsistency(t.Context(), health.Doors{
+				Dial:   func(_ context.Context, endpoint string) (health.Client, error) { return members[endpoint], nil },
+				Scrape: func(context.Context, string) (health.Samples, error) { t.Error("read metrics"); return nil, nil },
+				Handshake: func(context.Context, string) ([]health.Certificate, error) {
+					t.Error("read certificates")
+					return nil, nil
+				},
 			}, tc.endpoints, ConsistencyOptions{})
 			if tc.want != nil && !errors.Is(err, tc.want) || (err == nil) != (tc.says == "") || err != nil && !strings.HasSuffix(err.Error(), tc.says) {
 				t.Errorf("got %v, want %v with %q", err, tc.want, tc.says)
@@ -248,10 +251,10 @@ func TestKeysAreComparedAtTheNewestRevisions(t *testing.T) {
 		"a member that is out of reach": {10, errDial, false},
 	} {
 		c := Consistency{
-			Hashes:  Hashes{Revision: 8, Ahead: "m1 is ahead", Members: []MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}}},
-			members: []Member{{Name: "m0", ID: 1, Endpoint: "e0"}, {Name: "m1", ID: 2, Endpoint: "e1"}}, cluster: 1,
+			Hashes:  health.Hashes{Revision: 8, Ahead: "m1 is ahead", Members: []health.MemberHash{{Member: "m0", NewestRevision: 9}, {Member: "m1", NewestRevision: tc.newest}}},
+			members: []health.Member{{Name: "m0", ID: 1, Endpoint: "e0"}, {Name: "m1", ID: 2, Endpoint: "e1"}}, cluster: 1,
 		}
-		doors := Doors{Dial: func(_ context.Context, endpoint string) (Client, error) {
+		doors := health.Doors{Dial: func(_ context.Context, endpoint string) (health.Client, error) {
 			if endpoint == "e0" {
 				return paged{id: 1, at: 9}, nil
 			}

@@ -1,4 +1,4 @@
-package health
+package content
 
 import (
 	"bytes"
@@ -8,10 +8,12 @@ import (
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
 )
 
-// Content is the space that the live keys of a cluster use.
-type Content struct {
+// Usage is the space that the live keys of a cluster use.
+type Usage struct {
 	Revision   int64       `json:"revision"`
 	Keys       int64       `json:"keys"`
 	LiveBytes  int64       `json:"liveBytes"`  // keys and values
@@ -36,9 +38,9 @@ const (
 
 // Survey reads all live keys at one revision, in small pages, and returns the space that each
 // prefix uses.
-func Survey(ctx context.Context, client Client) (Content, error) {
+func Survey(ctx context.Context, client health.Client) (Usage, error) {
 	uses := map[string]*PrefixUse{}
-	var c Content
+	var c Usage
 	next, limit := "\x00", int64(100)
 	for {
 		resp, err := surveyPageAt(ctx, client, next, limit, c.Revision)
@@ -71,8 +73,8 @@ func Survey(ctx context.Context, client Client) (Content, error) {
 	return c, nil
 }
 
-func surveyPageAt(ctx context.Context, client Client, from string, limit, revision int64) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, 6*DefaultTimeout)
+func surveyPageAt(ctx context.Context, client health.Client, from string, limit, revision int64) (*clientv3.GetResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, 6*health.DefaultTimeout)
 	defer cancel()
 	opts := []clientv3.OpOption{clientv3.WithFromKey(), clientv3.WithLimit(limit)}
 	if revision > 0 {

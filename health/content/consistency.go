@@ -1,4 +1,6 @@
-package health
+// Package content reads the live keys of a cluster: it finds the keys that differ between members,
+// and the prefixes that use the most space.
+package content
 
 import (
 	"bytes"
@@ -11,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -22,8 +25,8 @@ var ErrNotCompared = errors.New("not all members could be compared")
 
 // Consistency is the comparison of all members' data at one revision.
 type Consistency struct {
-	Hashes
-	Gaps []Gap `json:"gaps"`
+	health.Hashes
+	Gaps []health.Gap `json:"gaps"`
 	// Differences are the live keys that differ, if the hashes differ. If it is empty,
 	// the difference is in old revisions or deleted keys.
 	Differences []Difference `json:"differences"`
@@ -33,18 +36,18 @@ type Consistency struct {
 	// Suspects are the members that disagree with a majority, sorted by the number of keys.
 	Suspects []Suspect `json:"suspects"`
 
-	members []Member
+	members []health.Member
 	cluster uint64
 }
 
 // member returns the member with this label, or the zero value.
-func (c *Consistency) member(label string) Member {
+func (c *Consistency) member(label string) health.Member {
 	for _, m := range c.members {
 		if m.Label() == label {
 			return m
 		}
 	}
-	return Member{}
+	return health.Member{}
 }
 
 // Difference is a live key that is not the same on all members.
@@ -74,7 +77,7 @@ type Suspect struct {
 
 // ConsistencyOptions configures a comparison.
 type ConsistencyOptions struct {
-	Options
+	health.Options
 	MaxDifferences int // maximum length of Consistency.Differences; 0 means 100
 }
 
@@ -82,12 +85,12 @@ const defaultMaxDifferences = 100
 
 // Compare compares the hashes of all voters' data at one revision. It returns ErrDiffers,
 // ErrNotCompared or the error that ended the gathering.
-func Compare(ctx context.Context, doors Doors, endpoints []string, opts Options) (Consistency, error) {
+func Compare(ctx context.Context, doors health.Doors, endpoints []string, opts health.Options) (Consistency, error) {
 	opts.Hash = true
 	doors.Scrape, doors.Handshake = nil, nil
-	facts, err := Gather(ctx, doors, endpoints, opts)
+	facts, err := health.Gather(ctx, doors, endpoints, opts)
 	if err != nil {
-		return Consistency{Gaps: []Gap{}, Differences: []Difference{}, Suspects: []Suspect{}}, err
+		return Consistency{Gaps: []health.Gap{}, Differences: []Difference{}, Suspects: []Suspect{}}, err
 	}
 	c := consistencyOf(facts)
 	return c, c.err(facts)
@@ -95,43 +98,43 @@ func Compare(ctx context.Context, doors Doors, endpoints []string, opts Options)
 
 // consistencyOf returns the hashes in facts, and the gaps that concern them: voters that did not
 // answer, and hashes that could not be read.
-func consistencyOf(facts Facts) Consistency {
+func consistencyOf(facts health.Facts) Consistency {
 	c := Consistency{
 		Hashes: *facts.Cluster.Hash, members: facts.Members, cluster: facts.Cluster.ID,
-		Gaps: []Gap{}, Differences: []Difference{}, Suspects: []Suspect{},
+		Gaps: []health.Gap{}, Differences: []Difference{}, Suspects: []Suspect{},
 	}
 	for _, g := range facts.Gaps {
-		if g.Check == KindHash || g.Check == KindMembers {
+		if g.Check == health.KindHash || g.Check == health.KindMembers {
 			c.Gaps = append(c.Gaps, g)
 		}
 	}
 	for _, m := range facts.Members {
-		if !m.Reachable && m.Error != NotAsked && !m.Learner {
-			c.Gaps = append(c.Gaps, Gap{Member: m.Label(), Check: KindReach, Reason: m.Error})
+		if !m.Reachable && m.Error != health.NotAsked && !m.Learner {
+			c.Gaps = append(c.Gaps, health.Gap{Member: m.Label(), Check: health.KindReach, Reason: m.Error})
 		}
 	}
 	return c
 }
 
 // err returns the result of the comparison as an error. A cluster with one voter passes.
-func (c Consistency) err(facts Facts) error {
+func (c Consistency) err(facts health.Facts) error {
 	switch {
-	case c.Result == HashesDiffer:
+	case c.Result == health.HashesDiffer:
 		if c.Ahead != "" {
 			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see:\n%s",
 				hint.Page("disaster-recovery.md#one-member-is-corrupt"))
 		}
 		return fmt.Errorf("%w at revision %d", ErrDiffers, c.Revision)
-	case c.Result == HashesEqual && len(c.Gaps) == 0:
+	case c.Result == health.HashesEqual && len(c.Gaps) == 0:
 		return nil
-	case c.Result == HashesEqual:
+	case c.Result == health.HashesEqual:
 		return hint.With(fmt.Errorf("%w: %s: %s", ErrNotCompared, c.Gaps[0].Member, c.Gaps[0].Reason),
 			"the compared members agree; check the others:\n  etcdkit health")
-	case c.Result == HashesSingle:
+	case c.Result == health.HashesSingle:
 		return nil
-	case !slices.ContainsFunc(facts.Members, func(m Member) bool { return m.Reachable }):
+	case !slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable }):
 		return hint.With(fmt.Errorf("%w: no endpoint answered", ErrNotCompared), "%s", facts.Members[0].Next())
-	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m MemberHash) bool { return m.Error == "" }):
+	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m health.MemberHash) bool { return m.Error == "" }):
 		return hint.With(fmt.Errorf("%w: %s: %s", ErrNotCompared, c.Gaps[0].Member, c.Gaps[0].Reason),
 			"if authentication is enabled, a hash requires a user with the role root; find other causes:\n  etcdkit health")
 	case c.Behind != "":
@@ -146,7 +149,7 @@ func (c Consistency) err(facts Facts) error {
 
 // CheckConsistency compares all voters. If their data differs, it also finds the live keys that
 // differ.
-func CheckConsistency(ctx context.Context, doors Doors, endpoints []string, opts ConsistencyOptions) (Consistency, error) {
+func CheckConsistency(ctx context.Context, doors health.Doors, endpoints []string, opts ConsistencyOptions) (Consistency, error) {
 	c, err := Compare(ctx, doors, endpoints, opts.Options)
 	if !errors.Is(err, ErrDiffers) {
 		return c, err
@@ -160,7 +163,7 @@ func CheckConsistency(ctx context.Context, doors Doors, endpoints []string, opts
 // narrow compares the live keys of all members at the hashed revision. If the newest revisions
 // differ although the members have applied the same entries, it compares each member's newest
 // revision instead. The reads are serializable, so each member returns its own data.
-func (c *Consistency) narrow(ctx context.Context, doors Doors, opts ConsistencyOptions) error {
+func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts ConsistencyOptions) error {
 	if opts.MaxDifferences <= 0 {
 		opts.MaxDifferences = defaultMaxDifferences
 	}
@@ -173,7 +176,7 @@ func (c *Consistency) narrow(ctx context.Context, doors Doors, opts ConsistencyO
 		if m.Error != "" || at == 0 {
 			continue
 		}
-		client, err := DialMember(ctx, doors, c.member(m.Member), c.cluster)
+		client, err := health.DialMember(ctx, doors, c.member(m.Member), c.cluster)
 		if err != nil {
 			return fmt.Errorf("%s: %w", m.Member, err)
 		}
@@ -211,7 +214,7 @@ func (c *Consistency) narrow(ctx context.Context, doors Doors, opts ConsistencyO
 func (c *Consistency) rank(suspects map[string]int64) {
 	for _, m := range c.members {
 		if n := suspects[m.Label()]; n > 0 {
-			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + ReplaceCommand(m)})
+			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + health.ReplaceCommand(m)})
 		}
 	}
 	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
@@ -220,7 +223,7 @@ func (c *Consistency) rank(suspects map[string]int64) {
 // walker reads one member's live keys in order, a page at a time.
 type walker struct {
 	name     string
-	client   Client
+	client   health.Client
 	revision int64
 	next     string
 	limit    int64
@@ -280,14 +283,14 @@ func popKey(walkers []*walker, key []byte) []Version {
 // minority returns the members whose version differs from that of the majority. Without a
 // majority it returns all members, and nil if all members agree.
 func minority(versions []Version) []string {
-	content := func(v Version) Version { v.Member = ""; return v }
+	data := func(v Version) Version { v.Member = ""; return v }
 	counts := map[Version]int{}
 	for _, v := range versions {
-		counts[content(v)]++
+		counts[data(v)]++
 	}
 	var odd []string
 	for _, v := range versions {
-		if 2*counts[content(v)] <= len(versions) {
+		if 2*counts[data(v)] <= len(versions) {
 			odd = append(odd, v.Member)
 		}
 	}

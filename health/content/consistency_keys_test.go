@@ -1,4 +1,4 @@
-package health_test
+package content_test
 
 import (
 	"encoding/binary"
@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 )
 
@@ -57,11 +58,11 @@ func TestConsistencyFindsAMemberThatIsOneRevisionAhead(t *testing.T) {
 	}
 	healthtest.Leader(t, cluster)
 	healthtest.Poll(t, "a difference", func() (bool, any) {
-		got, err := health.CheckConsistency(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.ConsistencyOptions{})
+		got, err := content.CheckConsistency(t.Context(), healthtest.Doors(), cluster.Endpoints(), content.ConsistencyOptions{})
 		if got.Result == health.HashesEqual {
 			t.Fatalf("got equal: %+v", got.Hashes)
 		}
-		if !errors.Is(err, health.ErrDiffers) || !strings.Contains(got.Ahead, "m2") {
+		if !errors.Is(err, content.ErrDiffers) || !strings.Contains(got.Ahead, "m2") {
 			return false, got.Hashes
 		}
 		// Only the additional key of m2 is listed.
@@ -85,8 +86,8 @@ func TestConsistencyComparesWholeKeys(t *testing.T) {
 	}
 	healthtest.Leader(t, cluster)
 	got, err := healthtest.Consistency(t, cluster.Endpoints())
-	if !errors.Is(err, health.ErrDiffers) || len(got.Differences) != 1 || got.Differences[0].Key != "leased" ||
-		!slices.ContainsFunc(got.Differences[0].Members, func(v health.Version) bool { return v.Lease == 77 }) {
+	if !errors.Is(err, content.ErrDiffers) || len(got.Differences) != 1 || got.Differences[0].Key != "leased" ||
+		!slices.ContainsFunc(got.Differences[0].Members, func(v content.Version) bool { return v.Lease == 77 }) {
 		t.Errorf("%v, %+v; want the lease of m3", err, got.Differences)
 	}
 }

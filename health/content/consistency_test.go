@@ -1,4 +1,4 @@
-package health_test
+package content_test
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 )
 
@@ -79,14 +80,14 @@ func TestConsistencyFindsTheKeysThatDiffer(t *testing.T) {
 	}
 	healthtest.Leader(t, cluster)
 	got, err := healthtest.Consistency(t, cluster.Endpoints())
-	if !errors.Is(err, health.ErrDiffers) {
+	if !errors.Is(err, content.ErrDiffers) {
 		t.Fatalf("after: %s, %v; want ErrDiffers", got.Result, err)
 	}
 	if len(got.Differences) != 1 || got.Differences[0].Key != "key/123" || got.Keys != 300 {
 		t.Errorf("differences %+v of %d keys, want key/123 of 300", got.Differences, got.Keys)
 	}
 	next := fmt.Sprintf("replace it:\n  etcdkit member replace %016x --name m2 --peer-urls %s", cluster.Members[1].ID(), cluster.Members[1].PeerURL())
-	if len(got.Suspects) != 1 || got.Suspects[0] != (health.Suspect{Member: "m2", Keys: 1, Next: next}) {
+	if len(got.Suspects) != 1 || got.Suspects[0] != (content.Suspect{Member: "m2", Keys: 1, Next: next}) {
 		t.Errorf("suspects %+v, want m2 with one key and its replacement", got.Suspects)
 	}
 	report, err := health.Check(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{Hash: true})
@@ -122,8 +123,8 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 	}()
 	healthtest.Poll(t, "a write", func() (bool, any) { return writes.Load() > 0, nil })
 	for range 10 {
-		got, err := health.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{Reads: 1})
-		if errors.Is(err, health.ErrDiffers) {
+		got, err := content.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{Reads: 1})
+		if errors.Is(err, content.ErrDiffers) {
 			t.Errorf("false alarm: %+v", got.Hashes)
 		}
 	}
@@ -134,7 +135,7 @@ func TestWritesCauseNoFalseAlarm(t *testing.T) {
 func TestASingleMemberIsConsistent(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 1, nil)
-	if got, err := health.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{}); err != nil {
+	if got, err := content.Compare(t.Context(), healthtest.Doors(), cluster.Endpoints(), health.Options{}); err != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
