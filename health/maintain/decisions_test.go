@@ -26,8 +26,8 @@ func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 		want   error // errAny for one without a name
 	}{
 		"nothing changed":                  {func(*health.Facts) {}, DefragOptions{}, nil},
-		"a member is gone":                 {func(f *health.Facts) { f.Members = f.Members[:2] }, DefragOptions{}, errGone},
-		"a member was removed":             {func(f *health.Facts) { f.Members[1].Listed = false }, DefragOptions{}, errGone},
+		"a member is gone":                 {func(f *health.Facts) { f.Members = f.Members[:2] }, DefragOptions{}, errMemberGone},
+		"a member was removed":             {func(f *health.Facts) { f.Members[1].Listed = false }, DefragOptions{}, errMemberGone},
 		"a member does not answer":         {func(f *health.Facts) { down(&f.Members[1]) }, DefragOptions{}, errAny},
 		"a member does not answer, forced": {func(f *health.Facts) { down(&f.Members[1]) }, DefragOptions{Force: true}, errAny},
 		"the members have two leaders":     {func(f *health.Facts) { f.Members[1].Status.LeaderID = 2 }, DefragOptions{}, health.ErrUnhealthy},
@@ -41,7 +41,7 @@ func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 			t.Parallel()
 			now := sound()
 			tc.change(&now)
-			err := passes(sound(), now, tc.opts)
+			err := checkNotWorse(sound(), now, tc.opts)
 			if (err != nil) != (tc.want != nil) || tc.want != errAny && !errors.Is(err, tc.want) { //nolint:errorlint // the table's own value
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
@@ -52,10 +52,10 @@ func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 	before, now := sound(), sound()
 	down(&before.Members[1])
 	down(&now.Members[1])
-	if err := passes(before, now, DefragOptions{}); !errors.Is(err, ErrRefused) {
+	if err := checkNotWorse(before, now, DefragOptions{}); !errors.Is(err, ErrRefused) {
 		t.Errorf("a member that was dead before: got %v, want a refusal", err)
 	}
-	if err := passes(before, now, DefragOptions{Force: true}); err != nil {
+	if err := checkNotWorse(before, now, DefragOptions{Force: true}); err != nil {
 		t.Errorf("a member that was dead before, forced: got %v", err)
 	}
 }
@@ -191,7 +191,7 @@ func TestTheStepsOfAReplacement(t *testing.T) {
 			facts := sound()
 			tc.change(&facts)
 			r := &replacement{
-				run: newRun(Tools{}, nil, DefragOptions{}), opts: ReplaceOptions{Old: "old", Name: "d", PeerURLs: []string{"http://d:2380"}},
+				maintenance: newMaintenance(Tools{}, nil, DefragOptions{}), request: ReplaceOptions{Old: "old", Name: "d", PeerURLs: []string{"http://d:2380"}},
 				note: note{OldID: facts.Members[tc.old].IDHex},
 			}
 			r.place(facts)

@@ -64,23 +64,12 @@ type Outcome struct {
 	Problems []health.Problem `json:"problems,omitempty"`
 }
 
-// run is a maintenance run in progress.
-type run struct {
-	tools     Tools
-	endpoints []string
-	opts      DefragOptions
-	out       *Outcome
-	lock      Lock
-	dry       bool              // check and refuse like a real run, without changes and without waiting
-	ids       map[string]string // IDs of the members, by label
-}
-
 // Defrag defragments the members that PlanDefrag selects, one at a time. Before each member, it
 // waits until the cluster is healthy. The leader comes last, after leadership has moved to
 // another member. If ctx is cancelled, Defrag finishes the running step and starts no other. The
 // outcome is complete even with an error.
 func Defrag(ctx context.Context, tools Tools, endpoints []string, opts DefragOptions) (*Outcome, error) {
-	r := newRun(tools, endpoints, opts)
+	r := newMaintenance(tools, endpoints, opts)
 	err := r.execute(ctx)
 	if ctx.Err() != nil && len(r.out.Leftover) > 0 {
 		var left []string
@@ -95,14 +84,7 @@ func Defrag(ctx context.Context, tools Tools, endpoints []string, opts DefragOpt
 	return r.out, err
 }
 
-// showPlan reports the plan. After an error, an empty plan does not mean that there is nothing to do.
-func (r *run) showPlan(err error) {
-	if r.tools.Planned != nil && (err == nil || len(r.out.Plan) > 0) {
-		r.tools.Planned(r.out.Plan)
-	}
-}
-
-func (r *run) execute(ctx context.Context) error {
+func (r *maintenance) execute(ctx context.Context) error {
 	facts, err := r.plan(ctx)
 	if err == nil && r.opts.Compact {
 		err = fitsAfterCompaction(facts, r.opts)
@@ -133,7 +115,7 @@ func (r *run) execute(ctx context.Context) error {
 }
 
 // reportFull adds a problem for each member whose quota is still nearly used up.
-func (r *run) reportFull(facts health.Facts, next string) {
+func (r *maintenance) reportFull(facts health.Facts, next string) {
 	for _, m := range facts.Members {
 		if s := m.Status; s != nil && m.Listed && s.QuotaUsed() >= health.NearlyFull {
 			r.out.Problems = append(r.out.Problems, health.Problem{
@@ -151,17 +133,12 @@ func hasDefrag(plan []Action) bool {
 // DefragDryRun returns the plan of Defrag, and the error with which Defrag would end before its
 // first change.
 func DefragDryRun(ctx context.Context, tools Tools, endpoints []string, opts DefragOptions) (*Outcome, error) {
-	r := newRun(tools, endpoints, opts)
+	r := newMaintenance(tools, endpoints, opts)
 	r.dry = true
 	return r.out, r.execute(ctx)
 }
 
-func newRun(tools Tools, endpoints []string, opts DefragOptions) *run {
-	out := &Outcome{Plan: []Action{}, Steps: []Step{}, Leftover: []string{}, Lock: "none"}
-	return &run{tools: tools, endpoints: endpoints, opts: opts, out: out, ids: map[string]string{}}
-}
-
-func (r *run) plan(ctx context.Context) (health.Facts, error) {
+func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
 	facts, err := r.gather(ctx)
 	if err != nil {
 		return facts, err
@@ -176,24 +153,9 @@ func (r *run) plan(ctx context.Context) (health.Facts, error) {
 	return facts, err
 }
 
-// gather returns the current facts, without metrics and certificates.
-func (r *run) gather(ctx context.Context) (health.Facts, error) {
-	doors := r.tools.Doors
-	doors.Handshake = nil
-	facts, err := health.Gather(ctx, doors, r.endpoints, health.Options{Reads: 1})
-	if err == nil && !slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Status != nil }) {
-		err = fmt.Errorf("%w: no endpoint answered", health.ErrUnknown)
-		if len(facts.Members) > 0 {
-			err = hint.With(fmt.Errorf("%w: %s", err, facts.Members[0].Error), "%s", facts.Members[0].Next())
-		}
-	}
-	r.addEndpoints(facts)
-	return facts, err
-}
-
 // addEndpoints adds the endpoints of all reachable members, because the given ones can belong to
 // members that will be down or removed. The lock switches to the endpoints that answer.
-func (r *run) addEndpoints(facts health.Facts) {
+func (r *maintenance) addEndpoints(facts health.Facts) {
 	var answering []string
 	for _, m := range facts.Members {
 		r.ids[m.Label()] = m.IDHex
@@ -210,7 +172,7 @@ func (r *run) addEndpoints(facts health.Facts) {
 }
 
 // runStep runs one step, reports it and adds it to the outcome.
-func (r *run) runStep(action, member string, fn func() (detail string, err error)) error {
+func (r *maintenance) runStep(action, member string, fn func() (detail string, err error)) error {
 	if r.tools.Starting != nil {
 		r.tools.Starting(action, member)
 	}
@@ -230,7 +192,7 @@ func (r *run) runStep(action, member string, fn func() (detail string, err error
 
 // defragmentAll defragments the members of the plan. It reads the current leader before each member,
 // because an election can change it at any time.
-func (r *run) defragmentAll(ctx context.Context, facts health.Facts, plan []Action) error {
+func (r *maintenance) defragmentAll(ctx context.Context, facts health.Facts, plan []Action) error {
 	var pending []Action
 	for _, a := range plan {
 		if a.Action == actionDefrag {
@@ -279,7 +241,7 @@ func nextMember(pending []Action, leader uint64) (next Action, leads bool) {
 
 // defragmentMember defragments one member. If it is the leader, leadership moves to another member
 // first.
-func (r *run) defragmentMember(ctx context.Context, facts health.Facts, a Action, leads bool) error {
+func (r *maintenance) defragmentMember(ctx context.Context, facts health.Facts, a Action, leads bool) error {
 	if err := r.waitForSnapshots(ctx, a); err != nil {
 		return err
 	}
@@ -297,7 +259,7 @@ func (r *run) defragmentMember(ctx context.Context, facts health.Facts, a Action
 
 // defragment defragments one member and waits for the end, even if ctx is cancelled, because the
 // server does not stop either. It returns the change of the file size.
-func (r *run) defragment(ctx context.Context, facts health.Facts, a Action) (string, error) {
+func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Action) (string, error) {
 	member := facts.Members[slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == a.id })]
 	client, err := operate(ctx, r.tools, member, facts.Cluster.ID)
 	if err != nil {

@@ -21,14 +21,11 @@ import (
 // DefaultGateTimeout is how long a cluster may take to become healthy again between two steps.
 const DefaultGateTimeout = 2 * time.Minute
 
-const (
-	gateInterval = 500 * time.Millisecond
-	minLockTTL   = 20 * time.Second
-)
+const gateInterval = 500 * time.Millisecond
 
 // waitUntilHealthy waits until the cluster is at least as healthy as in facts, and returns the new
 // facts. It pauses first, except before the first member.
-func (r *run) waitUntilHealthy(ctx context.Context, facts health.Facts, first bool) (health.Facts, error) {
+func (r *maintenance) waitUntilHealthy(ctx context.Context, facts health.Facts, first bool) (health.Facts, error) {
 	if !first && r.opts.Pause > 0 {
 		if err := sleep.For(ctx, r.opts.Pause); err != nil {
 			return facts, err
@@ -41,11 +38,11 @@ func (r *run) waitUntilHealthy(ctx context.Context, facts health.Facts, first bo
 		}
 		seen, err := r.gather(ctx)
 		if err == nil {
-			if err = passes(facts, seen, r.opts); err == nil {
+			if err = checkNotWorse(facts, seen, r.opts); err == nil {
 				return seen, nil
 			}
 		}
-		if time.Now().After(deadline) || errors.Is(err, errGone) || errors.Is(err, errArmed) {
+		if time.Now().After(deadline) || errors.Is(err, errMemberGone) || errors.Is(err, errArmed) {
 			return facts, verdictError(err)
 		}
 		if err := sleep.For(ctx, gateInterval); err != nil {
@@ -65,23 +62,23 @@ func verdictError(err error) error {
 	return fmt.Errorf("%w: %w", health.ErrUnhealthy, err)
 }
 
-// errGone means that a member has left the cluster, so waiting cannot help.
-var errGone = errors.New("cluster membership has changed")
+// errMemberGone means that a member has left the cluster, so waiting cannot help.
+var errMemberGone = errors.New("cluster membership has changed")
 
 // errArmed means that an alarm is armed. It stays until somebody disarms it, so waiting cannot
 // help.
 var errArmed = fmt.Errorf("%w", health.ErrUnhealthy)
 
-// passes returns an error if the cluster has a critical problem, lacks a member that answered
+// checkNotWorse returns an error if the cluster has a critical problem, lacks a member that answered
 // before, could not tolerate the next failure, or has a member that lags.
-func passes(before, now health.Facts, opts DefragOptions) error {
+func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 	for _, was := range before.Members {
 		i := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == was.ID })
 		switch {
 		case was.Status == nil || !was.Listed:
 			continue
 		case i < 0 || !now.Members[i].Listed:
-			return fmt.Errorf("%w: %s was removed", errGone, was.Label())
+			return fmt.Errorf("%w: %s was removed", errMemberGone, was.Label())
 		case now.Members[i].Status == nil:
 			return fmt.Errorf("%s does not answer: %s", was.Label(), now.Members[i].Error)
 		}
@@ -121,7 +118,7 @@ func caughtUp(facts health.Facts) error {
 }
 
 // checkInterrupted returns an error after a signal, or if the lock was lost.
-func (r *run) checkInterrupted(ctx context.Context) error {
+func (r *maintenance) checkInterrupted(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -136,39 +133,9 @@ func (r *run) checkInterrupted(ctx context.Context) error {
 	}
 }
 
-// takeLock acquires the maintenance lock in etcd, or the local lock if etcd refuses to grant a
-// lease. The TTL of the maintenance lock is minLockTTL plus three times the longest expected
-// defragmentation.
-func (r *run) takeLock(ctx context.Context, facts health.Facts) error {
-	if r.lock != nil {
-		return nil
-	}
-	longest := time.Duration(0)
-	for _, m := range facts.Members {
-		if m.Status != nil {
-			longest = max(longest, forecast(m.Status.InUseBytes))
-		}
-	}
-	lock, err := r.tools.Lock(ctx, minLockTTL+3*longest)
-	kind := "etcd"
-	if errors.Is(err, ErrNoLease) && r.tools.LocalLock != nil {
-		kind = "local"
-		// Another run may hold the lock in etcd since before the alarm.
-		if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
-			return err
-		}
-		lock, err = r.tools.LocalLock()
-	}
-	if err != nil {
-		return err
-	}
-	r.lock, r.tools.held, r.out.Lock = lock, lock.Check, kind
-	return nil
-}
-
 // ensureIdle returns ErrRefused if the metrics show that a member of the plan is already being
 // defragmented. Other tools do this without the lock.
-func (r *run) ensureIdle(ctx context.Context, plan []Action) error {
+func (r *maintenance) ensureIdle(ctx context.Context, plan []Action) error {
 	for _, a := range plan {
 		if a.Action != actionDefrag {
 			continue
@@ -182,7 +149,7 @@ func (r *run) ensureIdle(ctx context.Context, plan []Action) error {
 
 // waitForSnapshots waits until the metrics show that the member sends no snapshot. A
 // defragmentation waits for the end of the snapshot, and blocks the member meanwhile.
-func (r *run) waitForSnapshots(ctx context.Context, a Action) error {
+func (r *maintenance) waitForSnapshots(ctx context.Context, a Action) error {
 	deadline := time.Now().Add(r.gateTimeout())
 	for r.scrape(ctx, a.endpoint).Snapshots() > 0 && !r.opts.Force {
 		if time.Now().After(deadline) {
@@ -195,7 +162,7 @@ func (r *run) waitForSnapshots(ctx context.Context, a Action) error {
 	return nil
 }
 
-func (r *run) gateTimeout() time.Duration {
+func (r *maintenance) gateTimeout() time.Duration {
 	if r.dry {
 		return 0
 	}
@@ -207,7 +174,7 @@ func (r *run) gateTimeout() time.Duration {
 
 // scrape reads a member's metrics. It returns nil if they cannot be read, because they are only
 // an additional check.
-func (r *run) scrape(ctx context.Context, endpoint string) health.Samples {
+func (r *maintenance) scrape(ctx context.Context, endpoint string) health.Samples {
 	if r.tools.Scrape == nil {
 		return nil
 	}
@@ -248,7 +215,7 @@ const settleKey = "etcdkit/compacted"
 
 // compactFirst compacts, then makes the final plan: the compaction changes which members are
 // worth a defragmentation.
-func (r *run) compactFirst(ctx context.Context, facts health.Facts) (health.Facts, error) {
+func (r *maintenance) compactFirst(ctx context.Context, facts health.Facts) (health.Facts, error) {
 	if err := r.checkInterrupted(ctx); err != nil {
 		return facts, err
 	}
@@ -272,7 +239,7 @@ func (r *run) compactFirst(ctx context.Context, facts health.Facts) (health.Fact
 }
 
 // ready runs all checks before the first change, because a compaction cannot be undone.
-func (r *run) ready(ctx context.Context, facts health.Facts) (health.Facts, error) {
+func (r *maintenance) ready(ctx context.Context, facts health.Facts) (health.Facts, error) {
 	if err := r.ensureIdle(ctx, r.out.Plan); err != nil {
 		return facts, err
 	}
@@ -284,38 +251,9 @@ func (r *run) ready(ctx context.Context, facts health.Facts) (health.Facts, erro
 	return r.waitUntilHealthy(ctx, facts, true)
 }
 
-// ensureLockFree returns ErrLocked if another run holds a lock that this run needs: the one in etcd,
-// and also the local one if an alarm prevents etcd from granting a lease.
-func (r *run) ensureLockFree(ctx context.Context, facts health.Facts) error {
-	if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
-		return err
-	}
-	noLease := len(facts.Alarmed(health.AlarmNoSpace))+len(facts.Alarmed(health.AlarmCorrupt)) > 0
-	if noLease && r.tools.LocalLockFree != nil {
-		return r.tools.LocalLockFree()
-	}
-	return nil
-}
-
-// ensureEtcdLockFree returns ErrLocked if another run holds the lock in etcd.
-func (r *run) ensureEtcdLockFree(ctx context.Context, facts health.Facts) error {
-	return r.through(ctx, facts, func(ctx context.Context, client Operator) error {
-		resp, err := client.Get(ctx, LockKey+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-		switch {
-		case err != nil && health.Denied(err):
-			return fmt.Errorf("read the maintenance lock: %w", err) // a user who may not read it cannot acquire it either
-		case err != nil:
-			return fmt.Errorf("%w: read the maintenance lock: %w", health.ErrUnknown, err)
-		case resp.Count > 0:
-			return hint.With(fmt.Errorf("%w, under the key %s/", ErrLocked, LockKey), "wait until it finishes")
-		}
-		return nil
-	})
-}
-
 // settle waits until the status of the servers includes the space that a compaction freed. If its
 // write fails, the plan uses the old figures, which is harmless.
-func (r *run) settle(ctx context.Context, facts health.Facts) error {
+func (r *maintenance) settle(ctx context.Context, facts health.Facts) error {
 	_ = r.through(ctx, facts, func(ctx context.Context, client Operator) error {
 		if _, err := client.Put(ctx, settleKey, ""); err != nil {
 			return err
@@ -327,7 +265,7 @@ func (r *run) settle(ctx context.Context, facts health.Facts) error {
 }
 
 // compact drops old revisions on all members, and waits until their pages are free.
-func (r *run) compact(ctx context.Context, facts health.Facts) (string, error) {
+func (r *maintenance) compact(ctx context.Context, facts health.Facts) (string, error) {
 	rev := newestRevision(facts) - r.opts.Keep
 	if rev <= 0 {
 		return "nothing to compact", nil

@@ -41,22 +41,22 @@ func (r *recovery) keepFewer(ctx context.Context, facts health.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	newest := newestRevision(facts)
-	keep, err := fitting(ctx, client, newest, r.opts.Keep, room)
+	keep, err := fitting(ctx, client, newest, r.request.Keep, room)
 	switch {
 	case err != nil:
 		r.fitted = "; their space is unknown: " + err.Error()
-	case keep < min(r.opts.Keep, newest):
-		r.opts.Keep, r.run.opts.Keep = keep, keep
+	case keep < min(r.request.Keep, newest):
+		r.request.Keep, r.opts.Keep = keep, keep
 		r.fitted = "; more of them would take too much space"
 	}
 }
 
 // liveBytes returns the space that the live keys use, or 0 if it is unknown.
 func (r *recovery) liveBytes() int64 {
-	if r.out.Content == nil {
+	if r.result.Content == nil {
 		return 0
 	}
-	return r.out.Content.LiveBytes + r.out.Content.Keys*versionOverhead
+	return r.result.Content.LiveBytes + r.result.Content.Keys*versionOverhead
 }
 
 // fitting returns how many revisions a compaction can keep, at most most, if the versions that

@@ -45,7 +45,7 @@ func Successors(facts health.Facts, leader uint64) []health.Member {
 // MoveToAny moves leadership to the best of the other members, and returns the old and the new
 // leader.
 func MoveToAny(ctx context.Context, tools Tools, endpoints []string) (from, to health.Member, err error) {
-	r := newRun(tools, endpoints, DefragOptions{})
+	r := newMaintenance(tools, endpoints, DefragOptions{})
 	facts, err := r.gather(ctx)
 	if err != nil {
 		return from, to, err
@@ -65,7 +65,7 @@ func MoveToAny(ctx context.Context, tools Tools, endpoints []string) (from, to h
 // KeepLeader runs work, which can move leadership, and then moves it back to the member that led
 // before.
 func KeepLeader(ctx context.Context, tools Tools, endpoints []string, work func() error) error {
-	r := newRun(tools, endpoints, DefragOptions{})
+	r := newMaintenance(tools, endpoints, DefragOptions{})
 	before, err := r.gather(ctx)
 	if err != nil {
 		return errors.Join(err, work())

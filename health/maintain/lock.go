@@ -79,3 +79,64 @@ func (l etcdLock) Check(ctx context.Context) error {
 func errLost() error {
 	return fmt.Errorf("%w: this run lost the lock, so another one may have started", ErrLocked)
 }
+
+const minLockTTL = 20 * time.Second
+
+// takeLock acquires the maintenance lock in etcd, or the local lock if etcd refuses to grant a
+// lease. The TTL of the maintenance lock is minLockTTL plus three times the longest expected
+// defragmentation.
+func (r *maintenance) takeLock(ctx context.Context, facts health.Facts) error {
+	if r.lock != nil {
+		return nil
+	}
+	longest := time.Duration(0)
+	for _, m := range facts.Members {
+		if m.Status != nil {
+			longest = max(longest, forecast(m.Status.InUseBytes))
+		}
+	}
+	lock, err := r.tools.Lock(ctx, minLockTTL+3*longest)
+	kind := "etcd"
+	if errors.Is(err, ErrNoLease) && r.tools.LocalLock != nil {
+		kind = "local"
+		// Another run may hold the lock in etcd since before the alarm.
+		if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
+			return err
+		}
+		lock, err = r.tools.LocalLock()
+	}
+	if err != nil {
+		return err
+	}
+	r.lock, r.tools.held, r.out.Lock = lock, lock.Check, kind
+	return nil
+}
+
+// ensureLockFree returns ErrLocked if another run holds a lock that this run needs: the one in etcd,
+// and also the local one if an alarm prevents etcd from granting a lease.
+func (r *maintenance) ensureLockFree(ctx context.Context, facts health.Facts) error {
+	if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
+		return err
+	}
+	noLease := len(facts.Alarmed(health.AlarmNoSpace))+len(facts.Alarmed(health.AlarmCorrupt)) > 0
+	if noLease && r.tools.LocalLockFree != nil {
+		return r.tools.LocalLockFree()
+	}
+	return nil
+}
+
+// ensureEtcdLockFree returns ErrLocked if another run holds the lock in etcd.
+func (r *maintenance) ensureEtcdLockFree(ctx context.Context, facts health.Facts) error {
+	return r.through(ctx, facts, func(ctx context.Context, client Operator) error {
+		resp, err := client.Get(ctx, LockKey+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+		switch {
+		case err != nil && health.Denied(err):
+			return fmt.Errorf("read the maintenance lock: %w", err) // a user who may not read it cannot acquire it either
+		case err != nil:
+			return fmt.Errorf("%w: read the maintenance lock: %w", health.ErrUnknown, err)
+		case resp.Count > 0:
+			return hint.With(fmt.Errorf("%w, under the key %s/", ErrLocked, LockKey), "wait until it finishes")
+		}
+		return nil
+	})
+}

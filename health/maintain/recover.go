@@ -69,9 +69,9 @@ func Recover(ctx context.Context, tools Tools, endpoints []string, opts RecoverO
 	if opts.DisarmBelow == 0 {
 		opts.DisarmBelow = DefaultDisarmBelow
 	}
-	r := newRun(tools, endpoints, opts.Defrag)
+	r := newMaintenance(tools, endpoints, opts.Defrag)
 	r.dry = opts.DryRun
-	rec := &recovery{run: r, opts: opts, out: &Recovery{}}
+	rec := &recovery{maintenance: r, request: opts, result: &Recovery{}}
 	err := rec.execute(ctx)
 	if ctx.Err() != nil {
 		err = hint.With(err, "rerun the same command to resume; each step checks the current state first")
@@ -79,15 +79,15 @@ func Recover(ctx context.Context, tools Tools, endpoints []string, opts RecoverO
 	if r.lock != nil {
 		err = errors.Join(err, r.lock.Release(ctx))
 	}
-	rec.out.Outcome = *r.out
-	return rec.out, err
+	rec.result.Outcome = *r.out
+	return rec.result, err
 }
 
 type recovery struct {
-	*run
-	opts   RecoverOptions
-	out    *Recovery
-	fitted string // how keepFewer changed the number of revisions to keep
+	*maintenance
+	request RecoverOptions
+	result  *Recovery
+	fitted  string // how keepFewer changed the number of revisions to keep
 }
 
 func (r *recovery) execute(ctx context.Context) error {
@@ -105,14 +105,14 @@ func (r *recovery) execute(ctx context.Context) error {
 	armed := facts.Alarmed(health.AlarmNoSpace)
 	for _, m := range facts.Members {
 		if m.Listed && m.Status != nil {
-			r.out.QuotaUsed = max(r.out.QuotaUsed, m.Status.QuotaUsed())
+			r.result.QuotaUsed = max(r.result.QuotaUsed, m.Status.QuotaUsed())
 		}
 	}
-	if len(armed) == 0 && r.out.QuotaUsed < health.NearlyFull {
+	if len(armed) == 0 && r.result.QuotaUsed < health.NearlyFull {
 		return nil
 	}
 	facts, err = r.prepare(ctx, facts, armed)
-	r.run.showPlan(err)
+	r.showPlan(err)
 	if err != nil || r.dry {
 		return err
 	}
@@ -123,7 +123,7 @@ func (r *recovery) execute(ctx context.Context) error {
 // compaction cannot be undone.
 func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint64) (health.Facts, error) {
 	var err error
-	if r.run.out.Plan, err = r.describe(facts, armed); err != nil {
+	if r.out.Plan, err = r.describe(facts, armed); err != nil {
 		return facts, err
 	}
 	if err := r.checkClearable(facts, armed); err != nil {
@@ -132,14 +132,14 @@ func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint
 	if facts, err = r.ready(ctx, facts); err != nil {
 		return facts, err
 	}
-	if r.opts.Survey {
+	if r.request.Survey {
 		if err := r.survey(ctx, facts, armed); err != nil {
 			return facts, err
 		}
 	}
-	if r.opts.KeepFewer {
+	if r.request.KeepFewer {
 		r.keepFewer(ctx, facts)
-		r.run.out.Plan, err = r.describe(facts, armed)
+		r.out.Plan, err = r.describe(facts, armed)
 	}
 	return facts, err
 }
@@ -190,7 +190,7 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 		return err
 	}
 	next := makeRoomNext
-	if r.opts.Keep > 0 {
+	if r.request.Keep > 0 {
 		next = dropNext
 	}
 	r.reportFull(facts, next)
@@ -243,7 +243,7 @@ func (r *recovery) armed(ctx context.Context, disarmed []uint64) (health.Facts, 
 // defragOptions selects the members by the used share of their quota. The bytes in use are
 // outdated, because a server updates them with its next write, which the alarm forbids.
 func (r *recovery) defragOptions(facts health.Facts, armed []uint64) DefragOptions {
-	opts := r.run.opts
+	opts := r.opts
 	for _, m := range facts.Members {
 		if m.Status != nil && !m.Learner && (m.Status.QuotaUsed() >= fullEnough || slices.Contains(armed, m.ID) && !r.room(m)) {
 			opts.Members = append(opts.Members, m.IDHex)
@@ -257,13 +257,13 @@ func (r *recovery) defragOptions(facts health.Facts, armed []uint64) DefragOptio
 
 // room reports whether the member's alarm may be disarmed.
 func (r *recovery) room(m health.Member) bool {
-	return m.Status != nil && m.Status.QuotaBytes != 0 && m.Status.QuotaUsed() < r.opts.DisarmBelow
+	return m.Status != nil && m.Status.QuotaBytes != 0 && m.Status.QuotaUsed() < r.request.DisarmBelow
 }
 
 // describe returns the plan with the reason for each step, and the error that would refuse it.
 func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error) {
-	c := compaction(facts, r.opts.Keep)
-	if newestRevision(facts) > r.opts.Keep {
+	c := compaction(facts, r.request.Keep)
+	if newestRevision(facts) > r.request.Keep {
 		c.Detail += r.fitted
 	}
 	plan := []Action{c}
@@ -276,7 +276,7 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 	plan = append(plan, defrag...)
 	for _, id := range armed {
 		plan = append(plan, Action{Action: actionDisarm, Member: names(facts, []uint64{id})[0], MemberIDHex: output.ID(id), Detail: fmt.Sprintf(
-			"NOSPACE, if less than %.0f%% of the quota is used", 100*r.opts.DisarmBelow)})
+			"NOSPACE, if less than %.0f%% of the quota is used", 100*r.request.DisarmBelow)})
 	}
 	return append(plan, Action{Action: actionProve, Detail: "write a key under " + ProbePrefix + ", then delete it"}), err
 }
@@ -284,7 +284,7 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 // through runs fn, which must be safe to repeat, through a voter. If the voter does not answer,
 // it tries the next one, each with its own timeout. fn continues after a signal, so that it is
 // not interrupted halfway.
-func (r *run) through(ctx context.Context, facts health.Facts, fn func(context.Context, Operator) error) error {
+func (r *maintenance) through(ctx context.Context, facts health.Facts, fn func(context.Context, Operator) error) error {
 	return firstVoter(facts, func(m health.Member) (silent bool, err error) { return r.throughOne(ctx, facts, m, fn) })
 }
 
@@ -308,7 +308,7 @@ func firstVoter(facts health.Facts, try func(m health.Member) (silent bool, err 
 }
 
 // throughOne runs fn through one voter, and reports whether the voter did not answer.
-func (r *run) throughOne(ctx context.Context, facts health.Facts, m health.Member, fn func(context.Context, Operator) error) (silent bool, err error) {
+func (r *maintenance) throughOne(ctx context.Context, facts health.Facts, m health.Member, fn func(context.Context, Operator) error) (silent bool, err error) {
 	client, err := operate(ctx, r.tools, m, facts.Cluster.ID)
 	if err != nil {
 		return true, err
@@ -330,7 +330,7 @@ func unavailable(err error) bool {
 }
 
 // openVoter opens a client for the first voter that answers.
-func (r *run) openVoter(ctx context.Context, facts health.Facts) (client Operator, err error) {
+func (r *maintenance) openVoter(ctx context.Context, facts health.Facts) (client Operator, err error) {
 	err = firstVoter(facts, func(m health.Member) (silent bool, err error) {
 		client, err = operate(ctx, r.tools, m, facts.Cluster.ID)
 		return true, err

@@ -39,24 +39,24 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 			}
 		}
 		c.RestBytes = max(0, c.InUseBytes-c.LiveBytes)
-		r.out.Content = &c
-		if r.opts.Surveyed != nil {
-			r.opts.Surveyed(c)
+		r.result.Content = &c
+		if r.request.Surveyed != nil {
+			r.request.Surveyed(c)
 		}
 		return fmt.Sprintf("%s in %s, history and overhead use %s", output.Bytes(c.LiveBytes), output.Count(int(c.Keys), "live key"), output.Bytes(c.RestBytes)), nil
 	})
 	if err != nil {
 		return err
 	}
-	limit := r.opts.DisarmBelow
+	limit := r.request.DisarmBelow
 	if len(armed) == 0 {
 		limit = health.NearlyFull
 	}
 	for _, m := range facts.Members {
 		concerned := m.Listed && (len(armed) == 0 || slices.Contains(armed, m.ID))
-		if s := m.Status; concerned && s != nil && s.QuotaBytes > 0 && float64(r.out.Content.LiveBytes) >= limit*float64(s.QuotaBytes) {
+		if s := m.Status; concerned && s != nil && s.QuotaBytes > 0 && float64(r.result.Content.LiveBytes) >= limit*float64(s.QuotaBytes) {
 			return hint.With(fmt.Errorf("%w: %w: live data alone uses %s of the quota of %s on %s; a compaction would only drop history",
-				ErrRefused, ErrNoRoom, output.Bytes(r.out.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", makeRoomNext)
+				ErrRefused, ErrNoRoom, output.Bytes(r.result.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", makeRoomNext)
 		}
 	}
 	return nil
@@ -95,8 +95,8 @@ func (r *recovery) noRoom(s health.Status) error {
 	full := func(more string) error {
 		return fmt.Errorf(what, ErrNoRoom, 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes), more)
 	}
-	if r.opts.Keep > 0 {
-		return hint.With(full(" and the history of the newest "+output.Count(int(r.opts.Keep), "revision")),
+	if r.request.Keep > 0 {
+		return hint.With(full(" and the history of the newest "+output.Count(int(r.request.Keep), "revision")),
 			"%s\nif that is not enough, delete keys that you do not need, or restart the members with a larger --quota-backend-bytes", dropNext)
 	}
 	return hint.With(full(" alone"), "%s", makeRoomNext)

@@ -42,11 +42,11 @@ const (
 
 // replacement is a replacement in progress.
 type replacement struct {
-	*run
-	opts ReplaceOptions
-	old  *health.Member // nil after it was removed
-	new  *health.Member // nil before it was added
-	note note
+	*maintenance
+	request ReplaceOptions
+	old     *health.Member // nil after it was removed
+	new     *health.Member // nil before it was added
+	note    note
 	// noted is false if the note could not be written because of an alarm.
 	noted    bool
 	finished []string // IDs of the old members in notes of finished replacements
@@ -57,12 +57,12 @@ type replacement struct {
 // checks the current state first, so an interrupted replacement can be resumed.
 func Replace(ctx context.Context, tools Tools, endpoints []string, opts ReplaceOptions) (*Outcome, error) {
 	if opts.Old == "" || opts.Name == "" || len(opts.PeerURLs) == 0 {
-		return newRun(tools, endpoints, DefragOptions{}).out, errors.New("replace member: an old member, a new name and new peer URLs are required")
+		return newMaintenance(tools, endpoints, DefragOptions{}).out, errors.New("replace member: an old member, a new name and new peer URLs are required")
 	}
 	if opts.Deadline <= 0 {
 		opts.Deadline = defaultReplaceDeadline
 	}
-	r := &replacement{run: newRun(tools, endpoints, DefragOptions{Force: opts.Force}), opts: opts}
+	r := &replacement{maintenance: newMaintenance(tools, endpoints, DefragOptions{Force: opts.Force}), request: opts}
 	err := r.execute(ctx)
 	if r.lock != nil {
 		err = errors.Join(err, r.lock.Release(ctx))
@@ -76,13 +76,13 @@ func (r *replacement) execute(ctx context.Context) error {
 		return err
 	}
 	r.out.Plan, err = r.planned(facts)
-	if overridden := r.opts.Force && errors.Is(err, ErrRefused); err != nil && !overridden {
+	if overridden := r.request.Force && errors.Is(err, ErrRefused); err != nil && !overridden {
 		return err
 	}
 	if r.tools.Planned != nil {
 		r.tools.Planned(r.out.Plan)
 	}
-	if r.opts.DryRun || r.note.OldID == "" {
+	if r.request.DryRun || r.note.OldID == "" {
 		return nil
 	}
 	if err := r.takeLock(ctx, facts); err != nil {
@@ -113,8 +113,8 @@ func (r *replacement) stopped(from int, err error) error {
 	}
 	if !r.noted {
 		return hint.With(err, "to resume, rerun the same command with %s as the old member\nif that member no longer exists, add the new member:%s\nthen start it, and promote it:%s",
-			r.note.OldID, hint.Command("etcdkit", "member", "add", r.opts.Name, "--peer-urls", strings.Join(r.opts.PeerURLs, ",")),
-			hint.Command("etcdkit", "member", "promote", r.opts.Name, "--wait"))
+			r.note.OldID, hint.Command("etcdkit", "member", "add", r.request.Name, "--peer-urls", strings.Join(r.request.PeerURLs, ",")),
+			hint.Command("etcdkit", "member", "promote", r.request.Name, "--wait"))
 	}
 	return hint.With(err, "rerun the same command to resume; to abort the replacement:%s", abortCommand(r.note.OldID))
 }
@@ -145,7 +145,7 @@ func (r *replacement) place(facts health.Facts) {
 		case !m.Listed:
 		case m.IDHex == r.note.OldID:
 			r.old = &facts.Members[i]
-		case health.SharesURL(m.PeerURLs, r.opts.PeerURLs):
+		case health.SharesURL(m.PeerURLs, r.request.PeerURLs):
 			r.new = &facts.Members[i]
 		}
 	}
@@ -158,14 +158,14 @@ func (r *replacement) begin(ctx context.Context, facts health.Facts) error {
 	switch {
 	case err != nil:
 		return err
-	case begun != nil && (begun.Name != r.opts.Name || !sameURLs(begun.PeerURLs, r.opts.PeerURLs)):
+	case begun != nil && (begun.Name != r.request.Name || !sameURLs(begun.PeerURLs, r.request.PeerURLs)):
 		return hint.With(fmt.Errorf("%w: %s is already being replaced by %s at %s", ErrRefused,
-			r.opts.Old, begun.Name, strings.Join(begun.PeerURLs, ",")), "%s", begun.nextSteps())
+			r.request.Old, begun.Name, strings.Join(begun.PeerURLs, ",")), "%s", begun.nextSteps())
 	case begun != nil:
 		r.note, r.noted = *begun, true
 		return nil
 	}
-	old, err := health.Resolve(facts.Listed(), r.opts.Old)
+	old, err := health.Resolve(facts.Listed(), r.request.Old)
 	switch {
 	case errors.Is(err, health.ErrNoMember):
 		return r.withoutOld(facts, err)
@@ -175,7 +175,7 @@ func (r *replacement) begin(ctx context.Context, facts health.Facts) error {
 	if err := r.unclaimed(facts, old); err != nil {
 		return err
 	}
-	r.note = note{Old: r.opts.Old, OldID: old.IDHex, OldName: old.Name, Name: r.opts.Name, PeerURLs: r.opts.PeerURLs}
+	r.note = note{Old: r.request.Old, OldID: old.IDHex, OldName: old.Name, Name: r.request.Name, PeerURLs: r.request.PeerURLs}
 	return nil
 }
 
@@ -186,8 +186,8 @@ func (r *replacement) withoutOld(facts health.Facts, missing error) error {
 	switch {
 	case r.done():
 		return nil
-	case slices.ContainsFunc(health.CorruptGone(facts), func(id uint64) bool { return sameID(output.ID(id), r.opts.Old) }):
-		r.note = note{Old: r.opts.Old, OldID: r.opts.Old, Name: r.opts.Name, PeerURLs: r.opts.PeerURLs}
+	case slices.ContainsFunc(health.CorruptGone(facts), func(id uint64) bool { return sameID(output.ID(id), r.request.Old) }):
+		r.note = note{Old: r.request.Old, OldID: r.request.Old, Name: r.request.Name, PeerURLs: r.request.PeerURLs}
 		return nil
 	}
 	return missing
@@ -195,18 +195,18 @@ func (r *replacement) withoutOld(facts health.Facts, missing error) error {
 
 // done reports whether an earlier run finished the replacement.
 func (r *replacement) done() bool {
-	return r.old == nil && r.new != nil && !r.new.Learner && r.new.Name == r.opts.Name
+	return r.old == nil && r.new != nil && !r.new.Learner && r.new.Name == r.request.Name
 }
 
 // unclaimed returns ErrRefused if the new peer URLs belong to a third member. Otherwise that
 // member would count as the new one, and the cluster would lose a member.
 func (r *replacement) unclaimed(facts health.Facts, old health.Member) error {
 	for _, m := range facts.Members {
-		if !m.Listed || m.ID == old.ID || !health.SharesURL(m.PeerURLs, r.opts.PeerURLs) {
+		if !m.Listed || m.ID == old.ID || !health.SharesURL(m.PeerURLs, r.request.PeerURLs) {
 			continue
 		}
-		if !m.Learner || m.Name != "" && m.Name != r.opts.Name {
-			return hint.With(fmt.Errorf("%w: peer URL %s belongs to member %s", ErrRefused, strings.Join(r.opts.PeerURLs, ","), m.Named()),
+		if !m.Learner || m.Name != "" && m.Name != r.request.Name {
+			return hint.With(fmt.Errorf("%w: peer URL %s belongs to member %s", ErrRefused, strings.Join(r.request.PeerURLs, ","), m.Named()),
 				"pass the peer URL of the new member with --peer-urls")
 		}
 	}
@@ -217,25 +217,25 @@ func (r *replacement) unclaimed(facts health.Facts, old health.Member) error {
 func (r *replacement) planned(facts health.Facts) ([]Action, error) {
 	plan := []Action{}
 	if r.old == nil && r.new != nil && !r.new.Learner && !r.new.Life().Alive {
-		return plan, hint.With(fmt.Errorf("%w: %s has already replaced %s, but is not alive: %s", health.ErrUnhealthy, r.new.Named(), r.opts.Old, r.new.Life().Evidence),
+		return plan, hint.With(fmt.Errorf("%w: %s has already replaced %s, but is not alive: %s", health.ErrUnhealthy, r.new.Named(), r.request.Old, r.new.Life().Evidence),
 			"start it, or replace it:%s", health.ReplaceCommand(*r.new))
 	}
 	if r.note.OldID == "" && r.done() {
-		return append(plan, Action{Action: actionSkip, Member: r.new.Label(), MemberIDHex: r.new.IDHex, Detail: "already has a vote, and the cluster has no member " + r.opts.Old}), nil
+		return append(plan, Action{Action: actionSkip, Member: r.new.Label(), MemberIDHex: r.new.IDHex, Detail: "already has a vote, and the cluster has no member " + r.request.Old}), nil
 	}
-	first := r.old != nil && (!r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.opts.PeerURLs))
+	first := r.old != nil && (!r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.request.PeerURLs))
 	if first {
 		c, _ := GuardRemove(facts, r.old.ID)
 		plan = append(plan, r.leaving(facts, why(*r.old)+"; "+c.String())...)
 	}
 	if r.new == nil {
 		plan = append(plan, Action{
-			Action: actionAdd, Member: r.opts.Name,
-			Detail: "as a learner at " + strings.Join(r.opts.PeerURLs, ",") + ": it has no vote, so quorum does not change",
+			Action: actionAdd, Member: r.request.Name,
+			Detail: "as a learner at " + strings.Join(r.request.PeerURLs, ",") + ": it has no vote, so quorum does not change",
 		})
 	}
 	if r.new == nil || r.new.Learner {
-		plan = append(plan, Action{Action: actionPromote, Member: r.opts.Name, Detail: "after it has started and caught up"})
+		plan = append(plan, Action{Action: actionPromote, Member: r.request.Name, Detail: "after it has started and caught up"})
 	}
 	if r.old != nil && !first {
 		plan = append(plan, r.leaving(facts, "stays until the new member has a vote")...)
@@ -322,25 +322,25 @@ func (r *replacement) step(ctx context.Context, action string) error {
 		if r.new != nil {
 			return nil
 		}
-		r.ids[r.opts.Name] = "" // the old member may have had the name
-		return r.runStep(action, r.opts.Name, func() (string, error) { return r.add(ctx, facts) })
+		r.ids[r.request.Name] = "" // the old member may have had the name
+		return r.runStep(action, r.request.Name, func() (string, error) { return r.add(ctx, facts) })
 	default:
 		if r.new != nil {
-			r.ids[r.opts.Name] = r.new.IDHex
+			r.ids[r.request.Name] = r.new.IDHex
 		}
-		return r.runStep(action, r.opts.Name, func() (string, error) { return r.promote(ctx, facts) })
+		return r.runStep(action, r.request.Name, func() (string, error) { return r.promote(ctx, facts) })
 	}
 }
 
 // promote waits until the user has started the new member and it has caught up, then promotes it.
 func (r *replacement) promote(ctx context.Context, facts health.Facts) (string, error) {
 	if r.new == nil {
-		return "", fmt.Errorf("%w at %s", health.ErrNoMember, strings.Join(r.opts.PeerURLs, ","))
+		return "", fmt.Errorf("%w at %s", health.ErrNoMember, strings.Join(r.request.PeerURLs, ","))
 	}
-	if len(r.new.ClientURLs) == 0 && r.opts.Added != nil {
-		r.opts.Added(StartCommand(r.opts.Name, r.opts.PeerURLs, facts.Members))
+	if len(r.new.ClientURLs) == 0 && r.request.Added != nil {
+		r.request.Added(StartCommand(r.request.Name, r.request.PeerURLs, facts.Members))
 	}
-	err := Promote(ctx, r.tools, r.endpoints, r.new.ID, PromoteOptions{Deadline: r.opts.Deadline, Progress: r.opts.Progress})
+	err := Promote(ctx, r.tools, r.endpoints, r.new.ID, PromoteOptions{Deadline: r.request.Deadline, Progress: r.request.Progress})
 	if gone := health.CorruptGone(facts); len(gone) > 0 {
 		return "has a vote" + corruptAlarmNote(facts, gone[0]), err
 	}
@@ -349,7 +349,7 @@ func (r *replacement) promote(ctx context.Context, facts health.Facts) (string, 
 
 func (r *replacement) remove(ctx context.Context, facts health.Facts) (string, error) {
 	c, err := GuardRemove(facts, r.old.ID)
-	if err != nil && !r.opts.Force {
+	if err != nil && !r.request.Force {
 		return "", err
 	}
 	err = r.change(ctx, facts, func(ctx context.Context, client Operator) error {
@@ -365,10 +365,10 @@ func (r *replacement) remove(ctx context.Context, facts health.Facts) (string, e
 func (r *replacement) add(ctx context.Context, facts health.Facts) (string, error) {
 	id := uint64(0)
 	err := r.change(ctx, facts, func(ctx context.Context, client Operator) error {
-		resp, err := client.MemberAddAsLearner(ctx, r.opts.PeerURLs)
+		resp, err := client.MemberAddAsLearner(ctx, r.request.PeerURLs)
 		if err == nil {
 			id = resp.Member.ID
-			r.ids[r.opts.Name] = output.ID(id)
+			r.ids[r.request.Name] = output.ID(id)
 		}
 		return err
 	})

@@ -27,7 +27,7 @@ type AbortOptions struct {
 // learner, and deletes the note. It cannot bring back an old member that was already removed; the
 // plan then says so.
 func AbortReplace(ctx context.Context, tools Tools, endpoints []string, opts AbortOptions) (*Outcome, error) {
-	r := &replacement{run: newRun(tools, endpoints, DefragOptions{}), opts: ReplaceOptions{Old: opts.Old}}
+	r := &replacement{maintenance: newMaintenance(tools, endpoints, DefragOptions{}), request: ReplaceOptions{Old: opts.Old}}
 	err := r.abort(ctx, opts)
 	if r.lock != nil {
 		err = errors.Join(err, r.lock.Release(ctx))
@@ -50,7 +50,7 @@ func (r *replacement) abort(ctx context.Context, opts AbortOptions) error {
 	if r.note, err = onlyNote(notes, opts.Old); err != nil {
 		return err
 	}
-	r.noted, r.opts.PeerURLs, r.opts.Name = true, r.note.PeerURLs, r.note.Name
+	r.noted, r.request.PeerURLs, r.request.Name = true, r.note.PeerURLs, r.note.Name
 	r.place(facts)
 	r.out.Plan = r.undoing()
 	if r.tools.Planned != nil {

@@ -33,10 +33,10 @@ func (r *replacement) begun(ctx context.Context, facts health.Facts) (*note, err
 			r.finished = append(r.finished, n.OldID)
 			continue
 		}
-		if n.matches(r.opts.Old) {
-			return &n, n.onlyOne(facts, r.opts.Old)
+		if n.matches(r.request.Old) {
+			return &n, n.onlyOne(facts, r.request.Old)
 		}
-		if health.SharesURL(n.PeerURLs, r.opts.PeerURLs) {
+		if health.SharesURL(n.PeerURLs, r.request.PeerURLs) {
 			other = &n
 		}
 	}
@@ -66,8 +66,8 @@ func (n note) successor(facts health.Facts) *health.Member {
 // isRepeated reports whether the user repeats the command of a finished replacement. If only the
 // name matches and the new member is not alive, the user wants to replace the new member.
 func (r *replacement) isRepeated(n note, successor health.Member) bool {
-	same := n.matches(r.opts.Old) && n.Name == r.opts.Name && sameURLs(n.PeerURLs, r.opts.PeerURLs)
-	return same && (sameID(n.OldID, r.opts.Old) || successor.Life().Alive)
+	same := n.matches(r.request.Old) && n.Name == r.request.Name && sameURLs(n.PeerURLs, r.request.PeerURLs)
+	return same && (sameID(n.OldID, r.request.Old) || successor.Life().Alive)
 }
 
 // matches reports whether the note is about the old member with this ID or name.

@@ -48,7 +48,7 @@ func TestARequestSkipsAStoppedVoter(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				facts := fragmented()
-				r := newRun(Tools{Operate: func(_ context.Context, endpoint string) (Operator, error) {
+				r := newMaintenance(Tools{Operate: func(_ context.Context, endpoint string) (Operator, error) {
 					for i, m := range facts.Members {
 						if m.Endpoint == endpoint {
 							return &endpointOperator{member: m, silent: i == 0 && tc.silentStatus}, nil
