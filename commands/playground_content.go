@@ -26,8 +26,8 @@ type playgroundContent interface {
 	prepare(ctx context.Context, dir string) error
 	// fill writes to the cluster once.
 	fill(ctx context.Context, client *clientv3.Client) error
-	// run writes to the cluster until ctx is done.
-	run(ctx context.Context, client *clientv3.Client)
+	// simulate writes to the cluster until ctx is done.
+	simulate(ctx context.Context, client *clientv3.Client)
 	// advice returns further lines for the user. dir is the folder of the cluster.
 	advice(dir string) string
 }
@@ -56,7 +56,7 @@ func startContent(ctx context.Context, content playgroundContent, endpoints []st
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		content.run(ctx, client)
+		content.simulate(ctx, client)
 	}()
 	return func() error {
 		cancel()
@@ -69,7 +69,7 @@ type emptyContent struct{}
 
 func (emptyContent) prepare(context.Context, string) error        { return nil }
 func (emptyContent) fill(context.Context, *clientv3.Client) error { return nil }
-func (emptyContent) run(context.Context, *clientv3.Client)        {}
+func (emptyContent) simulate(context.Context, *clientv3.Client)   {}
 func (emptyContent) advice(string) string                         { return "" }
 
 // kubernetesContent is an invented Kubernetes cluster.
@@ -91,7 +91,9 @@ func (c *kubernetesContent) fill(ctx context.Context, client *clientv3.Client) e
 	return err
 }
 
-func (c *kubernetesContent) run(ctx context.Context, client *clientv3.Client) { c.Run(ctx, client) }
+func (c *kubernetesContent) simulate(ctx context.Context, client *clientv3.Client) {
+	c.Run(ctx, client)
+}
 
 func (c *kubernetesContent) advice(dir string) string {
 	secrets := hint.ShellLine("etcdkit", "kube", "get", "secrets", "-A", "--encryption-config", filepath.Join(dir, playgroundConfig))
@@ -152,6 +154,6 @@ func (c *restoredContent) fill(ctx context.Context, client *clientv3.Client) err
 	return nil
 }
 
-func (c *restoredContent) run(ctx context.Context, _ *clientv3.Client) { <-ctx.Done() }
+func (c *restoredContent) simulate(ctx context.Context, _ *clientv3.Client) { <-ctx.Done() }
 
 func (c *restoredContent) advice(string) string { return "" }

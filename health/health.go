@@ -8,9 +8,12 @@ package health
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -275,4 +278,50 @@ type Reads struct {
 
 	byOther   bool // another member answered, so this member's state is unknown
 	elsewhere bool // the other member belongs to this cluster, which therefore has quorum
+}
+
+// Check gathers the facts and judges them. The report is complete even with an error, which is
+// ErrUnhealthy, ErrUnknown, or the error that ended the gathering.
+func Check(ctx context.Context, doors Doors, endpoints []string, opts Options) (Report, error) {
+	facts, err := Gather(ctx, doors, endpoints, opts)
+	if err != nil {
+		return Report{Verdict: Unknown, Problems: []Problem{}, Facts: facts}, err
+	}
+	report := Judge(facts, opts)
+	return report, report.Err(opts.Strict)
+}
+
+// Err returns the verdict as an error. Healthy returns nil, and so does degraded unless strict.
+func (r Report) Err(strict bool) error {
+	warned := slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.Severity == Warning })
+	switch {
+	case r.Verdict == Unhealthy, strict && warned:
+		return fmt.Errorf("%w: %s", ErrUnhealthy, r.worst())
+	case r.Verdict == Unknown:
+		return fmt.Errorf("%w: %s", ErrUnknown, r.missing())
+	default:
+		return nil
+	}
+}
+
+// worst describes the most severe problem.
+func (r Report) worst() string {
+	if len(r.Problems) == 0 {
+		return string(r.Verdict)
+	}
+	p := r.Problems[0]
+	return strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")
+}
+
+// missing describes the first gap in required evidence.
+func (r Report) missing() string {
+	if r.Cluster.Answering == 0 && !slices.ContainsFunc(r.Members, func(m Member) bool { return m.Reachable }) {
+		return "no endpoint answered"
+	}
+	for _, g := range r.Gaps {
+		if g.Required {
+			return strings.TrimPrefix(g.Member+": ", ": ") + "cannot check " + string(g.Check) + ": " + g.Reason
+		}
+	}
+	return "required evidence is missing"
 }

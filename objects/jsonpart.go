@@ -64,13 +64,13 @@ func (p *jsonParts) next() bool {
 	}
 	p.begun = true
 	if p.end == '}' {
-		p.name = p.take()
+		p.name = p.nextValue()
 		if p.err == nil && (p.name[0] != '"' || !p.skip(':')) {
 			p.fail()
 		}
 	}
 	if p.err == nil {
-		p.value = p.take()
+		p.value = p.nextValue()
 	}
 	return p.err == nil
 }
@@ -85,8 +85,8 @@ func (p *jsonParts) skip(c byte) bool {
 	return true
 }
 
-// take returns the next value.
-func (p *jsonParts) take() []byte {
+// nextValue returns the next value.
+func (p *jsonParts) nextValue() []byte {
 	p.rest = trimJSONSpace(p.rest)
 	n := jsonLength(p.rest)
 	if n == 0 {

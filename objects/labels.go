@@ -32,7 +32,7 @@ func ParseLabelSelector(text string) (LabelSelector, error) {
 		if p.token == "" {
 			break
 		}
-		if !p.take(",") {
+		if !p.skipSymbol(",") {
 			return nil, fmt.Errorf("invalid label selector %q: want a comma before %q", text, p.token)
 		}
 	}
@@ -87,8 +87,8 @@ func (p *labelParser) next() {
 	p.token, p.rest = p.rest[:n], p.rest[n:]
 }
 
-// take skips the current token if it is the symbol.
-func (p *labelParser) take(symbol string) bool {
+// skipSymbol skips the current token if it is the symbol.
+func (p *labelParser) skipSymbol(symbol string) bool {
 	found := p.token == symbol
 	if found {
 		p.next()
@@ -109,7 +109,7 @@ func (p *labelParser) word() string {
 // rule parses one condition.
 func (p *labelParser) rule() (r labelRule, err error) {
 	r.operator = "exists"
-	if p.take("!") {
+	if p.skipSymbol("!") {
 		r.operator = "!exists"
 	}
 	if r.label = p.word(); !isLabel(r.label) {
@@ -146,15 +146,15 @@ func (p *labelParser) rule() (r labelRule, err error) {
 
 // list parses the values in parentheses. Any of them may be empty.
 func (p *labelParser) list() (values []string, err error) {
-	if !p.take("(") {
+	if !p.skipSymbol("(") {
 		return nil, fmt.Errorf("want the values in parentheses, got %q", p.token)
 	}
 	for {
 		values = append(values, p.word())
 		switch {
-		case p.take(")"):
+		case p.skipSymbol(")"):
 			return values, nil
-		case !p.take(","):
+		case !p.skipSymbol(","):
 			return nil, fmt.Errorf("want a comma or %q after %q", ")", values[len(values)-1])
 		}
 	}

@@ -101,13 +101,13 @@ func (r *Reader) Item(ctx context.Context, rec *keyspace.Record) (_ *Item, ok bo
 		return nil, false
 	}
 	if storage := kube.Classify(rec.Value); storage.Format == kube.Encrypted {
-		item.open(ctx, r.Opener, storage)
+		item.decrypt(ctx, r.Opener, storage)
 	}
 	return item, true
 }
 
-// open decrypts the value of an item.
-func (i *Item) open(ctx context.Context, opener Opener, storage kube.Storage) {
+// decrypt decrypts the value of an item.
+func (i *Item) decrypt(ctx context.Context, opener Opener, storage kube.Storage) {
 	if opener == nil {
 		i.Err = &EncryptedError{Provider: storage.Provider, Key: storage.Key}
 		return

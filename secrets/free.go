@@ -48,7 +48,7 @@ func (s *databaseScan) scanFree(ctx context.Context) error {
 		g.Go(func() error {
 			w := freeWorker{freeScan: f}
 			for run := range runs {
-				if err := w.run(ctx, run); err != nil {
+				if err := w.searchRun(ctx, run); err != nil {
 					return fmt.Errorf("scan unused pages: %w", err)
 				}
 			}
@@ -122,8 +122,8 @@ type freeWorker struct {
 	buf []byte
 }
 
-// run searches one run of unused pages.
-func (w *freeWorker) run(ctx context.Context, run fileRange) error {
+// searchRun searches one run of unused pages.
+func (w *freeWorker) searchRun(ctx context.Context, run fileRange) error {
 	start := max(run.from-lookBack, 0)
 	data, err := w.db.ReadBytes(start, run.ahead, w.buf)
 	w.mu.Lock()

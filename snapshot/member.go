@@ -205,8 +205,8 @@ func (c *candidate) awaitDefrag(ctx context.Context, patience time.Duration) {
 	c.probe(ctx)
 }
 
-// open opens the snapshot stream.
-func (c *candidate) open(ctx context.Context) (receiver, error) {
+// openStream opens the snapshot stream.
+func (c *candidate) openStream(ctx context.Context) (receiver, error) {
 	return pb.NewMaintenanceClient(c.client.ActiveConnection()).Snapshot(ctx, &pb.SnapshotRequest{}, grpc.ForceCodecV2(newPieceCodec()))
 }
 

@@ -310,7 +310,7 @@ func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.
 		}
 	}).Stop()
 	opening := time.AfterFunc(opts.StallTimeout, func() { cancel(ErrStalled) })
-	recv, err := c.open(streamCtx)
+	recv, err := c.openStream(streamCtx)
 	opening.Stop()
 	if err != nil {
 		return nil, &MemberError{c.endpoint, fmt.Errorf("open snapshot: %w", err)}

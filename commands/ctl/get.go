@@ -134,7 +134,7 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 		return view.end(reader.Read(ctx, req, sink))
 	}
 	if opts.stream {
-		return view.whole(etcd.CollectStream(reqCtx, client, req, maxRecv))
+		return view.showWhole(etcd.CollectStream(reqCtx, client, req, maxRecv))
 	}
 	resp, err := client.Do(reqCtx, op)
 	if found := (*pb.RangeResponse)(resp.Get()); err == nil && opts.countKeys {
@@ -143,7 +143,7 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 			found.Kvs = nil
 		}
 	}
-	return view.whole((*pb.RangeResponse)(resp.Get()), err)
+	return view.showWhole((*pb.RangeResponse)(resp.Get()), err)
 }
 
 // ignoredByCount reports whether there are filters by revision. The count of the server

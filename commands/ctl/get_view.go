@@ -139,8 +139,8 @@ func (g *getView) end(err error) error {
 	return errNoKey
 }
 
-// whole shows a response that is in memory as a whole.
-func (g *getView) whole(r *pb.RangeResponse, err error) error {
+// showWhole shows a response that is in memory as a whole.
+func (g *getView) showWhole(r *pb.RangeResponse, err error) error {
 	if err != nil {
 		return err
 	}

@@ -32,7 +32,7 @@ func (v *watchView) show(ctx context.Context, events clientv3.WatchChan) error {
 			if len(v.exec) == 0 {
 				break
 			}
-			if err := v.run(ctx, resp.Header.GetRevision(), event); err != nil {
+			if err := v.runChild(ctx, resp.Header.GetRevision(), event); err != nil {
 				return err
 			}
 		}
@@ -81,8 +81,8 @@ func (v *watchView) printNative(resp clientv3.WatchResponse) error {
 	return v.t.print(r)
 }
 
-// run starts the command for an event and waits for it.
-func (v *watchView) run(ctx context.Context, rev int64, event *clientv3.Event) error {
+// runChild starts the command for an event and waits for it.
+func (v *watchView) runChild(ctx context.Context, rev int64, event *clientv3.Event) error {
 	cmd := exec.CommandContext(ctx, v.exec[0], v.exec[1:]...)
 	cmd.Env = append(cmd.Env, v.t.Environ...)
 	cmd.Env = append(cmd.Env,

@@ -49,7 +49,7 @@ func runHashKV(ctx context.Context, t *tree, path string, rev int64) (err error)
 	if t.upstream() && isEmpty(path) {
 		return t.printEmptyHash(rev)
 	}
-	f, err := t.open(ctx, path)
+	f, err := t.openToJudge(ctx, path)
 	if err != nil {
 		return err
 	}

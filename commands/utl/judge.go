@@ -19,9 +19,9 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
-// open opens a file for a command that judges it. Its errors have exit codes:
+// openToJudge opens a file for a command that judges it. Its errors have exit codes:
 // unreadable exits 4, damaged exits 3.
-func (t *tree) open(ctx context.Context, path string) (*dbfile.File, error) {
+func (t *tree) openToJudge(ctx context.Context, path string) (*dbfile.File, error) {
 	if t.upstream() {
 		if err := upstreamCannotOpen(path); err != nil {
 			return nil, err

@@ -53,7 +53,7 @@ func runStatus(ctx context.Context, t *tree, args []string) (err error) {
 		return err
 	}
 	t.SaveMemory()
-	f, err := t.open(ctx, args[0])
+	f, err := t.openToJudge(ctx, args[0])
 	if err != nil {
 		return err
 	}

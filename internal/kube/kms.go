@@ -69,8 +69,8 @@ func (p *Plugin) Close() error {
 	return p.conn.Close()
 }
 
-// open decrypts the bytes after the mark k8s:enc:kms:VERSION:NAME: of a value.
-func (p *Plugin) open(ctx context.Context, etcdKey, sealed []byte) ([]byte, error) {
+// decryptValue decrypts the bytes after the mark k8s:enc:kms:VERSION:NAME: of a value.
+func (p *Plugin) decryptValue(ctx context.Context, etcdKey, sealed []byte) ([]byte, error) {
 	if p.v1 {
 		dek, data, ok := splitV1(sealed)
 		if !ok {

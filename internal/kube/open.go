@@ -78,7 +78,7 @@ func (o *Opener) openWith(ctx context.Context, p Provider, s Storage, etcdKey, s
 		if plugin == nil {
 			return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, ErrPlugin)
 		}
-		return plugin.open(ctx, etcdKey, sealed)
+		return plugin.decryptValue(ctx, etcdKey, sealed)
 	}
 	for _, k := range p.Keys {
 		if k.Name != s.Key {

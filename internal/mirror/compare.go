@@ -27,8 +27,8 @@ type stream struct {
 	stop func()
 }
 
-// open starts to read the pairs under prefix.
-func (m *Mirror) open(ctx context.Context, client *clientv3.Client, prefix string) *stream {
+// streamPairs starts to read the pairs under prefix.
+func (m *Mirror) streamPairs(ctx context.Context, client *clientv3.Client, prefix string) *stream {
 	s := &stream{}
 	from, end := []byte(prefix), []byte(clientv3.GetPrefixRangeEnd(prefix))
 	if prefix == "" {
@@ -59,9 +59,9 @@ func (m *Mirror) open(ctx context.Context, client *clientv3.Client, prefix strin
 // keys that are missing or differ are written. What is only there is deleted, or
 // counted.
 func (m *Mirror) compare(ctx context.Context) error {
-	from := m.open(ctx, m.From, m.Prefix)
+	from := m.streamPairs(ctx, m.From, m.Prefix)
 	defer from.stop()
-	to := m.open(ctx, m.To, m.DestPrefix)
+	to := m.streamPairs(ctx, m.To, m.DestPrefix)
 	defer to.stop()
 	writes := m.batch()
 	var extra [][]byte

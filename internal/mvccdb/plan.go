@@ -101,7 +101,7 @@ func (p *planner[T]) descend(ctx context.Context, list []child, depth int) error
 		if leaf {
 			return p.cut(ctx, list[i:], depth)
 		}
-		pg, err := p.open(c, depth)
+		pg, err := p.enterPage(c, depth)
 		if err != nil {
 			if err := p.s.planDamage(ctx, err); err != nil {
 				return err

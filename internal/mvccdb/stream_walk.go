@@ -122,7 +122,7 @@ func (w *streamWalk) walk(ctx context.Context, c child, depth int) error {
 	if s := w.spans.of(c.id); s != nil && w.reader.bucket == KeyBucket {
 		return w.damage(w.span(c, s))
 	}
-	p, err := w.reader.open(c, depth)
+	p, err := w.reader.enterPage(c, depth)
 	if err != nil {
 		return w.damage(err)
 	}

@@ -151,7 +151,7 @@ func (r *reader) children(p *page, c child) []child {
 // with the error of a page that cannot be read. If visit returns an error, walk
 // ends.
 func (r *reader) walk(c child, depth int, visit func(*page, error) error) error {
-	p, err := r.open(c, depth)
+	p, err := r.enterPage(c, depth)
 	if err != nil || p.flags == flagLeaf {
 		return visit(p, err)
 	}
@@ -163,8 +163,8 @@ func (r *reader) walk(c child, depth int, visit func(*page, error) error) error 
 	return nil
 }
 
-// open calls enter, and reads the page of c.
-func (r *reader) open(c child, depth int) (*page, error) {
+// enterPage calls enter, and reads the page of c.
+func (r *reader) enterPage(c child, depth int) (*page, error) {
 	if depth > maxDepth {
 		return nil, &Damage{Page: c.id, Offset: c.from, Bucket: r.bucket, What: fmt.Sprintf("the tree is deeper than %d pages", maxDepth)}
 	}

@@ -26,7 +26,7 @@ var (
 const newSuffix = ".new"
 
 // renamesOpenFiles tells whether the system renames and removes files that are
-// open.
+// openLock.
 const renamesOpenFiles = runtime.GOOS != "windows"
 
 // Lock is a locked file.
@@ -40,7 +40,7 @@ type Lock struct {
 // and another error if it is not a regular file, has several hard links or belongs to
 // another user.
 func Open(dir *dirfd.Dir, name string) (*Lock, error) {
-	return open(dir, name, os.O_RDWR, func(info dirfd.Info) error {
+	return openLock(dir, name, os.O_RDWR, func(info dirfd.Info) error {
 		if info.Links != 1 {
 			return fmt.Errorf("%w: %s has %d hard links", ErrUnsafe, name, info.Links)
 		}
@@ -51,10 +51,10 @@ func Open(dir *dirfd.Dir, name string) (*Lock, error) {
 // OpenOrCreate locks a regular file of any owner, and creates it if it does not exist.
 // The lock does not prove who created the files beside it.
 func OpenOrCreate(dir *dirfd.Dir, name string) (*Lock, error) {
-	return open(dir, name, os.O_RDWR|os.O_CREATE, func(dirfd.Info) error { return nil })
+	return openLock(dir, name, os.O_RDWR|os.O_CREATE, func(dirfd.Info) error { return nil })
 }
 
-func open(dir *dirfd.Dir, name string, flags int, check func(dirfd.Info) error) (_ *Lock, err error) {
+func openLock(dir *dirfd.Dir, name string, flags int, check func(dirfd.Info) error) (_ *Lock, err error) {
 	file, err := dir.OpenFile(name, flags, 0o600)
 	if err != nil {
 		return nil, err
