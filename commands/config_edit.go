@@ -152,7 +152,7 @@ func newConfigRenameContextCmd(a *app.App) *cobra.Command {
 
 func newConfigDeleteContextCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ManagesContexts(),
+		Annotations: app.Unabbreviated(app.ManagesContexts()),
 		Use:         "delete-context NAME",
 		Short:       "Remove a context from the configuration file",
 		Long: `Removes a context and its comments from the configuration file, and prints the

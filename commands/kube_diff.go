@@ -146,21 +146,21 @@ func (o *kubeDiffOptions) checkNamespace(ctx context.Context, a *app.App, names 
 // newestWithNamespace returns the newest backup of a repository that has the namespace, or "". It assumes that the
 // namespace was deleted once, so it reads few backups: it goes back in growing steps, then halves the last one.
 func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, source string) string {
-	location, cluster, whole := repository.Locate(source)
-	if kind, err := o.kind(source); source == "" || !whole || err != nil || kind != backupSource {
+	place := repository.ParsePlace(source)
+	if kind, err := o.kind(source); source == "" || place.Name != "" || err != nil || kind != backupSource {
 		return ""
 	}
-	repo, _, err := o.place(ctx, a, source, &cluster)
+	repo, _, err := o.place(ctx, a, source, &place.Cluster)
 	if err != nil {
 		return ""
 	}
-	all, err := repository.List(ctx, repo, cluster)
+	all, err := repository.List(ctx, repo, place.Cluster)
 	if err != nil {
 		return ""
 	}
 	all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !b.Good() })
 	slices.Reverse(all) // newest first
-	name := func(i int) string { return location + all[i].ClusterID + "/" + all[i].Name }
+	name := func(i int) string { return place.Source(all[i]) }
 	has := func(i int) bool {
 		s, err := o.open(ctx, a, name(i))
 		if err != nil {

@@ -128,13 +128,13 @@ func (r *historyReader) readAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	location, cluster, whole := repository.Locate(r.from)
-	if r.from != "" && whole && !moment.IsSet() {
+	place := repository.ParsePlace(r.from)
+	if r.from != "" && place.Name == "" && !moment.IsSet() {
 		if kind, err := r.kind(r.from); err == nil && kind == backupSource {
 			if r.revision != 0 {
 				return cli.Usagef("--rev cannot be used with a repository; name one of its backups")
 			}
-			return r.readBackups(ctx, location, cluster)
+			return r.readBackups(ctx, place)
 		}
 	}
 	_, err = r.read(ctx, r.from)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -14,12 +13,12 @@ import (
 
 // readBackups adds the revisions of all backups of a repository, and of its log of changes. If the object has the
 // same revision in two backups, those between them are skipped: they have no other revisions.
-func (r *historyReader) readBackups(ctx context.Context, location, cluster string) error {
-	repo, err := r.existing(ctx, r.app, location)
+func (r *historyReader) readBackups(ctx context.Context, place repository.Place) error {
+	repo, err := r.existing(ctx, r.app, place.Repository)
 	if err != nil {
 		return unreachable(err)
 	}
-	found, err := repository.ReadContents(ctx, repo, cluster)
+	found, err := repository.ReadContents(ctx, repo, place.Cluster)
 	if found == nil {
 		return unreachable(err)
 	}
@@ -33,15 +32,15 @@ func (r *historyReader) readBackups(ctx context.Context, location, cluster strin
 	}
 	backups := withoutLogged(r.usable(all), found.Windows)
 	if len(backups) == 0 {
-		return cli.CannotTell(fmt.Errorf("%s has no usable backups", location))
+		return cli.CannotTell(fmt.Errorf("%s has no usable backups", place.Repository))
 	}
 	last := len(backups) - 1
-	newest := r.readBackup(ctx, location, backups[last]) // it decides what the resource is
+	newest := r.readBackup(ctx, place, backups[last]) // it decides what the resource is
 	if last > 0 && ctx.Err() == nil {
-		r.readBetween(ctx, location, backups, r.readBackup(ctx, location, backups[0]), newest)
+		r.readBetween(ctx, place, backups, r.readBackup(ctx, place, backups[0]), newest)
 	}
 	if r.unread == len(backups) || r.history.Selection.Name == "" {
-		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", location))
+		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", place.Repository))
 	}
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
 }
@@ -76,20 +75,20 @@ func (r *historyReader) usable(all []*repository.Backup) (backups []*repository.
 
 // readBetween reads the backups between the first and the last one, in which the object has
 // the revisions first and last.
-func (r *historyReader) readBetween(ctx context.Context, location string, backups []*repository.Backup, first, last int64) {
+func (r *historyReader) readBetween(ctx context.Context, place repository.Place, backups []*repository.Backup, first, last int64) {
 	if len(backups) <= 2 || first == last && first > 0 || ctx.Err() != nil {
 		return
 	}
 	middle := len(backups) / 2
-	revision := r.readBackup(ctx, location, backups[middle])
-	r.readBetween(ctx, location, backups[:middle+1], first, revision)
-	r.readBetween(ctx, location, backups[middle:], revision, last)
+	revision := r.readBackup(ctx, place, backups[middle])
+	r.readBetween(ctx, place, backups[:middle+1], first, revision)
+	r.readBetween(ctx, place, backups[middle:], revision, last)
 }
 
 // readBackup adds the revisions of a backup. One that cannot be read is reported and
 // counted, and the others are shown.
-func (r *historyReader) readBackup(ctx context.Context, location string, b *repository.Backup) (last int64) {
-	last, err := r.read(ctx, strings.TrimSuffix(location, "/")+"/"+b.ClusterID+"/"+b.Name)
+func (r *historyReader) readBackup(ctx context.Context, place repository.Place, b *repository.Backup) (last int64) {
+	last, err := r.read(ctx, place.Source(b))
 	if err != nil && ctx.Err() == nil {
 		r.app.Warn("%v", err)
 		r.unread++

@@ -32,11 +32,9 @@ func explainMistakes(root *cobra.Command) {
 // requireWholeNames refuses abbreviations of native commands that delete something or remove
 // a member. Those that upstream accepts keep working.
 func requireWholeNames(root *cobra.Command, line []string) {
-	for _, path := range []string{"snapshot prune", "alarm recover", "member replace", "config delete-context"} {
-		names := strings.Fields(path)
-		cmd := findCommand(root, names...)
-		if cmd == nil || line == nil {
-			continue
+	eachCommand(root, func(cmd *cobra.Command) {
+		if line == nil || !app.IsUnabbreviated(cmd) {
+			return
 		}
 		check := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
@@ -48,7 +46,7 @@ func requireWholeNames(root *cobra.Command, line []string) {
 			}
 			return check(cmd, args)
 		}
-	}
+	})
 }
 
 // onlySubcommands refuses an argument of a command that only has subcommands.

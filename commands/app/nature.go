@@ -13,6 +13,8 @@ const (
 	// contextsMark is set by ManagesContexts.
 	contextsMark = "etcdkit_contexts"
 	addsContexts = "adds"
+	// unabbreviatedMark is set by Unabbreviated.
+	unabbreviatedMark = "etcdkit_unabbreviated"
 )
 
 // Changes returns the annotations of a command that changes a cluster. The journal
@@ -41,3 +43,13 @@ func HasNature(cmd *cobra.Command) bool {
 	_, says := cmd.Annotations[changesMark]
 	return says
 }
+
+// Unabbreviated adds to the annotations of a native command that its name must be typed in full,
+// because the command deletes something.
+func Unabbreviated(marks map[string]string) map[string]string {
+	marks[unabbreviatedMark] = "true"
+	return marks
+}
+
+// IsUnabbreviated reports whether the name of cmd must be typed in full.
+func IsUnabbreviated(cmd *cobra.Command) bool { return cmd.Annotations[unabbreviatedMark] != "" }

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 type mirrorOptions struct {
@@ -120,13 +121,8 @@ type upstreamMirror struct {
 
 // tell prints the number of copied keys every 30 seconds.
 func (m *upstreamMirror) tell(ctx context.Context, t *tree) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(30 * time.Second):
-			fmt.Fprintln(t.Out, m.total.Load())
-		}
+	for sleep.For(ctx, 30*time.Second) == nil {
+		fmt.Fprintln(t.Out, m.total.Load())
 	}
 }
 

@@ -7,16 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/regular"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/stream"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // openToJudge opens a file for a command that judges it. Its errors have exit codes:
@@ -86,21 +83,12 @@ func Judged(err error) error {
 	switch {
 	case cannotRead && place.Path == "/dev/stdout": // the name of standard output on every system
 		return err
-	case isDamaged(err):
+	case verify.IsDamage(err):
 		return cli.Verdict(err)
 	case errors.Is(err, dbfile.ErrLocked), cannotRead:
 		return cli.CannotTell(err)
 	}
 	return err
-}
-
-// isDamaged reports whether a database, its compressed or encrypted form, or the backup or log
-// that contains it, is damaged.
-func isDamaged(err error) bool {
-	_, sum := errors.AsType[*restore.ChecksumError](err)
-	return sum || slices.ContainsFunc([]error{
-		mvccdb.ErrDamaged, mvccdb.ErrNotDatabase, codec.ErrDamaged, stream.ErrIncomplete, archive.ErrDamaged, archive.ErrManifest,
-	}, func(damage error) bool { return errors.Is(err, damage) })
 }
 
 // upstreamWords returns the error that upstream's programs print in the same case,

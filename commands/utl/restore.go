@@ -23,6 +23,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // Sources opens backups in repositories for a restore.
@@ -164,7 +165,7 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 		src.notes = slices.DeleteFunc(src.notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.notes...)
 		err = restoreFrom(ctx, t, o, opts, src, args[0])
-		if !src.olderOK || !isDamaged(err) {
+		if !src.olderOK || !verify.IsDamage(err) {
 			return src.adviseOlder(err, o.given)
 		}
 		o.damaged = append(o.damaged, src.Name)

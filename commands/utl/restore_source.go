@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // restoreSource is an opened SOURCE of a restore.
@@ -203,7 +204,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 
 // adviseOlder adds the command that restores the next older backup to the error of a damaged one.
 func (s *restoreSource) adviseOlder(err error, flags []string) error {
-	if s.older == "" || !isDamaged(err) {
+	if s.older == "" || !verify.IsDamage(err) {
 		return err
 	}
 	return hint.With(err, "this backup is damaged; to restore the newest good one before it, run:%s",

@@ -65,27 +65,6 @@ func InCluster(source, cluster string) string {
 	return strings.TrimSuffix(source, "/") + "/" + cluster + "/"
 }
 
-// Place is what a location names: a repository, one of its clusters, or one backup.
-type Place struct {
-	Repository string
-	Cluster    string // "" if it is not named
-	Name       string // of a backup, or latest; "" if it is not named
-}
-
-// ParsePlace splits REPO/CLUSTERID/NAME, of which CLUSTERID and NAME are optional. A repository can itself have a name
-// that looks like a cluster ID: see HasClusters.
-func ParsePlace(location string) Place {
-	repo, cluster, whole := Locate(location)
-	if whole && cluster == "" {
-		return Place{Repository: location}
-	}
-	p := Place{Repository: repo, Cluster: cluster}
-	if !whole {
-		p.Name = path.Base(location)
-	}
-	return p
-}
-
 // HasClusters reports whether a store contains folders of clusters, and is therefore a repository.
 func HasClusters(ctx context.Context, repo store.Store) (bool, error) {
 	l, err := ReadListing(ctx, repo, "")

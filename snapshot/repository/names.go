@@ -4,12 +4,14 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // Parts of the names in a repository. The package documentation shows complete names.
@@ -125,4 +127,57 @@ func dataEndings() []string {
 // isHex reports whether s consists of exactly that many lower-case hexadecimal digits.
 func isHex(s string, digits int) bool {
 	return len(s) == digits && strings.Trim(s, "0123456789abcdef") == ""
+}
+
+// Place is what a location names: a repository, one of its clusters, or one backup.
+type Place struct {
+	Repository string
+	Cluster    string // "" if it is not named
+	Name       string // of a backup, or latest; "" if it is not named
+}
+
+// ParsePlace splits REPO/CLUSTERID/NAME, of which CLUSTERID and NAME are optional. A repository can itself have a name
+// that looks like a cluster ID: see HasClusters.
+func ParsePlace(location string) Place {
+	repo, cluster, name := splitSource(location)
+	if path.Base(filepath.ToSlash(location)) != name { // latest is only the default
+		name = ""
+	}
+	if cluster == "" && name == "" {
+		repo = location
+	}
+	return Place{Repository: repo, Cluster: cluster, Name: name}
+}
+
+// Source returns the SOURCE of a backup in the repository of p.
+func (p Place) Source(b *Backup) string {
+	return strings.TrimSuffix(p.Repository, "/") + "/" + b.Key(b.Name)
+}
+
+// splitSource splits a source into the repository, the folder of a cluster if given, and
+// the name of the backup.
+func splitSource(source string) (location, cluster, name string) {
+	scheme, root := "", ""
+	if store.IsS3(source) {
+		scheme, source = "s3://", strings.TrimPrefix(source, "s3://")
+	} else {
+		source, root = filepath.ToSlash(source), "."
+		if path.IsAbs(source) {
+			root = ""
+		}
+	}
+	name = "latest"
+	last := path.Base(source)
+	base, _, _ := strings.Cut(last, ".")
+	if _, _, named := parseBase(base); last == "latest" || named {
+		name, source = last, strings.TrimSuffix(source, last)
+	}
+	source = strings.TrimSuffix(source, "/")
+	if last := path.Base(source); isHex(last, memberDigits) {
+		cluster, source = last, strings.TrimSuffix(strings.TrimSuffix(source, last), "/")
+	}
+	if source == "" {
+		source = root
+	}
+	return scheme + source + "/", cluster, name
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -181,41 +180,6 @@ func checkExists(location string) error {
 		return hint.With(err, "SOURCE is a snapshot file, a repository, or a backup in a repository")
 	}
 	return nil
-}
-
-// splitSource splits a source into the repository, the folder of a cluster if given, and
-// the name of the backup.
-func splitSource(source string) (location, cluster, name string) {
-	scheme, root := "", ""
-	if store.IsS3(source) {
-		scheme, source = "s3://", strings.TrimPrefix(source, "s3://")
-	} else {
-		source, root = filepath.ToSlash(source), "."
-		if path.IsAbs(source) {
-			root = ""
-		}
-	}
-	name = "latest"
-	last := path.Base(source)
-	base, _, _ := strings.Cut(last, ".")
-	if _, _, named := parseBase(base); last == "latest" || named {
-		name, source = last, strings.TrimSuffix(source, last)
-	}
-	source = strings.TrimSuffix(source, "/")
-	if last := path.Base(source); isHex(last, memberDigits) {
-		cluster, source = last, strings.TrimSuffix(strings.TrimSuffix(source, last), "/")
-	}
-	if source == "" {
-		source = root
-	}
-	return scheme + source + "/", cluster, name
-}
-
-// Locate splits a source into the location of its repository and the cluster, "" if it
-// names none. whole is false if the source names one backup, or latest.
-func Locate(source string) (location, cluster string, whole bool) {
-	location, cluster, name := splitSource(source)
-	return location, cluster, isLatest(name) && path.Base(source) != name
 }
 
 // OpenBackup opens a backup of a repository by its name, or the latest one.

@@ -1,14 +1,17 @@
 package verify
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"syscall"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
@@ -24,6 +27,8 @@ func TestOnlyDamageMakesABackupBad(t *testing.T) {
 		"too little room":       {freespace.ErrTooLittle, false},
 		"a read error":          {&os.PathError{Op: "read", Path: "db", Err: syscall.EIO}, false},
 		"a stream that was cut": {io.ErrUnexpectedEOF, false},
+		"a missing identity":    {errors.Join(archive.ErrDamaged, codec.ErrNoIdentity), false},
+		"damaged compression":   {codec.ErrDamaged, true},
 		"a damaged page":        {&dbfile.DamageError{First: &mvccdb.Damage{What: "torn"}, Count: 1}, true},
 		"damage found early":    {&mvccdb.Damage{What: "torn"}, true},
 		"another SHA-256":       {&restore.ChecksumError{}, true},

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -109,20 +108,13 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	switch {
 	case err == nil:
 		link.Result = repository.ResultOK
-	case isLogFault(err) || isBackupFault(err):
+	case isLogFault(err):
 		link.Result, link.Detail = repository.ResultBad, err.Error()
 	default:
 		link.Result, link.Detail = repository.ResultUnknown, err.Error()
 	}
 	link.TookSeconds = v.opts.Now().Sub(start).Truncate(time.Millisecond).Seconds()
 	return link
-}
-
-// isLogFault reports whether an error means that the log is damaged or differs from a backup.
-func isLogFault(err error) bool {
-	return !errors.Is(err, codec.ErrNoIdentity) && slices.ContainsFunc([]error{
-		archive.ErrDamaged, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrManifest, errReplayed,
-	}, func(fault error) bool { return errors.Is(err, fault) })
 }
 
 // errReplayed means that the log leads to other data than the next backup contains.

@@ -21,7 +21,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
-	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
@@ -333,15 +332,6 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 	v.add("decoded", repository.ResultOK, fmt.Sprintf("%s of %s up to revision %d, hash %d",
 		output.Count(report.Revisions, "revision"), output.Count(report.LiveKeys, "key"), report.Revision, report.HashKV.Hash), took)
 	return nil
-}
-
-// isBackupFault reports whether err means that the backup itself is damaged. Other errors,
-// such as a full disk, must not make a good backup count as bad.
-func isBackupFault(err error) bool {
-	_, sum := errors.AsType[*restore.ChecksumError](err)
-	_, damage := errors.AsType[*dbfile.DamageError](err)
-	return sum || damage || errors.Is(err, mvccdb.ErrDamaged) || errors.Is(err, mvccdb.ErrNotDatabase) ||
-		errors.Is(err, restore.ErrNoTrailer) || errors.Is(err, stream.ErrIncomplete)
 }
 
 // recordState copies the details of the file into the verification.

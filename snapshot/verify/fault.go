@@ -1,0 +1,34 @@
+package verify
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/stream"
+)
+
+// IsDamage reports whether err means that a database, its compressed or encrypted form, or the
+// backup or log that contains it, is damaged. Other errors, such as a full disk or a missing
+// identity, must not make a good backup count as bad.
+func IsDamage(err error) bool {
+	_, sum := errors.AsType[*restore.ChecksumError](err)
+	return sum || isFault(err, mvccdb.ErrDamaged, mvccdb.ErrNotDatabase, codec.ErrDamaged, stream.ErrIncomplete, archive.ErrDamaged, archive.ErrManifest)
+}
+
+// isBackupFault reports whether err makes a backup bad. Unlike a file that was copied from a data
+// directory, a backup must end with its SHA-256.
+func isBackupFault(err error) bool { return IsDamage(err) || isFault(err, restore.ErrNoTrailer) }
+
+// isLogFault reports whether err means that a backup and its log cannot be restored.
+func isLogFault(err error) bool {
+	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, errReplayed)
+}
+
+// isFault reports whether err is one of faults, unless a missing identity caused it.
+func isFault(err error, faults ...error) bool {
+	return !errors.Is(err, codec.ErrNoIdentity) && slices.ContainsFunc(faults, func(fault error) bool { return errors.Is(err, fault) })
+}
