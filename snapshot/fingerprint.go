@@ -40,7 +40,7 @@ func parsePrint(s string) (p keyPrint, ok bool) {
 	return p, true
 }
 
-// prints returns the entries of a fingerprint by create revision.
+// printsOf returns the entries of a fingerprint by create revision.
 func printsOf(f *repository.Fingerprint) map[int64]keyPrint {
 	all := map[int64]keyPrint{}
 	if f != nil {

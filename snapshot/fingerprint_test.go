@@ -3,6 +3,7 @@ package snapshot
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,6 +35,9 @@ func TestSameKeys(t *testing.T) {
 		"fewer changes":                      {fingerprinted(200, 201, "3 150 6 b -"), another},
 		"a revision without a change":        {fingerprinted(200, 201, "3 51 7 b -"), another},
 		"a form that a later release writes": {fingerprinted(200, 201, "2 2 1 a "+uid+" x", "?"), unproven},
+		"a number that cannot be read":       {fingerprinted(200, 201, "2 x 1 a "+uid), unproven},
+		"a conflict in an incomplete list":   {fingerprinted(200, 0, "2 2 1 c "+uid), unproven},
+		"the first key after the backup":     {fingerprinted(200, 201, "2 2 1 a "+uid, "101 101 1 c -"), same},
 		"no fingerprint":                     {&repository.Manifest{Revision: 200}, unproven},
 	} {
 		if got, why := sameKeys(before, tc.after); got != tc.want || (why != "") != (got == another) {
@@ -59,5 +63,41 @@ func TestAFingerprintRevealsNoData(t *testing.T) {
 	}
 	if len(marks) != 16 {
 		t.Errorf("400 names have %d marks, want 16: %v", len(marks), marks)
+	}
+}
+
+// Keys of one transaction share their create revision, so only an unchanged UID identifies them.
+func TestKeysOfOneTransactionMatchOnlyByUID(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		before, after string
+		want          relation
+	}{
+		{"2 2 1 - 0123", "2 2 1 - 0123", same},
+		{"2 2 1 - 0123", "2 2 1 - 4567", unproven},
+		{"2 2 1 - -", "2 2 1 - -", unproven},
+	} {
+		if got, why := sameKeys(fingerprinted(100, 101, tc.before), fingerprinted(200, 201, tc.after)); got != tc.want {
+			t.Errorf("%s, then %s: %d, %q; want %d", tc.before, tc.after, got, why, tc.want)
+		}
+	}
+}
+
+func TestAFingerprintContainsOnlyWhatIsCertain(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		key   mvccdb.Origin
+		state mvccdb.State
+		want  string // Below and the entry
+	}{
+		"a key":                  {want: `^9 0 0 0 \w -$`},
+		"an object":              {key: mvccdb.Origin{UID: []byte("u")}, want: `^9 0 0 0 \w \w{16}$`},
+		"a key of a transaction": {key: mvccdb.Origin{Shared: true}, want: `^9 0 0 0 - -$`},
+		"during a compaction":    {state: mvccdb.State{ScheduledCompact: 5}, want: `^0 0 0 0 \w -$`},
+	} {
+		f := fingerprintOf("c", mvccdb.Origins{Below: 9, Oldest: []mvccdb.Origin{tc.key}}, &tc.state)
+		if got := fmt.Sprint(f.Below, " ", f.Keys[0]); !regexp.MustCompile(tc.want).MatchString(got) {
+			t.Errorf("%s: got %q, want %s", name, got, tc.want)
+		}
 	}
 }

@@ -111,10 +111,11 @@ func TestTheInitialClusterNamesEachMemberOnce(t *testing.T) {
 		{Name: "m2", IDHex: "03", PeerURLs: []string{"http://c:2380"}},
 		{IDHex: "04", PeerURLs: []string{"http://d:2380"}},
 		{IDHex: "05", PeerURLs: []string{"http://new:2380"}},
+		{Name: "m6", IDHex: "06", PeerURLs: []string{"http://f:2380"}},
 	}
 	initial := InitialCluster("m1", []string{"http://new:2380"}, members)
 	urls, err := types.NewURLsMap(initial)
-	if err != nil || len(urls) != len(members) || fmt.Sprint(urls["m1"]) != "http://new:2380" {
+	if err != nil || len(urls) != len(members) || fmt.Sprint(urls["m1"]) != "http://new:2380" || urls["m6"] == nil {
 		t.Errorf("%s: %v, %v; want %d members", initial, urls, err, len(members))
 	}
 }

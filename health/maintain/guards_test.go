@@ -1,10 +1,15 @@
 package maintain
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -137,7 +142,7 @@ func TestThePeerURLOfANewMemberIsFree(t *testing.T) {
 	} {
 		facts := sound()
 		tc.change(&facts.Members[2])
-		r := &replacement{opts: ReplaceOptions{Name: "d", PeerURLs: []string{"http://new:2380"}}}
+		r := &replacement{request: ReplaceOptions{Name: "d", PeerURLs: []string{"http://new:2380"}}}
 		if err := r.unclaimed(facts, facts.Members[0]); errors.Is(err, ErrRefused) != tc.refused {
 			t.Errorf("%s: got %v, want refused: %t", name, err, tc.refused)
 		}
@@ -172,5 +177,35 @@ func TestAnArmedCORRUPTIsExplained(t *testing.T) {
 		if noted := corruptAlarmNote(facts, 9) != ""; noted != slices.Contains(tc.members, 9) {
 			t.Errorf("%s: the removal of the member has a note: %t", name, noted)
 		}
+	}
+}
+
+// Only "unhealthy cluster" is transient, and only for some seconds.
+func TestWhichRefusalsOfEtcdAreRetried(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		refusal       error
+		lasts, cancel time.Duration
+		want          error
+	}{
+		"unhealthy after a start": {rpctypes.ErrUnhealthy, 5 * time.Second, time.Hour, nil},
+		"unhealthy for long":      {rpctypes.ErrUnhealthy, time.Minute, time.Hour, rpctypes.ErrUnhealthy},
+		"interrupted":             {rpctypes.ErrUnhealthy, 5 * time.Second, time.Second, context.DeadlineExceeded},
+		"another refusal":         {rpctypes.ErrMemberExist, time.Second, time.Hour, rpctypes.ErrMemberExist},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), tc.cancel)
+			defer cancel()
+			began := time.Now()
+			err := Patiently(ctx, func(context.Context) error {
+				if time.Since(began) < tc.lasts {
+					return tc.refusal
+				}
+				return nil
+			})
+			if !errors.Is(err, tc.want) {
+				t.Errorf("%s: got %v, want %v", name, err, tc.want)
+			}
+		})
 	}
 }

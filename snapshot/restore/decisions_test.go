@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"math"
@@ -220,5 +221,34 @@ func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 	}
 	if prefix := newKeyWatch().prefix(); prefix != "" {
 		t.Errorf("without keys, the prefix of Kubernetes is %s", prefix)
+	}
+}
+
+// With the history, superseded changes stay. Only live keys need their leases.
+func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
+	t.Parallel()
+	s := newSurvivors(3)
+	s.whole = true
+	key := s.keys.ID([]byte("a"))
+	err := errors.Join(s.add(recordMark{key: key, rev: 1, lease: 7}), s.add(recordMark{key: key, rev: 2, deleted: true}), s.add(recordMark{key: key, rev: 4}))
+	if err != nil || s.isRemoved(0) || s.isRemoved(1) || !s.isRemoved(2) || len(s.leases) != 0 {
+		t.Errorf("removed %b, leases %v, %v; want only the last change removed, and no lease", s.removed, s.leases, err)
+	}
+}
+
+func TestDifferentChangesHaveDifferentHashes(t *testing.T) {
+	t.Parallel()
+	seen := map[string]string{}
+	for _, changes := range []string{"a=b", "c=b", "a=c", "ab=", "=ab", "a= b="} {
+		sum := sha256.New()
+		for change := range strings.FieldsSeq(changes) {
+			var r mvccdb.Record
+			r.RawKey, r.RawValue, _ = bytes.Cut([]byte(change), []byte("="))
+			hashChange(sum, &r)
+		}
+		if other, ok := seen[string(sum.Sum(nil))]; ok {
+			t.Errorf("%q has the hash of %q", changes, other)
+		}
+		seen[string(sum.Sum(nil))] = changes
 	}
 }

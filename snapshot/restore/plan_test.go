@@ -2,19 +2,28 @@ package restore_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -118,4 +127,141 @@ func database(t testing.TB, puts []*mvccpb.KeyValue) []byte {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// changesOf is a log that contains the changes of a database. Only lease 2 has a known time to live.
+type changesOf struct {
+	t  *testing.T
+	db []byte
+}
+
+func (c changesOf) Each(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
+	err := errors.Join(lease(2, 60), lease(2, 0)) // it has expired meanwhile
+	for _, r := range snapshottest.Changes(c.t, c.db, after) {
+		if r.Rev.Main <= upTo {
+			err = errors.Join(err, change(r))
+		}
+	}
+	return err
+}
+
+// A plan decides the bump if it can see the keys that will be restored. Otherwise each restore does.
+func TestWhichBumpAPlanChooses(t *testing.T) {
+	t.Parallel()
+	b := snapshottest.Kubernetes()
+	auto, fixed := restore.Bump{Auto: true}, restore.Bump{By: restore.KubernetesBump, Compacted: true}
+	for name, tc := range map[string]struct {
+		src  restore.Source
+		opts restore.Options
+		want restore.Bump
+	}{
+		"a file":                     {restore.Source{At: bytes.NewReader(b)}, restore.Options{Bump: auto}, fixed},
+		"a stream":                   {restore.Source{}, restore.Options{Bump: auto}, fixed},
+		"a stream too large to keep": {restore.Source{Size: 1 << 60}, restore.Options{Bump: auto}, auto},
+		"a log without new entries":  {restore.Source{Log: &dbfile.LogState{}}, restore.Options{Bump: auto}, fixed},
+		"an earlier revision":        {restore.Source{}, restore.Options{Bump: auto, ToRevision: 294}, auto},
+		"the choice of the user":     {restore.Source{At: bytes.NewReader(b)}, restore.Options{Bump: restore.Bump{By: 5}}, restore.Bump{By: 5}},
+	} {
+		tc.src.Reader, tc.opts.Token = bytes.NewReader(b), "mine"
+		if got, err := restore.Plan(t.Context(), tc.src, tc.opts); err != nil || got != (restore.Facts{Token: "mine", Bump: tc.want}) {
+			t.Errorf("%s: got %+v, %v; want %+v and the given token", name, got, err, tc.want)
+		}
+	}
+}
+
+// The user stops the cluster after the plan, so the plan must already refuse a wrong or incomplete snapshot.
+func TestWhichSourcesAPlanRefuses(t *testing.T) {
+	t.Parallel()
+	b := snapshottest.Kubernetes()
+	accept := func(err error) restore.Options {
+		return restore.Options{Accept: func(restore.Copied) error { return err }}
+	}
+	for name, tc := range map[string]struct {
+		reader io.Reader
+		opts   restore.Options
+		want   error
+	}{
+		"the expected snapshot": {bytes.NewReader(b), accept(nil), nil},
+		"another snapshot":      {bytes.NewReader(b), accept(errBroken), errBroken},
+		"a failing source":      {io.MultiReader(bytes.NewReader(b), iotest.ErrReader(errBroken)), accept(nil), errBroken},
+		"a missing SHA-256":     {bytes.NewReader(b[:len(b)-32]), accept(nil), restore.ErrNoTrailer},
+		"only zeros":            {bytes.NewReader(make([]byte, 1<<14)), restore.Options{SkipHashCheck: true, Bump: restore.Bump{Auto: true}}, mvccdb.ErrDamaged},
+	} {
+		if f, err := restore.Plan(t.Context(), restore.Source{Reader: tc.reader}, tc.opts); !errors.Is(err, tc.want) || err == nil && !restore.IsToken(f.Token) {
+			t.Errorf("%s: got %+v, %v; want %v", name, f, err, tc.want)
+		}
+	}
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cancel(errBroken)
+	if _, err := restore.Plan(ctx, snapshottest.Source(b), restore.Options{}); !errors.Is(err, errBroken) {
+		t.Errorf("after a signal: got %v, want its cause", err)
+	}
+}
+
+func TestWhichMembersAPlanNames(t *testing.T) {
+	t.Parallel()
+	for cluster, want := range map[string]string{
+		"c=http://c:1,b=http://b:1,a=http://127.0.0.1:1,b=http://b:2": "[{a [http://127.0.0.1:1]} {b [http://b:1 http://b:2]} {c [http://c:1]}]",
+		"a=127.0.0.1": "[]",
+	} {
+		opts := restore.Options{Name: "a", PeerURLs: []string{"http://127.0.0.1:1"}, InitialCluster: cluster}
+		if got, err := fmt.Sprint(restore.Members(opts)), restore.CheckCluster(opts); got != want || (err != nil) != (want == "[]") {
+			t.Errorf("%s: got %s, %v; want %s", cluster, got, err, want)
+		}
+	}
+}
+
+// A plan reads the log of changes like the restore. Members with different changes get different tokens.
+func TestAPlanAgreesWithARestoreFromALog(t *testing.T) {
+	t.Parallel()
+	put := func(key string, lease int64) *mvccpb.KeyValue {
+		return &mvccpb.KeyValue{Key: []byte(key), Lease: lease}
+	}
+	backup, tokens := database(t, []*mvccpb.KeyValue{put("a", 1)}), map[string]bool{}
+	for name, tc := range map[string]struct {
+		change  *mvccpb.KeyValue
+		unknown int // number of leases
+	}{
+		"a key with an unknown lease": {put("b", 3), 2},
+		"a key with a known lease":    {put("b", 2), 1},
+		"a key loses its lease":       {put("a", 0), 0},
+	} {
+		src, opts := snapshottest.Source(backup), snapshottest.Single(t.TempDir())
+		src.Changes = changesOf{t, database(t, []*mvccpb.KeyValue{put("a", 1), tc.change})}
+		opts.ToRevision, opts.SkipHashCheck = 3, true
+		f, err := restore.Plan(t.Context(), src, opts)
+		fail(t, err)
+		src.Reader = bytes.NewReader(backup)
+		r, err := restore.Run(t.Context(), src, opts)
+		fail(t, err)
+		if f.UnknownLeases != tc.unknown || r.Rewound.UnknownLeases != tc.unknown || r.Revision != 3 || r.Token != f.Token || tokens[f.Token] {
+			t.Errorf("%s: planned %+v, restored %+v with the token %s; want %d unknown leases and a new token", name, f, r.Rewound, r.Token, tc.unknown)
+		}
+		tokens[f.Token] = true
+	}
+}
+
+func TestARestoreFollowsItsPlanAndReportsProgress(t *testing.T) {
+	t.Parallel()
+	b, opts := snapshottest.Kubernetes(), snapshottest.Single(t.TempDir())
+	var read atomic.Int64
+	core, logged := observer.New(zap.InfoLevel)
+	opts.Bump.Auto, opts.Token, opts.Log, opts.Progress = true, "mine", zap.New(core), func(done, _ int64) { read.Store(done) }
+	f, err := restore.Plan(t.Context(), snapshottest.Source(b), opts)
+	fail(t, err)
+	if r := snapshottest.Restore(t, b, opts); r.BumpedBy != f.Bump.By || r.Token != f.Token || read.Load() != int64(len(b)) {
+		t.Errorf("bumped by %d, token %s, %d bytes; want %+v and %d bytes", r.BumpedBy, r.Token, read.Load(), f, len(b))
+	}
+	for _, message := range []string{"restoring snapshot", "restored snapshot"} { // as etcdutl logs them
+		if logged.FilterMessage(message).Len() != 1 {
+			t.Errorf("%q is not logged once", message)
+		}
+	}
+}
+
+func TestLeasesInTheSnapshotAreKnown(t *testing.T) {
+	t.Parallel()
+	if f, err := restore.Plan(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), restore.Options{ToRevision: 294}); err != nil || f.UnknownLeases != 0 {
+		t.Errorf("got %+v, %v; want no unknown lease", f, err)
+	}
 }

@@ -167,7 +167,7 @@ func (e *endless) Read(b []byte) (int, error) {
 func TestAnEndlessStreamIsRefusedAtItsFirstPage(t *testing.T) {
 	t.Parallel()
 	e := &endless{}
-	src := restore.Source{Name: "/dev/zero", Reader: e}
+	src := restore.Source{Name: "/dev/zero", Reader: io.LimitReader(e, 4<<20)} // a failing test must not fill the disk
 	_, err := restore.Run(t.Context(), src, snapshottest.Single(filepath.Join(t.TempDir(), "d")))
 	_, planErr := restore.Plan(t.Context(), src, snapshottest.Single(filepath.Join(t.TempDir(), "d")))
 	if err == nil || planErr == nil || e.read > 1<<20 {

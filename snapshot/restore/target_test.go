@@ -188,3 +188,23 @@ func TestMovingAMemberAsideLeavesOtherFiles(t *testing.T) {
 		t.Errorf("owner %v, before %v", r.Owner, r.Before)
 	}
 }
+
+// The user is warned if the owner changes, so the result needs the owner of what was there.
+func TestTheEarlierOwnerIsThatOfAnExistingTarget(t *testing.T) {
+	t.Parallel()
+	for below, existed := range map[string]bool{"": true, "new": false} {
+		r := snapshottest.Restore(t, snapshottest.Kubernetes(), snapshottest.Single(filepath.Join(t.TempDir(), below)))
+		if (r.Before != nil) != existed {
+			t.Errorf("the target existed: %t, but its owner was %v", existed, r.Before)
+		}
+	}
+}
+
+func TestAMemberThatAppearsDuringARestoreIsKept(t *testing.T) {
+	t.Parallel()
+	opts := snapshottest.Single(t.TempDir())
+	opts.Accept = func(restore.Copied) error { return os.Mkdir(filepath.Join(opts.DataDir, "member"), 0o700) }
+	if _, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), opts); !errors.Is(err, restore.ErrNotEmpty) {
+		t.Errorf("got %v, want ErrNotEmpty", err)
+	}
+}
