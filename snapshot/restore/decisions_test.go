@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"math"
@@ -236,19 +235,43 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	}
 }
 
-func TestDifferentChangesHaveDifferentHashes(t *testing.T) {
+// Members of one cluster may be restored by different releases of etcdkit, so tokens must never change.
+func TestTokensStayTheSame(t *testing.T) {
 	t.Parallel()
-	seen := map[string]string{}
-	for _, changes := range []string{"a=b", "c=b", "a=c", "ab=", "=ab", "a= b="} {
-		sum := sha256.New()
-		for change := range strings.FieldsSeq(changes) {
-			var r mvccdb.Record
-			r.RawKey, r.RawValue, _ = bytes.Cut([]byte(change), []byte("="))
-			hashChange(sum, &r)
+	var r mvccdb.Record
+	r.RawKey, r.RawValue = []byte("a"), []byte("bc")
+	changes := sha256.New()
+	hashChange(changes, &r)
+	for want, c := range map[string]*Copied{
+		"etcdkit-000000000000": {},
+		"etcdkit-3911f0135874": {toRevision: 5, changes: changes.Sum(nil)},
+	} {
+		if got := c.Token(); got != want {
+			t.Errorf("got %s, want %s", got, want)
 		}
-		if other, ok := seen[string(sum.Sum(nil))]; ok {
-			t.Errorf("%q has the hash of %q", changes, other)
+	}
+}
+
+// A temporary copy contains all secrets, so it exists only if the plan must read the keys of a stream.
+func TestWhenAPlanCopiesItsSource(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		src  Source
+		opts Options
+		want bool
+	}{
+		"only the token is needed": {},
+		"an automatic bump":        {opts: Options{Bump: Bump{Auto: true}}, want: true},
+		"an earlier revision":      {opts: Options{ToRevision: 5}, want: true},
+		"a file":                   {src: Source{At: strings.NewReader("")}, opts: Options{ToRevision: 5}},
+	} {
+		kept := Facts{Bump: tc.opts.Bump}.newPlanCopy(tc.src, tc.opts)
+		if (kept.File != nil) != tc.want {
+			t.Errorf("%s: got %v, want a copy: %t", name, kept.File, tc.want)
 		}
-		seen[string(sum.Sum(nil))] = changes
+		kept.remove() // writes now fail, as on a full disk
+		if _, err := readForPlan(t.Context(), Source{Reader: strings.NewReader("data")}, &kept); err != nil || kept.File != nil {
+			t.Errorf("%s: got %v and %v, want the plan to continue without the copy", name, err, kept.File)
+		}
 	}
 }

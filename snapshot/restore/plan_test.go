@@ -234,7 +234,7 @@ func TestAPlanAgreesWithARestoreFromALog(t *testing.T) {
 		src.Reader = bytes.NewReader(backup)
 		r, err := restore.Run(t.Context(), src, opts)
 		fail(t, err)
-		if f.UnknownLeases != tc.unknown || r.Rewound.UnknownLeases != tc.unknown || r.Revision != 3 || r.Token != f.Token || tokens[f.Token] {
+		if f.UnknownLeases != tc.unknown || r.Rewound.UnknownLeases != tc.unknown || r.Rewound.Applied != 1 || r.Token != f.Token || tokens[f.Token] {
 			t.Errorf("%s: planned %+v, restored %+v with the token %s; want %d unknown leases and a new token", name, f, r.Rewound, r.Token, tc.unknown)
 		}
 		tokens[f.Token] = true
@@ -263,5 +263,18 @@ func TestLeasesInTheSnapshotAreKnown(t *testing.T) {
 	t.Parallel()
 	if f, err := restore.Plan(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), restore.Options{ToRevision: 294}); err != nil || f.UnknownLeases != 0 {
 		t.Errorf("got %+v, %v; want no unknown lease", f, err)
+	}
+}
+
+func TestAWriteAheadLogThatHasVanishedIsNotIgnored(t *testing.T) {
+	t.Parallel()
+	source := func() restore.Source {
+		src := snapshottest.Source(snapshottest.Kubernetes())
+		src.Log = &dbfile.LogState{Dir: filepath.Join(t.TempDir(), "wal"), First: 1, Last: 5, Commit: 5}
+		return src
+	}
+	_, planned := restore.Plan(t.Context(), source(), restore.Options{})
+	if _, err := restore.Run(t.Context(), source(), snapshottest.Single(t.TempDir())); planned == nil || err == nil {
+		t.Errorf("plan: %v, restore: %v; want both to fail", planned, err)
 	}
 }

@@ -15,7 +15,10 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/etcdkit/etcdkit/internal/owner"
 )
@@ -189,5 +192,31 @@ func TestSystemErrorsNameTheTargetOnce(t *testing.T) {
 		if got := d.named(err); !strings.HasPrefix(got.Error(), want) {
 			t.Errorf("got %q, want it to begin with %q", got, want)
 		}
+	}
+}
+
+// After a power failure, no member may exist without its log.
+func TestTheLogIsInPlaceBeforeTheMember(t *testing.T) {
+	t.Parallel()
+	root, opts := stagedIn(t, "wal", "")
+	var states []string
+	core, _ := observer.New(zap.DebugLevel)
+	opts.Log = zap.New(core, zap.Hooks(func(zapcore.Entry) error {
+		states = append(states, fmt.Sprint(fileutil.Exist(opts.WALDir), fileutil.Exist(filepath.Join(root, "data/member"))))
+		return nil
+	}))
+	d := stageMember(t, opts)
+	if err := errors.Join(d.commit(opts), d.close()); err != nil || strings.Join(states, ", ") != "true false, true true" {
+		t.Errorf("log and member exist: %q, %v; want the log first", states, err)
+	}
+}
+
+func TestAFileWithTheNameOfAStageIsReported(t *testing.T) {
+	t.Parallel()
+	const file = "data/" + stagePrefix + "0badcafe"
+	root, opts := stagedIn(t, "", file)
+	d := stageMember(t, opts)
+	if err := d.close(); err != nil || len(d.left) != 1 || filesIn(t, root) != file {
+		t.Errorf("reported %v, %v; want the file reported and kept", d.left, err)
 	}
 }
