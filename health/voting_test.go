@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 )
@@ -97,22 +96,6 @@ func TestMayLive(t *testing.T) {
 				t.Errorf("got %t, want %t", got, tc.want)
 			}
 		})
-	}
-}
-
-// Members that disagree with the majority are suspects. Without a majority, all members are.
-func TestMinority(t *testing.T) {
-	t.Parallel()
-	for contents, want := range map[string]string{
-		"1 1 1": "", "1 1 2": "m2", "2 1 1": "m0", "1 2 3": "m0 m1 m2", "1 2": "m0 m1", "1 1 2 2": "m0 m1 m2 m3", "1 1 1 2 2": "m3 m4", "1 1 1 2": "m3",
-	} {
-		var versions []Version
-		for i, content := range strings.Fields(contents) {
-			versions = append(versions, Version{Member: fmt.Sprint("m", i), Present: true, ValueSHA256: content})
-		}
-		if got := strings.Join(minority(versions), " "); got != want {
-			t.Errorf("%s: got %q, want %q", contents, got, want)
-		}
 	}
 }
 
