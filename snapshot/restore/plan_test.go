@@ -227,7 +227,8 @@ func TestAPlanAgreesWithARestoreFromALog(t *testing.T) {
 		"a key loses its lease":       {put("a", 0), 0},
 	} {
 		src, opts := snapshottest.Source(backup), snapshottest.Single(t.TempDir())
-		src.Changes = changesOf{t, database(t, []*mvccpb.KeyValue{put("a", 1), tc.change})}
+		later := database(t, []*mvccpb.KeyValue{put("a", 1), tc.change})
+		src.Changes = changesOf{t, later}
 		opts.ToRevision, opts.SkipHashCheck = 3, true
 		f, err := restore.Plan(t.Context(), src, opts)
 		fail(t, err)
@@ -236,6 +237,9 @@ func TestAPlanAgreesWithARestoreFromALog(t *testing.T) {
 		fail(t, err)
 		if f.UnknownLeases != tc.unknown || r.Rewound.UnknownLeases != tc.unknown || r.Rewound.Applied != 1 || r.Token != f.Token || tokens[f.Token] {
 			t.Errorf("%s: planned %+v, restored %+v with the token %s; want %d unknown leases and a new token", name, f, r.Rewound, r.Token, tc.unknown)
+		}
+		if want := checked(t, later).LiveKeys; r.Report.LiveKeys != want {
+			t.Errorf("%s: restored %d keys, want %d", name, r.Report.LiveKeys, want)
 		}
 		tokens[f.Token] = true
 	}
