@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"context"
 	"crypto/sha256"
 	"errors"
 	"math"
@@ -226,8 +227,7 @@ func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 // With the history, superseded changes stay. Only live keys need their leases.
 func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	t.Parallel()
-	s := newSurvivors(3)
-	s.whole = true
+	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3, KeepHistory: true})
 	key := s.keys.ID([]byte("a"))
 	err := errors.Join(s.add(recordMark{key: key, rev: 1, lease: 7}), s.add(recordMark{key: key, rev: 2, deleted: true}), s.add(recordMark{key: key, rev: 4}))
 	if err != nil || s.isRemoved(0) || s.isRemoved(1) || !s.isRemoved(2) || len(s.leases) != 0 {
@@ -235,16 +235,25 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	}
 }
 
+// oneChange is a log with a single change.
+type oneChange struct{}
+
+func (oneChange) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) error {
+	var r mvccdb.Record
+	r.RawKey, r.RawValue = []byte("a"), []byte("bc")
+	return change(&r)
+}
+
 // Members of one cluster may be restored by different releases of etcdkit, so tokens must never change.
 func TestTokensStayTheSame(t *testing.T) {
 	t.Parallel()
-	var r mvccdb.Record
-	r.RawKey, r.RawValue = []byte("a"), []byte("bc")
-	changes := sha256.New()
-	hashChange(changes, &r)
+	changes := logRange{log: oneChange{}, after: 4, upTo: 5}
+	if err := changes.read(t.Context(), func(*mvccdb.Record) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
 	for want, c := range map[string]*Copied{
 		"etcdkit-000000000000": {},
-		"etcdkit-3911f0135874": {toRevision: 5, changes: changes.Sum(nil)},
+		"etcdkit-3911f0135874": {toRevision: 5, changes: changes.digest},
 	} {
 		if got := c.Token(); got != want {
 			t.Errorf("got %s, want %s", got, want)
