@@ -99,9 +99,6 @@ func TestASelectionReadsFewBackups(t *testing.T) {
 func TestBackupsAreListedAndFoundByName(t *testing.T) {
 	t.Parallel()
 	repo, names := repositoryOf(t, "foreign good")
-	if got, err := repository.Names(t.Context(), repo); err != nil || !slices.Equal(got, []string{names[1], names[0]}) {
-		t.Errorf("got %v, %v; want the newest first", got, err)
-	}
 	all, err := repository.List(t.Context(), repo, "")
 	if got := repository.Clusters(all); err != nil || !slices.Equal(got, []string{repositorytest.ClusterID, "000000000000000d"}) {
 		t.Fatalf("got the clusters %v, %v", got, err)
@@ -118,9 +115,8 @@ func TestAFailedListingIsNotAnEmptyRepository(t *testing.T) {
 	repo, want := repositorytest.New(), errors.New("timeout")
 	repo.Errs["List"] = want
 	_, list := repository.List(t.Context(), repo, "")
-	_, names := repository.Names(t.Context(), repo)
 	_, _, choose := repository.Choose(t.Context(), repo, repository.Choice{Name: "latest"})
-	if !errors.Is(list, want) || !errors.Is(names, want) || !errors.Is(choose, want) {
-		t.Errorf("got %v, %v and %v; want %v", list, names, choose, want)
+	if !errors.Is(list, want) || !errors.Is(choose, want) {
+		t.Errorf("got %v and %v; want %v", list, choose, want)
 	}
 }

@@ -282,3 +282,21 @@ func TestAWriteAheadLogThatHasVanishedIsNotIgnored(t *testing.T) {
 		t.Errorf("plan: %v, restore: %v; want both to fail", planned, err)
 	}
 }
+
+// brokenLog is a log of changes that cannot be read.
+type brokenLog struct{}
+
+func (brokenLog) Each(context.Context, int64, int64, func(*mvccdb.Record) error, func(id, ttl int64) error) error {
+	return errBroken
+}
+
+func TestABrokenLogMattersOnlyAfterTheSnapshot(t *testing.T) {
+	t.Parallel()
+	for revision, want := range map[int64]error{294: nil, 295: errBroken} {
+		src := snapshottest.Source(snapshottest.Kubernetes()) // revisions up to 294
+		src.Changes = brokenLog{}
+		if _, err := restore.Plan(t.Context(), src, restore.Options{ToRevision: revision}); !errors.Is(err, want) {
+			t.Errorf("revision %d: got %v, want %v", revision, err, want)
+		}
+	}
+}
