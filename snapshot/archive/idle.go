@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -79,9 +80,7 @@ func readIdle(ctx context.Context, repo store.Store, clusterID string) *Idle {
 		case err == nil, errors.Is(err, store.ErrNotExist), try == idleTries:
 			return nil
 		}
-		select {
-		case <-time.After(idlePause):
-		case <-ctx.Done():
+		if sleep.For(ctx, idlePause) != nil {
 			return nil
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Causes why a log cannot be continued. A new backup is needed, with which a new log begins.
@@ -174,7 +175,7 @@ func (p Position) checkCluster(ctx context.Context, c Client) (offset int64, err
 		return 0, err
 	}
 	revision := now.Header.GetRevision()
-	switch id := fmt.Sprintf("%016x", now.Header.GetClusterId()); {
+	switch id := output.ID(now.Header.GetClusterId()); {
 	case id != p.ClusterID:
 		err = fmt.Errorf("%w: its ID is %s instead of %s", ErrHistory, id, p.ClusterID)
 	case revision < p.First-1:

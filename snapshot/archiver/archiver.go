@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -201,8 +202,5 @@ const (
 
 func (p *pause) wait(ctx context.Context) {
 	p.last = min(max(2*p.last, firstPause), lastPause)
-	select {
-	case <-time.After(p.last):
-	case <-ctx.Done():
-	}
+	_ = sleep.For(ctx, p.last)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes.
@@ -48,10 +49,8 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 		if tries == 1 { // without a lease, this run cannot wait for the lock in etcd
 			a.note("%v; this one is on standby", err)
 		}
-		select {
-		case <-time.After(lockTTL / 2):
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+		if err := sleep.For(ctx, lockTTL/2); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -131,10 +130,8 @@ func (a *archiver) withoutLock(ctx context.Context, client *clientv3.Client, ref
 // done.
 func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcdlock.Lock {
 	for {
-		select {
-		case <-ctx.Done():
+		if sleep.For(ctx, relock) != nil {
 			return nil
-		case <-time.After(relock):
 		}
 		lock, err := etcdlock.Try(ctx, client, LockKey, lockTTL)
 		if err == nil {
