@@ -229,7 +229,7 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	t.Parallel()
 	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3, KeepHistory: true})
 	key := s.keys.ID([]byte("a"))
-	err := errors.Join(s.add(recordMark{key: key, rev: 1, lease: 7}), s.add(recordMark{key: key, rev: 2, deleted: true}), s.add(recordMark{key: key, rev: 4}))
+	err := s.addAll(new(int), []recordMark{{key: key, rev: 1, lease: 7}, {key: key, rev: 2, deleted: true}, {key: key, rev: 4}})
 	if err != nil || s.isRemoved(0) || s.isRemoved(1) || !s.isRemoved(2) || len(s.leases) != 0 {
 		t.Errorf("removed %b, leases %v, %v; want only the last change removed, and no lease", s.removed, s.leases, err)
 	}
@@ -237,6 +237,8 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 
 // oneChange is a log with a single change.
 type oneChange struct{}
+
+func (oneChange) IsRemote() bool { return false }
 
 func (oneChange) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) error {
 	var r mvccdb.Record
