@@ -47,19 +47,19 @@ func runPrefixHistory(ctx context.Context, r *historyReader, source string, filt
 
 // readTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
 func (r *historyReader) readTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
-	location, cluster, whole := repository.Locate(source)
-	if kind, err := r.kind(source); !whole || liveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != backupSource {
+	place := repository.ParsePlace(source)
+	if kind, err := r.kind(source); place.Name != "" || liveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != backupSource {
 		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the log of changes")
 	}
 	identities, err := r.identities(r.app)
 	if err != nil {
 		return nil, 0, err
 	}
-	repo, err := r.existing(ctx, r.app, location)
+	repo, err := r.existing(ctx, r.app, place.Repository)
 	if err != nil {
 		return nil, 0, unreachable(err)
 	}
-	found, err := repository.ReadContents(ctx, repo, cluster)
+	found, err := repository.ReadContents(ctx, repo, place.Cluster)
 	if err != nil {
 		return nil, 0, unreachable(err)
 	}
