@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
@@ -96,7 +97,7 @@ func (c *logRange) keepCopyIn(dir string) {
 	if c.log == nil || !c.log.IsRemote() || err != nil {
 		return
 	}
-	if f, err := os.CreateTemp(dir, "changes-"); err == nil {
+	if f, err := os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		c.copy, c.room = f, (int64(free)-walSpace)/3
 	}
 }
