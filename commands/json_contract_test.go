@@ -47,7 +47,7 @@ func TestFieldsOfTheJSONPageAreThere(t *testing.T) {
 		"snapshot prune":       {"snapshot prune --dry-run --keep-last 1 " + repo, []string{"key", "since", "reason", "removed", "kept", "notes", "logs", "upToRevision", "objects", "lockedObjects"}},
 		"snapshot copy":        {"snapshot copy " + repo + " " + repo + "copy/", []string{"clusterID", "revision", "segments"}},
 		"snapshot check-store": {"snapshot check-store " + repo, nil},
-		"snapshot restore":     {"snapshot restore --data-dir " + dir + "/new " + file, []string{"plan", "member", "restore", "start", "files", "unknownLeases"}},
+		"snapshot restore":     {"snapshot restore --data-dir " + dir + "/new " + file, []string{"plan", "member", "restore", "start", "files", "unknownLeases", "unknownLeaseKeys"}},
 		"snapshot status":      {"snapshot status " + file, nil},
 		"db info":              {"db info " + file, nil},
 		"db keys":              {"db keys " + file, nil},

@@ -199,7 +199,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 		t.Warn("%s: %v; restored from the other meta page; all other data is undamaged", arg, damage)
 	}
 	if at := r.Rewound; at != nil {
-		t.warn(o.point.warnings(at.Revision, at.UnknownLeases, at.OldUsers))
+		t.warn(o.point.warnings(at.Revision, at.UnknownTTLs, at.OldUsers))
 	}
 	if warning := ownerWarning(r); warning != "" {
 		t.Warn("%s", warning)

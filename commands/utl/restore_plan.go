@@ -3,6 +3,7 @@ package utl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -23,6 +25,10 @@ import (
 // revision.
 func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Options, src *restoreSource) error {
 	facts, err := restore.Plan(ctx, src.Source, opts)
+	unread := src.withoutIdentity && errors.Is(err, codec.ErrNoIdentity)
+	if unread {
+		facts, err = restore.PlanUnread(src.Source, src.manifest.Outline(), opts)
+	}
 	if err != nil {
 		return err
 	}
@@ -31,16 +37,25 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 		source = absolute(source)
 	}
 	files := filesOnNodes(t, o, src)
-	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownLeases, facts.OldUsers))
+	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
 	var plan []planStep
 	for _, m := range restore.Members(opts) {
 		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source)
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
+	fields := map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
+	if unread {
+		fields["unknownLeases"], fields["unknownLeaseKeys"] = nil, nil
+		t.Warn("without --identity, the plan cannot check the encrypted data or count keys with an unknown time to live")
+		t.Note("each member derives the default token and the automatic bump itself; all members get the same values")
+	}
 	return t.print(output.Result{
-		JSON: map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases},
+		JSON: fields,
 		Simple: func(w io.Writer) {
 			var script strings.Builder
+			if unread {
+				script.WriteString("# the data is encrypted: add --identity FILE to each restore command\n")
+			}
 			printPlan(&script, plan, files)
 			output.Commands(w, strings.TrimSuffix(script.String(), "\n"))
 		},
@@ -112,7 +127,10 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		hint.ShellLine("--initial-cluster", opts.InitialCluster),
 		hint.ShellLine("--initial-advertise-peer-urls", strings.Join(m.PeerURLs, ",")),
 	}
-	args := []string{"--initial-cluster-token", f.Token}
+	var args []string
+	if f.Token != "" {
+		args = []string{"--initial-cluster-token", f.Token}
+	}
 	switch {
 	case f.Bump.Auto:
 		args = append(args, "--bump-revision", "auto")

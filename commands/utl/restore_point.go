@@ -137,10 +137,10 @@ func (p *restorePoint) args() []string {
 
 // warnings returns what a restore cannot bring back as it was: leases with an unknown time to live, and users that
 // were changed after the snapshot.
-func (p *restorePoint) warnings(revision int64, unknownLeases int, oldUsers int64) (all []string) {
-	if unknownLeases > 0 {
-		all = append(all, fmt.Sprintf("the time to live of %s at revision %d is unknown, and is set to %s (--%s)",
-			output.Count(unknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
+func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUsers int64) (all []string) {
+	if ttls.UnknownLeases > 0 {
+		all = append(all, fmt.Sprintf("the time to live of %s with %s at revision %d is unknown, and is set to %s (--%s)",
+			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
 	}
 	if oldUsers > 0 {
 		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed before revision %d", oldUsers, revision))

@@ -38,6 +38,8 @@ type restoreSource struct {
 	stored     string // the backup, without @NAME of a configured repository
 	older      string // the newest good backup before it, "" if none is known
 	olderOK    bool   // restore an older backup if this one is damaged
+
+	withoutIdentity bool // see repository.Opened
 }
 
 // openRestoreSource opens a file, a data directory, or a backup.
@@ -187,7 +189,7 @@ func openDataDir(ctx context.Context, t *tree, dir, walDir string) (*restoreSour
 
 // openBackup opens a backup, or a file, with its manifest.
 func openBackup(ctx context.Context, sources Sources, name string, opts restoreOptions) (*restoreSource, error) {
-	o, err := sources.Open(ctx, name, repository.OpenOptions{AnyTrailer: opts.skipHash, Moment: opts.point.selected(), Damaged: opts.damaged})
+	o, err := sources.Open(ctx, name, repository.OpenOptions{AnyTrailer: opts.skipHash, Moment: opts.point.selected(), Damaged: opts.damaged, IdentityOptional: opts.plan})
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +200,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, AuthRevision: o.AuthRevision}
 	return &restoreSource{
 		Source: src, close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision,
-		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK,
+		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil
 }
 

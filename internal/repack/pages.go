@@ -17,6 +17,7 @@ type pageWriter struct {
 	size int // of a page, in bytes
 	free freePages
 	end  uint64 // the page after the highest one that is in use
+	used uint64 // number of new pages
 
 	first   uint64 // page at which pending begins
 	pending []byte
@@ -32,6 +33,7 @@ func newPageWriter(out io.WriterAt, size int, pages uint64) *pageWriter {
 func (w *pageWriter) next(bytes int) (id uint64, pages []byte) {
 	count := (bytes + w.size - 1) / w.size
 	id = w.free.allocate(uint64(count))
+	w.used += uint64(count)
 	w.end = max(w.end, id+uint64(count))
 	if id != w.first+uint64(len(w.pending)/w.size) || len(w.pending) >= writeSize {
 		w.err, w.first = w.flush(), id

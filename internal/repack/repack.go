@@ -25,39 +25,61 @@ type Options struct {
 	Append func(put func(key, value []byte) error) error
 }
 
-// Run repacks db, and writes to out, which must be the file of db. It returns the new size in
-// bytes, to which the caller truncates the file. The database must have passed its check, so
-// only one of its meta pages can be damaged.
-func Run(ctx context.Context, db *mvccdb.DB, out io.WriterAt, opts Options) (size int64, err error) {
-	p := &packer{Options: opts, pages: newPageWriter(out, db.PageSize(), uint64(db.Size())/uint64(db.PageSize()))}
-	p.root = tree{pages: p.pages, flags: bucketElement}
+// Size describes a repacked database, in bytes.
+type Size struct {
+	File  int64 // to which the caller truncates the file
+	InUse int64 // without free pages
+}
+
+// metaPages is the number of pages with which every database begins.
+const metaPages = 2
+
+// Run repacks db, and writes to out, which must be the file of db. The database must have passed
+// its check, so only one of its meta pages can be damaged.
+func Run(ctx context.Context, db *mvccdb.DB, out io.WriterAt, opts Options) (Size, error) {
+	p := &packer{Options: opts, inPlace: true, pages: newPageWriter(out, db.PageSize(), uint64(db.Size())/uint64(db.PageSize()))}
 	for run := range db.Unreachable(opts.Used) {
 		p.pages.free.release(run)
 	}
+	return p.pack(ctx, db)
+}
+
+// Copy writes db without its free pages to another, empty file.
+func Copy(ctx context.Context, db *mvccdb.DB, out io.WriterAt) (Size, error) {
+	p := &packer{pages: newPageWriter(out, db.PageSize(), metaPages)}
+	p.Keep = func() bool { return true }
+	p.Append = func(func(key, value []byte) error) error { return nil }
+	return p.pack(ctx, db)
+}
+
+func (p *packer) pack(ctx context.Context, db *mvccdb.DB) (Size, error) {
+	p.root = tree{pages: p.pages, flags: bucketElement}
 	// A single worker gets the batches in order, and has read their pages before they are released.
 	scan := mvccdb.Options{Workers: 1, Damage: mvccdb.IgnoreMetaDamage}
-	err = mvccdb.Scan(ctx, db, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, p.addBatch(b) }, func(struct{}) error { return nil })
+	err := mvccdb.Scan(ctx, db, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, p.addBatch(b) }, func(struct{}) error { return nil })
 	if err != nil {
-		return 0, err
+		return Size{}, err
 	}
 	if err := p.finishBucket(); err != nil {
-		return 0, err
+		return Size{}, err
 	}
 	root := p.root.finish()
 	if err := p.pages.flush(); err != nil {
-		return 0, err
+		return Size{}, err
 	}
-	_, err = out.WriteAt(db.MetaPages(root, p.pages.end), 0)
-	return int64(p.pages.end) * int64(db.PageSize()), err
+	_, err = p.pages.out.WriteAt(db.MetaPages(root, p.pages.end), 0)
+	pageSize := int64(db.PageSize())
+	return Size{File: int64(p.pages.end) * pageSize, InUse: int64(metaPages+p.pages.used) * pageSize}, err
 }
 
 // packer writes one bucket after the other.
 type packer struct {
 	Options
-	pages  *pageWriter
-	root   tree   // contains the buckets
-	bucket *tree  // nil before the first bucket
-	name   string // of bucket
+	pages   *pageWriter
+	inPlace bool   // pages writes to the file that is read
+	root    tree   // contains the buckets
+	bucket  *tree  // nil before the first bucket
+	name    string // of bucket
 }
 
 func (p *packer) addBatch(b *mvccdb.Batch) error {
@@ -67,8 +89,10 @@ func (p *packer) addBatch(b *mvccdb.Batch) error {
 		}
 		p.bucket, p.name = &tree{pages: p.pages}, b.Bucket
 	}
-	for _, leaf := range b.Leaves {
-		p.pages.free.release(leaf)
+	if p.inPlace {
+		for _, leaf := range b.Leaves {
+			p.pages.free.release(leaf)
+		}
 	}
 	for _, e := range b.Elements {
 		if b.Bucket != mvccdb.KeyBucket || p.Keep() {

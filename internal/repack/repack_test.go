@@ -114,7 +114,7 @@ func (s *sample) open() (*os.File, *mvccdb.DB, *mvccdb.PageSet) {
 func (s *sample) repack(keep, add int) (before, after int64) {
 	want, rev := s.content(), 1
 	f, db, used := s.open()
-	after, err := repack.Run(s.Context(), db, f, repack.Options{Used: used, Keep: func() bool {
+	size, err := repack.Run(s.Context(), db, f, repack.Options{Used: used, Keep: func() bool {
 		rev++
 		stays := s.random.IntN(100) < keep
 		if key, _ := s.record(rev); !stays {
@@ -128,6 +128,7 @@ func (s *sample) repack(keep, add int) (before, after int64) {
 		}
 		return err
 	}})
+	after = size.File
 	fail(s.T, errors.Join(err, f.Truncate(after)))
 	s.open()
 	if got := s.content(); !maps.Equal(got, want) {

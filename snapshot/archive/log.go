@@ -35,6 +35,7 @@ type Log struct {
 	ClusterID  string
 	Lineage    string         // "" means all
 	Identities []age.Identity // not needed to find segments
+	Coarse     bool           // find times only in manifests, which contain the first and the last mark of a segment
 
 	mark func(Mark) // if set, Each calls it with each mark
 }

@@ -24,6 +24,12 @@ func (l *Log) RevisionAt(ctx context.Context, segments []*Manifest, at time.Time
 	if in == nil || at.After(last.To) {
 		return nil, nil, fmt.Errorf("%s: %w: it contains %s to %s", at.Format(time.RFC3339), ErrTime, first.To.Format(time.RFC3339), last.To.Format(time.RFC3339))
 	}
+	switch {
+	case l.Coarse && in.LastMark.To.After(at):
+		return in.FirstMark, in.LastMark, nil
+	case l.Coarse:
+		return in.LastMark, next, nil
+	}
 	following := next
 	next = nil
 	data := &dataReader{repo: l.Repository}

@@ -11,6 +11,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -77,13 +78,15 @@ type routeFinder struct {
 	Moment
 	choice     Choice
 	identities []age.Identity
+	coarseOK   bool      // a time may be found in the manifests alone
 	all        []*Backup // that were read
 	lineage    string    // of the moment
 }
 
 // findRoute finds the newest backup from before a moment from which the log leads to it, so that it stays the same
 // while new backups arrive. It returns nil if the repository has no log, and only a backup can contain the revision.
-func findRoute(ctx context.Context, repo store.Store, c Choice, m Moment, identities []age.Identity) (*route, error) {
+func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions) (*route, error) {
+	m := opts.Moment
 	l, err := ReadListing(ctx, repo, c.Cluster)
 	if err != nil {
 		return nil, err
@@ -98,7 +101,7 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, m Moment, identi
 	default:
 		return nil, nil
 	}
-	f := &routeFinder{Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: identities}
+	f := &routeFinder{Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
 	if err := f.readBases(ctx); err != nil {
 		return nil, err
 	}
@@ -204,6 +207,11 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	}
 	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
 	found, next, err := log.At(ctx, h, base, f.Time)
+	if f.coarseOK && errors.Is(err, codec.ErrNoIdentity) {
+		log.Coarse = true
+		found, next, err = log.At(ctx, h, base, f.Time)
+		r.notes = append(r.notes, "the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
+	}
 	if err != nil && after != nil && after.EarliestRevision() == h.Last && after.LatestRevision() == h.Last && f.Time.Before(after.CreatedAt) {
 		// Nothing was written between the end of the log and the next backup.
 		found, next, err = &archive.Mark{Revision: h.Last, To: f.Time}, nil, nil

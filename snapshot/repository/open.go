@@ -50,6 +50,8 @@ type Opened struct {
 	// OlderOK reports whether an older backup may replace this one if its data is damaged: the options allow
 	// it, and the source selects the latest backup.
 	OlderOK bool
+	// WithoutIdentity means that OpenOptions.IdentityOptional applies: there is a manifest, and no identity was given.
+	WithoutIdentity bool
 
 	latest   store.Store // the repository if the source selects its latest backup, else nil
 	older    *Backup     // the newest good one before this backup, nil if it is not known
@@ -117,10 +119,15 @@ type OpenOptions struct {
 	// AnyTrailer accepts a snapshot with a missing or wrong SHA-256 at its end. The values
 	// in a manifest are still checked.
 	AnyTrailer bool
-	Signing    Signing // for files; a repository has its own
+	// IdentityOptional opens an encrypted snapshot with a manifest even if Identities is empty. Reading then fails
+	// with codec.ErrNoIdentity, and a time is only as exact as the manifests of the log.
+	IdentityOptional bool
+	Signing          Signing // for files; a repository has its own
 	// OpenStore opens the repository at a location.
 	OpenStore func(ctx context.Context, location string) (store.Store, error)
 }
+
+func (o OpenOptions) withoutIdentity() bool { return o.IdentityOptional && len(o.Identities) == 0 }
 
 // OpenSource opens the snapshot that source refers to: a file, a repository (its latest
 // backup), or a repository followed by latest or the name of a backup.
@@ -186,7 +193,7 @@ func checkExists(location string) error {
 func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opts OpenOptions) (*Opened, error) {
 	c := Choice{Cluster: cluster, Name: name, AnyQuorum: opts.AnyQuorum, OlderOK: opts.OlderOK, Revision: opts.Revision, Damaged: opts.Damaged}
 	if opts.IsSet() {
-		r, err := findRoute(ctx, repo, c, opts.Moment, opts.Identities)
+		r, err := findRoute(ctx, repo, c, opts)
 		if err != nil {
 			return nil, err
 		}
@@ -328,6 +335,15 @@ func (m *Manifest) Describes(c restore.Copied) error {
 	return nil
 }
 
+// Outline returns what a plan can know without reading the snapshot.
+func (m *Manifest) Outline() restore.Outline {
+	known := restore.Outline{Revision: m.LatestRevision(), AuthRevision: m.AuthRevision}
+	if m.CompactRevision != nil {
+		known.CompactRevision = *m.CompactRevision
+	}
+	return known
+}
+
 // errOther means that the data differs from the manifest.
 var errOther = errors.New("the data differs from its manifest")
 
@@ -336,11 +352,15 @@ var errOther = errors.New("the data differs from its manifest")
 func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifest, opts OpenOptions) (*Opened, error) {
 	stored := stream.NewCounted(stream.WithContext(ctx, body))
 	plain, encoded, err := codec.Decode(stored, opts.Identities)
+	withoutIdentity := opts.withoutIdentity() && m != nil
+	if withoutIdentity && errors.Is(err, codec.ErrNoIdentity) {
+		return &Opened{ReadCloser: undecryptable{body, err}, Name: name, Manifest: m, WithoutIdentity: true}, nil
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", name, err), body.Close())
 	}
 	bound, size := m.Bound(plain, encoded)
-	o := &Opened{Name: name, Manifest: m, Size: size}
+	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity}
 	v := &verified{Checked: stream.NewChecked(bound), stored: stored, manifest: m, name: name}
 	v.Lenient = opts.AnyTrailer
 	o.ReadCloser = struct {
@@ -349,6 +369,14 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 	}{v, closers{plain, body}}
 	return o, nil
 }
+
+// undecryptable is a reader that always fails.
+type undecryptable struct {
+	io.Closer
+	err error
+}
+
+func (u undecryptable) Read([]byte) (int, error) { return 0, u.err }
 
 // verified is a reader that ends with io.EOF only if the data matches the manifest.
 type verified struct {

@@ -127,7 +127,7 @@ func TestWhichRevisionsCanBeRestored(t *testing.T) {
 		"bumped beyond the newest":      {90, nil, Bump{By: 11}, nil},
 		"bumped by an automatic choice": {90, nil, Bump{Auto: true, By: 10}, nil},
 	} {
-		err := checkRange(Source{Name: "s", Changes: tc.log}, report, Options{ToRevision: tc.revision, Bump: tc.bump})
+		err := checkRange(Source{Name: "s", Changes: tc.log}, report.State.CompactRevision(), report.Revision, Options{ToRevision: tc.revision, Bump: tc.bump})
 		if tc.want == errBump { //nolint:errorlint // the table's own value
 			if !strings.Contains(hint.Of(err), "--bump-revision 11 or more") {
 				t.Errorf("%s: got %v (%s), want the smallest bump", name, err, hint.Of(err))

@@ -49,15 +49,13 @@ func Members(opts Options) []Member {
 
 // Facts are the values that must be the same in the restore of every member.
 type Facts struct {
-	Token string
+	Token string // "" if every member must derive it
 	// Bump still has Auto set if there was no space to keep a copy of a stream, if a
 	// write-ahead log must be applied, or if an earlier revision is restored. Every
 	// member then chooses the same bump.
-	Bump Bump
-	// UnknownLeases is the number of leases that keys have at Options.ToRevision, but whose time to live the
-	// source does not contain. It is 0 if a write-ahead log must be applied.
-	UnknownLeases int
-	OldUsers      int64 // that of Rewound, or 0 if a write-ahead log must be applied
+	Bump        Bump
+	UnknownTTLs       // zero if a write-ahead log must be applied
+	OldUsers    int64 // that of Rewound, or 0 if a write-ahead log must be applied
 }
 
 // Plan reads a source to its end and returns the values that a restore of it
@@ -89,7 +87,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 			return f, err
 		}
 	}
-	f.UnknownLeases, f.OldUsers = c.unknownLeases, c.oldUsers
+	f.UnknownTTLs, f.OldUsers = c.unknownTTLs, c.oldUsers
 	if f.Token == "" {
 		f.Token = c.Token()
 	}
@@ -98,6 +96,25 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	}
 	f.Bump, err = planBump(ctx, src, c.FileSize)
 	return f, err
+}
+
+// Outline is what a manifest says about a snapshot. Unknown values are 0.
+type Outline struct {
+	Revision, CompactRevision int64
+	AuthRevision              uint64
+}
+
+// PlanUnread is Plan for a source that cannot be decrypted. It leaves the default token and the
+// automatic bump to the members, which all derive the same ones.
+func PlanUnread(src Source, known Outline, opts Options) (Facts, error) {
+	f := Facts{Token: opts.Token, Bump: opts.Bump}
+	if opts.ToRevision == 0 || known.Revision == 0 {
+		return f, nil
+	}
+	if known.AuthRevision > 0 && src.AuthRevision > known.AuthRevision {
+		f.OldUsers = known.Revision
+	}
+	return f, checkRange(src, known.CompactRevision, known.Revision, opts)
 }
 
 // readForPlan reads a source to its end, and keeps a copy if there is enough space.

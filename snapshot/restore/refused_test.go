@@ -152,6 +152,10 @@ func TestARestoreNeedsOneGoodMetaPage(t *testing.T) {
 		if report := checked(t, db); report.DamageCount > 0 {
 			t.Errorf("meta page %d: the restored database is damaged: %v", page, report.Damage)
 		}
+		opts.ToRevision = 290
+		if _, err := restore.Plan(t.Context(), snapshottest.Source(snapshottest.Flip(snapshottest.Kubernetes(), page*pageSize+40)), opts); err != nil {
+			t.Errorf("meta page %d: plan of a revision: %v", page, err)
+		}
 	}
 }
 

@@ -109,8 +109,8 @@ type Copied struct {
 	expectedKeys int            // at the next check, 0 if unknown
 	patches      []mvccdb.Patch // the free list, to be written to the copy
 
-	unknownLeases int   // only set by Plan
-	oldUsers      int64 // likewise
+	unknownTTLs UnknownTTLs // only set by Plan
+	oldUsers    int64       // likewise
 }
 
 // Restored describes the member that a restore has created.

@@ -15,15 +15,19 @@ import (
 // DefaultLeaseTTL is the default of Options.UnknownLeaseTTL.
 const DefaultLeaseTTL = time.Minute
 
+// UnknownTTLs counts the leases that keys had at a revision, but whose time to live the source does not contain.
+type UnknownTTLs struct {
+	UnknownLeases    int
+	UnknownLeaseKeys int // number of keys with these leases
+}
+
 // Rewound describes a restore to a certain revision.
 type Rewound struct {
 	Revision int64 // the revision that was restored
 	Newest   int64 // the newest revision of the source, or Revision if that is later
 	Applied  int   // number of changes in the log after the snapshot
 	Removed  int   // number of revisions that are later, or were superseded by then
-	// UnknownLeases is the number of leases that keys had at Revision, but whose time to
-	// live the source does not contain.
-	UnknownLeases int
+	UnknownTTLs
 	// OldUsers is the revision of the snapshot if its users or roles were changed between it and Revision, else 0.
 	OldUsers int64
 }
@@ -32,7 +36,7 @@ type Rewound struct {
 // then checks it again. The result is what etcd has after a compaction at this revision, if no
 // later change follows.
 func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (err error) {
-	if err := checkRange(src, c.Report, opts); err != nil {
+	if err := checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts); err != nil {
 		return err
 	}
 	s := newSurvivors(src, c.Report, opts)
@@ -62,18 +66,18 @@ func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Opti
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if
 // opts.Bump is too small for it. A log is not read: it returns its own error if it ends before.
-func checkRange(src Source, r *mvccdb.Report, opts Options) error {
-	rev, oldest := opts.ToRevision, max(r.State.CompactRevision(), 1)
+func checkRange(src Source, compacted, newest int64, opts Options) error {
+	rev, oldest := opts.ToRevision, max(compacted, 1)
 	var err error
 	switch {
 	case rev < oldest:
 		err = keyspace.ErrCompacted
-	case rev > r.Revision && src.Changes == nil:
+	case rev > newest && src.Changes == nil:
 		err = keyspace.ErrFuture
 	default:
-		return opts.Bump.checkPasses(rev, r.Revision)
+		return opts.Bump.checkPasses(rev, newest)
 	}
-	return hint.With(fmt.Errorf("%s: revision %d: %w: the source contains revisions %d to %d", src.Name, rev, err, oldest, r.Revision),
+	return hint.With(fmt.Errorf("%s: revision %d: %w: the source contains revisions %d to %d", src.Name, rev, err, oldest, newest),
 		"choose one of these revisions, or use another backup")
 }
 
@@ -110,7 +114,7 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 	if err != nil {
 		return err
 	}
-	if err := checkRange(src, report, opts); err != nil {
+	if err := checkRange(src, report.State.CompactRevision(), report.Revision, opts); err != nil {
 		return err
 	}
 	s := newSurvivors(src, report, opts)
@@ -118,6 +122,6 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 		return err
 	}
 	c.changes, c.oldUsers = s.changes.digest, src.oldUsers(report)
-	c.unknownLeases, err = s.unknownLeases(ctx, db)
+	c.unknownTTLs, err = s.unknownTTLs(ctx, db)
 	return err
 }

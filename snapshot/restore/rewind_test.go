@@ -215,3 +215,22 @@ func TestTheTokenDependsOnTheRevision(t *testing.T) {
 		t.Errorf("tokens %v, want three different ones", tokens)
 	}
 }
+
+// Free pages count toward the quota. A restore to the moment before a flood must not be as large as the flood.
+func TestARestoreBeforeAFloodIsSmall(t *testing.T) {
+	t.Parallel()
+	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	etcdtest.Fill(t, c, "large/", 1, 1<<20)
+	etcdtest.Fill(t, c, "small/", 100, 1000)
+	want := snapshottest.Restore(t, snapshottest.Take(t, c), snapshottest.Single(filepath.Join(t.TempDir(), "d")))
+	etcdtest.Fill(t, c, "flood/", 6000, 1000)
+	opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))
+	opts.ToRevision = want.Revision
+	got := snapshottest.Restore(t, snapshottest.Take(t, c), opts)
+	if got.Report.FreePages > 10 {
+		t.Errorf("%d free pages in %d bytes", got.Report.FreePages, got.Report.Size)
+	}
+	if snapshottest.ContentOf(t, got.DataDir) != snapshottest.ContentOf(t, want.DataDir) {
+		t.Error("the keys differ from those before the flood")
+	}
+}

@@ -5,8 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"math/bits"
 	"os"
+	"path/filepath"
+	"slices"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -16,6 +20,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/repack"
+	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
 // rewrite removes all records from the database in out that do not survive, adds those of
@@ -25,7 +30,14 @@ func (s *survivors) rewrite(ctx context.Context, out *overwriter, opts Options) 
 	path := out.Name()
 	s.keys = nil
 	releaseTables(int(s.count))
-	if err := withDatabase(path, func(_ *os.File, db *mvccdb.DB) error { return s.repack(ctx, out, db) }); err != nil {
+	r := &Rewound{Revision: s.at, Applied: int(s.count) - s.inFile}
+	err = withDatabase(path, func(_ *os.File, db *mvccdb.DB) (err error) {
+		if r.UnknownTTLs, err = s.unknownTTLs(ctx, db); err != nil {
+			return err
+		}
+		return s.repack(ctx, out, db)
+	})
+	if err != nil {
 		return nil, err
 	}
 	if err := withDatabase(path, addEmptyFreelist); err != nil {
@@ -37,15 +49,10 @@ func (s *survivors) rewrite(ctx context.Context, out *overwriter, opts Options) 
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	db.NoSync, db.NoGrowSync = true, true
-	r := &Rewound{Revision: s.at, Applied: int(s.count) - s.inFile}
 	for _, word := range s.removed {
 		r.Removed += bits.OnesCount64(word)
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
-		r.UnknownLeases, err = s.writeState(tx, opts)
-		return err
-	})
-	return r, err
+	return r, db.Update(func(tx *bolt.Tx) error { return s.writeState(tx, opts) })
 }
 
 // repack replaces the records in f, the file of db, with those that survive.
@@ -70,7 +77,37 @@ func (s *survivors) repack(ctx context.Context, f *overwriter, db *mvccdb.DB) er
 	if number != s.count {
 		return fmt.Errorf("the number of revisions changed from %d to %d", s.count, number)
 	}
-	return f.Truncate(size)
+	if err := f.Truncate(size.File); err != nil || s.whole || !isWasteful(size, db.Size()) {
+		return err
+	}
+	return withDatabase(f.Name(), func(f *os.File, db *mvccdb.DB) error { return dropFreePages(ctx, f, db) })
+}
+
+// isWasteful reports whether the free pages of a repacked database are worth a second pass. They count
+// toward etcd's quota, and a file grows if large values do not fit between its old pages.
+func isWasteful(size repack.Size, before int64) bool {
+	mostlyFree := size.InUse <= size.File/4
+	grewInVain := size.File > before && size.InUse <= before/10*9
+	return mostlyFree || grewInVain
+}
+
+// dropFreePages defragments f, the file of db. It leaves f as it is if the disk has no room for a
+// temporary copy.
+func dropFreePages(ctx context.Context, f *os.File, db *mvccdb.DB) (err error) {
+	dense, err := scratch.NewFile(filepath.Dir(f.Name()), "dense-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dense.Close()) }()
+	size, err := repack.Copy(ctx, db, dense)
+	if err != nil {
+		return context.Cause(ctx) // f is still complete, and is checked later
+	}
+	if err := f.Truncate(size.File); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(dense, 0, size.File))
+	return err
 }
 
 // addEmptyFreelist lets bbolt open a database without searching it for free pages.
@@ -83,26 +120,25 @@ func addEmptyFreelist(f *os.File, db *mvccdb.DB) error {
 }
 
 // writeState marks the revision as compacted, and creates the leases that keys need and that
-// the database lacks. It returns the number of leases with an unknown time to live. Without
-// its lease, a key would never expire.
-func (s *survivors) writeState(tx *bolt.Tx, opts Options) (unknown int, err error) {
+// the database lacks. Without its lease, a key would never expire.
+func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
 	leases, err := tx.CreateBucketIfNotExists(schema.Lease.Name())
 	if err != nil {
-		return 0, err
+		return err
 	}
 	guess := opts.UnknownLeaseTTL
 	if guess <= 0 {
 		guess = DefaultLeaseTTL
 	}
 	w := &boltWriter{tx: tx}
-	for _, id := range s.leases {
+	// bbolt splits pages only at the commit, so adding keys in another order takes quadratic time.
+	for _, id := range slices.Compact(slices.Sorted(maps.Values(s.leases))) {
 		if leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id))) != nil {
 			continue
 		}
 		ttl := s.changes.ttls[id]
 		if ttl == 0 {
 			ttl = max(1, int64(guess/time.Second))
-			unknown++
 		}
 		schema.MustUnsafePutLease(w, &leasepb.Lease{ID: id, TTL: ttl})
 	}
@@ -110,5 +146,5 @@ func (s *survivors) writeState(tx *bolt.Tx, opts Options) (unknown int, err erro
 		mvcc.UnsafeSetScheduledCompact(w, s.at)
 		mvcc.UnsafeSetFinishedCompact(w, s.at)
 	}
-	return unknown, w.err
+	return w.err
 }

@@ -143,14 +143,16 @@ func (s *survivors) remove(number uint32) {
 
 func (s *survivors) isRemoved(number uint32) bool { return s.removed[number/64]>>(number%64)&1 == 1 }
 
-// unknownLeases returns the number of leases of surviving keys whose time to live neither the database nor
-// the log contains.
-func (s *survivors) unknownLeases(ctx context.Context, db *mvccdb.DB) (int, error) {
-	unknown := make(map[int64]bool)
+// unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
+func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs, error) {
+	keys := make(map[int64]int) // by lease
 	for _, id := range s.leases {
-		unknown[id] = s.changes.ttls[id] == 0
+		if s.changes.ttls[id] == 0 {
+			keys[id]++
+		}
 	}
-	err := mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}}, func(b *mvccdb.Batch) (ids []int64, _ error) {
+	opts := mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}, Damage: mvccdb.IgnoreMetaDamage}
+	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) (ids []int64, _ error) {
 		for _, e := range b.Elements {
 			if len(e.RawKey) == 8 {
 				ids = append(ids, int64(binary.BigEndian.Uint64(e.RawKey)))
@@ -159,15 +161,13 @@ func (s *survivors) unknownLeases(ctx context.Context, db *mvccdb.DB) (int, erro
 		return ids, nil
 	}, func(ids []int64) error {
 		for _, id := range ids {
-			delete(unknown, id)
+			delete(keys, id)
 		}
 		return nil
 	})
-	n := 0
-	for _, is := range unknown {
-		if is {
-			n++
-		}
+	unknown := UnknownTTLs{UnknownLeases: len(keys)}
+	for _, count := range keys {
+		unknown.UnknownLeaseKeys += count
 	}
-	return n, err
+	return unknown, err
 }
