@@ -67,5 +67,8 @@ func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, m
 		return nil, taken, errors.Join(fmt.Errorf("rebuild revision %d: %w", backup.Revision, folder.Dir().Named(err)), folder.Remove())
 	}
 	db, err = dbfile.OpenTemporary(ctx, r.DataDir, fmt.Sprintf("%s at revision %d", backup.Name, backup.Revision), folder.Remove)
+	if err == nil {
+		db.Rebuilt = backup.Manifest != nil
+	}
 	return db, backup.Taken(), err
 }

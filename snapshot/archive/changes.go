@@ -31,7 +31,7 @@ func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func
 		}
 		return nil
 	}, func(int64, int64) error { return nil })
-	if dated < len(all) { // the log ends with them, and the cluster has not changed since
+	if err == nil && dated < len(all) { // the log ends with them, and the cluster has not changed since
 		if idle := readIdle(ctx, l.Repository, l.ClusterID); idle.continues(l.Lineage, upTo) {
 			marked.mark(idle.Since)
 		}

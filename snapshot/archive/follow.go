@@ -26,6 +26,9 @@ const (
 // ErrSilent means that the member has not answered for a while, or has lost its quorum.
 var ErrSilent = errors.New("the member does not answer")
 
+// ErrBacklog means that the log has fallen too far behind to continue with a watch.
+var ErrBacklog = errors.New("the log is too far behind the cluster")
+
 // Follower writes the changes of a cluster to a log while they happen.
 type Follower struct {
 	Client Client
@@ -40,6 +43,9 @@ type Follower struct {
 
 	// UpTo, if set, is a revision. Follow ends as soon as the log contains it.
 	UpTo int64
+	// MaxBacklog, if set, is a number of revisions. Follow ends with ErrBacklog if the cluster is further ahead
+	// after a segment was stored.
+	MaxBacklog int64
 	// Seen, if set, is called with everything that was read from the cluster.
 	Seen func(Seen)
 }
@@ -158,6 +164,7 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 	defer tick.Stop()
 	for !s.complete() {
 		var err error
+		first := s.end.First
 		select {
 		case <-ctx.Done():
 			return nil
@@ -172,6 +179,9 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 		case <-tick.C:
 			err = s.seal(ctx)
 		}
+		if err == nil && s.end.First > first {
+			err = s.checkBacklog(ctx)
+		}
 		switch {
 		case errors.Is(err, errStore):
 			return err
@@ -180,6 +190,21 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 		case err != nil:
 			return err
 		}
+	}
+	return nil
+}
+
+// checkBacklog returns ErrBacklog if too many changes have waited for Store. The marks report a member that does
+// not answer.
+func (s *segments) checkBacklog(ctx context.Context) error {
+	if s.MaxBacklog == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, markInterval)
+	defer cancel()
+	now, err := s.Client.Get(ctx, readKey, clientv3.WithCountOnly(), clientv3.WithSerializable())
+	if err == nil && now.Header.GetRevision()-s.end.First >= s.MaxBacklog {
+		return ErrBacklog
 	}
 	return nil
 }

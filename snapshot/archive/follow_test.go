@@ -231,3 +231,17 @@ func TestABumpedRevisionIsNotCompared(t *testing.T) {
 
 // hexID formats an ID like a manifest.
 func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }
+
+// A load balancer can send the watch to another cluster than the request that checks the cluster ID.
+func TestAWatchOfAnotherClusterIsRefused(t *testing.T) {
+	t.Parallel()
+	own := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
+	other := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
+	log, at := begin(t, own, snapshottest.Take(t, own))
+	etcdtest.Fill(t, own, "own/", 1, 1)
+	etcdtest.Fill(t, other, "other/", 1, 1)
+	log.client, other.KV = other, own.KV
+	if end, err := log.follow(at, func() {}); err == nil || end.First != at.First {
+		t.Errorf("the log continues at revision %d, %v; want %d and an error", end.First, err, at.First)
+	}
+}

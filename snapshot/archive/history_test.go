@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -212,5 +213,23 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	stored(t, repo, "other")
 	if got, want := windows(repo, b, c), "12-20 b 0 0 0; 33-40 c 13 12 0"; got != want {
 		t.Errorf("after a gap, beside another lineage: %q, want %q", got, want)
+	}
+}
+
+// The idle mark belongs to the end of the log, which can be days after the last change that was read.
+func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	changes := snapshottest.Changes(t, snapshottest.Kubernetes(), 280)
+	snapshottest.Archive(t, repo, archive.Origin{ClusterID: cluster, Lineage: "l"}, changes, nil)
+	end := archive.Mark{Revision: 294, From: start, To: start}
+	fail(t, archive.Idle{ClusterID: cluster, Lineage: "l", Since: end, Until: end}.Store(t.Context(), repo))
+	last, err := archive.Newest(t.Context(), repo, cluster, end.Revision)
+	fail(t, err)
+	fail(t, repo.Delete(t.Context(), last.DataKey()))
+	log := archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+	all, err := log.Changes(t.Context(), archive.Mark{Revision: 280}, end.Revision, func([]byte) bool { return true })
+	if err == nil || len(all) == 0 || !all[0].Before.IsZero() {
+		t.Errorf("%d changes, %v; want an error, and changes without a time", len(all), err)
 	}
 }

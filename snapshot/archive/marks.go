@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 const (
@@ -38,7 +40,7 @@ func (f *Follower) marks(ctx context.Context) <-chan reading {
 				askedAuth = time.Now()
 			}
 			if silent := time.Since(answered); err != nil && silent > silence {
-				m.err = fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, silent.Round(time.Second), err)
+				m.err = fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err)
 			}
 			if err == nil || m.err != nil {
 				select {

@@ -114,7 +114,8 @@ func AfterDatabase(ctx context.Context, db *mvccdb.DB, clusterID, lineage string
 // library, which silently continues in another history after the cluster was restored.
 type changeStream struct {
 	grpc.BidiStreamingClient[etcdserverpb.WatchRequest, etcdserverpb.WatchResponse]
-	offset int64 // see Manifest.RaftOffset
+	clusterID string // of the log
+	offset    int64  // see Manifest.RaftOffset
 }
 
 // openStream starts a stream after checking that the cluster continues the history of the
@@ -129,7 +130,7 @@ func openStream(ctx context.Context, c Client, at Position) (*changeStream, []*m
 	if err != nil {
 		return nil, nil, fmt.Errorf("watch the cluster: %w", err)
 	}
-	s, from := &changeStream{watch, offset}, at.First
+	s, from := &changeStream{watch, at.ClusterID, offset}, at.First
 	if at.LastTransaction != "" {
 		from-- // to compare it
 	}
@@ -202,9 +203,12 @@ const readKey = "etcdkit-archive"
 // only a part of a transaction.
 func (s *changeStream) next() ([]*mvccdb.Record, error) {
 	r, err := s.Recv()
-	switch {
+	switch id := r.GetHeader().GetClusterId(); {
 	case err != nil:
 		return nil, fmt.Errorf("watch the cluster: %w", err)
+	case id != 0 && output.ID(id) != s.clusterID: // a proxy can omit the ID
+		return nil, fmt.Errorf("watch the cluster: the answer is from member %s of cluster %s instead of cluster %s",
+			output.ID(r.GetHeader().GetMemberId()), output.ID(id), s.clusterID)
 	case r.GetCompactRevision() > 0:
 		return nil, &CompactedError{r.GetCompactRevision()}
 	case r.GetCanceled():

@@ -183,20 +183,42 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	}
 	defer client.Close()
 	f := a.follower(client)
-	if behind := now.Header.GetRevision() - a.end.First + 1; behind > a.MaxBacklog && !a.fresh {
+	behind := now.Header.GetRevision() - a.end.First + 1
+	if a.fresh && a.end.LastTransaction == "" {
+		a.learnLastTransaction(ctx, client)
+	}
+	if a.needsBaseFor(behind) {
+		a.repeated, a.fresh = a.fresh, false
 		return false, a.catchUp(ctx, f, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
 	}
 	if a.unsure {
 		return false, a.catchUp(ctx, f, "the latest backup has no log")
 	}
-	if a.fresh && a.end.LastTransaction == "" {
-		a.learnLastTransaction(ctx, client)
-	}
-	a.fresh = false
+	a.fresh, a.repeated = false, false
 	if a.Once {
 		f.UpTo = now.Header.GetRevision()
 		a.state.seen(archive.Mark{Revision: f.UpTo, From: from, To: a.Save.Now()}, 0)
+	} else {
+		f.MaxBacklog = max(behind, 0) + busyFactor*a.MaxBacklog
 	}
+	return a.watch(ctx, f)
+}
+
+// busyFactor multiplies MaxBacklog for a backlog that builds up while a base or a segment is stored. A busy cluster
+// exceeds MaxBacklog during every upload of a few seconds, and would get one base after the other.
+const busyFactor = 10
+
+// needsBaseFor reports whether a backlog of so many revisions is read from a new base. A base is repeated only once,
+// because the next one would leave the same backlog.
+func (a *archiver) needsBaseFor(backlog int64) bool {
+	if a.fresh {
+		return !a.repeated && backlog > busyFactor*a.MaxBacklog
+	}
+	return backlog > a.MaxBacklog
+}
+
+// watch is the part of step that follows a member.
+func (a *archiver) watch(ctx context.Context, f *archive.Follower) (done bool, err error) {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.state.setInterrupt(cancel)
@@ -204,6 +226,9 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	a.state.setFollowing(err == nil)
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
+	if errors.Is(err, archive.ErrBacklog) { // the next step reads it from a base
+		return false, nil
+	}
 	if err != nil && !errors.Is(err, errStore) {
 		a.member++
 		err = fmt.Errorf("%s: %w", a.state.watched(), err)

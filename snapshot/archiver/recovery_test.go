@@ -273,3 +273,51 @@ func TestAnEncryptedArchiveKeepsItsLineage(t *testing.T) {
 		t.Errorf("%d bases in the lineages %q, want 4 in one: %q", len(all), repository.Lineages(all), r.events)
 	}
 }
+
+// stalling is a repository that calls wait before it stores an object.
+type stalling struct {
+	store.Store
+	wait func(key string)
+}
+
+func (s stalling) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	s.wait(key)
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+func TestTheBacklogOfAStalledUploadIsReadFromABase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	var stalled atomic.Bool
+	stall, resume := context.WithCancel(t.Context())
+	defer resume()
+	r.MaxBacklog, r.Repository = 2, stalling{r.Repository, func(key string) {
+		if strings.Contains(key, "/log/0") {
+			stalled.Store(true)
+			<-stall.Done()
+		}
+	}}
+	r.Saved = func(*snapshot.Saved) { _, _ = r.client.Put(stall, "first", "") }
+	start(t, r.Options)
+	etcdtest.Until(t, "an upload", func(context.Context) bool { return stalled.Load() })
+	end := r.write(50)
+	resume()
+	r.awaitArchived(end)
+	r.checkEnd(end)
+	if len(r.bases()) != 2 || r.reported("gap") {
+		t.Errorf("want a second base, and no gap: %q", r.events)
+	}
+}
+
+// A cluster that is always busy must not get one base after the other.
+func TestTheBacklogOfABaseIsReadFromOneMoreBase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	end := int64(0)
+	r.MaxBacklog, r.Saved = 1, func(*snapshot.Saved) { end = r.write(30) }
+	r.once()
+	r.checkEnd(end)
+	if len(r.bases()) != 2 || r.reported("gap") {
+		t.Errorf("want a second base, and no gap: %q", r.events)
+	}
+}

@@ -34,6 +34,8 @@ type File struct {
 	Path    string
 	DataDir string // the data directory of the file, "" if it is a snapshot
 	Size    int64
+	// Rebuilt means that the database was just built from a backup and a log that match their manifests.
+	Rebuilt bool
 
 	Handle *os.File
 	temp   io.Closer // deletes a temporary copy

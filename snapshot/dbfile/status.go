@@ -38,6 +38,9 @@ func Status(ctx context.Context, f *File, progress func(done, total int64)) (*Fi
 	}
 	s := &FileStatus{Report: report, Path: f.Path}
 	s.Integrity, s.Reason = s.judge()
+	if s.Integrity == Unknown && f.Rebuilt {
+		s.Integrity, s.Reason = Proven, "rebuilt from data that matches the SHA-256 in its manifests"
+	}
 	return s, nil
 }
 

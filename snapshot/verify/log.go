@@ -70,7 +70,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		if w.MissingBefore > 0 {
 			links = append(links, gap("", w.Bases[0], w.First-w.MissingBefore, w.First-1))
 		}
-		if w.MissingAfter > 0 {
+		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
 			links = append(links, gap(before.Name, "", w.Last+1, w.Last+w.MissingAfter))
 		}
 		if ctx.Err() != nil {
@@ -78,6 +78,21 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		}
 	}
 	return links, nil
+}
+
+// segmentDelay is how long the log may take to reach the revision of a new backup.
+const segmentDelay = 5 * time.Minute
+
+// awaitsSegment reports whether the revisions after a window are probably on their way: the log ends with the window,
+// and all later backups are recent and show that the cluster has not compacted these revisions.
+func awaitsSegment(w archive.Window, windows []archive.Window, all []*repository.Backup, now time.Time) bool {
+	if slices.ContainsFunc(windows, func(later archive.Window) bool { return later.Lineage == w.Lineage && later.First > w.Last }) {
+		return false
+	}
+	return !slices.ContainsFunc(all, func(b *repository.Backup) bool {
+		return b.Lineage == w.Lineage && b.LatestRevision() > w.Last &&
+			(now.Sub(b.CompletedAt()) > segmentDelay || b.CompactRevision == nil || *b.CompactRevision > w.Last)
+	})
 }
 
 // gap returns a link for revisions that are missing before or after a backup.

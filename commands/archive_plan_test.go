@@ -1,0 +1,111 @@
+package commands_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+// lineChecker returns a function that runs a command line against an endpoint, and checks its exit code and output.
+// DIR in the line stands for dir.
+func lineChecker(t *testing.T, dir, endpoint string) func(code int, line, pattern string) string {
+	t.Helper()
+	return func(want int, line, pattern string) string {
+		t.Helper()
+		code, out, errs := kit(t, strings.Fields(strings.ReplaceAll(line, "DIR", dir)+" --endpoints "+endpoint)...)
+		if code != want || !regexp.MustCompile("(?s)"+pattern).MatchString(out+errs) {
+			t.Errorf("%s: exit code %d, want %d and %s\n%s%s", line, code, want, pattern, out, errs)
+		}
+		return out
+	}
+}
+
+func TestAPlanNeedsNoIdentity(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	id, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(dir+"/id", []byte(id.String()), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	encrypt := " --encrypt-to " + id.Recipient().String()
+	archive := func() { do(0, "snapshot archive DIR/repo/ --once"+encrypt, "") }
+	archive()
+	lease := strings.Fields(do(0, "lease grant 600", ""))[1]
+	do(0, "put a 1 --lease "+lease, "")
+	do(0, "put b 1 --lease "+lease, "") // revision 5
+	do(0, "lease revoke --yes "+lease, "")
+	archive()
+	moment := time.Now().UTC().Format(time.RFC3339Nano)
+	archive()
+
+	if out := do(0, "snapshot restore DIR/repo/@end --plan", "add --identity FILE.*auto --to-revision 9.*cannot check"); strings.Contains(out, "-token") {
+		t.Errorf("the plan cannot know the token:\n%s", out)
+	}
+	do(0, "snapshot restore DIR/repo/ --plan --to-time "+moment, "--to-revision 7.*may find a later revision")
+	do(0, "snapshot restore DIR/repo/@5 --plan -w json", `"unknownLeaseKeys": ?null`)
+	do(0, "snapshot restore DIR/repo/@5 --plan --identity DIR/id", "-token.*2 keys with 1 lease")
+	do(1, "snapshot restore DIR/repo/@5 --data-dir DIR/new", "--identity")
+	do(0, "snapshot save DIR/file.age"+encrypt, "")
+	do(1, "snapshot restore DIR/file.age --plan --to-revision 99", "contains revisions 1 to 10")
+}
+
+func TestAnIntactArchiveRaisesNoDoubts(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for range 2 {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/ --once", "")
+	}
+	do(0, "db info DIR/@end", "proven")
+	do(0, "put a 2", "")
+	do(0, "snapshot save DIR/", "")
+	if out := do(0, "snapshot verify DIR/ --chain", "OK"); strings.Contains(out, "GAP") {
+		t.Errorf("the log has only not reached the new backup yet:\n%s", out)
+	}
+}
+
+// After a cluster was replaced, the same revision means another change in its old log.
+func TestAHistorySkipsTheLogOfAnotherHistory(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 1})
+	do := lineChecker(t, t.TempDir(), servers.Endpoints()[0])
+	const key = "/registry/configmaps/shop/app"
+	write := func() {
+		if _, err := etcdtest.Client(t, servers.Endpoints()...).Put(t.Context(), key, configMap); err != nil {
+			t.Fatal(err)
+		}
+		do(0, "snapshot archive DIR/ --once", "")
+	}
+	write()
+	write()
+	do(0, "del --yes "+key, "") // revision 8
+	write()
+	histories := []string{"db history DIR/ " + key, "db history DIR/ /registry/ --prefix", "kube history configmap app -n shop --from DIR/ --etcd-prefix /registry"}
+	deletion := regexp.MustCompile(`\n *8 `)
+	for _, line := range histories {
+		do(0, line, deletion.String())
+	}
+	servers.Members[0].Kill()
+	if err := os.RemoveAll(servers.Members[0].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	servers.Members[0].Start()
+	write()
+	write()
+	for _, line := range histories {
+		if out := do(0, line, ""); deletion.MatchString(out) {
+			t.Errorf("%s shows a deletion of the old history:\n%s", line, out)
+		}
+	}
+}
