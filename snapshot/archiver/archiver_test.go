@@ -252,7 +252,11 @@ func TestAStandbySurvivesACompaction(t *testing.T) {
 	r.awaitLog()
 	standby := r.Options
 	ended := make(chan error, 1)
-	go func() { ended <- archiver.Run(t.Context(), standby) }()
+	go func() {
+		defer close(ended)
+		ended <- archiver.Run(t.Context(), standby)
+	}()
+	t.Cleanup(func() { fail(t, <-ended) }) // it stores its last segment before the repository is removed
 	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.reported("on standby") })
 	end := r.write(10)
 	r.awaitArchived(end)
