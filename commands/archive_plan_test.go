@@ -49,7 +49,7 @@ func TestAPlanNeedsNoIdentity(t *testing.T) {
 	moment := time.Now().UTC().Format(time.RFC3339Nano)
 	archive()
 
-	if out := do(0, "snapshot restore DIR/repo/@end --plan", "add --identity FILE.*auto --to-revision 9.*cannot check"); strings.Contains(out, "-token") {
+	if out := do(0, "snapshot restore DIR/repo/@end --plan", "add --identity FILE.*auto.*--to-revision 9.*cannot check"); strings.Contains(out, "-token") {
 		t.Errorf("the plan cannot know the token:\n%s", out)
 	}
 	do(0, "snapshot restore DIR/repo/ --plan --to-time "+moment, "--to-revision 7.*may find a later revision")

@@ -18,6 +18,8 @@ func argumentCompleter(command string) completer {
 		return offerInOrder(offerWords("get-contexts\tSame as contexts"))
 	case "config use-context", "config set-context", "config delete-context", "config rename-context":
 		return offerInOrder(offerContexts)
+	case "config set-repository":
+		return offerInOrder(offerNothing, offerFolders)
 	case "config validate", "hashkv", "kube decode", "snapshot status":
 		return offerInOrder(offerFiles)
 	case "playground":
@@ -84,6 +86,9 @@ func liveArgumentCompleter(command string) completer {
 
 // flagCompleter returns the completer for the value of a flag, or nil.
 func flagCompleter(command, flag string) completer {
+	if command == "config set-repository" && flag == "unset" {
+		return offerList(offerWords(config.RepositorySettings()...))
+	}
 	switch command + " --" + flag {
 	case "alarm recover --data-dir", "defrag-all --data-dir":
 		return offerMemberValue(offerFolderNames)

@@ -17,7 +17,7 @@ import (
 
 func newConfigCmd(a *app.App) *cobra.Command {
 	return a.Group("config", "Manage contexts, and show and check the configuration",
-		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
+		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a), newConfigSetRepositoryCmd(a),
 		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))
 }
 

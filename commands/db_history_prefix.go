@@ -47,6 +47,9 @@ func runPrefixHistory(ctx context.Context, r *historyReader, source string, filt
 
 // readTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
 func (r *historyReader) readTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
+	if source, err = r.expandID(ctx, r.app, source); err != nil {
+		return nil, 0, unreachable(err)
+	}
 	place := repository.ParsePlace(source)
 	if kind, err := r.kind(source); place.Name != "" || liveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != backupSource {
 		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the log of changes")

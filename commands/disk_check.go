@@ -198,3 +198,6 @@ func (b *byteSize) Set(s string) error {
 	*b = byteSize(n)
 	return nil
 }
+
+// Exact returns the size without rounding, for the configuration file.
+func (b *byteSize) Exact() string { return fmt.Sprint(int64(*b)) }

@@ -150,8 +150,8 @@ func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, s
 	if kind, err := o.kind(source); source == "" || place.Name != "" || err != nil || kind != backupSource {
 		return ""
 	}
-	repo, _, err := o.place(ctx, a, source, &place.Cluster)
-	if err != nil {
+	repo, named, err := o.place(ctx, a, source, &place.Cluster)
+	if err != nil || named != "" {
 		return ""
 	}
 	all, err := repository.List(ctx, repo, place.Cluster)

@@ -128,6 +128,9 @@ func (r *historyReader) readAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.from, err = r.expandID(ctx, r.app, r.from); err != nil {
+		return unreachable(err)
+	}
 	place := repository.ParsePlace(r.from)
 	if r.from != "" && place.Name == "" && !moment.IsSet() {
 		if kind, err := r.kind(r.from); err == nil && kind == backupSource {

@@ -67,9 +67,19 @@ func (f *repoFlags) bindIdentity() {
 
 // bindEncryption defines the flag for the recipients of encrypted backups.
 func (f *repoFlags) bindEncryption() {
-	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient to encrypt the backup for, or a file with recipients; may be repeated")
+	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from age-keygen) to encrypt the backup for, or a file with recipients; may be repeated")
 	config.Env(f.set, "encrypt-to")
 	config.Filled(f.set, "encrypt-to")
+}
+
+// bindSettings defines the flags for all settings of a configured repository.
+func (f *repoFlags) bindSettings(cmd *cobra.Command) {
+	f.bindS3(cmd, "")
+	f.bindIdentity()
+	f.bindEncryption()
+	f.bindTrust()
+	f.bindSigning()
+	f.keep.bind(cmd.Flags())
 }
 
 // checkRepositories validates the settings of all configured repositories. Other
@@ -77,13 +87,7 @@ func (f *repoFlags) bindEncryption() {
 func checkRepositories(file *config.File) error {
 	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
 		var f repoFlags
-		cmd := &cobra.Command{}
-		f.bindS3(cmd, "")
-		f.bindIdentity()
-		f.bindEncryption()
-		f.bindTrust()
-		f.bindSigning()
-		f.keep.bind(cmd.Flags())
+		f.bindSettings(&cobra.Command{})
 		settings := file.Repositories[name].Settings
 		for _, flag := range slices.Sorted(maps.Keys(settings)) {
 			if err := config.FillFrom(f.set, flag, settings[flag]); err != nil {
@@ -118,7 +122,8 @@ func (f *repoFlags) locate(a *app.App, location, prefix string) (string, error) 
 	repository, ok := a.Global.File.Repositories[name]
 	if !ok {
 		names := slices.Sorted(maps.Keys(a.Global.File.Repositories))
-		return "", cli.Usage(hint.With(fmt.Errorf("repository @%s is not in the configuration file", name), "%s", config.Known("repositories", names, name)))
+		return "", cli.Usage(hint.With(fmt.Errorf("repository @%s is not in the configuration file", name), "%s",
+			unknownRepositoryHint(a, names, name)))
 	}
 	for _, flag := range slices.Sorted(maps.Keys(repository.Settings)) {
 		if err := config.FillFrom(f.set, prefix+flag, repository.Settings[flag]); err != nil {
@@ -217,6 +222,9 @@ func (f *repoFlags) place(ctx context.Context, a *app.App, location string, clus
 	if err != nil {
 		return nil, "", err
 	}
+	if location, err = f.expandID(ctx, a, location); err != nil {
+		return nil, "", err
+	}
 	p := repository.ParsePlace(location)
 	if p.Cluster == "" {
 		repo, err = f.existing(ctx, a, p.Repository)
@@ -236,11 +244,25 @@ func (f *repoFlags) place(ctx context.Context, a *app.App, location string, clus
 	return repo, p.Name, err
 }
 
+// expandID replaces the short ID in REPO/ID by the name of the backup. It returns any other source as it is.
+func (f *repoFlags) expandID(ctx context.Context, a *app.App, source string) (string, error) {
+	parent, id := filepath.Split(source)
+	if parent == "" || parent == "s3://" || !repository.IsShortID(id) {
+		return source, nil
+	}
+	location, err := f.locate(a, source, "")
+	if err != nil {
+		return "", err
+	}
+	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.open(ctx, a, location) })
+	return parent + cmp.Or(name, id), err
+}
+
 // places is place for a command that considers all backups of a repository or a cluster.
 func (f *repoFlags) places(ctx context.Context, a *app.App, location string, cluster *string) (store.Store, error) {
 	repo, name, err := f.place(ctx, a, location, cluster)
 	if err == nil && name != "" && name != "latest" { // latest is the newest of all
-		all := strings.TrimSuffix(location, name)
+		all, _ := filepath.Split(location)
 		err = cli.Usage(hint.With(fmt.Errorf("%s names one backup, but this command considers all", location), "name the repository, or the cluster:\n%s%s", hint.Indent, hint.ShellLine(all)))
 	}
 	return repo, err
@@ -250,6 +272,9 @@ func (f *repoFlags) places(ctx context.Context, a *app.App, location string, clu
 func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, opts repository.OpenOptions) (*repository.Opened, error) {
 	location, err := f.locate(a, source, "")
 	if err != nil {
+		return nil, err
+	}
+	if location, err = f.expandID(ctx, a, location); err != nil {
 		return nil, err
 	}
 	if opts.Identities, err = f.identities(a); err != nil {
@@ -309,6 +334,8 @@ func isIdentity(value string) bool {
 	return strings.HasPrefix(strings.ToUpper(value), "AGE-SECRET-KEY-")
 }
 
+const createAgeKey = "to create a key and print its recipient, install age (https://age-encryption.org) and run:\n  age-keygen -o key.txt"
+
 // recipients parses the values of --encrypt-to: recipients, or files with recipients.
 func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
 	var all []age.Recipient
@@ -320,12 +347,12 @@ func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
 		if !strings.HasPrefix(value, "age1") {
 			var err error
 			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
-				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients"))
+				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
 			}
 		}
 		some, err := repository.ParseRecipients(raw)
 		if err != nil {
-			return nil, cli.Usage(fmt.Errorf("--encrypt-to: %w", err))
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
 		}
 		all = append(all, some...)
 	}

@@ -51,7 +51,7 @@ func TestAPlanMeansTheSameEverywhere(t *testing.T) {
 			target := filepath.Join(t.TempDir(), "d")
 			code, out, errs := kit(t, append([]string{"snapshot", "restore", tc.source, "--plan", "--data-dir", target}, flags...)...)
 			out = strings.ReplaceAll(out, " \\\n  ", " ")
-			lines := regexp.MustCompile(`^# first stop etcd; .*\n\n# on default\netcdkit snapshot restore (` + tc.want + `) .* --bump-revision 1000000000 --mark-compacted ` +
+			lines := regexp.MustCompile(`^# first stop etcd; .*\n\n# on m1\netcdkit snapshot restore (` + tc.want + `) .* --bump-revision 1000000000 --mark-compacted ` +
 				`--move-aside --identity=` + regexp.QuoteMeta(key) + ` --s3-region=here\n# then start etcd\netcd `)
 			if code != 0 || !lines.MatchString(out) {
 				t.Fatalf("exit code %d, want commands like %s:\n%s%s", code, lines, out, errs)

@@ -31,6 +31,8 @@ first, with the state of each (good, without quorum, damaged or incomplete) and
 its newest verification. If REPO has a log of changes, its windows follow: spans
 of time in which snapshot restore --to-time can restore every second.
 
+The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME.
+
 Exit codes: 0 listed; 1 REPO, or a backup in it, could not be read; 2 wrong
 usage or configuration.`,
 		Example: "  etcdkit snapshot list s3://backups/prod/\n  etcdkit snapshot list @main -w json | jq -r '.backups[-1].name'",
@@ -96,18 +98,33 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 				return
 			}
 			header, rows := listTable(all, now)
-			output.Columns(w, header, rows, optionalInList()...)
+			if output.IsScreen(w) { // a pipe has room for the name
+				header, rows = withShortIDs(header, rows)
+			}
+			output.Columns(w, header, rows, optionalInList(all)...)
 			writeWindows(w, found.Windows, now)
 		},
 		After:    func(w io.Writer) { writeWindows(w, found.Windows, now) },
-		Optional: optionalInList(),
-		Table:    func() ([]string, [][]string) { return listTable(all, now) },
+		Optional: optionalInList(all),
+		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
 	}
 }
 
-// optionalInList returns the columns that a narrow terminal omits. The time of a backup is
-// also in its name, and its age remains.
-func optionalInList() []string { return []string{"stored", "revision", "created", "size", "cluster"} }
+// optionalInList returns the columns that a narrow terminal omits. The short ID replaces the name.
+func optionalInList(all []*repository.Backup) []string {
+	if len(repository.Clusters(all)) == 1 {
+		return []string{"name", "cluster", "stored", "size", "created", "revision"}
+	}
+	return []string{"name", "stored", "size", "created", "revision", "cluster"}
+}
+
+// withShortIDs adds a first column to a table that begins with the names of backups.
+func withShortIDs(header []string, rows [][]string) ([]string, [][]string) {
+	for i, row := range rows {
+		rows[i] = slices.Insert(row, 0, repository.ShortID(row[0]))
+	}
+	return slices.Insert(header, 0, "id"), rows
+}
 
 // writeWindows describes what can be restored from the logs, and how.
 func writeWindows(w io.Writer, windows []archive.Window, now time.Time) {

@@ -6,13 +6,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -117,6 +120,36 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, args []s
 	if err != nil {
 		return repository.AdviseCluster(err, args[0])
 	}
+	results, err := verifyEach(ctx, repo, chosen, opts)
+	meter.Done()
+	verdict := reportVerified(a, results)
+	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
+		verdict = f.adviseFallback(ctx, repo, args[0], chosen[0], len(names) == 0, verdict)
+	}
+	return errors.Join(err, verdict)
+}
+
+// adviseFallback adds to the verdict on one damaged backup that the others were not checked, and which one to check next.
+func (f *verifyFlags) adviseFallback(ctx context.Context, repo store.Store, source string, damaged *repository.Backup, latest bool, verdict error) error {
+	c := repository.Choice{Cluster: damaged.ClusterID, Name: "latest", OlderOK: true, Damaged: []string{damaged.Name}}
+	if latest {
+		verdict = fmt.Errorf("%w; only the latest backup was checked", verdict)
+	}
+	next, _, err := repository.Choose(ctx, repo, c)
+	if err != nil {
+		return hint.With(verdict, "found no good backup to fall back on; save a new backup now")
+	}
+	if parent, last := filepath.Split(source); last == repository.ShortID(damaged.Name) {
+		source = parent
+	}
+	args := []string{"etcdkit", "snapshot", "verify", repository.ParsePlace(source).Repository, repository.ShortID(next.Name)}
+	args = append(args, utl.AccessFlags(f.set)...)
+	return hint.With(verdict, "save a new backup. The fallback is %s (%s, revision %s); verify it, or all backups with --all:%s",
+		repository.ShortID(next.Name), output.Time(next.CreatedAt), revisions(&next.Manifest), hint.Command(args...))
+}
+
+// verifyEach verifies backups, and continues after one has failed.
+func verifyEach(ctx context.Context, repo store.Store, chosen []*repository.Backup, opts verify.Options) ([]*repository.Verification, error) {
 	results := []*repository.Verification{}
 	var errs []error
 	for _, b := range chosen {
@@ -129,8 +162,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, args []s
 			break // the other backups would fail, too
 		}
 	}
-	meter.Done()
-	return errors.Join(append(errs, reportVerified(a, results))...)
+	return results, errors.Join(errs...)
 }
 
 func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error) {
@@ -218,6 +250,8 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 	}
 	err := a.Print(verifyResult(results))
 	switch {
+	case bad == 1 && len(results) == 1:
+		return errors.Join(err, cli.Verdict(errors.New("the backup is damaged")))
 	case bad > 0:
 		return errors.Join(err, cli.Verdict(fmt.Errorf("%d of %s damaged", bad, output.Count(len(results), "backup"))))
 	case unknown > 0:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -24,6 +25,7 @@ type keeper struct {
 	cleaned  []retention.Leftover
 	listing  *repository.Listing       // before the save, nil if the listing failed
 	logs     map[string][]store.Object // by cluster, listed before the snapshot and never again
+	clusters []string                  // that had backups before the snapshot
 	earlier  earlier
 	again    bool // clean up again after the save: the last request of a recently killed run may still take effect
 }
@@ -50,6 +52,17 @@ func (k *keeper) clean(ctx context.Context) error {
 }
 
 func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) }
+
+// warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
+// They cannot follow the new cluster: its content does not tell a successor from a clone.
+func (k *keeper) warnNewCluster(id string) {
+	if len(k.clusters) == 0 || slices.Contains(k.clusters, id) {
+		return
+	}
+	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s, and the repository also has backups of %s. "+
+		"From now on, snapshot age and snapshot verify exit 4 unless they name a cluster. "+
+		"If this cluster replaces the old one, add this flag to scheduled checks:\n  --cluster-id %s", id, strings.Join(k.clusters, ", "), id))
+}
 
 func (k *keeper) sink(ctx context.Context) sink {
 	s := sink{put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {

@@ -140,7 +140,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		return nil, fmt.Errorf("save snapshot: %w", err)
 	}
 	if k.listing != nil {
-		k.logs = k.listing.Logs
+		k.logs, k.clusters = k.listing.Logs, k.listing.Clusters()
 	}
 	saved, err := src.capture(ctx, opts, k.run.ID, k.sink(ctx))
 	if saved == nil {
@@ -158,7 +158,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	case saved.Unchanged:
 		err = errors.Join(k.extendLock(ctx, saved.Manifest), k.recordSeen(ctx, saved.Manifest))
 	default:
-		err = k.finish(ctx, saved)
+		if err = k.finish(ctx, saved); err == nil {
+			k.warnNewCluster(saved.Manifest.ClusterID)
+		}
 	}
 	if err != nil {
 		k.run.Abandon()

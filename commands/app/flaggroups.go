@@ -42,6 +42,11 @@ func flagGroups(path string) []flagGroup {
 			{"Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until"},
 			{"If the repository fails", "spool spool-size"},
 		}
+	case "config set-repository":
+		return []flagGroup{
+			{"Which backups to keep", "keep-last keep-hourly keep-daily keep-weekly keep-monthly keep-yearly keep-within max-size keep-by-member"},
+			{"Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"},
+		}
 	case "snapshot prune":
 		return []flagGroup{
 			{"Which backups to keep", rules},

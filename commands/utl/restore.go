@@ -57,7 +57,7 @@ it can be restored; snapshot list shows them. Each member must be restored to th
 compaction; db info prints that revision.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: the data directory
-is not empty, or in use.`
+is not empty or in use, or you answered no.`
 
 const (
 	defaultName    = "default"
@@ -73,6 +73,7 @@ type restoreOptions struct {
 	bumpText, owner string
 	sourceWALDir    string
 	moveAside, plan bool
+	noMembers       bool // no flag gives peer URLs
 	point           restorePoint
 	access          []string // the given flags for access to SOURCE
 	given           []string // the given flags of the command that also apply to another backup
@@ -87,8 +88,11 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 		Short:       "Restores an etcd member snapshot to an etcd directory",
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
-		o.access = givenFlags(cmd.Flags(), isAccess)
-		o.given = givenFlags(cmd.LocalNonPersistentFlags(), func(flag string) bool { return flag != "older-ok" })
+		o.access = AccessFlags(cmd.Flags())
+		o.given = givenFlags(cmd.Flags(), func(flag string) bool {
+			return flag != "older-ok" && (isAccess(flag) || flag == "write-out" || cmd.LocalNonPersistentFlags().Lookup(flag) != nil)
+		})
+		o.noMembers = o.cluster == "" && o.peers == ""
 		if err := t.refuseEmpty(cmd.Flags()); err != nil {
 			return err
 		}
@@ -108,6 +112,10 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	}
 	cmd.Use = "restore SOURCE [--data-dir DIR]"
 	return t.native(cmd, restoreHelp, `  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd
+  etcdkit snapshot restore s3://backups/prod/latest --data-dir /var/lib/etcd
+  etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
+  etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
+  etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --plan \
     --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`, cobra.ExactArgs(1))
 }
@@ -131,7 +139,7 @@ func (o *restoreOptions) bindUpstream(fs *pflag.FlagSet) {
 }
 
 func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
-	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default only this member)")
+	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default only this member; with --plan, the voters in SOURCE)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
@@ -165,6 +173,10 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 		src.notes = slices.DeleteFunc(src.notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.notes...)
 		err = restoreFrom(ctx, t, o, opts, src, args[0])
+		if err == nil {
+			src.later.warn(t, o)
+			return nil
+		}
 		if !src.olderOK || !verify.IsDamage(err) {
 			return src.adviseOlder(err, o.given)
 		}
@@ -175,6 +187,9 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 // restoreFrom restores an opened source, or prints the plan for it, and closes it. arg is SOURCE as it was given.
 func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Options, src *restoreSource, arg string) error {
 	if err := o.point.resolve(&opts, src); err != nil {
+		return errors.Join(err, src.close())
+	}
+	if err := src.later.confirm(t, o); err != nil {
 		return errors.Join(err, src.close())
 	}
 	opts.Accept = src.accept(opts.Accept)
@@ -208,7 +223,9 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 		source := strings.Join(append([]string{src.pinned}, o.point.args()...), " ")
 		t.Note("restore the other members from %s, so that all members get the same data", source)
 	}
-	return t.print(restored(r, startHere(opts), src.newPlace(r)))
+	start := startHere(opts)
+	start.ClientURLs = storedClientURLs(&r.Report.State, start.PeerURLs)
+	return t.print(restored(r, start, src.newPlace(r)))
 }
 
 func (t *tree) warn(warnings []string) {
@@ -264,7 +281,7 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 	}
 	if o.dataDir == "" {
 		o.dataDir = o.name + ".etcd"
-		t.Note("--data-dir is not set, so the data directory is %s in the current folder", o.dataDir)
+		t.Note("--data-dir is not set, so the data directory is %s in the current folder", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
 	}
 	opts := o.common(t)
 	bump, err := o.parseBump()

@@ -24,6 +24,7 @@ import (
 // showPlan prints the commands that restore all members, with the same token and
 // revision.
 func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Options, src *restoreSource) error {
+	opts.PlanState = true
 	facts, err := restore.Plan(ctx, src.Source, opts)
 	unread := src.withoutIdentity && errors.Is(err, codec.ErrNoIdentity)
 	if unread {
@@ -38,9 +39,11 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	}
 	files := filesOnNodes(t, o, src)
 	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
+	opts.InitialCluster = plannedCluster(t, o, facts.State)
 	var plan []planStep
 	for _, m := range restore.Members(opts) {
 		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source)
+		start.ClientURLs = storedClientURLs(facts.State, m.PeerURLs)
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
 	fields := map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
@@ -67,13 +70,13 @@ func printPlan(w io.Writer, plan []planStep, files []string) {
 	if len(plan) == 1 {
 		fmt.Fprint(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n\n")
 	} else {
-		fmt.Fprint(w, "# first stop etcd on all nodes; each restore keeps the old data as member.old-TIME\n\n")
+		fmt.Fprint(w, "# first stop etcd on all nodes; each restore keeps old data as member.old-TIME\n\n")
 		if len(files) > 0 {
 			fmt.Fprintf(w, "# then copy to the same path on each node:\n#   %s\n\n", strings.Join(files, "\n#   "))
 		}
 	}
 	for _, s := range plan {
-		fmt.Fprintf(w, "# on %s\n%s\n# then start etcd%s\n%s\n\n", s.Member, strings.Join(s.restore, " \\\n  "), etcd.AddTLS(s.start.PeerURLs), s.start)
+		fmt.Fprintf(w, "# on %s\n%s\n# then start etcd%s\n%s\n\n", s.Member, strings.Join(s.restore, " \\\n  "), s.start.Advice(), s.start)
 	}
 }
 
@@ -139,7 +142,10 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	default:
 		args = append(args, "--bump-revision", "none")
 	}
-	lines = append(lines, hint.ShellLine(append(args, o.point.args()...)...))
+	lines = append(lines, hint.ShellLine(args...))
+	if point := o.point.args(); len(point) > 0 {
+		lines = append(lines, hint.ShellLine(point...))
+	}
 	if o.walDir != "" {
 		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts.Name, m.Name)))
 	}
@@ -165,11 +171,18 @@ func isAccess(flag string) bool {
 	return slices.Contains([]string{"identity", "trust", "config", "timeout"}, flag) || strings.HasPrefix(flag, "s3-")
 }
 
+// AccessFlags returns the given flags that another command needs to open the same repository.
+func AccessFlags(fs *pflag.FlagSet) []string { return givenFlags(fs, isAccess) }
+
 // givenFlags returns the given flags for which wanted returns true, to repeat them in a command. It omits a proxy URL
 // with a password.
 func givenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if !f.Changed || !wanted(f.Name) {
+			return
+		}
+		if f.Value.Type() == "bool" && f.Value.String() == "true" {
+			args = append(args, "--"+f.Name)
 			return
 		}
 		values := []string{f.Value.String()}

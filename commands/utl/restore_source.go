@@ -31,8 +31,9 @@ type restoreSource struct {
 	manifest *repository.Manifest // nil if there is no manifest
 	plain    bool                 // the source is a plain snapshot file, not yet compared with the manifest
 	signing  repository.Signing
-	warnings []string // found while the source was read
-	revision int64    // that Options.ToRevision must have, 0 if the newest one is restored
+	warnings []string      // found while the source was read
+	revision int64         // that Options.ToRevision must have, 0 if the newest one is restored
+	later    *laterChanges // nil if nothing is left out
 
 	repository string // that contains the backup, "" if SOURCE is not a backup in a repository
 	stored     string // the backup, without @NAME of a configured repository
@@ -193,13 +194,10 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 	if err != nil {
 		return nil, err
 	}
-	if end, ok := o.LaterChanges(ctx); ok {
-		o.Notes = append(o.Notes, fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to revision %d (%s); to restore that state, use:%s",
-			o.Manifest.LatestRevision(), end.Revision, output.Time(end.To), hint.Command("etcdkit", "snapshot", "restore", o.Repository(name)+o.Manifest.ClusterID+"/@end")))
-	}
 	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, AuthRevision: o.AuthRevision}
 	return &restoreSource{
 		Source: src, close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision,
+		later:      findLaterChanges(ctx, o, name),
 		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil
 }

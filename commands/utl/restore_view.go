@@ -128,7 +128,7 @@ func (v restoredView) simple(w io.Writer) {
 		row("version", "starts with etcd %s; for an older version, first run:%s", strings.Join(v.BootsIn, " and "),
 			hint.Command("etcdkit", "migrate", "--data-dir", v.start.DataDir, "--target-version", "X.Y"))
 	}
-	row("next", "start etcd%s; --initial-cluster-state existing prevents an empty start if the data directory is wrong:\n\n  %s", etcd.AddTLS(v.start.PeerURLs),
+	row("next", "start etcd%s; --initial-cluster-state existing prevents an empty start if the data directory is wrong:\n\n  %s", v.start.Advice(),
 		strings.ReplaceAll(v.start.String(), "\n", "\n  "))
 	if v.backups != "" {
 		row("backups", "this cluster has a new ID. Save its backups to a new folder or bucket prefix. If you keep the old one, name the cluster in checks:%s",

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// An Edit changes the contexts of a configuration file. It rewrites only the lines that
+// An Edit changes the contexts and repositories of a configuration file. It rewrites only the lines that
 // change, so the comments and the layout of the others stay.
 type Edit struct {
 	File *File // what the edited text must mean
@@ -49,14 +49,8 @@ func (e *Edit) Set(name string, changes Context) error {
 		e.File.Contexts[name] = settings
 	}
 	for _, key := range ContextSettings() {
-		switch s, ok := changes[key]; {
-		case !ok, sameSetting(s, settings[key]):
-		case s.Values == nil:
-			delete(settings, key)
-			e.doc.change(change{}, "contexts", name, key)
-		default:
-			settings[key] = s
-			e.doc.change(change{value: s.node()}, "contexts", name, key)
+		if s, ok := changes[key]; ok {
+			e.setSetting(settings, key, s, "contexts", name, key)
 		}
 	}
 	if !settings.namesCluster() {
@@ -66,6 +60,19 @@ func (e *Edit) Set(name string, changes Context) error {
 		return fmt.Errorf("context %s: --cert and --key must be set together", name)
 	}
 	return nil
+}
+
+// setSetting changes a setting both in settings and at its path in the text.
+func (e *Edit) setSetting(settings map[string]FileSetting, key string, s FileSetting, path ...string) {
+	switch {
+	case sameSetting(s, settings[key]):
+	case s.Values == nil:
+		delete(settings, key)
+		e.doc.change(change{}, path...)
+	default:
+		settings[key] = s
+		e.doc.change(change{value: s.node()}, path...)
+	}
 }
 
 // Delete removes a context. If it was selected, no context is selected afterwards.

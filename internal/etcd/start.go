@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -14,6 +15,7 @@ type Start struct {
 	WALDir         string // "" if the log is inside DataDir
 	InitialCluster string
 	PeerURLs       []string
+	ClientURLs     []string // nil if they are unknown
 }
 
 // AddTLS ends an instruction to start a member with these peer URLs. The command lacks the
@@ -25,14 +27,23 @@ func AddTLS(peerURLs []string) string {
 	return ", and add its TLS flags"
 }
 
+// Advice ends an instruction to run the command with what the user must add or check.
+func (s Start) Advice() string {
+	advice := AddTLS(slices.Concat(s.PeerURLs, s.ClientURLs))
+	if len(s.ClientURLs) == 0 {
+		advice += " (the client URLs are a guess)"
+	}
+	return advice
+}
+
 // Line returns the command on one line.
 func (s Start) Line() string { return strings.Join(s.parts(), " ") }
 
 // String returns the command for people, with a line for each flag.
 func (s Start) String() string { return strings.Join(s.parts(), " \\\n  ") }
 
-// parts returns the command and its flags. The client URLs are guessed from the peer URLs,
-// because nothing else contains them. The state "existing" keeps etcd from starting a new,
+// parts returns the command and its flags. Unknown client URLs are guessed from the peer URLs.
+// The state "existing" keeps etcd from starting a new,
 // empty cluster if the data directory is mistyped.
 func (s Start) parts() []string {
 	var listenPeers, listenClients, clients []string
@@ -40,7 +51,15 @@ func (s Start) parts() []string {
 		listenPeers = append(listenPeers, ListenURL(u))
 		if parsed, err := url.Parse(u); err == nil {
 			client := parsed.Scheme + "://" + strings.TrimSuffix(parsed.Host, ":"+parsed.Port()) + ":2379"
-			clients, listenClients = append(clients, client), append(listenClients, ListenURL(client))
+			clients = append(clients, client)
+		}
+	}
+	if len(s.ClientURLs) > 0 {
+		clients = s.ClientURLs
+	}
+	for _, u := range clients {
+		if listen := ListenURL(u); !slices.Contains(listenClients, listen) {
+			listenClients = append(listenClients, listen)
 		}
 	}
 	parts := []string{hint.ShellLine("etcd", "--name", s.Name), hint.ShellLine("--data-dir", s.DataDir)}

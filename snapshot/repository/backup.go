@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -229,8 +228,7 @@ func Choose(ctx context.Context, repo store.Store, c Choice) (*Backup, []*Backup
 // Choose returns the selected backup, and all backups that it read to find it, oldest first.
 func (l *Listing) Choose(ctx context.Context, c Choice) (*Backup, []*Backup, error) {
 	if !isLatest(c.Name) {
-		base, _, _ := strings.Cut(c.Name, ".")
-		named := slices.DeleteFunc(slices.Clone(l.Manifests), func(o Object) bool { return o.Base != base })
+		named := slices.DeleteFunc(slices.Clone(l.Manifests), func(o Object) bool { return !isCalled(o.Base, c.Name) })
 		all, err := l.Read(ctx, named)
 		if err != nil {
 			return nil, nil, err
@@ -284,19 +282,13 @@ func nameWithoutQuorum(all []*Backup, err error) error {
 	return hint.With(fmt.Errorf("%w; %s was taken from a member without quorum and may be old", err, old.Name), "to use it, add --any-quorum")
 }
 
-// Find returns the backup called name, with or without its extension, or the latest.
+// Find returns the backup called name, with or without its extension, the one with that short ID, or the latest.
 func Find(all []*Backup, name string, anyQuorum bool) (*Backup, error) {
 	if isLatest(name) {
 		b, err := Latest(all, anyQuorum)
 		return b, nameWithoutQuorum(all, err)
 	}
-	base, _, _ := strings.Cut(name, ".")
-	for _, b := range all {
-		if b.Name == base {
-			return b, nil
-		}
-	}
-	return nil, hint.With(fmt.Errorf("find backup %s: %w", name, ErrNoBackup), "list the names:\n  etcdkit snapshot list REPO")
+	return findNamed(all, name)
 }
 
 func unreadable(all []*Backup) (some []*Backup) {

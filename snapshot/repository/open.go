@@ -72,6 +72,9 @@ func (o *Opened) Repository(source string) string {
 	if o.backup == nil {
 		return ""
 	}
+	if parent, last := filepath.Split(source); parent != "" && last == ShortID(o.backup.Name) {
+		source = parent
+	}
 	location, _, _ := splitSource(source)
 	return cmp.Or(o.location, location)
 }

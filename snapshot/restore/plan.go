@@ -56,6 +56,8 @@ type Facts struct {
 	Bump        Bump
 	UnknownTTLs       // zero if a write-ahead log must be applied
 	OldUsers    int64 // that of Rewound, or 0 if a write-ahead log must be applied
+	// State is nil without Options.PlanState, or if it could not be read.
+	State *mvccdb.State
 }
 
 // Plan reads a source to its end and returns the values that a restore of it
@@ -88,6 +90,9 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 		}
 	}
 	f.UnknownTTLs, f.OldUsers = c.unknownTTLs, c.oldUsers
+	if opts.PlanState && src.At != nil {
+		f.State = planState(ctx, src, c.FileSize)
+	}
 	if f.Token == "" {
 		f.Token = c.Token()
 	}
@@ -150,7 +155,7 @@ type planCopy struct{ *scratch.File }
 // newPlanCopy creates a copy if the plan must read the database, and src is a
 // stream.
 func (f Facts) newPlanCopy(src Source, opts Options) planCopy {
-	if !f.Bump.Auto && opts.ToRevision == 0 || src.At != nil {
+	if !f.Bump.Auto && opts.ToRevision == 0 && !opts.PlanState || src.At != nil {
 		return planCopy{}
 	}
 	if _, lacks := freespace.Lacks(os.TempDir(), uint64(max(src.Size, 0))); lacks {
@@ -192,4 +197,17 @@ func planBump(ctx context.Context, src Source, size int64) (Bump, error) {
 		return Bump{}, err
 	}
 	return Bump{By: r.BumpedBy, Compacted: r.Compacted}, nil
+}
+
+// planState returns the state of a source, or nil: a plan also works without it.
+func planState(ctx context.Context, src Source, size int64) *mvccdb.State {
+	db, err := mvccdb.Open(src.At, size)
+	if err != nil {
+		return nil
+	}
+	state, err := db.State(ctx)
+	if err != nil || len(state.Damage) > 0 {
+		return nil
+	}
+	return state
 }

@@ -62,6 +62,9 @@ type Bump struct {
 
 // Options describes the member that a restore creates.
 type Options struct {
+	// PlanState makes Plan return the state of the source, with its members.
+	PlanState bool
+
 	DataDir string
 	WALDir  string // "" selects member/wal in DataDir
 

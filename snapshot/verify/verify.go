@@ -265,9 +265,10 @@ func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*strea
 func (v verifier) checkStored(m *repository.Manifest, stored *stream.Counted, took time.Duration) {
 	switch {
 	case m == nil:
-	case stored.N != m.StoredBytes || stored.Sum() != m.StoredSHA256:
-		v.add("stored", repository.ResultBad, fmt.Sprintf("the stored data has %d bytes and the SHA-256 %s, but the manifest says %d bytes and %s",
-			stored.N, stored.Sum(), m.StoredBytes, m.StoredSHA256), took)
+	case stored.N != m.StoredBytes:
+		v.add("stored", repository.ResultBad, fmt.Sprintf("the stored data has %d bytes, but the manifest says %d", stored.N, m.StoredBytes), took)
+	case stored.Sum() != m.StoredSHA256:
+		v.add("stored", repository.ResultBad, fmt.Sprintf("the data has changed since it was saved: its SHA-256 begins with %.8s, but the manifest says %.8s", stored.Sum(), m.StoredSHA256), took)
 	default:
 		v.Level = repository.LevelStored
 		v.add("stored", repository.ResultOK, fmt.Sprintf("%s, SHA-256 matches the manifest", output.Bytes(stored.N)), took)

@@ -1,0 +1,118 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+const setRepositoryHelp = `Stores a folder or s3://BUCKET/PREFIX/ under a name, with the flags that you
+give. Other commands then accept @NAME. An existing repository keeps its other
+settings. Paths are made absolute. Secret keys and passwords are never stored.
+With --keep-* rules, each snapshot save to @NAME also deletes old backups.`
+
+func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
+	var f repoFlags
+	var unset []string
+	cmd := &cobra.Command{
+		Annotations: app.AddsContexts(),
+		Use:         "set-repository NAME URL",
+		Short:       "Add a repository for backups, or change its settings",
+		Long:        setRepositoryHelp + editExitCodes,
+		Example: "  etcdkit config set-repository main /var/backups/etcd/ --keep-daily 14\n" +
+			"  etcdkit config set-repository offsite s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com --encrypt-to age1...",
+		Args: app.Named(cobra.ExactArgs(2)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			changes, err := f.storable(a, args[1], unset)
+			if err != nil {
+				return cli.Usage(err)
+			}
+			return setRepository(ctx, a, strings.TrimPrefix(args[0], "@"), changes)
+		}),
+	}
+	f.bindSettings(&cobra.Command{})
+	for _, name := range config.RepositorySettings() {
+		cmd.Flags().AddFlag(f.set.Lookup(name))
+	}
+	cmd.Flags().StringSliceVar(&unset, "unset", nil, "settings to remove from the repository, such as keep-daily,identity")
+	return cmd
+}
+
+// storable checks a location and the typed flags, and returns them as a repository.
+func (f *repoFlags) storable(a *app.App, location string, unset []string) (r config.Repository, err error) {
+	if !store.IsS3(location) {
+		if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") || store.CheckPath(location) != nil {
+			return r, errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
+		}
+		if location, err = filepath.Abs(location); err != nil {
+			return r, err
+		}
+	} else if bucket, _, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/"); bucket == "" || strings.ContainsAny(bucket, ":@") {
+		return r, errors.New("invalid URL: want s3://BUCKET/PREFIX/, without credentials")
+	}
+	if _, err := f.recipients(a); err != nil {
+		return r, err
+	}
+	if _, err := f.identities(a); err != nil {
+		return r, err
+	}
+	if _, err := f.trusted(a); err != nil {
+		return r, err
+	}
+	if policy := f.keep.policy(); !policy.IsZero() {
+		if err := policy.Validate(); err != nil {
+			return r, err
+		}
+	}
+	r.URL = strings.TrimSuffix(location, "/") + "/"
+	r.Settings, err = config.RepositoryChanges(f.set, unset)
+	return r, err
+}
+
+func setRepository(ctx context.Context, a *app.App, name string, changes config.Repository) error {
+	_, exists := a.Global.File.Repositories[name]
+	file, changed, err := editConfig(ctx, a, func(e *config.Edit) error { return e.SetRepository(name, changes) })
+	if err != nil {
+		return err
+	}
+	action := "unchanged"
+	if changed {
+		action = map[bool]string{true: "changed", false: "created"}[exists]
+	}
+	settings := config.Context(file.Repositories[name].Settings).Shown()
+	return a.Print(output.Result{
+		JSON:    map[string]any{"file": file.Path, "repository": name, "action": action, "url": changes.URL, "settings": settings},
+		Routine: true,
+		Simple: func(w io.Writer) {
+			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, file.Path, changes.URL)
+			for _, flag := range slices.Sorted(maps.Keys(settings)) {
+				fmt.Fprintf(w, "  %s: %s\n", flag, settings[flag])
+			}
+		},
+	})
+}
+
+// unknownRepositoryHint returns the next step for a name that is not one of the known repositories.
+func unknownRepositoryHint(a *app.App, known []string, name string) string {
+	if a.Global.ConfigFile == config.NoFile {
+		return `the configuration file is set to "none": unset the variable ETCDKIT_CONFIG, or name a file with --config`
+	}
+	add := "add it, with a folder or s3://BUCKET/PREFIX/ as URL:" + configCommand(a, "set-repository", name, "URL")
+	if len(known) == 0 {
+		return add
+	}
+	return config.Known("repositories", known, name) + "\nor " + add
+}

@@ -1,0 +1,56 @@
+package commands_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+func TestAShortIDNamesOneBackup(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	save := func() (file, id string) {
+		do(0, "put a 1", "")
+		m := regexp.MustCompile(`\S+-(\w{8})\.db`).FindStringSubmatch(do(0, "snapshot save DIR/bk/", ""))
+		return m[0], m[1]
+	}
+	first, id := save()
+	latest, _ := save()
+	for _, line := range []string{"snapshot show DIR/bk/ID", "snapshot verify DIR/bk/ ID", "snapshot copy DIR/bk/ DIR/20260131/ ID", "db info DIR/bk/ID", "snapshot show DIR/20260131"} {
+		do(0, strings.ReplaceAll(line, "ID", id), id)
+	}
+	do(0, "db history DIR/bk/"+id+" a", "")
+	do(0, "snapshot restore --plan DIR/bk/"+id, regexp.QuoteMeta("restore "+strings.TrimSuffix(first, ".db")))
+	do(2, "snapshot prune --keep-last 1 DIR/bk/"+id, "names one backup")
+	do(1, "snapshot show DIR/bk/00000000", "no such backup")
+
+	data, err := os.ReadFile(latest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[len(data)/2]++
+	if err := os.WriteFile(latest, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	do(3, "snapshot verify DIR/bk/", "only the latest.*snapshot verify .*bk/ "+id)
+
+	twin := regexp.MustCompile(`\d{8}T(.*)\.db`).ReplaceAllString(first, "20200101T$1.json")
+	if err := os.WriteFile(twin, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	do(1, "snapshot restore --plan DIR/bk/"+id, "ambiguous")
+}
+
+func TestTheFirstBackupOfAnotherClusterWarns(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, first := range []string{"^$", "warning: .*--cluster-id"} {
+		do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+		do(0, "snapshot save DIR/ --quiet", first)
+		do(0, "snapshot save DIR/ --quiet", "^$")
+	}
+}

@@ -1,0 +1,68 @@
+package utl
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// laterChanges is the part of a log that a restore of the latest backup leaves out.
+type laterChanges struct {
+	summary string
+	source  string // selects the end of the log
+	bare    bool   // SOURCE does not name a backup, not even latest
+}
+
+// findLaterChanges returns nil unless source selects the latest backup, and a log continues it.
+func findLaterChanges(ctx context.Context, o *repository.Opened, source string) *laterChanges {
+	end, ok := o.LaterChanges(ctx)
+	if !ok {
+		return nil
+	}
+	return &laterChanges{
+		summary: fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to revision %d (%s)",
+			o.Manifest.LatestRevision(), end.Revision, output.Time(end.To)),
+		source: o.Repository(source) + o.Manifest.ClusterID + "/@end",
+		bare:   repository.ParsePlace(source).Name == "",
+	}
+}
+
+// confirm asks a person at a terminal who has named only the repository. Scripts are not asked.
+func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
+	if l == nil || !l.bare || o.plan || t.Global.Yes || !t.InTTY || !t.OneTTY {
+		return nil
+	}
+	t.Warn("%s", l.summary)
+	if err := t.Confirm("restore the backup without the later changes?"); err != nil {
+		return hint.With(err, "to restore the newest state, run:%s", l.command(o))
+	}
+	return nil
+}
+
+// warn follows the result, where it cannot scroll away.
+func (l *laterChanges) warn(t *tree, o restoreOptions) {
+	switch {
+	case l == nil:
+	case o.plan:
+		t.Warn("this plan does NOT restore the newest state: %s; to include these changes, run:%s", l.summary, l.command(o))
+	default:
+		if !o.moveAside { // the data directory is no longer empty
+			o.given = append(slices.Clone(o.given), "--move-aside")
+		}
+		t.Warn("this is NOT the newest state: %s; to include these changes, run this before you start etcd:%s", l.summary, l.command(o))
+	}
+}
+
+// command returns the user's command for the end of the log, which has another derived token.
+func (l *laterChanges) command(o restoreOptions) string {
+	args := append([]string{"etcdkit", "snapshot", "restore", l.source}, o.given...)
+	return hint.Command(slices.DeleteFunc(args, func(arg string) bool {
+		return strings.HasPrefix(arg, "--initial-cluster-token=") && restore.IsToken(o.token)
+	})...)
+}

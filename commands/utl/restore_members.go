@@ -1,0 +1,68 @@
+package utl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// plannedCluster returns the --initial-cluster of a plan. Without flags that describe
+// members, it has the voters of the source.
+func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State) string {
+	if !o.noMembers {
+		return o.cluster
+	}
+	names, cluster := storedVoters(state)
+	switch {
+	case len(names) == 0:
+		t.Warn("the names of the old members are unknown or ambiguous, so this plan has a single member; for a cluster, add --initial-cluster")
+	case o.name != defaultName && !slices.Contains(names, o.name):
+		t.Note("%s is not an old member (%s), so this plan has a single member; for a cluster, add --initial-cluster", o.name, strings.Join(names, ", "))
+	default:
+		t.Note("planning for the %s stored in the snapshot: %s; if names or peer URLs have changed since, add --initial-cluster",
+			output.Count(len(names), "voting member"), strings.Join(names, ", "))
+		return cluster
+	}
+	return o.cluster
+}
+
+// storedVoters returns the names of the voters and their --initial-cluster. It returns nothing
+// unless each voter has a name of its own.
+func storedVoters(state *mvccdb.State) (names []string, cluster string) {
+	if state == nil {
+		return nil, ""
+	}
+	var parts []string
+	for _, m := range state.Members {
+		if !m.Learner {
+			names, parts = append(names, m.Name), append(parts, clusterOf(m.Name, strings.Join(m.PeerURLs, ",")))
+		}
+	}
+	slices.Sort(names)
+	slices.Sort(parts)
+	cluster = strings.Join(parts, ",")
+	parsed := restore.Members(restore.Options{InitialCluster: cluster})
+	if !slices.EqualFunc(parsed, names, func(m restore.Member, name string) bool {
+		return name != "" && m.Name == name && output.Printable(name) == name
+	}) {
+		return nil, ""
+	}
+	return names, cluster
+}
+
+// storedClientURLs returns the client URLs of the old member with these peer URLs, or nil. The
+// name does not count: a member can keep it on another host.
+func storedClientURLs(state *mvccdb.State, peerURLs []string) []string {
+	if state == nil {
+		return nil
+	}
+	for _, m := range state.Members {
+		if slices.Equal(slices.Sorted(slices.Values(m.PeerURLs)), slices.Sorted(slices.Values(peerURLs))) {
+			return m.ClientURLs
+		}
+	}
+	return nil
+}
