@@ -14,9 +14,9 @@ import (
 // state they are, since when, and why.
 func TestNarrowTablesKeepWhatPeopleComeFor(t *testing.T) {
 	t.Parallel()
-	lists := regexp.MustCompile(`(?s)[oO]ptional\w*(?:\(\) \[\]string \{\s*return|:| =)\s*\[\]string\{([^}]*)\}`)
-	// Here, the member is only the name inside a data directory, and the key is that of an encryption.
-	permitted := []string{"db_rank.go: member", "secrets_view.go: KEY"}
+	lists := regexp.MustCompile(`(?s)[oO]ptional\w*(?:\(\) \[\]string \{\s*return|:| :?=)\s*\[\]string\{([^}]*)\}`)
+	// Here, the member is only the name inside a data directory, and the key is that of an encryption. A backup keeps its ID.
+	permitted := []string{"db_rank.go: member", "secrets_view.go: KEY", "snapshot_list.go: name"}
 	found := 0
 	err := filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -112,10 +112,11 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 
 // optionalInList returns the columns that a narrow terminal omits. The short ID replaces the name.
 func optionalInList(all []*repository.Backup) []string {
+	optional := []string{"name", "stored", "size", "created", "revision"}
 	if len(repository.Clusters(all)) == 1 {
-		return []string{"name", "cluster", "stored", "size", "created", "revision"}
+		return slices.Insert(optional, 1, "cluster")
 	}
-	return []string{"name", "stored", "size", "created", "revision", "cluster"}
+	return append(optional, "cluster")
 }
 
 // withShortIDs adds a first column to a table that begins with the names of backups.
