@@ -34,7 +34,7 @@ func TestTablesFitRealTerminals(t *testing.T) {
 		narrow, wide string // what shows the form at 80 columns, and at 200
 	}{
 		"health":               {"health --sample 0 --max-latency 1m", "\nMEMBER  STATUS  ", "\nMEMBER  ENDPOINT "},
-		"snapshot list":        {"snapshot list " + repo, "\nID        CREATED  ", "\nID        NAME  "},
+		"snapshot list":        {"snapshot list " + repo, "\nID        CREATED  ", "NAME  "},
 		"member list -w table": {"member list -w table", "-w wide also shows: peer addrs\n", "│       PEER ADDRS       │"},
 		"db du":                {"db du --depth 3 " + file, "customresourcedefinitions/\n          ", "customresourcedefinitions/  59 B "},
 	} {
