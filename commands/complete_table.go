@@ -36,7 +36,7 @@ func argumentCompleter(command string) completer {
 		return offerInOrder(offerSources, offerSourceKeys)
 	case "db diff", "kube diff":
 		return offerInOrder(offerSourcesOrLive, offerSourcesOrLive)
-	case "kube get", "kube history":
+	case "kube get", "kube describe", "kube history":
 		return offerObjects(0)
 	case "kube extract":
 		return offerAfter(1, offerFolders, offerObjects(1))
@@ -94,7 +94,7 @@ func flagCompleter(command, flag string) completer {
 		return offerMemberValue(offerFolderNames)
 	case "disk check --require":
 		return offerList(offerWords(affixed("", disk.MetricNames(), "=")...))
-	case "kube get --namespace", "kube extract --namespace":
+	case "kube get --namespace", "kube describe --namespace", "kube extract --namespace":
 		return offerList(offerNamespaces)
 	case "db diff --prefix", "db du --prefix", "db keys --prefix", "make-mirror --prefix":
 		return offerSourceKeys

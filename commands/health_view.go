@@ -41,8 +41,9 @@ func healthView(r health.Report) output.Result {
 // healthFleet shows the health of several clusters.
 func healthFleet() app.Fleet {
 	return app.Fleet{
-		Routine: func(row []string) bool { return row[0] == string(health.Healthy) },
-		Header:  []string{"verdict", "alive", "tolerates", "leader", "version", "problem"},
+		Routine:   func(row []string) bool { return row[0] == string(health.Healthy) },
+		OwnStatus: true,
+		Header:    []string{"alive", "tolerates", "leader", "version", "problem"},
 		Rows: func(result []byte) ([][]string, error) {
 			var r health.Report
 			if err := json.Unmarshal(result, &r); err != nil {
@@ -66,7 +67,7 @@ func healthFleet() app.Fleet {
 			}}, nil
 		},
 		Check:    app.CheckFleet,
-		Optional: []string{"version", "leader", "tolerates"},
+		Optional: []string{"version", "leader"},
 	}
 }
 

@@ -21,7 +21,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", wrapped)
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see keepAbbreviations
-	root.SetHelpCommand(newHelpCmd())
+	root.SetHelpCommand(newHelpCmd(a))
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		moveExamples(cmd)
@@ -34,6 +34,9 @@ func setHelp(a *app.App, root *cobra.Command) {
 		text := joinWideParagraphs(page.String(), width)
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
 			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), cmd.LocalFlags(), width)
+		}
+		if cmd == root {
+			text = strings.Replace(text, "\nFlags:\n", "\n"+topicList()+"\nFlags:\n", 1)
 		}
 		_ = a.PrintHelp(text) // cobra has no way to report the error
 		if bucket {

@@ -10,7 +10,7 @@ import (
 // newKubeCmd returns the group of commands that read Kubernetes' objects.
 func newKubeCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("kube", "Read the objects that Kubernetes stores in etcd",
-		newKubeGetCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a), newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
+		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a), newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
 	cmd.Long = `Reads the objects that Kubernetes stores in etcd, without an API server. Nothing
 is ever written to etcd.`
 	return cmd

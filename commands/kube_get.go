@@ -41,13 +41,16 @@ type kubeGetOptions struct {
 	namespace     string
 	allNamespaces bool
 	selector      string
+	fieldSelector string
 	sortBy        string
 	noHeaders     bool
 	showLabels    bool
+	describe      bool
 	shownFields
 
 	targets    []objects.Target // from the arguments
 	labels     objects.LabelSelector
+	fields     objects.FieldSelector
 	namespaces []string // one is "" for all
 }
 
@@ -61,30 +64,53 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 			"  etcdkit kube get pods -n shop,payments --sort-by size --no-headers\n" +
 			"  etcdkit kube get pods -A -o jsonpath='{.items[*].metadata.name}'",
 		Args: app.Named(cobra.MinimumNArgs(1)),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			if err := o.parse(a, args); err != nil {
-				return cli.Usage(err)
-			}
-			if err := o.confirm(a); err != nil {
-				return err
-			}
-			for _, namespace := range o.namespaces {
-				o.expected = append(o.expected, objects.Expected(ctx, o.targets, namespace, o.revision)...)
-			}
-			return o.with(ctx, a, o.from, func(s *kubeSource) error { return runKubeGet(ctx, a, s, &o) })
-		}),
+		RunE: a.Run(func(ctx context.Context, args []string) error { return o.run(ctx, a, args) }),
 	}
+	o.bindSelection(cmd)
+	fs := cmd.Flags()
+	fs.StringVar(&o.sortBy, "sort-by", "", "sort by a column, such as size or age, or by a JSONPath, such as .metadata.creationTimestamp")
+	fs.BoolVar(&o.noHeaders, "no-headers", false, "omit the titles of the columns")
+	fs.BoolVar(&o.showLabels, "show-labels", false, "show the labels in the last column")
+	config.Filled(fs, "sort-by")
+	o.shownFields.bind(cmd)
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
+}
+
+// bindSelection adds the flags that select a source and its objects.
+func (o *kubeGetOptions) bindSelection(cmd *cobra.Command) {
 	o.kubeFlags.bind(cmd, true)
 	fs := cmd.Flags()
 	fs.StringVarP(&o.namespace, "namespace", "n", "default", "show objects in this namespace, or in several, separated by commas")
 	fs.BoolVarP(&o.allNamespaces, "all-namespaces", "A", false, "show objects in all namespaces")
 	fs.StringVarP(&o.selector, "selector", "l", "", "show objects with these labels, such as app=web,tier!=cache")
-	fs.StringVar(&o.sortBy, "sort-by", "", "sort by a column, such as size or age, or by a JSONPath, such as .metadata.creationTimestamp")
-	fs.BoolVar(&o.noHeaders, "no-headers", false, "omit the titles of the columns")
-	fs.BoolVar(&o.showLabels, "show-labels", false, "show the labels in the last column")
-	config.Filled(fs, "namespace", "sort-by")
-	o.shownFields.bind(cmd)
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
+	fs.StringVar(&o.fieldSelector, "field-selector", "", "show objects with these values in any fields, such as spec.nodeName=worker-1,status.phase!=Running")
+	config.Filled(fs, "namespace")
+}
+
+// run opens the source and prints the objects that the arguments select.
+func (o *kubeGetOptions) run(ctx context.Context, a *app.App, args []string) error {
+	if err := o.parse(a, args); err != nil {
+		return cli.Usage(err)
+	}
+	if err := o.confirm(a); err != nil {
+		return err
+	}
+	for _, namespace := range o.namespaces {
+		o.expected = append(o.expected, objects.Expected(ctx, o.targets, namespace, o.revision)...)
+	}
+	return o.with(ctx, a, o.from, func(s *kubeSource) error { return runKubeGet(ctx, a, s, o) })
+}
+
+// newView returns the writer of the command.
+func (o *kubeGetOptions) newView(ctx context.Context, a *app.App, s *kubeSource, selections []objects.Selection, skip func(error)) (objectsWriter, error) {
+	if o.describe {
+		return newDescriptions(ctx, a, s, selections, skip)
+	}
+	view, err := newObjectsWriter(a, s, selections, o, skip)
+	if err != nil {
+		return nil, cli.Usage(err)
+	}
+	return view, nil
 }
 
 // parse checks the arguments and flags before anything is read.
@@ -107,8 +133,15 @@ func (o *kubeGetOptions) parse(a *app.App, args []string) (err error) {
 	if o.targets, err = objects.ParseTargets(args); err != nil {
 		return err
 	}
+	if o.fields, err = objects.ParseFieldSelector(o.fieldSelector); err != nil {
+		return err
+	}
+	named := o.targets[0].Name != "" || o.targets[0].Key != ""
+	if named && len(o.fields) > 0 {
+		return errors.New("--field-selector cannot be used with names or keys")
+	}
 	o.labels, err = objects.ParseLabelSelector(o.selector)
-	if err == nil && len(o.labels) > 0 && (o.targets[0].Name != "" || o.targets[0].Key != "") {
+	if err == nil && len(o.labels) > 0 && named {
 		err = errors.New("--selector cannot be used with names or keys")
 	}
 	return err
@@ -128,16 +161,16 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 		return adviseResource(err)
 	}
 	selections = inNamespaces(selections, o.namespaces)
-	view, err := newObjectsWriter(a, s, selections, o, skip)
+	view, err := o.newView(ctx, a, s, selections, skip)
 	if err != nil {
-		return cli.Usage(err)
+		return err
 	}
-	if a.Format == nameFormat && len(o.labels) == 0 && o.sortBy == "" {
+	if a.Format == nameFormat && len(o.labels)+len(o.fields) == 0 && o.sortBy == "" {
 		for i := range selections {
 			selections[i].KeysOnly = true
 		}
 	}
-	found, err := s.Get(ctx, objects.Query{Selections: selections, Labels: o.labels}, view.Add, skip)
+	found, err := s.Get(ctx, objects.Query{Selections: selections, Labels: o.labels, Fields: o.fields}, view.Add, skip)
 	if err == nil || errors.Is(err, objects.ErrNotFound) {
 		err = errors.Join(err, view.End())
 	}

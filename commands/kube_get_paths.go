@@ -76,7 +76,7 @@ func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error))
 	for i, c := range all {
 		titles[i] = c.title
 	}
-	rows := output.NewRows(a.Screen(a.Out), titles...)
+	rows := output.NewRows(output.AllColumns(a.Screen(a.Out)), titles...)
 	rows.NoHeader = o.noHeaders
 	return &objectColumns{plain, all, rows}, err
 }

@@ -137,7 +137,7 @@ func storedColumns() []string { return []string{"size", "revision", "last writer
 // begin begins the table of a resource.
 func (t *objectTable) begin(r objects.Resource) error {
 	if t.rows != nil {
-		if err := t.rows.Flush(); err != nil {
+		if err := t.End(); err != nil {
 			return err
 		}
 		fmt.Fprintln(t.out)
@@ -170,6 +170,7 @@ func (t *objectTable) begin(r objects.Resource) error {
 	for _, c := range minor {
 		t.rows.Optional = append(t.rows.Optional, c.Title)
 	}
+	t.rows.Optional = append(t.rows.Optional, "age") // a whole name matters more, because people copy it
 	return nil
 }
 
@@ -247,5 +248,9 @@ func (t *objectTable) End() error {
 	if t.rows == nil {
 		return nil
 	}
-	return t.rows.Flush()
+	err := t.rows.Flush()
+	if t.rows.Shortened {
+		output.Remark(t.out, "-o wide shows the shortened cells in full")
+	}
+	return err
 }

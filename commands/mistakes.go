@@ -71,6 +71,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if nearest := config.Nearest(args[0], names); nearest != "" {
 		return hint.With(err, "did you mean:\n  %s", cmd.CommandPath()+" "+nearest)
 	}
+	if topic := nearestTopic(args[0]); topic != "" && !cmd.HasParent() {
+		return hint.With(err, "did you mean:\n  etcdkit help %s", topic)
+	}
 	return hint.With(err, "list the commands:\n  %s --help", cmd.CommandPath())
 }
 
@@ -85,7 +88,7 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit del KEY"
 	case "etcdkit status":
 		return "etcdkit health"
-	case "etcdkit backup":
+	case "etcdkit backup", "etcdkit snapshot backup", "etcdkit snapshot create":
 		return "etcdkit snapshot save TARGET"
 	case "etcdkit restore":
 		return "etcdkit snapshot restore SOURCE"
@@ -97,8 +100,8 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit snapshot verify REPO"
 	case "etcdkit member ls":
 		return "etcdkit member list"
-	case "etcdkit kube describe":
-		return "etcdkit kube get RESOURCE/NAME -o yaml"
+	case "etcdkit describe":
+		return "etcdkit kube describe RESOURCE NAME"
 	case "etcdkit kube list", "etcdkit kube ls":
 		return "etcdkit kube get RESOURCE"
 	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls":
@@ -114,8 +117,6 @@ func flagOfOthers(line string) string {
 	switch line {
 	case "db get --prefix":
 		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
-	case "kube get --field-selector":
-		return "select objects by their fields with jq, for example:\n  etcdkit kube get pods -A -o json | jq '.items[] | select(.spec.nodeName == \"node-1\")'"
 	case "kube get --watch", "kube get --watch-only":
 		return "to see which objects are written:\n  etcdkit kube writers --watch"
 	case "snapshot restore --dry-run":
@@ -124,8 +125,13 @@ func flagOfOthers(line string) string {
 	return ""
 }
 
-// explainFlag adds the nearest flag to the error of an unknown one.
+// explainFlag adds the nearest flag to the error of an unknown one. An unknown command before
+// the flag is reported instead, because it is the cause.
 func explainFlag(cmd *cobra.Command, err error) error {
+	args := cmd.Flags().Args() // those before the flag
+	if cmd.HasSubCommands() && len(args) > 0 {
+		return onlySubcommands(cmd, args)
+	}
 	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetFlag().Name == "write-out" && strings.HasPrefix(pathOf(cmd), "kube ") {
 		return hint.With(err, "-w sets the output format, for example: -w json. To see which objects are written:\n  etcdkit kube writers --watch")
 	}
@@ -134,6 +140,9 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		return err
 	}
 	name := unknown.GetSpecifiedName()
+	if pathOf(cmd) == "get" && isKubectlFlag(name) {
+		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:\n  etcdkit kube get %s -A", resourceIn(args))
+	}
 	if habit := flagOfOthers(pathOf(cmd) + " --" + name); habit != "" {
 		return hint.With(err, "%s", habit)
 	}
@@ -160,12 +169,25 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	return err
 }
 
+// isKubectlFlag reports whether a flag selects or shows objects in kubectl get.
+func isKubectlFlag(name string) bool {
+	return slices.Contains([]string{"A", "all-namespaces", "n", "namespace", "l", "selector", "field-selector", "show-labels"}, name)
+}
+
+// resourceIn returns the first argument if it looks like a resource, or else a placeholder.
+func resourceIn(args []string) string {
+	if len(args) == 0 || args[0] == "" || strings.Trim(args[0], "abcdefghijklmnopqrstuvwxyz.,") != "" {
+		return "RESOURCE"
+	}
+	return args[0]
+}
+
 // newHelpCmd returns the help command. Unlike cobra's, it fails for an unknown command.
-func newHelpCmd() *cobra.Command {
+func newHelpCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Annotations: app.ChangesNothing(),
-		Use:         "help [COMMAND]",
-		Short:       "Show the help of a command",
+		Use:         "help [COMMAND | TOPIC]",
+		Short:       "Show the help of a command, or a help topic",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 			if topic, rest, err := cmd.Root().Find(args); err == nil && len(rest) == 0 {
 				for _, sub := range topic.Commands() {
@@ -174,9 +196,19 @@ func newHelpCmd() *cobra.Command {
 					}
 				}
 			}
+			if len(args) == 0 {
+				for _, t := range helpTopics() {
+					names = append(names, cobra.CompletionWithDesc(t.name, t.short))
+				}
+			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, t := range helpTopics() {
+				if len(args) == 1 && args[0] == t.name {
+					return a.PrintHelp(t.page(cmd.Root()))
+				}
+			}
 			topic, rest, err := cmd.Root().Find(args)
 			if err != nil {
 				return err

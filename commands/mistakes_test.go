@@ -14,6 +14,12 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"helath":                       "did you mean:\n  etcdkit health\n",
+		"helth --strict":               "did you mean:\n  etcdkit health\n",
+		"snapshot backup b/ --cluster": "etcdkit snapshot save TARGET",
+		"get pods -A":                  "etcdkit kube get pods -A",
+		"help exit-codes":              "",
+		"help environment":             "",
+		"help exitcodes":               "etcdkit help exit-codes",
 		"snapshots":                    "use:\n  etcdkit snapshot list REPO\n",
 		"snapshot lst":                 "did you mean:\n  etcdkit snapshot list\n",
 		"snapshot":                     "",

@@ -43,7 +43,7 @@ func (s stream[T]) print(a *app.App) error {
 		})
 	default:
 		err = s.each(func(v T) error {
-			if s.paint != nil && a.Color() {
+			if s.paint != nil && (a.Color() || a.Width > 0) {
 				return a.Print(output.Result{Simple: func(w io.Writer) { s.paint(w, s.text(v)+"\n") }})
 			}
 			_, err := fmt.Fprintln(w, s.text(v))

@@ -19,6 +19,26 @@ var ErrNotFound = errors.New("not found")
 type Query struct {
 	Selections []Selection
 	Labels     LabelSelector
+	Fields     FieldSelector
+}
+
+// matches reports whether an object has the labels and the fields.
+func (q Query) matches(i *Item, d *Decoder) (bool, error) {
+	if len(q.Labels) > 0 {
+		meta, err := i.Meta()
+		if err != nil || !q.Labels.Matches(meta.Labels) {
+			return false, err
+		}
+	}
+	if len(q.Fields) == 0 {
+		return true, nil
+	}
+	o, err := i.Decode(d)
+	if err != nil {
+		return false, err
+	}
+	o.Mask() // otherwise a selector could confirm a guess of a secret
+	return q.Fields.Matches(o.Fields), nil
 }
 
 // Select returns the selections for targets. Those without a namespace of their own
@@ -68,24 +88,25 @@ func Expected(ctx context.Context, targets []Target, namespace string, revision 
 	return all
 }
 
-// Get calls fn for every object that q selects. If the labels of an object cannot be
+// Get calls fn for every object that q selects. If the labels or fields of an object cannot be
 // read, it calls unread instead. The error wraps [ErrNotFound] if an object that q
 // names or its namespace does not exist; Get then has read everything else.
 func (r *Reader) Get(ctx context.Context, q Query, fn func(*Item) error, unread func(error)) (found int, err error) {
 	var missing []error
+	var decoder *Decoder
+	if len(q.Fields) > 0 {
+		decoder = NewDecoder()
+	}
 	present := make(map[string]bool) // namespaces with objects
 	for _, s := range q.Selections {
 		before := found
 		_, err := r.Each(ctx, s, func(i *Item) error {
-			if len(q.Labels) > 0 {
-				meta, err := i.Meta()
-				if err != nil {
-					unread(err)
-					return nil
-				}
-				if !q.Labels.Matches(meta.Labels) {
-					return nil
-				}
+			matches, err := q.matches(i, decoder)
+			if err != nil {
+				unread(err)
+			}
+			if !matches {
+				return nil
 			}
 			found++
 			return fn(i)

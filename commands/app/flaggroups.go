@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // HelpWidth is the width of help pages in a pipe.
@@ -71,7 +73,7 @@ func flagGroups(path string) []flagGroup {
 		}
 	case "kube get":
 		return []flagGroup{
-			{"Which objects", "namespace all-namespaces selector from rev etcd-prefix encryption-config"},
+			{"Which objects", "namespace all-namespaces selector field-selector from rev etcd-prefix encryption-config"},
 			{"What to print", "sort-by no-headers show-labels show-managed-fields show-secrets"},
 		}
 	case "options":
@@ -92,7 +94,7 @@ func flagGroups(path string) []flagGroup {
 func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
 	groups := flagGroups(path)
 	if groups == nil {
-		return flags.FlagUsagesWrapped(width)
+		return flagList(flags, width)
 	}
 	ordered := pflag.NewFlagSet(path, pflag.ContinueOnError)
 	ordered.SortFlags = false
@@ -115,12 +117,28 @@ func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
 	flags.VisitAll(func(f *pflag.Flag) { title = add(title, f) })
 
 	var text strings.Builder
-	name := regexp.MustCompile(`^(?:      |  -\w, )--([\w-]+)`)         // a flag, and not a line of its description
-	for line := range strings.Lines(ordered.FlagUsagesWrapped(width)) { // one call, so that all groups have the same columns
+	name := regexp.MustCompile(`^(?:      |  -\w, )--([\w-]+)`) // a flag, and not a line of its description
+	for line := range strings.Lines(flagList(ordered, width)) { // one call, so that all groups have the same columns
 		if found := name.FindStringSubmatch(line); found != nil && titles[found[1]] != "" {
 			text.WriteString("  " + titles[found[1]] + "\n")
 		}
 		text.WriteString(line)
 	}
 	return text.String()
+}
+
+// flagList describes flags in the words of pflag, but leaves more room for the descriptions.
+func flagList(flags *pflag.FlagSet, width int) string {
+	var terms []output.Term
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		one := pflag.NewFlagSet(f.Name, pflag.ContinueOnError)
+		one.AddFlag(f)
+		line := one.FlagUsages()
+		_, text, _ := strings.Cut(strings.TrimLeft(line, " "), "  ")
+		terms = append(terms, output.Term{Name: strings.TrimSuffix(line, "  "+text), Text: text})
+	})
+	return output.Terms(terms, width)
 }

@@ -31,6 +31,9 @@ type Fleet struct {
 	// It is nil for a command whose table is the answer.
 	Routine func(row []string) bool
 	Header  []string
+	// OwnStatus means that each row begins with a verdict, which replaces the status from the exit code.
+	// Header has no title for it.
+	OwnStatus bool
 	// Rows returns the rows of one context from the JSON of its run.
 	Rows func(result []byte) ([][]string, error)
 	// Check refuses flags and arguments that make no sense for several contexts.
@@ -104,7 +107,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 			Contexts []contextRun `json:"contexts"`
 		}{runs},
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
-		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(row[2:]) }),
+		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(fleet.own(row)) }),
 		Optional: fleet.Optional,
 		After:    func(w io.Writer) { printErrors(w, runs) },
 	})
@@ -167,10 +170,21 @@ func (f Fleet) table(runs []contextRun) (rows [][]string, err error) {
 			}
 		}
 		for _, row := range cells {
+			if f.OwnStatus && run.Result != nil {
+				status, row = row[0], row[1:]
+			}
 			rows = append(rows, append([]string{run.Context, status}, row...))
 		}
 	}
 	return rows, nil
+}
+
+// own returns the cells of a row of the table that came from Rows.
+func (f Fleet) own(row []string) []string {
+	if f.OwnStatus {
+		return row[1:]
+	}
+	return row[2:]
 }
 
 // printErrors lists the contexts with an error.

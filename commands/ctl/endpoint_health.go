@@ -295,14 +295,16 @@ func (t *tree) healthSimple(w io.Writer, all []endpointHealth) {
 		switch {
 		case h.learner != "":
 			healthLine(w, h.Endpoint, "healthy", "the learner "+h.learner)
+		case h.Error == "" && output.IsScreen(w):
+			healthLine(w, h.Endpoint, "healthy", "answered in "+t.tookOf(h))
 		case h.Error == "":
 			healthLine(w, h.Endpoint, "healthy", "successfully committed proposal: took = "+t.tookOf(h))
 		case t.upstream():
 			fmt.Fprintf(t.Err, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
 		case errors.Is(h.err, errNotJudged):
-			fmt.Fprintf(w, "%s was not judged: %s\n", h.Endpoint, h.Error)
+			output.Text(w, 2, h.Endpoint+" was not judged: "+h.Error)
 		case deniedHealth(h.err):
-			fmt.Fprintf(w, "%s has unknown health: it refused to answer: %s\n", h.Endpoint, h.Error)
+			output.Text(w, 2, h.Endpoint+" has unknown health: it refused to answer: "+h.Error)
 		default:
 			healthLine(w, h.Endpoint, "unhealthy", strings.TrimPrefix(h.Error, h.Endpoint+": "))
 		}
@@ -318,6 +320,10 @@ func (t *tree) tookOf(h endpointHealth) string {
 }
 
 func healthLine(w io.Writer, endpoint, state, why string) {
+	if output.IsScreen(w) {
+		output.Lead(w, 2, output.ToneOf(state), endpoint+" is "+state, ": "+why)
+		return
+	}
 	fmt.Fprintf(w, "%s is ", endpoint)
 	output.State(w, state)
 	fmt.Fprintf(w, ": %s\n", why)

@@ -27,7 +27,7 @@ func newOptionsCmd(t *tree) *cobra.Command {
 			}
 			width := cmp.Or(t.Width, app.HelpWidth)
 			return t.PrintHelp(fmt.Sprintf("Flags of all commands:\n%s\nFlags of commands that work with a bucket:\n%s",
-				app.FlagUsages("options", global, width), bucketFlags(t.cmd.Root()).FlagUsagesWrapped(width)))
+				app.FlagUsages("options", global, width), app.FlagUsages("", bucketFlags(t.cmd.Root()), width)))
 		}),
 	}
 	if !t.upstream() {

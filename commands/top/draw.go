@@ -277,6 +277,8 @@ func growth(t *live.Tick) line {
 	switch {
 	case t.RefusesWrites():
 		return line{styled("quota used up, writes refused", bad)}
+	case g.BytesPerSecond == 0 && !t.GrowthKnown:
+		return text("measuring growth")
 	case g.BytesPerSecond == 0: // keeps its place, so that the lines below do not move
 		return text("no growth seen")
 	case g.BytesPerSecond < 0:

@@ -99,7 +99,7 @@ type Growth struct {
 // minGrowthTime is the shortest time from which a growth is calculated.
 const minGrowthTime = 10 * time.Second
 
-func (h *history) growth() (g Growth) {
+func (h *history) growth() (g Growth, measured bool) {
 	var first *point
 	for i := range h.points {
 		if h.points[i].inUse > 0 && !h.points[i].at.Before(h.grows) {
@@ -109,14 +109,14 @@ func (h *history) growth() (g Growth) {
 	}
 	last := h.points[len(h.points)-1]
 	if first == nil || last.inUse == 0 || last.at.Sub(first.at) < minGrowthTime {
-		return g
+		return g, false
 	}
 	g.BytesPerSecond = float64(last.inUse-first.inUse) / last.at.Sub(first.at).Seconds()
 	if g.BytesPerSecond > 0 && last.quota > 0 {
 		left := float64(max(0, last.quota-last.inUse)) / g.BytesPerSecond
 		g.QuotaSeconds = &left
 	}
-	return g
+	return g, true
 }
 
 // sooner returns the growth that reaches its quota first, or else the faster one.

@@ -37,6 +37,7 @@ type Tick struct {
 	Revision     int64   `json:"revision"` // the last known one if no member answers
 	RevisionRate float64 `json:"revisionsPerSecond"`
 	Growth       Growth  `json:"growth"`
+	GrowthKnown  bool    `json:"-"`    // a member has been measured for long enough
 	Load         []Load  `json:"load"` // of each member of Members, in the same order
 }
 
@@ -131,7 +132,9 @@ func (m *Monitor) add(report health.Report) *Tick {
 		if s := member.Status; s != nil {
 			t.Revision = max(t.Revision, s.Revision)
 		}
-		t.Growth = t.Growth.sooner(h.growth())
+		if g, measured := h.growth(); measured {
+			t.Growth, t.GrowthKnown = t.Growth.sooner(g), true
+		}
 	}
 	if t.Revision == 0 {
 		t.Revision = m.newest

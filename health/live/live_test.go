@@ -48,11 +48,11 @@ func TestRevisionsAndGrowthAreThoseBetweenReports(t *testing.T) {
 		t.Errorf("the first tick has %+v", first)
 	}
 	soon := m.add(report(2, member(t, 1, 110, 520), member(t, 2, 108, 500)))
-	if soon.RevisionRate != 5 || soon.Growth != (Growth{}) {
+	if soon.RevisionRate != 5 || soon.Growth != (Growth{}) || soon.GrowthKnown {
 		t.Errorf("got %v revisions/s and %+v, want 5 and no growth from 2 s", soon.RevisionRate, soon.Growth)
 	}
 	later := m.add(report(20, member(t, 1, 110, 600), member(t, 2, 108, 900)))
-	if g := later.Growth; g.BytesPerSecond != 20 || g.QuotaSeconds == nil || *g.QuotaSeconds != 5 {
+	if g := later.Growth; !later.GrowthKnown || g.BytesPerSecond != 20 || g.QuotaSeconds == nil || *g.QuotaSeconds != 5 {
 		t.Errorf("got %+v, want the member whose quota is full first: 20 bytes/s, 5 s", g)
 	}
 	if old := m.add(report(22, member(t, 1, 50, 400))); old.RevisionRate != 0 || old.Growth != (Growth{}) {

@@ -141,3 +141,11 @@ func Env(fs *pflag.FlagSet, names ...string) {
 		}
 	}
 }
+
+// Variable returns the name of the variable that sets a flag, or "" if the flag must be typed.
+func Variable(f *pflag.Flag) string {
+	if f.Annotations[envMark] == nil {
+		return ""
+	}
+	return nativePrefix + suffix(f.Name)
+}

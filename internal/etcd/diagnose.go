@@ -404,7 +404,7 @@ func probePlain(conn net.Conn) error {
 	n, err := conn.Read(answer)
 	if err != nil && n == 0 {
 		if os.IsTimeout(err) {
-			return hint.With(errors.New("the port accepts connections but does not respond"), "the server hangs or is stopped, or this is not etcd's client port")
+			return hint.With(errors.New("the port accepts connections but does not respond"), "check that this is etcd's client port; on its host, resume etcd if it is paused, or read its log and restart it")
 		}
 		return hint.With(errClosed, "if the server requires TLS, use https:// in --endpoints and set --cacert")
 	}

@@ -17,9 +17,8 @@ type fitted struct {
 
 // fit returns the whole table if room is 0. Otherwise it removes optional columns: those
 // that are empty or say the same of the whole cluster in every row, and as many others as
-// necessary, beginning with the first one of the list. widthOf returns the width of a
-// table from its columns.
-func fit(header []string, rows [][]string, optional []string, room int, widthOf func(columns []int) int) fitted {
+// necessary, beginning with the first one of the list.
+func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	f := fitted{header: header, rows: rows}
 	if room == 0 || len(rows) == 0 {
 		return f
@@ -27,13 +26,13 @@ func fit(header []string, rows [][]string, optional []string, room int, widthOf 
 	kept := make([]bool, len(header))
 	for i, title := range header {
 		value, same := commonValue(rows, i)
-		empty := value == "" || value == "-"
+		empty := value == "" || value == "-" || value == "false" && isSharedColumn(title)
 		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isSharedColumn(title)
 		if !kept[i] && !empty {
-			f.same = append(f.same, strings.ToLower(title)+" "+value)
+			f.same = append(f.same, sharedFact(strings.ToLower(title), value))
 		}
 	}
-	f.omitted = makeRoom(header, widths(header, rows), kept, optional, func(columns []int) bool { return widthOf(columns) <= room })
+	f.omitted = makeRoom(header, widths(header, rows), kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
 	f.header, f.rows = chosen(header, kept), chosenCells(rows, kept)
 	return f
 }
@@ -68,6 +67,19 @@ func isSharedColumn(title string) bool {
 	return false
 }
 
+// sharedFact states the value that a column has in every row, such as "etcd 3.6.4".
+func sharedFact(title, value string) string {
+	switch {
+	case title == "version":
+		return "etcd " + value
+	case title == "is learner":
+		return "all are learners"
+	case value == "true":
+		return title
+	}
+	return title + " " + value
+}
+
 // commonValue returns the cell that a column has in every row of at least two.
 func commonValue(rows [][]string, column int) (value string, same bool) {
 	value = rows[0][column]
@@ -97,7 +109,7 @@ func chosenCells(rows [][]string, kept []bool) [][]string {
 // above writes what every row has in common.
 func (f fitted) above(w io.Writer) {
 	if len(f.same) > 0 {
-		Remark(w, "same in every row: "+strings.Join(f.same, ", "))
+		Remark(w, strings.Join(f.same, ", "))
 	}
 }
 
@@ -113,15 +125,6 @@ func columnsWidth(columns []int) int {
 	width := -gap
 	for _, c := range columns {
 		width += c + gap
-	}
-	return width
-}
-
-// boxWidth is the width of a table that Box draws: a space and a line around each cell.
-func boxWidth(columns []int) int {
-	width := 1
-	for _, c := range columns {
-		width += c + 3
 	}
 	return width
 }

@@ -23,7 +23,7 @@ func members() output.Result {
 
 func TestANarrowTerminalOmitsOptionalColumns(t *testing.T) {
 	const (
-		same  = "same in every row: version 3.7.3\n"
+		same  = "etcd 3.7.3\n"
 		after = "UNHEALTHY: m2\n"
 		whole = "NAME  URL                    STATUS    VERSION  LAG  NOTE\n" +
 			"m1    https://10.0.0.1:2379  ok        3.7.3    0    -\n" +
@@ -38,9 +38,9 @@ func TestANarrowTerminalOmitsOptionalColumns(t *testing.T) {
 		"room for all":      {80, output.Simple, same + "NAME  URL                    STATUS    LAG\nm1    https://10.0.0.1:2379  ok        0\nm2    https://10.0.0.2:2379  critical  12\n" + after},
 		"no room for a URL": {40, output.Simple, same + "NAME  STATUS    LAG\nm1    ok        0\nm2    critical  12\n-w wide also shows: url\n" + after},
 		"all columns":       {40, output.Wide, whole + after},
-		"a box": {
+		"a table": {
 			40, output.Table,
-			same + "┌──────┬──────────┬─────┐\n│ NAME │  STATUS  │ LAG │\n├──────┼──────────┼─────┤\n│   m1 │       ok │   0 │\n│   m2 │ critical │  12 │\n└──────┴──────────┴─────┘\n-w wide also shows: url\n" + after,
+			same + "NAME  STATUS    LAG\nm1    ok        0\nm2    critical  12\n-w wide also shows: url\n" + after,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -99,6 +99,18 @@ func TestARowsTableOmitsOptionalColumns(t *testing.T) {
 		}
 	})
 	if want := "NAME    WRITER\nconfig  kubelet\nother   me\n"; got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestALongNameIsShortenedInItsMiddle(t *testing.T) {
+	got := on(24, func(w io.Writer) {
+		rows := output.NewRows(w, "name", "status")
+		if rows.Add([]string{"metrics-server-lkfch7fcg2-drdgt", "Running"}) != nil || rows.Flush() != nil || !rows.Shortened {
+			t.Error("the row was not shortened")
+		}
+	})
+	if want := "NAME             STATUS\nmetrics…2-drdgt  Running\n"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

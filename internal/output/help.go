@@ -1,6 +1,7 @@
 package output
 
 import (
+	"fmt"
 	"io"
 	"strings"
 )
@@ -43,10 +44,42 @@ func helpLine(w io.Writer, line string) {
 	words := strings.TrimLeft(line, " ")
 	indent := len(line) - len(words)
 	name, description, found := strings.Cut(words, "  ")
-	if !found || indent == 0 || indent > flagIndent {
+	alone := strings.HasPrefix(words, "-") && !strings.HasPrefix(words, "- ") || words == strings.ToUpper(words) // a long flag or variable
+	if !found && !alone || indent == 0 || indent > flagIndent {
 		Lead(w, indent, Neutral, "", line)
 		return
 	}
 	end := indent + len(name)
+	if !found {
+		Lead(w, indent, Advised, line, "")
+		return
+	}
 	Lead(w, len(line)-len(strings.TrimLeft(description, " ")), Advised, line[:end], line[end:])
+}
+
+// A Term is an indented name on a help page, such as a flag, with its description.
+type Term struct{ Name, Text string }
+
+// Terms lays out names and descriptions in two columns. The descriptions get about two thirds of the
+// width or more, and a longer name gets a line of its own.
+func Terms(terms []Term, width int) string {
+	column := narrowest
+	for _, t := range terms {
+		if end := len(t.Name) + gap; end <= width*3/8 {
+			column = max(column, end)
+		}
+	}
+	var page strings.Builder
+	for _, t := range terms {
+		name := t.Name
+		if len(name)+gap > column {
+			fmt.Fprintln(&page, name)
+			name = ""
+		}
+		for _, line := range Wrap(strings.Join(strings.Fields(t.Text), " "), width-column, width-column) {
+			fmt.Fprintf(&page, "%-*s%s\n", column, name, line)
+			name = ""
+		}
+	}
+	return page.String()
 }

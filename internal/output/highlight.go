@@ -36,10 +36,15 @@ func Patch(w io.Writer, patch string) {
 	})
 }
 
-// Changes writes lines that begin with what happened to something, such as "removed".
+// Changes writes lines that begin with what happened to something, such as "removed". A narrow
+// terminal breaks them between words.
 func Changes(w io.Writer, text string) {
 	for line := range strings.Lines(text) {
 		change, _, _ := strings.Cut(line, " ")
+		if words := strings.TrimSuffix(line, "\n"); roomOf(w) > 0 && len(words) > max(roomOf(w), len(change)) {
+			Lead(w, len("changed")+gap, ToneOfChange(change), change, words[len(change):])
+			continue
+		}
 		Paint(w, ToneOfChange(change), change)
 		Paint(w, Neutral, line[len(change):])
 	}

@@ -107,22 +107,16 @@ func (f Format) Print(w io.Writer, r Result) error {
 	return out.err
 }
 
-// printTable draws the box, or plain columns where the terminal has no room for
-// a box.
+// printTable draws upstream's box for scripts. A terminal gets the same columns as in all other views.
 func printTable(out *sticky, r Result) error {
-	header, rows := r.Table()
-	room := tableRoom(out)
-	fitted := fit(header, rows, r.Optional, room, boxWidth)
-	if room > 0 && boxWidth(widths(fitted.header, fitted.rows)) > room {
+	if IsScreen(out) {
 		r.columns(out)
-		r.after(out)
-		return out.err
+	} else {
+		header, rows := r.Table()
+		if err := Box(out, header, rows); err != nil {
+			return err
+		}
 	}
-	fitted.above(out)
-	if err := Box(out, fitted.header, fitted.rows); err != nil {
-		return err
-	}
-	fitted.below(out)
 	r.after(out)
 	return out.err
 }
@@ -131,7 +125,7 @@ func printTable(out *sticky, r Result) error {
 func (r Result) columns(w io.Writer) {
 	header, rows := r.Table()
 	if room := tableRoom(w); r.Brief != nil && room > 0 {
-		fitted := fit(header, rows, r.Optional, room, columnsWidth)
+		fitted := fit(header, rows, r.Optional, room)
 		if !narrow(widths(fitted.header, fitted.rows), fitted.header, room, narrowestText) {
 			header, rows = r.Brief()
 			writeColumns(w, header, rows, narrowest)

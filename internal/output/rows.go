@@ -5,6 +5,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/clipperhouse/displaywidth"
 )
 
 // rowsAtOnce is how many rows a [Rows] prints at once.
@@ -12,18 +14,21 @@ const rowsAtOnce = 100
 
 // Rows prints a table like [Columns], but while its rows arrive, in constant memory.
 // The first rows set the widths of the columns. If a later cell is wider, its column
-// becomes wider from there on, or, on a terminal, the rest of the row gets a line of
-// its own. A terminal without room for the last column shows its cells below the rows.
+// becomes wider from there on. A terminal shortens the cells of the widest column to make room.
+// A terminal without room for the last column shows its cells below the rows.
 type Rows struct {
 	Optional []string // columns that a narrow terminal omits, the least important first
 	NoHeader bool     // omits the titles
+
+	Shortened bool // a printed cell is incomplete
 
 	w       io.Writer
 	header  []string
 	kept    []bool // the columns that the terminal has room for
 	columns []int
-	below   bool // the cells of the last column have lines of their own
-	blocks  bool // the terminal is too narrow for columns
+	needed  []int // the widths of the longest cells so far
+	below   bool  // the cells of the last column have lines of their own
+	blocks  bool  // the terminal is too narrow for columns
 	waiting [][]string
 }
 
@@ -57,13 +62,9 @@ func (r *Rows) Flush() error {
 		}
 		text.blocks(r.header, rows)
 	default:
+		r.widen(rows, room)
 		if first && !r.NoHeader {
 			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))
-		}
-		if room == 0 {
-			for i, width := range widths(r.header, rows) {
-				r.columns[i] = max(r.columns[i], width)
-			}
 		}
 		for _, row := range rows {
 			r.line(&text, row, room)
@@ -82,22 +83,45 @@ func (r *Rows) layOut(rows [][]string, room int) {
 		makeRoom(r.header, columns, r.kept, printableRow(r.Optional), func(columns []int) bool { return columnsWidth(columns) <= room })
 	}
 	r.header, r.columns = chosen(r.header, r.kept), chosen(columns, r.kept)
+	r.needed = slices.Clone(r.columns)
 	last := len(r.columns) - 1
 	if room > 0 && !narrow(r.columns, r.header, room, narrowestText) {
 		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room, narrowestText)
 		r.blocks = !r.below
 	}
 	if r.below {
-		r.columns, last = r.columns[:last], last-1
+		r.columns = r.columns[:last]
 	}
-	if !r.blocks { // later cells may be longer
-		r.columns[last] += max(0, room-columnsWidth(r.columns))
+}
+
+// widen adapts the columns to further rows, unless the terminal has no room for the result.
+func (r *Rows) widen(rows [][]string, room int) {
+	for i, width := range widths(r.header, rows) {
+		r.needed[i] = max(r.needed[i], width)
 	}
+	if columns := slices.Clone(r.needed[:len(r.columns)]); room == 0 || narrow(columns, r.header, room, narrowestText) {
+		r.columns = columns
+	}
+}
+
+// shorten removes the middle of a text, because generated names differ at their end.
+func shorten(text string, width int) string {
+	head, tail := displaywidth.TruncateString(text, width/2, "")+"…", []rune(text)
+	tail = tail[max(0, len(tail)-width):]
+	for displaywidth.String(head+string(tail)) > width {
+		tail = tail[1:]
+	}
+	return head + string(tail)
 }
 
 // line adds a row, and below it the cell of a column without room.
 func (r *Rows) line(text *canvas, row []string, room int) {
 	last := len(row) - 1
+	for i, width := range r.columns[:len(r.columns)-1] {
+		if width >= narrowest && displaywidth.String(row[i]) > width {
+			row[i], r.Shortened = shorten(row[i], width), true
+		}
+	}
 	if !r.below {
 		text.line(r.columns, r.header, row)
 		return

@@ -27,10 +27,10 @@ func TestRowsArePrintedWhileTheyArrive(t *testing.T) {
 	}
 }
 
-func TestAWiderRowStaysOnOneLineInAPipe(t *testing.T) {
+func TestAWiderRowStaysOnOneLine(t *testing.T) {
 	for columns, want := range map[int]string{
 		0:  "A  B  C\n1  2  3\nlonger  2  3\n",
-		80: "A  B  C\n1  2  3\nlonger\n   2  3\n",
+		80: "A  B  C\n1  2  3\nlonger  2  3\n",
 		5:  "a: 1\nb: 2\nc: 3\n\na: longer\nb: 2\nc: 3\n",
 	} {
 		var out strings.Builder

@@ -62,7 +62,7 @@ func Columns(w io.Writer, header []string, rows [][]string, optional ...string) 
 func writeColumns(w io.Writer, header []string, rows [][]string, least int, optional ...string) {
 	header, rows = printableRow(header), printableRows(rows)
 	room := tableRoom(w)
-	fitted := fit(header, rows, optional, room, columnsWidth)
+	fitted := fit(header, rows, optional, room)
 	columns := widths(fitted.header, fitted.rows)
 	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room, least) {
 		var c canvas

@@ -1,0 +1,141 @@
+package commands
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// A helpTopic is a help page about something that commands have in common.
+type helpTopic struct {
+	name, short string
+	page        func(root *cobra.Command) string
+}
+
+func helpTopics() []helpTopic {
+	return []helpTopic{
+		{"environment", "Variables that etcdkit reads", environmentPage},
+		{"exit-codes", "What each exit code means", func(*cobra.Command) string { return exitCodesPage }},
+		{"formats", "Output formats for people and scripts", func(*cobra.Command) string { return formatsPage }},
+		{"sources", "How to name files, backups and earlier moments", func(*cobra.Command) string { return sourcesPage }},
+	}
+}
+
+// topicList returns the section of the root's help page that lists the topics.
+func topicList() string {
+	var terms []output.Term
+	for _, t := range helpTopics() {
+		terms = append(terms, output.Term{Name: "  " + t.name, Text: t.short})
+	}
+	return "Help topics (etcdkit help TOPIC)\n" + output.Terms(terms, app.HelpWidth)
+}
+
+// nearestTopic returns the topic with a similar name, or "".
+func nearestTopic(name string) string {
+	if name == "env" {
+		return "environment"
+	}
+	var names []string
+	for _, t := range helpTopics() {
+		names = append(names, t.name)
+	}
+	return config.Nearest(name, names)
+}
+
+// environmentPage lists the variables of all flags that have one.
+func environmentPage(root *cobra.Command) string {
+	usages := map[string]string{}
+	eachCommand(root, func(cmd *cobra.Command) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if name := config.Variable(f); name != "" && usages[name] == "" {
+				_, usages[name] = pflag.UnquoteUsage(f)
+			}
+		})
+	})
+	var terms []output.Term
+	for _, name := range slices.Sorted(maps.Keys(usages)) {
+		terms = append(terms, output.Term{Name: "  " + name, Text: usages[name]})
+	}
+	return `A flag overrides its variable, and a variable overrides the configuration file.
+ETCDCTL_NAME is read if ETCDKIT_NAME is empty or unset. "etcdkit config view"
+shows where each setting comes from.
+
+Variables that set a flag
+` + output.Terms(terms, app.HelpWidth) + `
+Other variables
+  AWS_...          credentials, region and endpoint of buckets, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION
+  NO_COLOR         any value turns colours off
+  XDG_CONFIG_HOME  base folder of the configuration file (default ~/.config)
+  XDG_STATE_HOME   base folder of the journal of changes (default ~/.local/state)
+`
+}
+
+const exitCodesPage = `Exit codes
+  0      success, or the check passed
+  1      the command failed
+  2      wrong usage or invalid configuration; nothing was changed
+  3      a check ran and failed, for example: the cluster is unhealthy, or a backup is damaged
+  4      a check has no result, for example: etcd or the repository is unreachable
+  5      refused by a safety check
+  128+N  ended by signal N, such as 130 for Ctrl-C
+
+If both 3 and 4 apply, the exit code is 3. lock, watch and playground pass on
+the exit code of a command that they run. The help of each command lists its
+codes. Called as etcdctl or etcdutl, etcdkit uses the codes of those programs.
+`
+
+const formatsPage = `-w or -o selects the output format. Results go to standard output; progress,
+warnings and errors go to standard error.
+
+Formats of most commands
+  simple  the default, for people; a narrow terminal omits minor columns
+  wide    like simple, with all columns
+  table   a table; in a pipe, with the box that etcdctl draws
+  json    for scripts; indented on a terminal
+  yaml    the fields of json, as YAML
+
+Formats of commands from etcdctl
+  fields    one "Name" : value on each line
+  protobuf  the binary response of the server
+
+Formats of kube get
+  name                       one RESOURCE/NAME on each line
+  jsonpath=TEMPLATE          the fields that a JSONPath template selects
+  custom-columns=TITLE:PATH  a table of fields; commas separate the columns
+
+Examples:
+  etcdkit health -w json
+  etcdkit kube get pods -o custom-columns=POD:.metadata.name,ON:.spec.nodeName
+`
+
+const sourcesPage = `The db and kube commands, secrets scan and snapshot restore read a SOURCE.
+
+A SOURCE is one of
+  FILE            a snapshot or a database file
+  DIR             the data directory of a member
+  REPO            the latest backup in a repository
+  REPO/NAME       one backup; snapshot list shows the names
+  REPO/@REVISION  the state at a revision
+  REPO/@TIME      the state at a time, such as 2026-01-31T12:00:00Z
+  REPO/@end       the newest state in the log of changes
+  live            the live cluster, in db diff and kube diff
+
+A REPO is one of
+  FOLDER               a folder with backups
+  s3://BUCKET/PREFIX/  a prefix in a bucket
+  @NAME                a repository in the configuration file
+
+Moments between backups require the log of changes that snapshot archive writes.
+Encrypted backups require --identity.
+
+Examples:
+  etcdkit db info backup.db
+  etcdkit kube get pods -A --from s3://backups/prod/
+  etcdkit db diff @main/@1200 live
+`

@@ -1,0 +1,69 @@
+package objects
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// FieldSelector selects the objects that meet all its conditions.
+type FieldSelector []fieldCondition
+
+type fieldCondition struct {
+	path, value string
+	negated     bool
+}
+
+// ParseFieldSelector parses conditions such as "spec.nodeName=a,status.phase!=Running". Unlike an
+// API server, it accepts any path.
+func ParseFieldSelector(text string) (all FieldSelector, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	for term := range strings.SplitSeq(text, ",") {
+		path, value, found := strings.Cut(term, "=")
+		path, negated := strings.CutSuffix(path, "!")
+		if path = strings.Trim(path, ". "); !found || path == "" || strings.ContainsAny(path, "[]<>") {
+			return nil, fmt.Errorf("invalid field selector %q: want PATH=VALUE or PATH!=VALUE, such as status.phase=Running", path)
+		}
+		all = append(all, fieldCondition{path, strings.TrimSpace(strings.TrimPrefix(value, "=")), negated})
+	}
+	return all, nil
+}
+
+// Matches reports whether the fields meet all conditions.
+func (s FieldSelector) Matches(f Fields) bool {
+	return !slices.ContainsFunc(s, func(c fieldCondition) bool {
+		values := valuesAt(f, c.path+".")
+		if len(values) == 0 { // Kubernetes omits empty values
+			values = []string{"", "false", "0"}
+		}
+		return slices.Contains(values, c.value) == c.negated
+	})
+}
+
+// valuesAt returns the values at a path in which a dot follows each name. Names may contain dots,
+// as those of labels do. The path continues in each element of a list.
+func valuesAt(value any, path string) (all []string) {
+	switch v := value.(type) {
+	case nil:
+	case []any:
+		for _, element := range v {
+			all = append(all, valuesAt(element, path)...)
+		}
+	case Fields:
+		if path == "" && len(v) > 0 {
+			return []string{"{...}"} // differs from a missing field
+		}
+		for _, f := range v {
+			if rest, ok := strings.CutPrefix(path, f.Name+"."); ok {
+				all = append(all, valuesAt(f.Value, rest)...)
+			}
+		}
+	default:
+		if path == "" {
+			return []string{fmt.Sprint(v)}
+		}
+	}
+	return all
+}
