@@ -55,9 +55,11 @@ type descriptions struct {
 type eventSubject struct{ prefix, kind, namespace, name string }
 
 type describedEvent struct {
-	uid   string // of the subject
-	seen  time.Time
-	cells []string
+	uid            string // of the subject
+	seen           time.Time
+	revision       int64
+	tone           output.Tone
+	title, message string
 }
 
 // newDescriptions reads the Events that may be about the selected objects.
@@ -98,13 +100,16 @@ func (d *descriptions) addEvent(i *objects.Item, selections []objects.Selection)
 	age := "-"
 	seen, err := time.Parse(time.RFC3339, cmp.Or(at("series.lastObservedTime"), at("lastTimestamp"), at("eventTime"), at("metadata.creationTimestamp")))
 	if err == nil {
-		age = output.Age(d.now.Sub(seen))
+		age = output.Age(d.now.Sub(seen)) + " ago"
 	}
 	if count := cmp.Or(scalarText(o.Fields.Get("series", "count")), scalarText(o.Fields.Get("count"))); count != "" && count != "1" {
 		age += " (x" + count + ")"
 	}
-	cells := []string{at("type"), at("reason"), age, cmp.Or(at("source.component"), at("reportingComponent"), "-"), at("message")}
-	d.events[subject] = append(d.events[subject], describedEvent{at("involvedObject.uid"), seen, cells})
+	title := fmt.Sprintf("%-7s  %s  %s", at("type"), at("reason"), age)
+	if from := cmp.Or(at("source.component"), at("reportingComponent")); from != "" {
+		title += ", from " + from
+	}
+	d.events[subject] = append(d.events[subject], describedEvent{at("involvedObject.uid"), seen, i.ModRevision, output.ToneOf(at("type")), title, at("message")})
 }
 
 func (d *descriptions) Add(i *objects.Item) error {
@@ -126,7 +131,7 @@ func (d *descriptions) Add(i *objects.Item) error {
 		output.Heading(w, "\nIn etcd")
 		writeTree(w, "  ", storedFields(i, meta))
 		output.Heading(w, "\nEvents")
-		d.writeEvents(w, d.events[eventSubject{i.Prefix, o.Kind, meta.Namespace, meta.Name}], meta)
+		writeObjectEvents(w, d.events[eventSubject{i.Prefix, o.Kind, meta.Namespace, meta.Name}], meta)
 	}})
 }
 
@@ -137,22 +142,25 @@ func (d *descriptions) End() error {
 	return nil
 }
 
-// writeEvents writes the Events of an object, except those of an earlier object with its name.
-func (d *descriptions) writeEvents(w io.Writer, events []describedEvent, meta *objects.Meta) {
+// writeObjectEvents writes the Events of an object, except those of an earlier object with its name.
+func writeObjectEvents(w io.Writer, events []describedEvent, meta *objects.Meta) {
 	// The kubelet identifies a Node by its name, and a static Pod by a hash.
 	uids := []string{"", meta.UID, meta.Name, meta.Annotations["kubernetes.io/config.mirror"]}
-	slices.SortFunc(events, func(a, b describedEvent) int { return a.seen.Compare(b.seen) })
-	var rows [][]string
+	slices.SortFunc(events, func(a, b describedEvent) int {
+		return cmp.Or(a.seen.Compare(b.seen), cmp.Compare(a.revision, b.revision))
+	})
+	const margin = "           "
+	found := false
 	for _, e := range events {
 		if slices.Contains(uids, e.uid) {
-			rows = append(rows, e.cells)
+			found = true
+			output.Lead(w, len(margin), e.tone, "  "+e.title, "")
+			writeBranch(w, margin, e.message)
 		}
 	}
-	if len(rows) == 0 {
+	if !found {
 		fmt.Fprintln(w, "  no Events found")
-		return
 	}
-	output.Columns(w, []string{"type", "reason", "age", "from", "message"}, rows)
 }
 
 // storedFields returns what etcd knows of an object.
@@ -173,7 +181,7 @@ func storedFields(i *objects.Item, meta *objects.Meta) objects.Fields {
 
 // writeTree writes fields with aligned values. lead begins the first line, and the others are indented as far.
 func writeTree(w io.Writer, lead string, fields objects.Fields) {
-	const longestAligned = 20
+	const longestAligned = 30
 	width, margin := 0, strings.Repeat(" ", len(lead))
 	for _, f := range fields {
 		if scalarText(f.Value) != "" && len(f.Name) <= longestAligned {

@@ -24,7 +24,7 @@ func TestDescribeAndFieldSelectorsKeepSecrets(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"describe secret s":                    "(x3) - was renewed",
+		"describe secret s":                    "(x3)\n was renewed",
 		"describe /registry/secrets/default/s": "key: /registry/secrets/default/s\n",
 		"describe secrets --field-selector metadata.labels.a.b=c,immutable=false": "k: <",
 		"get secrets --field-selector data.k=SElEREVO":                            "no objects found",

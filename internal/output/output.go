@@ -109,7 +109,7 @@ func (f Format) Print(w io.Writer, r Result) error {
 
 // printTable draws upstream's box for scripts. A terminal gets the same columns as in all other views.
 func printTable(out *sticky, r Result) error {
-	if IsScreen(out) {
+	if roomOf(out) > 0 {
 		r.columns(out)
 	} else {
 		header, rows := r.Table()

@@ -96,7 +96,7 @@ func TestNoCellIsCutOff(t *testing.T) {
 	}
 }
 
-func TestABoxThatDoesNotFitIsNotDrawn(t *testing.T) {
+func TestATerminalGetsNoBox(t *testing.T) {
 	const box = "┌──────┬────────┬───────┐\n│ NAME │ STATUS │ VALUE │\n├──────┼────────┼───────┤\n│   m1 │     ok │     1 │\n└──────┴────────┴───────┘\n"
 	r := output.Result{Table: func() ([]string, [][]string) {
 		return []string{"name", "status", "value"}, [][]string{{"m1", "ok", "1"}}
@@ -106,10 +106,9 @@ func TestABoxThatDoesNotFitIsNotDrawn(t *testing.T) {
 		want    string
 	}{
 		"no terminal":            {0, box},
-		"just enough":            {25, box},
 		"room for columns":       {24, "NAME  STATUS  VALUE\nm1    ok      1\n"},
 		"no room for columns":    {10, "name:   m1\nstatus: ok\nvalue:  1\n"},
-		"wide enough for others": {200, box},
+		"wide enough for others": {200, "NAME  STATUS  VALUE\nm1    ok      1\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := on(tc.columns, func(w io.Writer) {
