@@ -65,7 +65,7 @@ func get(t *testing.T, r *Reader, namespace, labels string, args ...string) (all
 	if err != nil {
 		return nil, err
 	}
-	_, err = r.Get(t.Context(), Query{selections, selector}, func(i *Item) error {
+	_, err = r.Get(t.Context(), Query{Selections: selections, Labels: selector}, func(i *Item) error {
 		all = append(all, strings.TrimPrefix(i.Namespace+"/"+i.ShownName(), "/"))
 		return nil
 	}, skip)
