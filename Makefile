@@ -18,7 +18,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build bin/etcdkit, one static binary
-	GO='$(GO)' CGO_ENABLED=0 internal/tools/gobuild -trimpath -buildvcs=false -ldflags='$(LDFLAGS)' -o bin/etcdkit ./cmd/etcdkit
+	GO='$(GO)' CGO_ENABLED=0 internal/tools/gobuild -trimpath -buildvcs=false -gcflags=./commands/...=-l -ldflags='$(LDFLAGS)' -o bin/etcdkit ./cmd/etcdkit
 
 # PREFIX is where make install puts the files. DESTDIR is for packagers.
 PREFIX ?= /usr/local
