@@ -4,6 +4,7 @@ package packaging_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,7 +39,8 @@ func TestAnAPIServerAdmitsTheJobs(t *testing.T) {
 	c.Kubectl(t, "create namespace unlabelled", "")
 	for _, name := range overlays() {
 		c.Kubectl(t, "apply -k "+filepath.Join(folders, "namespace"), "")
-		c.Kubectl(t, "apply --warnings-as-errors -k "+filepath.Join(folders, name), "")
+		strict := !strings.HasPrefix(name, "openshift") // it needs a deprecated label of nodes
+		c.Kubectl(t, fmt.Sprintf("apply --warnings-as-errors=%t -k %s", strict, filepath.Join(folders, name)), "")
 		c.Kubectl(t, "wait --for=create --timeout=90s serviceaccount/default -n unlabelled", "")
 		c.Kubectl(t, "wait --for=create --timeout=90s serviceaccount/default -n etcdkit", "")
 		checkAdmission(t, c, name)

@@ -25,8 +25,6 @@ spec:
             nodeSelectorTerms:
               - matchExpressions:
                   - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-              - matchExpressions:
-                  - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift, if installed before 4.12
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname

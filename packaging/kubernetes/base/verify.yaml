@@ -24,8 +24,6 @@ spec:
                 nodeSelectorTerms:
                   - matchExpressions:
                       - {key: node-role.kubernetes.io/control-plane, operator: Exists}
-                  - matchExpressions:
-                      - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift, if installed before 4.12
           tolerations:
             - {key: node-role.kubernetes.io/control-plane, operator: Exists}
             - {key: node-role.kubernetes.io/master, operator: Exists} # OpenShift

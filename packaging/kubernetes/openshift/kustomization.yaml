@@ -55,3 +55,14 @@ patches:
         name: etcdkit
         annotations:
           openshift.io/node-selector: "" # the default selector excludes control-plane nodes
+  # Clusters that were installed before 4.12 have only the old label. kubectl warns about it.
+  - target: {kind: CronJob}
+    patch: |-
+      - op: add
+        path: /spec/jobTemplate/spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms/-
+        value: {matchExpressions: [{key: node-role.kubernetes.io/master, operator: Exists}]}
+  - target: {kind: Deployment, name: etcd-archive}
+    patch: |-
+      - op: add
+        path: /spec/template/spec/affinity/nodeAffinity/requiredDuringSchedulingIgnoredDuringExecution/nodeSelectorTerms/-
+        value: {matchExpressions: [{key: node-role.kubernetes.io/master, operator: Exists}]}
