@@ -151,8 +151,8 @@ func fromRestic(location string) string {
 	return fmt.Sprintf("s3://%s/ --s3-endpoint %s://%s", strings.TrimSuffix(bucket, "/"), scheme, server)
 }
 
-// open opens the repository at a location that locate has resolved.
-func (f *repoFlags) open(ctx context.Context, a *app.App, location string) (store.Store, error) {
+// openStore opens the repository at a location that locate has resolved.
+func (f *repoFlags) openStore(ctx context.Context, a *app.App, location string) (store.Store, error) {
 	opts := f.S3Options
 	opts.FlagPrefix = f.prefix
 	if opts.Region == "" {
@@ -190,7 +190,7 @@ func (f *repoFlags) repository(ctx context.Context, a *app.App, location string)
 	if err != nil {
 		return nil, err
 	}
-	return f.open(ctx, a, location)
+	return f.openStore(ctx, a, location)
 }
 
 // existing resolves and opens a repository for a command that only reads it. A
@@ -201,7 +201,7 @@ func (f *repoFlags) existing(ctx context.Context, a *app.App, location string) (
 	if err != nil {
 		return nil, err
 	}
-	repo, err := f.open(ctx, a, location)
+	repo, err := f.openStore(ctx, a, location)
 	if err != nil || store.IsS3(location) {
 		return repo, err
 	}
@@ -254,7 +254,7 @@ func (f *repoFlags) expandID(ctx context.Context, a *app.App, source string) (st
 	if err != nil {
 		return "", err
 	}
-	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.open(ctx, a, location) })
+	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.openStore(ctx, a, location) })
 	return parent + cmp.Or(name, id), err
 }
 
@@ -283,7 +283,7 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 	if opts.Signing, err = f.signing(a); err != nil {
 		return nil, err
 	}
-	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.open(ctx, a, location) }
+	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.openStore(ctx, a, location) }
 	o, err := repository.OpenSource(ctx, location, opts)
 	return o, storeKind(err)
 }

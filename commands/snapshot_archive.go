@@ -96,7 +96,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, target
 	if opts.Source, err = f.source(ctx, a); err != nil {
 		return err
 	}
-	if opts.Repository, err = f.open(ctx, a, target); err != nil {
+	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
 		return err
 	}
 	conn, err := a.Connection()

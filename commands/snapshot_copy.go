@@ -46,7 +46,7 @@ configuration.`,
 			if err != nil {
 				return err
 			}
-			dst, err := to.open(ctx, a, location)
+			dst, err := to.openStore(ctx, a, location)
 			if err != nil {
 				return err
 			}

@@ -244,7 +244,7 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 	case target == "-":
 		return snapshot.SaveTo(ctx, src, a.Out, opts)
 	case isRepository(target):
-		repo, err := f.open(ctx, a, target)
+		repo, err := f.openStore(ctx, a, target)
 		if err != nil {
 			return nil, err
 		}
@@ -288,7 +288,7 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 }
 
 func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy retention.Policy, saved *snapshot.Saved) (*retention.Pruned, error) {
-	repo, err := f.open(ctx, a, target)
+	repo, err := f.openStore(ctx, a, target)
 	if err != nil {
 		return nil, err
 	}

@@ -37,8 +37,8 @@ type panelSource struct {
 	prefixes []string
 }
 
-// open connects to a member that is alive, and returns the prefixes. The caller closes the keys.
-func (s *panelSource) open(ctx context.Context, a *app.App, given []string) (*openKeys, []string, error) {
+// connectKeys connects to a member that is alive, and returns the prefixes. The caller closes the keys.
+func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []string) (*openKeys, []string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	conn, err := a.Connection()
@@ -65,7 +65,7 @@ func (s *panelSource) open(ctx context.Context, a *app.App, given []string) (*op
 // writers watches all keys, and sends who writes them.
 func (o topOptions) writers(a *app.App, source *panelSource) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
-		keys, prefixes, err := source.open(ctx, a, o.prefixes)
+		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (o topOptions) writers(a *app.App, source *panelSource) top.Feed {
 // leases sends the leases that expire first.
 func (o topOptions) leases(a *app.App, source *panelSource) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
-		keys, prefixes, err := source.open(ctx, a, o.prefixes)
+		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
 		if err != nil {
 			return err
 		}

@@ -128,8 +128,8 @@ func repeat(ctx context.Context, op operation, p pace) (*recorder, error) {
 	return r, nil
 }
 
-// run repeats the operations of a round side by side and removes its traces.
-func (r round) run(ctx context.Context, p pace) ([]*recorder, error) {
+// repeatOperations repeats the operations of a round side by side and removes its traces.
+func (r round) repeatOperations(ctx context.Context, p pace) ([]*recorder, error) {
 	recorders := make([]*recorder, len(r.ops))
 	g, gctx := errgroup.WithContext(ctx)
 	for i, op := range r.ops {

@@ -159,7 +159,7 @@ func (r *Report) round(ctx context.Context, opts Options, p pace) (Round, *hdrhi
 	if err != nil {
 		return Round{}, nil, err
 	}
-	recorders, err := prepared.run(ctx, p)
+	recorders, err := prepared.repeatOperations(ctx, p)
 	if err != nil {
 		return Round{}, nil, err
 	}

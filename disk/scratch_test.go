@@ -29,7 +29,7 @@ func TestAWriteThatFailsEndsTheRound(t *testing.T) {
 		ops: []operation{writeAndSync(&fake{left: 3, err: syscall.ENOSPC}, blocks(10), false), writeAndSync(&fake{}, blocks(10), false)},
 		end: func() error { ended = true; return nil },
 	}
-	_, err := r.run(t.Context(), pace{writes: 1e6, longest: time.Minute, progress: func(int64) {}})
+	_, err := r.repeatOperations(t.Context(), pace{writes: 1e6, longest: time.Minute, progress: func(int64) {}})
 	if !errors.Is(err, syscall.ENOSPC) || !ended {
 		t.Errorf("got %v, cleaned up %v; want ENOSPC and true", err, ended)
 	}

@@ -42,7 +42,7 @@ func ScanCluster(ctx context.Context, client *clientv3.Client, opts ClusterOptio
 	}
 	for try := 1; ; try++ {
 		s.begin(prefixes)
-		err := s.run(ctx)
+		err := s.scanPlaces(ctx)
 		if errors.Is(err, keyspace.ErrCompacted) && try < maxTries {
 			continue // start again, because the history was compacted during the scan
 		}
@@ -180,7 +180,7 @@ func (g getter) Get(ctx context.Context, key string, opts ...clientv3.OpOption) 
 
 func (s *clusterScan) wantsHistory() bool { return slices.Contains(s.opts.Places, History) }
 
-func (s *clusterScan) run(ctx context.Context) error {
+func (s *clusterScan) scanPlaces(ctx context.Context) error {
 	first := string(s.judge.scope.dirs[0])
 	resp, err := getter{s}.Get(ctx, first, clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {

@@ -131,7 +131,7 @@ func scanDatabase(ctx context.Context, db *mvccdb.DB, opts Options) (*databaseSc
 	}
 	for {
 		s := newDatabaseScan(db, opts, prefixes)
-		if err := s.run(ctx); err != nil {
+		if err := s.scanPlaces(ctx); err != nil {
 			return nil, err
 		}
 		found := s.finder.Prefixes()
@@ -251,7 +251,7 @@ func newDatabaseScan(db *mvccdb.DB, opts Options, prefixes []string) *databaseSc
 	return s
 }
 
-func (s *databaseScan) run(ctx context.Context) error {
+func (s *databaseScan) scanPlaces(ctx context.Context) error {
 	opts := mvccdb.Options{Reached: &s.reached, Damage: func(d *mvccdb.Damage) error {
 		s.report.addDamage(d.Error())
 		return nil

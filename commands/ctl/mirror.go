@@ -89,7 +89,7 @@ func runMakeMirror(ctx context.Context, t *tree, args []string, opts mirrorOptio
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go m.tell(ctx, t)
-	return m.run(ctx)
+	return m.copyAndFollow(ctx)
 }
 
 // destination returns the settings of the connection to endpoint. The timeouts are
@@ -126,7 +126,7 @@ func (m *upstreamMirror) tell(ctx context.Context, t *tree) {
 	}
 }
 
-func (m *upstreamMirror) run(ctx context.Context) error {
+func (m *upstreamMirror) copyAndFollow(ctx context.Context) error {
 	rev := max(m.rev-1, 0)
 	s := mirror.NewSyncer(m.from, m.prefix, rev)
 	if rev == 0 {

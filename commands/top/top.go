@@ -71,7 +71,7 @@ func (p *Program) Run(ctx context.Context) error {
 	p.start(func() { readKeys(ctx, p.Terminal, typed) })
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
-	s.open(ctx)
+	s.startFeed(ctx)
 	for {
 		quit, err := false, error(nil)
 		select {
@@ -81,7 +81,7 @@ func (p *Program) Run(ctx context.Context) error {
 			before := s.fresh.Tick
 			s.change(change, time.Now())
 			if before != nil && !slices.Equal(before.Serving(), s.fresh.Tick.Serving()) {
-				s.open(ctx) // the feed may be waiting for a member that hangs
+				s.startFeed(ctx) // the feed may be waiting for a member that hangs
 			}
 		case keys := <-typed:
 			quit, err = s.press(ctx, keys, false)
@@ -190,15 +190,15 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			return true, nil
 		}
 		if s.view.Panel != panel {
-			s.open(ctx)
+			s.startFeed(ctx)
 		}
 		s.stale = true
 	}
 	return false, nil
 }
 
-// open starts the feed of the chosen panel, and ends that of the one before.
-func (s *session) open(ctx context.Context) {
+// startFeed starts the feed of the chosen panel, and ends that of the one before.
+func (s *session) startFeed(ctx context.Context) {
 	s.stop()
 	s.fresh.Writers, s.fresh.Leases, s.fresh.Failed = nil, nil, [panels]error{}
 	feed, panel := s.Panels[s.view.Panel], s.view.Panel

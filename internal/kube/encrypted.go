@@ -19,7 +19,7 @@ const (
 // split parses the prefix k8s:enc:PROVIDER:VERSION:NAME: and returns the bytes
 // after it. The format is Unknown if no API server writes such a prefix, or if
 // the rest is too short for its cipher. To support a new KMS prefix, such as
-// kms:v3, add it here, to fits, to Plugin.open and to parseKMS.
+// kms:v3, add it here, to fits, to Plugin.decryptValue and to parseKMS.
 func (c *EncryptionConfig) split(value []byte, complete bool) (Storage, []byte) {
 	rest := value[len(encryptedMagic):]
 	provider, after, ok := cutName(rest)

@@ -122,14 +122,14 @@ func (m *Mirror) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go m.guardLiveness(ctx, cancel)
-	err := m.run(ctx)
+	err := m.copyAndFollow(ctx)
 	if cause := context.Cause(ctx); cause != nil {
 		err = cause
 	}
 	return errors.Join(err, m.save(true))
 }
 
-func (m *Mirror) run(ctx context.Context) error {
+func (m *Mirror) copyAndFollow(ctx context.Context) error {
 	switch {
 	case m.check.Revision > 0:
 		m.Note("resuming after revision %d", m.check.Revision)

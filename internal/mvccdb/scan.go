@@ -80,7 +80,7 @@ func Scan[T any](ctx context.Context, db *DB, opts Options, each func(*Batch) (T
 	s := &scan[T]{db: db, opts: opts, each: each, inOrder: inOrder}
 	s.queue = make(chan *task[T], 2*opts.Workers)
 	s.order = make(chan *task[T], 4*opts.Workers)
-	return s.run(ctx)
+	return s.visitAll(ctx)
 }
 
 // scan is a pipeline: plan reads the branch pages and creates tasks, workers
@@ -115,7 +115,7 @@ type result[T any] struct {
 	pages  int
 }
 
-func (s *scan[T]) run(ctx context.Context) error {
+func (s *scan[T]) visitAll(ctx context.Context) error {
 	for _, d := range s.db.damage {
 		if err := s.report(d); err != nil {
 			return err

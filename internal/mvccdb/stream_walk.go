@@ -25,7 +25,7 @@ func (s *pageStream) finish(ctx context.Context) (*Streamed, error) {
 		return w.report, nil
 	}
 	if err == nil {
-		err = w.run(ctx, db)
+		err = w.walkDatabase(ctx, db)
 	}
 	if err := w.damage(err); err != nil {
 		return nil, fmt.Errorf("examine the stream: %w", err)
@@ -63,7 +63,7 @@ func (w *streamWalk) damage(err error) error {
 	return nil
 }
 
-func (w *streamWalk) run(ctx context.Context, db *DB) error {
+func (w *streamWalk) walkDatabase(ctx context.Context, db *DB) error {
 	for _, d := range db.damage {
 		if err := w.damage(d); err != nil {
 			return err

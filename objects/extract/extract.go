@@ -100,7 +100,7 @@ func Run(ctx context.Context, reader *objects.Reader, catalog *objects.Catalog, 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, x.folder.close(err != nil)) }()
-	if err := x.run(ctx); err != nil {
+	if err := x.writeAll(ctx); err != nil {
 		return nil, err
 	}
 	x.report.Revision = x.source.Revision
@@ -110,7 +110,7 @@ func Run(ctx context.Context, reader *objects.Reader, catalog *objects.Catalog, 
 	return x.report, nil
 }
 
-func (x *extraction) run(ctx context.Context) error {
+func (x *extraction) writeAll(ctx context.Context) error {
 	if x.Clean {
 		if err := x.findOrigins(ctx); err != nil {
 			return err

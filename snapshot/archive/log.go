@@ -199,7 +199,7 @@ func (l *Log) eachOf(ctx context.Context, segments []*Manifest, after, upTo int6
 
 // read calls fn for each entry of a segment, until ctx is done.
 func (l *Log) read(ctx context.Context, data *dataReader, m *Manifest, fn func(Entry) error) error {
-	body, err := data.open(ctx, m)
+	body, err := data.segmentData(ctx, m)
 	if err != nil {
 		return fmt.Errorf("read log segment %s: %w", m.Name, err)
 	}
@@ -220,8 +220,8 @@ type dataReader struct {
 	at   int64
 }
 
-// open returns the data of a segment, which is valid until the next call.
-func (d *dataReader) open(ctx context.Context, m *Manifest) (io.Reader, error) {
+// segmentData returns the data of a segment, which is valid until the next call.
+func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, error) {
 	key := m.DataKey()
 	if m.pack != "" {
 		key = m.pack

@@ -30,8 +30,8 @@ func (s *span) key() string {
 	return s.folder + s.name + manifestSuffix
 }
 
-// run returns the last part of the name.
-func (s *span) run() string { return s.name[strings.LastIndex(s.name, "-")+1:] }
+// runID returns the last part of the name.
+func (s *span) runID() string { return s.name[strings.LastIndex(s.name, "-")+1:] }
 
 // spansOf returns the segments and packs among the objects of a cluster, sorted by revision.
 func spansOf(clusterID string, objects []store.Object) []*span {

@@ -59,7 +59,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 func (w *Window) joints(objects []store.Object) (some []*span) {
 	all := slices.DeleteFunc(spansOf(w.ClusterID, objects), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
 	for i, s := range all {
-		if i == 0 || s.run() != all[i-1].run() || i+1 < len(all) && s.run() != all[i+1].run() {
+		if i == 0 || s.runID() != all[i-1].runID() || i+1 < len(all) && s.runID() != all[i+1].runID() {
 			some = append(some, s)
 		}
 	}

@@ -56,7 +56,7 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 	opts.Apart, opts.Continues = a.state.apartLineage(), a.state.continued
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func() string {
-			db, err := copied.open()
+			db, err := copied.openDatabase()
 			a.state.setFollowing(err == nil && a.end.IsIn(ctx, db))
 			return a.state.continued()
 		}
@@ -115,7 +115,7 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 	}
 	a.unsure = false
 	to := a.Save.Now()
-	db, err := c.open()
+	db, err := c.openDatabase()
 	if err != nil || base.Lineage != a.end.Lineage {
 		a.state.addGap()
 		if err == nil {
@@ -163,8 +163,8 @@ func (c *databaseCopy) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// open opens the complete copy.
-func (c *databaseCopy) open() (*mvccdb.DB, error) {
+// openDatabase opens the complete copy.
+func (c *databaseCopy) openDatabase() (*mvccdb.DB, error) {
 	if c.err != nil {
 		return nil, fmt.Errorf("copy the base: %w", c.err)
 	}

@@ -89,14 +89,14 @@ func Migrate(ctx context.Context, opts MigrateOptions) (*Migrated, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = p.update(opts.Wait, opts.Log, func(be backend.Backend) error { return m.run(be, opts) })
+	err = p.update(opts.Wait, opts.Log, func(be backend.Backend) error { return m.changeVersion(be, opts) })
 	if err = errors.Join(err, p.close()); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-func (m *Migrated) run(be backend.Backend, opts MigrateOptions) (err error) {
+func (m *Migrated) changeVersion(be backend.Backend, opts MigrateOptions) (err error) {
 	log := opts.Log
 	current, err := schema.DetectSchemaVersion(log, be.ReadTx())
 	if err != nil {

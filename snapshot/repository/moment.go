@@ -50,8 +50,8 @@ type route struct {
 	notes    []string
 }
 
-// open opens the backup with which the route begins.
-func (r *route) open(ctx context.Context, repo store.Store, opts OpenOptions) (*Opened, error) {
+// openBase opens the backup with which the route begins.
+func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions) (*Opened, error) {
 	o, err := r.base.Open(ctx, repo, opts)
 	if err != nil {
 		return nil, err

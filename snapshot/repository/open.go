@@ -201,7 +201,7 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 			return nil, err
 		}
 		if r != nil {
-			return r.open(ctx, repo, opts)
+			return r.openBase(ctx, repo, opts)
 		}
 	}
 	b, all, err := Choose(ctx, repo, c)

@@ -82,7 +82,7 @@ func openStagedDir(opts Options, size int64) (_ *stagedDir, err error) {
 			err = errors.Join(err, t.close())
 		}
 	}()
-	if err := t.open(); err != nil {
+	if err := t.openDirectories(); err != nil {
 		return nil, err
 	}
 	if err := t.sweepStages(); err != nil {
@@ -116,8 +116,8 @@ func (t *stagedDir) placeWAL() error {
 	return nil
 }
 
-// open opens the target, and the parent of a WAL directory outside it.
-func (t *stagedDir) open() (err error) {
+// openDirectories opens the target, and the parent of a WAL directory outside it.
+func (t *stagedDir) openDirectories() (err error) {
 	if t.at, err = dirfd.Open(t.dir); err != nil {
 		return fmt.Errorf("open the data directory: %w", err)
 	}

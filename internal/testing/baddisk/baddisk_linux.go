@@ -41,15 +41,15 @@ func New(t *testing.T, megabytes int64) *Disk {
 		t.Fatal(err)
 	}
 	path := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), fd)
-	run(t, "mkfs.ext4", "-q", "-F", "-b", fmt.Sprint(blockSize), "-O", "^has_journal", "-E", "lazy_itable_init=0", path)
-	d.device = run(t, "losetup", "--find", "--show", path)
-	t.Cleanup(func() { run(t, "losetup", "--detach", d.device) })
-	run(t, "mount", "-o", "errors=continue", d.device, d.Dir)
-	t.Cleanup(func() { run(t, "umount", "--lazy", d.Dir) })
+	mustExecute(t, "mkfs.ext4", "-q", "-F", "-b", fmt.Sprint(blockSize), "-O", "^has_journal", "-E", "lazy_itable_init=0", path)
+	d.device = mustExecute(t, "losetup", "--find", "--show", path)
+	t.Cleanup(func() { mustExecute(t, "losetup", "--detach", d.device) })
+	mustExecute(t, "mount", "-o", "errors=continue", d.device, d.Dir)
+	t.Cleanup(func() { mustExecute(t, "umount", "--lazy", d.Dir) })
 	return d
 }
 
-func run(t *testing.T, args ...string) string {
+func mustExecute(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
 	if err != nil {
@@ -64,7 +64,7 @@ func (d *Disk) Fail(t *testing.T) {
 	t.Helper()
 	first := d.firstFile(t)
 	// New files can be stored in free blocks before the first file.
-	free := run(t, "debugfs", "-R", "ffb", d.device)
+	free := mustExecute(t, "debugfs", "-R", "ffb", d.device)
 	block, err := strconv.ParseInt(free[strings.LastIndexByte(free, ' ')+1:], 10, 64)
 	if err != nil {
 		t.Fatalf("find a free block: %s", free)

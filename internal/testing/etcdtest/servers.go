@@ -150,7 +150,7 @@ func (s *Servers) Endpoints() []string {
 // linearizable reads.
 func (s *Servers) Start() {
 	for _, m := range s.Members {
-		m.run()
+		m.startProcess()
 	}
 	for _, m := range s.Members {
 		m.t.Helper()
@@ -164,7 +164,7 @@ func (s *Servers) Start() {
 // quorum then.
 func (m *Server) Start() {
 	m.t.Helper()
-	m.run()
+	m.startProcess()
 	m.await("/version")
 }
 
@@ -172,7 +172,7 @@ func (m *Server) Start() {
 // never answers.
 func (m *Server) Launch() {
 	m.t.Helper()
-	m.run()
+	m.startProcess()
 }
 
 // Kill ends the process at once, as a power cut would.
@@ -219,7 +219,7 @@ func (m *Server) running() *process.Process {
 	return m.process
 }
 
-func (m *Server) run() {
+func (m *Server) startProcess() {
 	m.t.Helper()
 	if m.process != nil {
 		m.t.Fatalf("start member %s: already running", m.Name)

@@ -39,7 +39,7 @@ func (r runner) tryTogether(ctx context.Context, mutants []*mutant, pattern stri
 			fmt.Fprint(&numbers, m.number, " ")
 		}
 		_ = os.Remove(answers)
-		r.run(ctx, 24*time.Hour, nil, // the program chooses the tests
+		r.testsPass(ctx, 24*time.Hour, nil, // the program chooses the tests
 			"MUTANTS="+numbers.String(), "MUTANT_ANSWERS="+answers, "MUTANT_TESTS="+pattern)
 		if ctx.Err() != nil {
 			return tried, ctx.Err()

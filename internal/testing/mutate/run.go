@@ -27,8 +27,8 @@ type runner struct {
 	longest time.Duration
 }
 
-// run runs tests together, and reports whether they passed in time.
-func (r runner) run(ctx context.Context, limit time.Duration, tests []string, env ...string) bool {
+// testsPass runs tests together, and reports whether they passed in time.
+func (r runner) testsPass(ctx context.Context, limit time.Duration, tests []string, env ...string) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, filepath.Join(r.dir, "tests"), "-test.failfast", "-test.run", "^("+strings.Join(tests, "|")+")$")
@@ -57,7 +57,7 @@ func (r runner) survey(ctx context.Context, pattern string) ([]test, error) {
 		}
 		trace := filepath.Join(r.dir, "trace")
 		start := time.Now()
-		if !r.run(ctx, r.longest, []string{name}, "MUTANT_TRACE="+trace) {
+		if !r.testsPass(ctx, r.longest, []string{name}, "MUTANT_TRACE="+trace) {
 			fmt.Fprintf(os.Stderr, "mutate: without %s, which fails or takes more than %s\n", name, r.longest)
 		} else {
 			reached, _ := os.ReadFile(trace) // missing if the test reaches nothing
@@ -81,7 +81,7 @@ func (r runner) catches(ctx context.Context, mutant int, tests []test) bool {
 	flush := func() bool {
 		names, limit := batch, 5*sum+10*time.Second
 		batch, done, sum = nil, done+sum, 0
-		return len(names) > 0 && !r.run(ctx, limit, names, fmt.Sprintf("MUTANT=%d", mutant))
+		return len(names) > 0 && !r.testsPass(ctx, limit, names, fmt.Sprintf("MUTANT=%d", mutant))
 	}
 	for _, t := range tests {
 		if !t.reaches[fmt.Sprint(mutant)] {

@@ -65,13 +65,13 @@ func both(ctx context.Context, sides [2]*side, line Line) [2]outcome {
 	var got [2]outcome
 	var wg sync.WaitGroup
 	for i, s := range sides {
-		wg.Go(func() { got[i] = s.run(ctx, line) })
+		wg.Go(func() { got[i] = s.execute(ctx, line) })
 	}
 	wg.Wait()
 	return got
 }
 
-func (s *side) run(ctx context.Context, line Line) outcome {
+func (s *side) execute(ctx context.Context, line Line) outcome {
 	bound := line.Bound
 	if bound == 0 {
 		bound = defaultBound
@@ -104,7 +104,7 @@ func (s *side) run(ctx context.Context, line Line) outcome {
 		wg.Go(func() { interrupt(cmd.Process, line.signal(), stdout.seen, done) })
 	}
 	for _, l := range line.Meanwhile {
-		s.run(ctx, l)
+		s.execute(ctx, l)
 	}
 	if len(line.Meanwhile) > 0 {
 		_ = cmd.Process.Signal(line.signal()) // one that has ended needs none
