@@ -26,7 +26,7 @@ func newAlarmRecoverCmd(a *app.App) *cobra.Command {
 	)
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0)),
+		Annotations: app.Unabbreviated(app.Changes(0)).FlagTakes("data-dir", app.ArgMemberFolder),
 		Use:         "recover",
 		Short:       "Free space and disarm the NOSPACE alarm",
 		Long: `Recovers a cluster that refuses writes because its quota is used up, or that

@@ -44,11 +44,11 @@ func addCompletions(a *app.App, root *cobra.Command) {
 	eachCommand(root, func(cmd *cobra.Command) {
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if _, has := cmd.GetFlagCompletionFunc(f.Name); !has {
-				app.Complete(cmd, f.Name, flagCompleter(pathOf(cmd), f.Name).forShell(a))
+				app.Complete(cmd, f.Name, flagCompleter(cmd, f.Name).forShell(a))
 			}
 		})
 		if cmd.ValidArgsFunction == nil && cmd.ValidArgs == nil {
-			cmd.ValidArgsFunction = argumentCompleter(pathOf(cmd)).forShell(a)
+			cmd.ValidArgsFunction = argumentCompleter(cmd).forShell(a)
 		}
 	})
 }

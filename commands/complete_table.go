@@ -4,6 +4,9 @@ import (
 	"context"
 	"strings"
 
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -12,96 +15,60 @@ import (
 )
 
 // argumentCompleter returns the completer for the arguments of a command, or nil.
-func argumentCompleter(command string) completer {
-	switch command {
-	case "config":
-		return offerInOrder(offerWords("get-contexts\tSame as contexts"))
-	case "config use-context", "config set-context", "config delete-context", "config rename-context":
-		return offerInOrder(offerContexts)
-	case "config set-repository":
-		return offerInOrder(offerNothing, offerFolders)
-	case "config validate", "hashkv", "kube decode", "snapshot status":
-		return offerInOrder(offerFiles)
-	case "playground":
-		return offerFiles
-	case "lock":
-		return offerAfter(1, offerNothing, offerFiles)
-	case "disk check":
-		return offerInOrder(offerFolders)
-	case "db rank":
-		return offerFolders
-	case "db info", "db du", "db keys", "secrets scan", "snapshot restore":
-		return offerInOrder(offerSources)
-	case "db get", "db history":
-		return offerInOrder(offerSources, offerSourceKeys)
-	case "db diff", "kube diff":
-		return offerInOrder(offerSourcesOrLive, offerSourcesOrLive)
-	case "kube get", "kube describe", "kube history":
-		return offerObjects(0)
-	case "kube extract":
-		return offerAfter(1, offerFolders, offerObjects(1))
-	case "snapshot age", "snapshot archive", "snapshot check-store", "snapshot list", "snapshot prune":
-		return offerInOrder(offerRepositories)
-	case "snapshot save":
-		return offerInOrder(offerTargets)
-	case "snapshot show", "snapshot verify":
-		return offerInOrder(offerBackupPaths, offerBackups)
-	case "snapshot copy":
-		return offerAfter(2, offerRepositories, offerBackups)
+func argumentCompleter(cmd *cobra.Command) completer {
+	var each []completer
+	for place, kind := range app.ArgKinds(cmd) {
+		if kind == app.ArgMore {
+			if place == 1 {
+				return each[0]
+			}
+			return offerAfter(place-1, offerInOrder(each...), each[place-1])
+		}
+		each = append(each, kindCompleter(kind, place))
 	}
-	return liveArgumentCompleter(command)
+	if each == nil {
+		return nil
+	}
+	return offerInOrder(each...)
 }
 
-// liveArgumentCompleter is argumentCompleter for arguments that name something in the cluster.
-func liveArgumentCompleter(command string) completer {
-	users, roles := offerLive(completions.Users), offerLive(completions.Roles)
-	switch command {
-	case "get", "del", "watch":
-		return offerInOrder(offerKeys, offerKeys)
-	case "put":
-		return offerInOrder(offerKeys)
-	case "member promote":
-		return offerInOrder(offerLive(completions.Learners))
-	case "member remove", "member replace", "member update", "move-leader":
-		return offerInOrder(offerLive(completions.Members))
-	case "lease keep-alive", "lease revoke", "lease timetolive":
-		return offerInOrder(offerLive(completions.Leases))
-	case "user delete", "user get", "user passwd":
-		return offerInOrder(users)
-	case "user grant-role":
-		return offerInOrder(users, roles)
-	case "user revoke-role":
-		return offerInOrder(users, offerRolesOfUser)
-	case "role delete", "role get":
-		return offerInOrder(roles)
-	case "role grant-permission":
-		return offerInOrder(roles, offerWords("read", "write", "readwrite"), offerKeys, offerKeys)
-	case "role revoke-permission":
-		return offerInOrder(roles, offerKeys, offerKeys)
-	case "downgrade enable", "downgrade validate":
-		return offerInOrder(offerWords("3.5", "3.6"))
-	}
-	return nil
+// kindCompleter returns the completer for a kind of argument at this place.
+func kindCompleter(kind app.ArgKind, place int) completer {
+	return map[app.ArgKind]completer{
+		app.ArgBackup:             offerBackups,
+		app.ArgBackupPath:         offerBackupPaths,
+		app.ArgConfigAlias:        offerWords("get-contexts\tSame as contexts"),
+		app.ArgContext:            offerContexts,
+		app.ArgDiskLimits:         offerList(offerWords(affixed("", disk.MetricNames(), "=")...)),
+		app.ArgFile:               offerFiles,
+		app.ArgFolder:             offerFolders,
+		app.ArgKey:                offerKeys,
+		app.ArgLearner:            offerLive(completions.Learners),
+		app.ArgLease:              offerLive(completions.Leases),
+		app.ArgMember:             offerLive(completions.Members),
+		app.ArgMemberCount:        offerWords("1", "2", "3", "4", "5"),
+		app.ArgMemberFolder:       offerMemberValue(offerFolderNames),
+		app.ArgNamespaces:         offerList(offerNamespaces),
+		app.ArgObject:             offerObjects(place),
+		app.ArgOlderVersion:       offerWords("3.5", "3.6"),
+		app.ArgPermission:         offerWords("read", "write", "readwrite"),
+		app.ArgRepository:         offerRepositories,
+		app.ArgRepositorySettings: offerList(offerWords(config.RepositorySettings()...)),
+		app.ArgRole:               offerLive(completions.Roles),
+		app.ArgRoleOfUser:         offerRolesOfUser,
+		app.ArgSource:             offerSources,
+		app.ArgSourceKey:          offerSourceKeys,
+		app.ArgSourceOrLive:       offerSourcesOrLive,
+		app.ArgTarget:             offerTargets,
+		app.ArgText:               offerNothing,
+		app.ArgUser:               offerLive(completions.Users),
+	}[kind]
 }
 
 // flagCompleter returns the completer for the value of a flag, or nil.
-func flagCompleter(command, flag string) completer {
-	if command == "config set-repository" && flag == "unset" {
-		return offerList(offerWords(config.RepositorySettings()...))
-	}
-	switch command + " --" + flag {
-	case "alarm recover --data-dir", "defrag-all --data-dir":
-		return offerMemberValue(offerFolderNames)
-	case "disk check --require":
-		return offerList(offerWords(affixed("", disk.MetricNames(), "=")...))
-	case "kube get --namespace", "kube describe --namespace", "kube extract --namespace":
-		return offerList(offerNamespaces)
-	case "db diff --prefix", "db du --prefix", "db keys --prefix", "make-mirror --prefix":
-		return offerSourceKeys
-	case "playground --members":
-		return offerWords("1", "2", "3", "4", "5")
-	case "secrets scan --encryption-config":
-		return offerFiles
+func flagCompleter(cmd *cobra.Command, flag string) completer {
+	if kind, declared := app.FlagKind(cmd, flag); declared {
+		return kindCompleter(kind, 0)
 	}
 	flag = strings.Replace(flag, "to-s3-", "s3-", 1)
 	if words := valuesOf(flag); words != "" {

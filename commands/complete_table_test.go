@@ -19,20 +19,24 @@ import (
 // Every argument and every flag for text has a completer, unless the user invents its value.
 func TestEveryArgumentAndFlagIsCompleted(t *testing.T) {
 	t.Parallel()
-	freeArguments := []string{"compaction", "elect", "lease grant", "make-mirror", "member add", "role add", "user add"}
 	freeFlags := strings.Fields(`auth-jwt-token dest-password dest-prefix dest-user discovery-srv discovery-srv-name expect-cluster-id
 		initial-advertise-peer-urls initial-cluster initial-cluster-token label lock-until metrics-urls min-free name new-user-password
 		owner password peer-urls ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region selector field-selector user`)
 	eachCommand(Tree("etcdkit", &cli.Env{}), func(cmd *cobra.Command) {
 		path := pathOf(cmd)
 		takesArguments := strings.Contains(cmd.Use, " ") && !cmd.HasSubCommands()
-		if takesArguments && argumentCompleter(path) == nil && cmd.ValidArgs == nil && cmd.ValidArgsFunction == nil && !slices.Contains(freeArguments, path) {
-			t.Errorf("%s: add its arguments to argumentCompleter", path)
+		if takesArguments && argumentCompleter(cmd) == nil && cmd.ValidArgs == nil && cmd.ValidArgsFunction == nil {
+			t.Errorf("%s: declare its arguments with Takes in its constructor", path)
+		}
+		for place, kind := range app.ArgKinds(cmd) {
+			if kind != app.ArgMore && kindCompleter(kind, place) == nil {
+				t.Errorf("%s: add the kind of argument %d to kindCompleter", path, place+1)
+			}
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			_, own := cmd.GetFlagCompletionFunc(f.Name)
 			free := slices.Contains(freeFlags, strings.TrimPrefix(f.Name, "to-")) || !strings.HasPrefix(f.Value.Type(), "string")
-			if !own && !free && flagCompleter(path, f.Name) == nil {
+			if !own && !free && flagCompleter(cmd, f.Name) == nil {
 				t.Errorf("%s --%s: add it to flagCompleter, or to freeFlags", path, f.Name)
 			}
 			if values := strings.Fields(valuesOf(f.Name)); len(values) > 0 && f.DefValue != "" &&

@@ -16,9 +16,11 @@ import (
 )
 
 func newConfigCmd(a *app.App) *cobra.Command {
-	return a.Group("config", "Manage contexts, and show and check the configuration",
+	cmd := a.Group("config", "Manage contexts, and show and check the configuration",
 		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a), newConfigSetRepositoryCmd(a),
 		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))
+	cmd.Annotations = app.Marks{}.Takes(app.ArgConfigAlias)
+	return cmd
 }
 
 func newConfigViewCmd(a *app.App) *cobra.Command {
@@ -82,7 +84,7 @@ func orNone(s string) string {
 
 func newConfigValidateCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "validate [FILE]",
 		Short:       "Check a configuration file",
 		Long: `Checks that the file contains no unknown keys, that all values are valid, and

@@ -47,7 +47,7 @@ type setContextOptions struct {
 func newConfigSetContextCmd(a *app.App) *cobra.Command {
 	var o setContextOptions
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts(),
+		Annotations: app.AddsContexts().Takes(app.ArgContext),
 		Use:         "set-context NAME",
 		Short:       "Add a context, or change its settings",
 		Long:        setContextHelp + editExitCodes,
@@ -112,7 +112,7 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 
 func newConfigUseContextCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ManagesContexts(),
+		Annotations: app.ManagesContexts().Takes(app.ArgContext),
 		Use:         "use-context NAME",
 		Short:       "Select the context that commands use without --context",
 		Long: `Changes "context" in the configuration file. The rest of the file, with its
@@ -132,7 +132,7 @@ comments, stays as it is.` + editExitCodes,
 
 func newConfigRenameContextCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ManagesContexts(),
+		Annotations: app.ManagesContexts().Takes(app.ArgContext),
 		Use:         "rename-context NAME NEW_NAME",
 		Short:       "Rename a context",
 		Long:        "Renames a context in the configuration file. A selected context stays selected." + editExitCodes,
@@ -152,7 +152,7 @@ func newConfigRenameContextCmd(a *app.App) *cobra.Command {
 
 func newConfigDeleteContextCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.Unabbreviated(app.ManagesContexts()),
+		Annotations: app.Unabbreviated(app.ManagesContexts()).Takes(app.ArgContext),
 		Use:         "delete-context NAME",
 		Short:       "Remove a context from the configuration file",
 		Long: `Removes a context and its comments from the configuration file, and prints the

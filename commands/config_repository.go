@@ -28,7 +28,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	var unset []string
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts(),
+		Annotations: app.AddsContexts().Takes(app.ArgText, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings),
 		Use:         "set-repository NAME URL",
 		Short:       "Add a repository for backups, or change its settings",
 		Long:        setRepositoryHelp + editExitCodes,

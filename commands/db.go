@@ -75,7 +75,7 @@ the integrity is unknown, or the file is unreadable or locked.`
 func newDBInfoCmd(a *app.App) *cobra.Command {
 	d := &dbFile{a: a}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource),
 		Use:         "info SOURCE", Short: "Show buckets, pages, revisions, keys and members", Long: dbInfoHelp,
 		Example: "  etcdkit db info backup.db\n  etcdkit db info /var/lib/etcd -w json",
 		Args:    cobra.ExactArgs(1),

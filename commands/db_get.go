@@ -31,7 +31,7 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 	d := &dbFile{a: a}
 	var rev int64
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey),
 		Use:         "get SOURCE KEY", Short: "Print the value of a key", Long: dbGetHelp,
 		Example: "  etcdkit db get backup.db /config/app > app.conf\n  etcdkit db get backup.db /config/app --rev 1000 -w json",
 		Args:    cobra.ExactArgs(2),

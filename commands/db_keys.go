@@ -39,7 +39,7 @@ func newDBKeysCmd(a *app.App) *cobra.Command {
 	d := &dbFile{a: a}
 	var o dbKeysOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("prefix", app.ArgSourceKey),
 		Use:         "keys SOURCE", Short: "List the live keys", Long: dbKeysHelp,
 		Example: "  etcdkit db keys backup.db --prefix /registry/secrets/\n  etcdkit db keys backup.db --rev 1000 -w json",
 		Args:    cobra.ExactArgs(1),

@@ -41,7 +41,7 @@ func newDiskCmd(a *app.App) *cobra.Command {
 func newDiskCheckCmd(a *app.App) *cobra.Command {
 	var f diskFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFolder).FlagTakes("require", app.ArgDiskLimits),
 		Use:         "check [DIR]",
 		Short:       "Check whether a disk is fast enough for etcd",
 		Long: `Measures how long the disk that holds DIR takes to sync small writes, and judges

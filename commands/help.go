@@ -20,7 +20,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 	wrapped := fmt.Sprintf(".FlagUsagesWrapped %d", width)
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", wrapped)
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
-	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see keepAbbreviations
+	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see app.KeepAbbreviations
 	root.SetHelpCommand(newHelpCmd(a))
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {

@@ -36,7 +36,7 @@ const maxDecodeInput = 1 << 30
 func newKubeDecodeCmd(a *app.App) *cobra.Command {
 	var shown shownFields
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "decode [FILE]", Short: "Decode values that were read from etcd", Long: kubeDecodeHelp,
 		Example: "  etcdkit kube decode pod.bin\n  etcdkit kube decode response.json -o json",
 		Args:    app.Named(cobra.MaximumNArgs(1)),

@@ -28,7 +28,7 @@ value is encrypted or damaged, or the SOURCE is unreadable.`
 func newKubeDescribeCmd(a *app.App) *cobra.Command {
 	o := kubeGetOptions{describe: true}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
 		Use:         "describe RESOURCE [NAME...] | RESOURCE/NAME... | KEY...",
 		Short:       "Show objects in detail, with their Events", Long: kubeDescribeHelp,
 		Example: "  etcdkit kube describe deployment web -n shop\n  etcdkit kube describe pods -n shop -l app=web --from backup.db",

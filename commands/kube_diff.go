@@ -56,7 +56,7 @@ type namedObject struct {
 func newKubeDiffCmd(a *app.App) *cobra.Command {
 	var o kubeDiffOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSourceOrLive, app.ArgSourceOrLive),
 		Use:         "diff A B", Short: "List the objects that differ between two sources", Long: kubeDiffHelp,
 		Example: "  etcdkit kube diff @main live --summary\n  etcdkit kube diff backup.db live -n payments --resource deployments --patch",
 		Args:    cobra.ExactArgs(2),

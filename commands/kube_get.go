@@ -57,7 +57,7 @@ type kubeGetOptions struct {
 func newKubeGetCmd(a *app.App) *cobra.Command {
 	var o kubeGetOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
 		Use:         "get RESOURCE [NAME...] | RESOURCE/NAME... | KEY...", Short: "Show objects as a table, YAML or JSON", Long: kubeGetHelp,
 		Example: "  etcdkit kube get pods -A\n  etcdkit kube get deployments,services -n shop -l app=web --from backup.db\n" +
 			"  etcdkit kube get configmap/settings -o yaml --rev 1200\n" +

@@ -50,7 +50,7 @@ type kubeHistoryOptions struct {
 func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	var o kubeHistoryOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore),
 		Use:         "history RESOURCE NAME | RESOURCE/NAME | KEY", Short: "Show what changed in an object, when, and by whom", Long: kubeHistoryHelp,
 		Example: "  etcdkit kube history deployment web -n payments\n  etcdkit kube history configmap/app --from @main --diff",
 		Args:    app.Named(cobra.RangeArgs(1, 2)),

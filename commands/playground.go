@@ -64,7 +64,7 @@ SOURCE is damaged; 4 it is unreadable; with a COMMAND, its exit code.`
 func newPlaygroundCmd(a *app.App) *cobra.Command {
 	opts := playgroundOptions{dbFile: dbFile{a: a}}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile, app.ArgMore).FlagTakes("members", app.ArgMemberCount),
 		Use:         "playground [-- COMMAND [ARG...]]", Short: "Run a throwaway etcd cluster on this machine", Long: playgroundHelp,
 		Example: "  etcdkit playground --members 3\n  etcdkit playground --kubernetes -- etcdkit kube get pods -A\n  etcdkit playground --from backup.db --port 2379",
 		Args:    argsAfterDash,

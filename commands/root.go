@@ -102,17 +102,15 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	root.AddGroup(ctl.Groups()...)
 	root.CompletionOptions.DisableDefaultCmd = true // it has its own
 	native := branches(a)
-	app.Grow(root, append(ctl.Native(a), native...), line)
+	added := ctl.Additions{Alarm: newAlarmRecoverCmd, Check: newCheckConsistencyCmd, Member: newMemberReplaceCmd}
+	app.Grow(root, append(ctl.Native(a, added), native...), line)
 	var names []string
 	for _, b := range native {
 		if b.Name != "snapshot" { // upstream has one, too
 			names = append(names, b.Name)
 		}
 	}
-	keepAbbreviations(root, names...)
-	extend(root, "check", func() *cobra.Command { return newCheckConsistencyCmd(a) })
-	extend(root, "alarm", func() *cobra.Command { return newAlarmRecoverCmd(a) })
-	extend(root, "member", func() *cobra.Command { return newMemberReplaceCmd(a) })
+	app.KeepAbbreviations(root, names...)
 	if defrag := findCommand(root, "defrag"); defrag != nil {
 		utl.WithDataDir(a, defrag)
 	}

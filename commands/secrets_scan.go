@@ -48,7 +48,7 @@ func newSecretsCmd(a *app.App) *cobra.Command {
 func newSecretsScanCmd(a *app.App) *cobra.Command {
 	f := &secretsFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("encryption-config", app.ArgFile),
 		Use:         "scan [SOURCE]",
 		Short:       "Find Kubernetes Secrets that etcd stores in clear text",
 		Long: `Reads the bytes that etcd has stored and reports which Secrets are in clear

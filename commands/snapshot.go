@@ -25,6 +25,6 @@ repository (REPO), which holds the backups of one or more clusters: a folder,
 s3://BUCKET/PREFIX/, or @NAME of a repository in the configuration file.
 REPO/CLUSTERID/ is one of its clusters.`
 	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
-	keepAbbreviations(cmd, "age", "archive", "check-store", "copy", "list", "prune", "show", "verify")
+	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "list", "prune", "show", "verify")
 	return cmd
 }

@@ -30,7 +30,7 @@ type ageFlags struct {
 func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 	f := ageFlags{limit: longDuration(26 * time.Hour)}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "age REPO",
 		Short:       "Check that the newest backup and the newest verified backup are recent enough",
 		Long: `Shows the age of the newest good backup of REPO, and of the newest backup whose

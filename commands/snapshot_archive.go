@@ -37,7 +37,7 @@ type archiveFlags struct {
 func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 	f := &archiveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "archive REPO",
 		Short:       "Store every change of the cluster, until stopped",
 		Long: `Archives a cluster in REPO: a folder ending in /, s3://BUCKET/PREFIX/, or @NAME

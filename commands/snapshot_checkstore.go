@@ -17,7 +17,7 @@ import (
 func newSnapshotCheckStoreCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "check-store REPO",
 		Short:       "Check that a repository supports everything that backups need",
 		Long: `Writes, reads, lists and deletes small test objects in REPO, uploads one in

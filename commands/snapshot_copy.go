@@ -21,7 +21,7 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 	var from, to repoFlags
 	var opts snapshot.CopyOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore),
 		Use:         "copy FROM TO [NAME...]",
 		Short:       "Copy backups from one repository to another",
 		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a

@@ -23,7 +23,7 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	var cluster string
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "list REPO",
 		Short:       "List the backups in a repository",
 		Long: `Lists the backups of REPO (a folder, s3://BUCKET/PREFIX/ or @NAME), oldest

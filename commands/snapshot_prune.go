@@ -23,7 +23,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	opts := retention.PruneOptions{Now: a.Now}
 	var stale longDuration
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.ChangesNothing()),
+		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository),
 		Use:         "prune REPO",
 		Short:       "Delete backups that no --keep-* rule keeps, and leftovers of killed runs",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason

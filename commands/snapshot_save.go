@@ -43,7 +43,7 @@ type saveFlags struct {
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
 		Use:         "save TARGET",
 		Short:       "Save a verified snapshot to a file, a folder, S3 or a pipe",
 		Long: `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,

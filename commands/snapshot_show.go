@@ -17,7 +17,7 @@ func newSnapshotShowCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	var cluster string
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
 		Use:         "show REPO [NAME]",
 		Short:       "Show the manifest and the newest verification of a backup",
 		Long: `Shows the manifest of a backup of REPO and its newest verification. NAME is the

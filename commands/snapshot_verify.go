@@ -38,7 +38,7 @@ type verifyFlags struct {
 func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	f := &verifyFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
 		Use:         "verify REPO|FILE [NAME]",
 		Short:       "Verify that a backup can be restored",
 		Long: `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -19,39 +18,4 @@ func findCommand(root *cobra.Command, names ...string) *cobra.Command {
 		cmd = cmd.Commands()[i]
 	}
 	return cmd
-}
-
-// extend adds a native command to a group of etcdctl, if the tree has that group.
-func extend(root *cobra.Command, group string, build func() *cobra.Command) {
-	if parent := findCommand(root, group); parent != nil {
-		native := build()
-		parent.AddCommand(native)
-		keepAbbreviations(parent, native.Name())
-	}
-}
-
-// keepAbbreviations keeps upstream's abbreviations, which the native commands of parent
-// would make ambiguous: def still means defrag.
-func keepAbbreviations(parent *cobra.Command, native ...string) {
-	all := parent.Commands()
-	for _, cmd := range all {
-		if slices.Contains(native, cmd.Name()) {
-			continue
-		}
-		for n := 1; n < len(cmd.Name()); n++ {
-			word, upstreams, natives := cmd.Name()[:n], 0, 0
-			for _, other := range all {
-				switch {
-				case !strings.HasPrefix(other.Name(), word):
-				case slices.Contains(native, other.Name()):
-					natives++
-				default:
-					upstreams++
-				}
-			}
-			if upstreams == 1 && natives > 0 {
-				cmd.Aliases = append(cmd.Aliases, word)
-			}
-		}
-	}
 }

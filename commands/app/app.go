@@ -427,3 +427,13 @@ func formats(cmd *cobra.Command) []output.Format {
 	}
 	return all
 }
+
+// TrackRunning wraps the body of a command of etcdctl or etcdutl. It stores the command in
+// running, and stops cobra from printing the errors of the body.
+func TrackRunning(running **cobra.Command, body func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		*running = cmd
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		return Unread(body(cmd, args))
+	}
+}

@@ -17,25 +17,28 @@ const (
 	unabbreviatedMark = "etcdkit_unabbreviated"
 )
 
+// Marks are the annotations with which a constructor describes its command.
+type Marks map[string]string
+
 // Changes returns the annotations of a command that changes a cluster. The journal
 // records its runs with the given number of arguments: keys, members and names, but no
 // values and no passwords ("user add NAME:PASSWORD").
-func Changes(arguments int) map[string]string {
-	return map[string]string{changesMark: strconv.Itoa(arguments)}
+func Changes(arguments int) Marks {
+	return Marks{changesMark: strconv.Itoa(arguments)}
 }
 
 // ChangesNothing returns the annotations of a command that changes no cluster.
-func ChangesNothing() map[string]string { return map[string]string{changesMark: ""} }
+func ChangesNothing() Marks { return Marks{changesMark: ""} }
 
 // ManagesContexts returns the annotations of a command that lists or edits contexts. It does not
 // use the selected context, so it also works if that context is broken.
-func ManagesContexts() map[string]string {
-	return map[string]string{changesMark: "", contextsMark: "manages"}
+func ManagesContexts() Marks {
+	return Marks{changesMark: "", contextsMark: "manages"}
 }
 
 // AddsContexts is ManagesContexts for a command that creates a missing configuration file.
-func AddsContexts() map[string]string {
-	return map[string]string{changesMark: "", contextsMark: addsContexts}
+func AddsContexts() Marks {
+	return Marks{changesMark: "", contextsMark: addsContexts}
 }
 
 // HasNature reports whether cmd says if it changes a cluster.
@@ -46,7 +49,7 @@ func HasNature(cmd *cobra.Command) bool {
 
 // Unabbreviated adds to the annotations of a native command that its name must be typed in full,
 // because the command deletes something.
-func Unabbreviated(marks map[string]string) map[string]string {
+func Unabbreviated(marks Marks) Marks {
 	marks[unabbreviatedMark] = "true"
 	return marks
 }

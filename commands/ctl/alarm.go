@@ -46,8 +46,9 @@ Exit codes: 0 disarmed, even if no alarm was armed; 1 failed; 2 wrong usage.`),
 			})
 		}),
 	}
-	return t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", "Alarm related commands", groupMaintenance,
+	group := t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", "Alarm related commands", groupMaintenance,
 		t.offer(disarm, output.Fields, output.Protobuf), t.offer(list, output.Table, output.Fields, output.Protobuf))
+	return t.withNative(group, t.added.Alarm)
 }
 
 func runAlarm(ctx context.Context, t *tree, name string, args []string, ask func(context.Context, *clientv3.Client) (*clientv3.AlarmResponse, error)) error {

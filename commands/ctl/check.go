@@ -19,8 +19,9 @@ import (
 )
 
 func newCheckCmd(t *tree) *cobra.Command {
-	return t.group("check <subcommand>", "commands for checking properties of the etcd cluster. Use `etcdctl check --help` to see subcommands",
+	group := t.group("check <subcommand>", "commands for checking properties of the etcd cluster. Use `etcdctl check --help` to see subcommands",
 		"commands for checking properties of the etcd cluster", groupUtility, newCheckPerfCmd(t), newCheckDatascaleCmd(t))
+	return t.withNative(group, t.added.Check)
 }
 
 // checkOptions are what both checks share.

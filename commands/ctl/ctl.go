@@ -68,10 +68,15 @@ func New(env *cli.Env, line []string) (*cobra.Command, func(error) int) {
 	return root, t.report
 }
 
+// Additions are the constructors of the native subcommands in etcdctl's groups.
+type Additions struct {
+	Alarm, Check, Member func(*app.App) *cobra.Command
+}
+
 // Native returns etcdctl's commands for the etcdkit tree, which has a snapshot
 // group of its own.
-func Native(a *app.App) []app.Branch {
-	return slices.DeleteFunc(branches(&tree{App: a}), func(b app.Branch) bool { return b.Name == "snapshot" })
+func Native(a *app.App, added Additions) []app.Branch {
+	return slices.DeleteFunc(branches(&tree{App: a, added: added}), func(b app.Branch) bool { return b.Name == "snapshot" })
 }
 
 // branches are the commands, in the order in which upstream adds them:

@@ -21,7 +21,7 @@ type downgradeAction struct {
 
 func newDowngradeCmd(t *tree) *cobra.Command {
 	validate := downgradeAction{
-		nature: app.ChangesNothing(),
+		nature: app.ChangesNothing().Takes(app.ArgOlderVersion),
 		use:    "validate <TARGET_VERSION>", short: "Validate downgrade capability before starting downgrade",
 		help: `Checks whether the cluster can be downgraded to a version. It must be the
 previous minor version.
@@ -32,7 +32,7 @@ Exit codes: 0 possible, 1 not possible or failed, 2 wrong usage.`,
 		action: clientv3.DowngradeValidate, done: "Downgrade validate success, cluster version ",
 	}
 	enable := downgradeAction{
-		nature: app.Changes(1),
+		nature: app.Changes(1).Takes(app.ArgOlderVersion),
 		use:    "enable <TARGET_VERSION>", short: "Start a downgrade action to cluster",
 		help: `Allows the members to run the previous minor version. Then replace the etcd
 binary of one member after the other. The downgrade ends when all members run

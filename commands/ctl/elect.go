@@ -28,7 +28,7 @@ resigned after a signal.`
 func newElectCmd(t *tree) *cobra.Command {
 	var listen bool
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgText, app.ArgText),
 		Use:         "elect <election-name> [proposal]",
 		Short:       "Observes and participates in leader election",
 		Long:        t.long("", electHelp),

@@ -60,7 +60,7 @@ func newGetCmd(t *tree) *cobra.Command {
 func getCmd(t *tree) (*cobra.Command, *getOptions) {
 	opts := &getOptions{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgKey, app.ArgKey),
 		Use:         "get [options] <key> [range_end]",
 		Short:       "Gets the key or a range of keys",
 		Long:        t.long("", getHelp),

@@ -42,7 +42,7 @@ func (t *tree) leaseCmd(cmd *cobra.Command, run func(context.Context, []string) 
 
 func newLeaseGrantCmd(t *tree) *cobra.Command {
 	return t.leaseCmd(&cobra.Command{
-		Annotations: app.Changes(1),
+		Annotations: app.Changes(1).Takes(app.ArgText),
 		Use:         "grant <ttl>", Short: "Creates leases",
 		Long: t.long("", "Creates a lease that expires after <ttl> seconds unless it is kept alive. If\n<ttl> is too short, the server uses its minimum.\n\n  etcdkit lease grant 60"),
 	}, func(ctx context.Context, args []string) error { return runLeaseGrant(ctx, t, args) })
@@ -67,7 +67,7 @@ func runLeaseGrant(ctx context.Context, t *tree, args []string) error {
 
 func newLeaseRevokeCmd(t *tree) *cobra.Command {
 	return t.leaseCmd(&cobra.Command{
-		Annotations: app.Changes(1),
+		Annotations: app.Changes(1).Takes(app.ArgLease),
 		Use:         "revoke <leaseID>", Short: "Revokes leases",
 		Long: t.long("", "Ends a lease immediately and deletes the keys attached to it.\n\n  etcdkit lease revoke 32695410dcc0ca06"),
 	}, func(ctx context.Context, args []string) error { return runLeaseRevoke(ctx, t, args) })
@@ -93,7 +93,7 @@ func runLeaseRevoke(ctx context.Context, t *tree, args []string) error {
 func newLeaseTimeToLiveCmd(t *tree) *cobra.Command {
 	var keys bool
 	cmd := t.leaseCmd(&cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgLease),
 		Use:         "timetolive <leaseID> [options]", Short: "Get lease information",
 		Long: t.long("", "Prints the remaining time of a lease and, with --keys, the keys attached to it.\n\n  etcdkit lease timetolive 32695410dcc0ca06 --keys"),
 	}, func(ctx context.Context, args []string) error { return runLeaseTimeToLive(ctx, t, args, keys) })
@@ -205,7 +205,7 @@ func leaseDetails(ctx context.Context, client *clientv3.Client, leases []clientv
 func newLeaseKeepAliveCmd(t *tree) *cobra.Command {
 	var once bool
 	cmd := t.leaseCmd(&cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgLease),
 		Use:         "keep-alive [options] <leaseID>", Short: "Keeps leases alive (renew)",
 		Long: t.long("", "Renews a lease until a signal ends the command, and prints each renewal.\n\n  etcdkit lease keep-alive 32695410dcc0ca06"),
 	}, func(ctx context.Context, args []string) error { return runLeaseKeepAlive(ctx, t, args, once) })

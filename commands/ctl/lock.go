@@ -36,7 +36,7 @@ ended by a signal; or the exit code of the command.`
 func newLockCmd(t *tree) *cobra.Command {
 	ttl := 10
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgText, app.ArgFile, app.ArgMore),
 		Use:         "lock <lockname> [exec-command arg1 arg2 ...]",
 		Short:       "Acquires a named lock",
 		Long:        t.long("", lockHelp),

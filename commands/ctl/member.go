@@ -15,8 +15,9 @@ import (
 )
 
 func newMemberCmd(t *tree) *cobra.Command {
-	return t.group("member <subcommand>", "Membership related commands. Use `etcdctl member --help` to see subcommands", "Membership related commands", groupMaintenance,
+	group := t.group("member <subcommand>", "Membership related commands. Use `etcdctl member --help` to see subcommands", "Membership related commands", groupMaintenance,
 		newMemberAddCmd(t), newMemberRemoveCmd(t), newMemberUpdateCmd(t), newMemberListCmd(t), newMemberPromoteCmd(t))
+	return t.withNative(group, t.added.Member)
 }
 
 // A memberCommand changes one member.

@@ -61,7 +61,7 @@ func newPutCmd(t *tree) *cobra.Command {
 func putCmd(t *tree) (*cobra.Command, *putOptions) {
 	opts := &putOptions{}
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1),
+		Annotations: app.Changes(1).Takes(app.ArgKey),
 		Use:         t.long("put [options] <key> <value> (<value> can also be given from stdin)", "put <key> [value]"),
 		Short:       "Puts the given key into the store",
 		Long:        t.long(putUpstreamHelp, putHelp),

@@ -19,6 +19,7 @@ type tree struct {
 	*app.App
 	cmd      *cobra.Command // the running command, nil before it runs
 	printing printing
+	added    Additions // empty under upstream's name
 
 	visited   map[string]uint64 // with --cluster: the member that must answer at each endpoint
 	unvisited int               // with --cluster: number of members that share their URL with another one
@@ -29,11 +30,7 @@ func (t *tree) upstream() bool { return t.Dialect == cli.Upstream }
 // run adapts fn to cobra in either dialect. Under upstream's name, cobra prints the
 // errors before fn, and report prints those of fn.
 func (t *tree) run(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		t.cmd = cmd
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
-		return app.Unread(t.runIn(cmd, args, fn))
-	}
+	return app.TrackRunning(&t.cmd, func(cmd *cobra.Command, args []string) error { return t.runIn(cmd, args, fn) })
 }
 
 // runIn calls fn as the dialect requires. Under upstream's name, a command prints
@@ -67,6 +64,16 @@ func (t *tree) group(use, short, long, groupID string, subs ...*cobra.Command) *
 	c := t.Group(use, long, subs...)
 	c.GroupID = groupID
 	return c
+}
+
+// withNative adds a native subcommand to group, unless build is nil.
+func (t *tree) withNative(group *cobra.Command, build func(*app.App) *cobra.Command) *cobra.Command {
+	if build != nil {
+		native := build(t.App)
+		group.AddCommand(native)
+		app.KeepAbbreviations(group, native.Name())
+	}
+	return group
 }
 
 // offer declares the output formats of cmd: simple, json, yaml and more. If more is

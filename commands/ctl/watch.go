@@ -40,7 +40,7 @@ Exit codes: 1 failed, or the revision is compacted; 2 wrong usage; 129, 130,
 func newWatchCmd(t *tree) *cobra.Command {
 	var opts watchOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgKey, app.ArgKey),
 		Use:         "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
 		Short:       "Watches events stream on keys or prefixes",
 		Long:        t.long("", watchHelp),

@@ -28,7 +28,7 @@ file is unreadable, or locked by a running etcd for longer than --timeout.`
 func newHashKVCmd(t *tree) *cobra.Command {
 	var rev int64
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "hashkv <filename>", Short: "Prints the KV history hash of a given file", Args: cobra.ExactArgs(1),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runHashKV(ctx, t, args[0], rev) }),
 	}

@@ -83,7 +83,7 @@ type restoreOptions struct {
 func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource),
 		Use:         "restore <filename> --data-dir {output dir} [options]",
 		Short:       "Restores an etcd member snapshot to an etcd directory",
 	}

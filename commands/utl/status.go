@@ -34,7 +34,7 @@ than --timeout.`
 
 func newStatusCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "status <filename>", Short: "Gets backend snapshot status of a given file", Long: statusUpstreamHelp,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runStatus(ctx, t, args) }),
 	}

@@ -48,11 +48,7 @@ func (t *tree) native(cmd *cobra.Command, long, example string, args cobra.Posit
 // run adapts fn to cobra in either dialect. Under upstream's name, cobra prints
 // errors that happen before fn, and report prints the errors of fn.
 func (t *tree) run(fn func(ctx context.Context, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		t.cmd = cmd
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
-		return app.Unread(t.Run(fn)(cmd, args))
-	}
+	return app.TrackRunning(&t.cmd, t.Run(fn))
 }
 
 // Exit codes of etcdutl.
