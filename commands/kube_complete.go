@@ -76,7 +76,7 @@ func (p *prompt) askObjects(ctx context.Context, fn func(*kubeSource) []string) 
 	if !p.mayOpenSource(ctx) {
 		return nil
 	}
-	s, err := p.readingFlags().openSource(ctx, p.App, p.source())
+	s, err := p.readingFlags().openObjects(ctx, p.App, p.source())
 	if err != nil {
 		return nil
 	}

@@ -82,7 +82,7 @@ func (o *kubeDiffOptions) run(ctx context.Context, a *app.App, names ...string) 
 	revisions := [2]int64{o.revision, o.toRev}
 	for i, name := range names {
 		o.revision = revisions[i]
-		if sources[i], err = o.openSource(ctx, a, liveOr(name)); err != nil {
+		if sources[i], err = o.openObjects(ctx, a, liveOr(name)); err != nil {
 			return sourceError(name, err)
 		}
 		defer func() { err = errors.Join(err, sources[i].Close()) }()
@@ -162,7 +162,7 @@ func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, s
 	slices.Reverse(all) // newest first
 	name := func(i int) string { return place.Source(all[i]) }
 	has := func(i int) bool {
-		s, err := o.openSource(ctx, a, name(i))
+		s, err := o.openObjects(ctx, a, name(i))
 		if err != nil {
 			return false
 		}

@@ -90,7 +90,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 	if parent := filepath.Dir(filepath.Clean(dir)); !isFolder(parent) { // people type the arguments of kubectl get
 		return nil, cli.Usage(hint.With(fmt.Errorf("the folder %s does not exist", parent), "%s", folderFirst(dir, targets)))
 	}
-	source, err := f.openSource(ctx, a, f.from)
+	source, err := f.openObjects(ctx, a, f.from)
 	if err != nil {
 		return nil, judgeOpening(f.from, err)
 	}

@@ -155,7 +155,7 @@ func (r *historyReader) place() string {
 // openSource opens a source. An opaque key needs neither the prefix of Kubernetes nor what decrypts its objects.
 func (r *historyReader) openSource(ctx context.Context, source string) (*kubeSource, error) {
 	if !r.history.Opaque {
-		return r.openSource(ctx, r.app, source)
+		return r.openObjects(ctx, r.app, source)
 	}
 	keys, err := r.keys(ctx, r.app, source, progress.Discard)
 	if err != nil {

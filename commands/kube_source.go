@@ -63,8 +63,8 @@ type kubeSource struct {
 	*objects.Reader
 }
 
-// openSource opens a source; "" is the live cluster. The caller closes it.
-func (f *kubeFlags) openSource(ctx context.Context, a *app.App, source string) (_ *kubeSource, err error) {
+// openObjects opens a source; "" is the live cluster. The caller closes it.
+func (f *kubeFlags) openObjects(ctx context.Context, a *app.App, source string) (_ *kubeSource, err error) {
 	if f.revision < 0 {
 		return nil, cli.Usagef("--rev %d: a revision cannot be negative", f.revision)
 	}
@@ -114,7 +114,7 @@ func etcdPrefixes(prefixes []string) (all []string) {
 
 // with opens a source, calls fn with it, and closes it.
 func (f *kubeFlags) with(ctx context.Context, a *app.App, source string, fn func(*kubeSource) error) error {
-	s, err := f.openSource(ctx, a, source)
+	s, err := f.openObjects(ctx, a, source)
 	if err != nil {
 		return judgeOpening(source, err)
 	}
