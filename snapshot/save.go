@@ -68,7 +68,7 @@ type SaveOptions struct {
 	// Apart is a lineage whose log of changes the cluster is known not to continue.
 	Apart string
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
-	// continue, or "". Any contradiction counts more.
+	// continue, or "". A contradiction overrides this proof.
 	Continues func() string
 
 	examineFile bool // examine the stored file instead of the stream

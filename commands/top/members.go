@@ -125,7 +125,7 @@ func longestTrip(m health.Member) (longest *float64) {
 	return longest
 }
 
-// silentSince says since when a member does not answer, "" if it does.
+// silentSince says when a member stopped answering, "" if it answers.
 func (d Data) silentSince(load live.Load) string {
 	if load.SilentSince == nil {
 		return ""

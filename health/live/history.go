@@ -13,7 +13,7 @@ type history struct {
 	points []point
 	begin  health.Samples // what the counters had when the monitor started
 	grows  time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
-	silent *time.Time     // since when the member does not answer; nil if it does
+	silent *time.Time     // when the member stopped answering; nil if it answers
 }
 
 type point struct {

@@ -158,7 +158,7 @@ func watched[T any](ctx context.Context, w *watchdog, endpoint string, needsLead
 	return result, err
 }
 
-// watchedDoors returns doors whose requests are watched. The known members tell to whom a URL belongs.
+// watchedDoors returns doors whose requests are watched. The known members identify the owner of each URL.
 func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
 	d := w.doors
 	d.Dial, d.Explain = w.dial, w.explain

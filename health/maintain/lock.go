@@ -99,7 +99,7 @@ func (r *maintenance) takeLock(ctx context.Context, facts health.Facts) error {
 	kind := "etcd"
 	if errors.Is(err, ErrNoLease) && r.tools.LocalLock != nil {
 		kind = "local"
-		// Another run may hold the lock in etcd since before the alarm.
+		// Another run may have acquired the lock in etcd before the alarm.
 		if err := r.ensureEtcdLockFree(ctx, facts); err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func NewKeys() *Keys {
 	return &Keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 }
 
-// Reserve makes room for so many keys in an empty table, which then need not grow.
+// Reserve makes room for this number of keys in an empty table.
 func (k *Keys) Reserve(keys int) {
 	const load = 70 // in percent; below maxLoad, because some shards get more keys than others
 	for i := range k.shards {

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
-// writeSize is the number of bytes from which consecutive pages are written.
+// writeSize is how many bytes of consecutive pages are collected before a write.
 const writeSize = 256 << 10
 
 // pageWriter finds a place for new pages, and writes consecutive ones together.

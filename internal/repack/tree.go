@@ -50,7 +50,7 @@ func (n *node) add(key, value []byte, child uint64) {
 
 func (n *node) size() int { return headerSize*(1+len(n.elements)) + len(n.data) }
 
-// isFull reports whether an element with so many bytes belongs into the next node.
+// isFull reports whether an element of this size belongs in the next node.
 func (n *node) isFull(bytes, pageSize int) bool {
 	room := (n.size() + pageSize - 1) / pageSize * pageSize
 	return n.size()+headerSize+bytes > room && n.size()*100 >= room*minFill || len(n.elements) == maxElements

@@ -48,7 +48,7 @@ func (w Window) Break() string {
 	return fmt.Sprintf("the revisions %d to %d cannot be restored, because a log segment is missing or damaged", w.Last+1, w.BrokenUpTo)
 }
 
-// FirstSecond returns the first whole second in the window. From, if it is printed without its fraction, is before it.
+// FirstSecond returns the first whole second in the window. Rounding From down would give a time outside the window.
 func (w Window) FirstSecond() time.Time {
 	if up := w.From.Add(time.Second - 1).Truncate(time.Second); !up.After(w.To) {
 		return up

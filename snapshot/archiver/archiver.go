@@ -107,7 +107,7 @@ type archiver struct {
 	repeated bool              // that base was saved because of the backlog after another one
 	unsure   bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
 	member   int               // index of the endpoint to watch
-	begun    bool              // something was archived, so every failure can pass
+	begun    bool              // something was archived, so every failure counts as transient
 	behind   bool              // the clock is behind the last time in the log, which was reported
 }
 

@@ -46,7 +46,7 @@ func (a *archiver) latestBase(ctx context.Context, cluster string) *repository.M
 	return &b.Manifest
 }
 
-// save saves a base, if possible from another member than the watched one. Only the goroutine that follows the
+// save saves a base, if possible from a member other than the watched one. Only the goroutine that follows the
 // cluster may pass a copy.
 func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()

@@ -18,7 +18,7 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	}
 	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
 	if err == nil && base.Lineage != lineage {
-		a.state.renew("the latest backup has another lineage than the log")
+		a.state.renew("the latest backup and the log have different lineages")
 		return
 	}
 	size := int64(0)

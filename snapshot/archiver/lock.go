@@ -40,7 +40,7 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 	for tries := 1; ; tries++ {
 		h, err := a.tryLock(ctx)
 		if errors.Is(err, etcdlock.ErrExpired) {
-			a.begun = true // the cluster was reachable, so the next failure can pass
+			a.begun = true // the cluster was reachable, so the next failure counts as transient
 			continue
 		}
 		if !errors.Is(err, ErrActive) || a.Once {
