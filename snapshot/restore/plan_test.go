@@ -304,3 +304,45 @@ func TestABrokenLogMattersOnlyAfterTheSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestAPlanWithoutAnIdentityUsesTheManifest(t *testing.T) {
+	t.Parallel()
+	known := restore.Outline{Revision: 20, CompactRevision: 10, AuthRevision: 3}
+	for name, tc := range map[string]struct {
+		known        restore.Outline
+		to, oldUsers int64
+		auth         uint64
+		refused      bool
+	}{
+		"the newest revision":  {known: known, auth: 4},
+		"an empty manifest":    {to: 15},
+		"unchanged users":      {known: known, to: 15, auth: 3},
+		"changed users":        {known: known, to: 15, auth: 4, oldUsers: 20},
+		"unknown users":        {known: restore.Outline{Revision: 20}, to: 15, auth: 4},
+		"a compacted revision": {known: known, to: 9, refused: true},
+		"a future revision":    {known: known, to: 21, refused: true},
+	} {
+		got, err := restore.PlanUnread(restore.Source{AuthRevision: tc.auth}, tc.known, restore.Options{ToRevision: tc.to})
+		if (err != nil) != tc.refused || got.OldUsers != tc.oldUsers {
+			t.Errorf("%s: got %+v, %v; want %+v", name, got, err, tc)
+		}
+	}
+}
+
+func TestAPlanReadsTheStateIfItCan(t *testing.T) {
+	t.Parallel()
+	b := snapshottest.Kubernetes()
+	for name, tc := range map[string]struct {
+		src  restore.Source
+		want bool
+	}{
+		"a stream":                   {restore.Source{Reader: bytes.NewReader(b)}, true},
+		"a stream too large to keep": {restore.Source{Reader: bytes.NewReader(b), Size: 1 << 60}, false},
+		"only zeros":                 {restore.Source{Reader: bytes.NewReader(make([]byte, 1<<14))}, false},
+	} {
+		got, err := restore.Plan(t.Context(), tc.src, restore.Options{PlanState: true, SkipHashCheck: true})
+		if err != nil || (got.State != nil) != tc.want {
+			t.Errorf("%s: got %+v, %v; want a state: %v", name, got, err, tc.want)
+		}
+	}
+}
