@@ -52,7 +52,7 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 	var f extractFlags
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
 		Use:         "extract DIR [RESOURCE [NAME...] | RESOURCE/NAME...]", Short: "Write objects to files, ready to be applied", Long: kubeExtractHelp,
 		Example: "  etcdkit kube extract team-a --from backup.db -n team-a --clean\n" +
 			"  etcdkit kube extract web --rev 5000 -n shop --clean deployments/web configmaps\n" +
@@ -90,7 +90,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 	if parent := filepath.Dir(filepath.Clean(dir)); !isFolder(parent) { // people type the arguments of kubectl get
 		return nil, cli.Usage(hint.With(fmt.Errorf("the folder %s does not exist", parent), "%s", folderFirst(dir, targets)))
 	}
-	source, err := f.open(ctx, a, f.from)
+	source, err := f.openObjects(ctx, a, f.from)
 	if err != nil {
 		return nil, judgeOpening(f.from, err)
 	}

@@ -50,7 +50,7 @@ type kubeHistoryOptions struct {
 func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	var o kubeHistoryOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore),
 		Use:         "history RESOURCE NAME | RESOURCE/NAME | KEY", Short: "Show what changed in an object, when, and by whom", Long: kubeHistoryHelp,
 		Example: "  etcdkit kube history deployment web -n payments\n  etcdkit kube history configmap/app --from @main --diff",
 		Args:    app.Named(cobra.RangeArgs(1, 2)),
@@ -155,7 +155,7 @@ func (r *historyReader) place() string {
 // openSource opens a source. An opaque key needs neither the prefix of Kubernetes nor what decrypts its objects.
 func (r *historyReader) openSource(ctx context.Context, source string) (*kubeSource, error) {
 	if !r.history.Opaque {
-		return r.open(ctx, r.app, source)
+		return r.openObjects(ctx, r.app, source)
 	}
 	keys, err := r.keys(ctx, r.app, source, progress.Discard)
 	if err != nil {

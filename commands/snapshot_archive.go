@@ -37,7 +37,7 @@ type archiveFlags struct {
 func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 	f := &archiveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "archive REPO",
 		Short:       "Store every change of the cluster, until stopped",
 		Long: `Archives a cluster in REPO: a folder ending in /, s3://BUCKET/PREFIX/, or @NAME
@@ -96,7 +96,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, target
 	if opts.Source, err = f.source(ctx, a); err != nil {
 		return err
 	}
-	if opts.Repository, err = f.open(ctx, a, target); err != nil {
+	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
 		return err
 	}
 	conn, err := a.Connection()

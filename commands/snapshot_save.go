@@ -43,7 +43,7 @@ type saveFlags struct {
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
 		Use:         "save TARGET",
 		Short:       "Save a verified snapshot to a file, a folder, S3 or a pipe",
 		Long: `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
@@ -244,7 +244,7 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 	case target == "-":
 		return snapshot.SaveTo(ctx, src, a.Out, opts)
 	case isRepository(target):
-		repo, err := f.open(ctx, a, target)
+		repo, err := f.openStore(ctx, a, target)
 		if err != nil {
 			return nil, err
 		}
@@ -288,7 +288,7 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 }
 
 func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy retention.Policy, saved *snapshot.Saved) (*retention.Pruned, error) {
-	repo, err := f.open(ctx, a, target)
+	repo, err := f.openStore(ctx, a, target)
 	if err != nil {
 		return nil, err
 	}
