@@ -22,22 +22,18 @@ func setHelp(a *app.App, root *cobra.Command) {
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see keepAbbreviations
 	root.SetHelpCommand(newHelpCmd(a))
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		moveExamples(cmd)
 		bucket, restore := hideShared(cmd)
 		defer restore()
-		var page strings.Builder
-		root.SetOut(&page)
-		help(cmd, args)
-		root.SetOut(a.Out)
-		text := joinWideParagraphs(page.String(), width)
+		text := joinWideParagraphs(cmd.UsageString(), width)
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
 			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), cmd.LocalFlags(), width)
 		}
 		if cmd == root {
-			text = strings.Replace(text, "\nFlags:\n", "\n"+topicList()+"\nFlags:\n", 1)
+			text = strings.Replace(mainCommandsFirst(text), "\nFlags:\n", "\n"+topicList()+"\nFlags:\n", 1)
 		}
+		text = withDescription(cmd, text, width)
 		_ = a.PrintHelp(text) // cobra has no way to report the error
 		if bucket {
 			fmt.Fprint(a.Out, "\nUse \"etcdkit options\" for the global flags and the bucket flags (--s3-...).\n")
@@ -45,6 +41,45 @@ func setHelp(a *app.App, root *cobra.Command) {
 		}
 		fmt.Fprintln(a.Out, "\nUse \"etcdkit options\" for the global flags.")
 	})
+}
+
+// withDescription completes a help page in the order in which people need it: a summary, usage and
+// examples, details, flags, exit codes.
+func withDescription(cmd *cobra.Command, usage string, width int) string {
+	long := joinWideParagraphs(strings.TrimSpace(cmd.Long), width)
+	if !cmd.HasParent() {
+		return long + "\n\n" + usage
+	}
+	details, codes, hasCodes := strings.Cut(long, "Exit codes: ")
+	page, flags, hasFlags := strings.Cut(cmd.Short+"\n\n"+usage, "\nFlags:\n")
+	if details = strings.TrimSpace(details); details != "" {
+		page += "\n" + details + "\n"
+	}
+	if hasFlags {
+		page += "\nFlags:\n" + flags
+	}
+	if hasCodes {
+		page += "\nExit codes: " + codes + "\n"
+	}
+	return page
+}
+
+// mainCommandsFirst moves the commands that people come for to the top of their groups.
+func mainCommandsFirst(page string) string {
+	first := []string{"health", "top", "snapshot", "playground", "get", "put", "del", "watch", "member", "endpoint"}
+	rank := func(line string) int {
+		if i := slices.IndexFunc(first, func(name string) bool { return strings.HasPrefix(line, "  "+name+"  ") }); i >= 0 {
+			return i
+		}
+		return len(first)
+	}
+	groups := strings.Split(page, "\n\n")
+	for i, group := range groups {
+		lines := strings.Split(group, "\n")
+		slices.SortStableFunc(lines[1:], func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+		groups[i] = strings.Join(lines, "\n")
+	}
+	return strings.Join(groups, "\n\n")
 }
 
 // pathOf returns the path of a command without the name of the program.

@@ -15,7 +15,7 @@ import (
 )
 
 // screen is how many lines a help page may have.
-const screen = 66
+const screen = 68
 
 // leaves returns the commands that do something themselves.
 func leaves(cmd *cobra.Command) []*cobra.Command {
@@ -202,8 +202,7 @@ func TestParagraphsOfHelpPagesAreNotTorn(t *testing.T) {
 			if code := commands.Main(t.Context(), args, &cli.Env{Out: &out, Err: &out, Width: width}); code != 0 {
 				t.Fatalf("exit code %d: %s", code, out.String())
 			}
-			description, _, _ := strings.Cut(out.String(), "\nUsage:\n")
-			lines := strings.Split(description, "\n")
+			lines := strings.Split(out.String(), "\n")
 			for i, line := range lines[:len(lines)-1] {
 				next := lines[i+1]
 				if next != "" && next[0] != ' ' && next[0] != '-' && len(line) > 0 && len(line) < width/4 {
@@ -223,6 +222,18 @@ func TestOptionsShowsWhatHelpPagesLeaveOut(t *testing.T) {
 	for _, flag := range []string{"--endpoints", "--password-file", "--s3-endpoint", "--s3-retry-for"} {
 		if !strings.Contains(out.String(), flag+" ") {
 			t.Errorf("no %s in:\n%s", flag, out.String())
+		}
+	}
+}
+
+func TestHelpBeginsWithWhatPeopleComeFor(t *testing.T) {
+	t.Parallel()
+	for line, order := range map[string]string{
+		"etcdkit --help":     `(?s)\n  health .*\n  defrag-all .*\n  snapshot .*\n  hashkv `,
+		"etcdkit top --help": `(?s)^[^\n]+\n\nUsage:.*\nExamples:.*\nShows .*\nFlags:.*\nExit codes: `,
+	} {
+		if _, out, _ := run(t, strings.Fields(line)...); !regexp.MustCompile(order).MatchString(out) {
+			t.Errorf("%s does not match %s:\n%s", line, order, out)
 		}
 	}
 }
