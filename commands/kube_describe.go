@@ -127,6 +127,9 @@ func (d *descriptions) Add(i *objects.Item) error {
 		}
 		d.written = true
 		output.Lead(w, 2, output.Strong, d.names.typeAndName(i), "")
+		writeTree(w, "  ", d.summary(i, meta))
+		writeContainers(w, o)
+		output.Heading(w, "\nFields")
 		writeTree(w, "  ", o.Fields)
 		output.Heading(w, "\nIn etcd")
 		writeTree(w, "  ", storedFields(i, meta))

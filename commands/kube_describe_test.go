@@ -16,6 +16,8 @@ func TestDescribeAndFieldSelectorsKeepSecrets(t *testing.T) {
 	for key, fields := range map[string]string{
 		"namespaces/default": `"kind":"Namespace","metadata":{"name":"default"}`,
 		"secrets/default/s":  `"kind":"Secret","metadata":{"name":"s","namespace":"default","uid":"2","labels":{"a.b":"c"}},"data":{"k":"SElEREVO"}`,
+		"pods/default/p": `"kind":"Pod","metadata":{"name":"p"},"status":{"containerStatuses":[{"name":"c","restartCount":7,` +
+			`"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"reason":"OOMKilled","exitCode":137}}}]}`,
 		"events/default/old": event + `"1"},"message":"of its predecessor"`,
 		"events/default/new": event + `"2"},"message":"was renewed","count":3`,
 	} {
@@ -24,6 +26,8 @@ func TestDescribeAndFieldSelectorsKeepSecrets(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
+		"describe pod p":                       "state: waiting, CrashLoopBackOff\n last state: terminated, OOMKilled, exit code 137\n restarts: 7\n",
+		"describe pods":                        "status: CrashLoopBackOff\n restarts: 7\n",
 		"describe secret s":                    "(x3)\n was renewed",
 		"describe /registry/secrets/default/s": "key: /registry/secrets/default/s\n",
 		"describe secrets --field-selector metadata.labels.a.b=c,immutable=false": "k: <",
