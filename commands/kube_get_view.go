@@ -170,7 +170,7 @@ func (t *objectTable) begin(r objects.Resource) error {
 	for _, c := range minor {
 		t.rows.Optional = append(t.rows.Optional, c.Title)
 	}
-	t.rows.Optional = append(t.rows.Optional, "age") // a whole name matters more, because people copy it
+	t.rows.MayTighten = true // keeps names whole, because people copy them
 	return nil
 }
 
@@ -249,6 +249,9 @@ func (t *objectTable) End() error {
 		return nil
 	}
 	err := t.rows.Flush()
+	if len(t.rows.Omitted) > 0 && !t.noHeaders {
+		output.Remark(t.out, "-o wide also shows: "+strings.Join(t.rows.Omitted, ", "))
+	}
 	if t.rows.Shortened {
 		output.Remark(t.out, "-o wide shows the shortened cells in full")
 	}

@@ -11,6 +11,7 @@ import (
 type canvas struct {
 	bytes.Buffer
 	spans []span
+	tight bool // one space separates columns
 }
 
 type span struct {

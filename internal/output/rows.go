@@ -17,10 +17,12 @@ const rowsAtOnce = 100
 // becomes wider from there on. A terminal shortens the cells of the widest column to make room.
 // A terminal without room for the last column shows its cells below the rows.
 type Rows struct {
-	Optional []string // columns that a narrow terminal omits, the least important first
-	NoHeader bool     // omits the titles
+	Optional   []string // columns that a narrow terminal omits, the least important first
+	NoHeader   bool     // omits the titles
+	MayTighten bool     // allows one space between columns, if all cells then fit
 
-	Shortened bool // a printed cell is incomplete
+	Shortened bool     // a printed cell is incomplete
+	Omitted   []string // the titles of the columns without room
 
 	w       io.Writer
 	header  []string
@@ -29,6 +31,7 @@ type Rows struct {
 	needed  []int // the widths of the longest cells so far
 	below   bool  // the cells of the last column have lines of their own
 	blocks  bool  // the terminal is too narrow for columns
+	saved   int   // the spaces that a tight table saves in each line
 	waiting [][]string
 }
 
@@ -54,7 +57,7 @@ func (r *Rows) Flush() error {
 	if first {
 		r.layOut(rows, room)
 	}
-	rows = chosenCells(rows, r.kept)
+	rows, text.tight = chosenCells(rows, r.kept), r.saved > 0
 	switch {
 	case r.blocks:
 		if !first {
@@ -62,7 +65,7 @@ func (r *Rows) Flush() error {
 		}
 		text.blocks(r.header, rows)
 	default:
-		r.widen(rows, room)
+		r.widen(rows, room+r.saved)
 		if first && !r.NoHeader {
 			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))
 		}
@@ -80,11 +83,15 @@ func (r *Rows) layOut(rows [][]string, room int) {
 	r.kept = slices.Repeat([]bool{true}, len(r.header))
 	columns := widths(r.header, rows)
 	if room > 0 {
-		makeRoom(r.header, columns, r.kept, printableRow(r.Optional), func(columns []int) bool { return columnsWidth(columns) <= room })
+		r.Omitted = makeRoom(r.header, columns, r.kept, printableRow(r.Optional), func(columns []int) bool { return columnsWidth(columns) <= room })
 	}
 	r.header, r.columns = chosen(r.header, r.kept), chosen(columns, r.kept)
 	r.needed = slices.Clone(r.columns)
 	last := len(r.columns) - 1
+	if excess := columnsWidth(r.columns) - room; r.MayTighten && excess > 0 && excess <= last {
+		r.saved = last
+		return
+	}
 	if room > 0 && !narrow(r.columns, r.header, room, narrowestText) {
 		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room, narrowestText)
 		r.blocks = !r.below

@@ -120,6 +120,10 @@ func narrow(columns []int, header []string, room, least int) bool {
 // follows a cell that is wider than its column begins on the next line, in its place.
 // The last cell is broken between its words if its column is narrower.
 func (c *canvas) line(columns []int, header, row []string) {
+	space := gap
+	if c.tight {
+		space = 1
+	}
 	start := 0 // where the cell's column begins
 	for i, cell := range row {
 		tone := Strong
@@ -137,9 +141,9 @@ func (c *canvas) line(columns []int, header, row []string) {
 		if free < 0 && strings.Join(row[i+1:], "") == "" {
 			break // a heading
 		}
-		start += columns[i] + gap
+		start += columns[i] + space
 		if free >= 0 {
-			fmt.Fprintf(c, "%*s", free+gap, "")
+			fmt.Fprintf(c, "%*s", free+space, "")
 		} else {
 			fmt.Fprintf(c, "\n%*s", start, "")
 		}
