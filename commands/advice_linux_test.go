@@ -19,7 +19,7 @@ const healthLine = "health --sample 0 --max-latency 1m --command-timeout 10s"
 // commandsIn returns the lines of a terminal that are commands, as a person copies them.
 func commandsIn(text string) []string {
 	var all []string
-	for _, m := range regexp.MustCompile(`(?m)^ +(etcdkit .*?)\r?$`).FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile(`(?m)^ +(etcdkit (?:.*\\\n)*.*?)\r?$`).FindAllStringSubmatch(text, -1) {
 		all = append(all, m[1])
 	}
 	return all

@@ -159,7 +159,7 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 	}
 	for line := range strings.SplitSeq("  etcdkit health\n"+advice+"\nPress Ctrl-C to stop the cluster and delete its data.", "\n") {
 		if hint.IsCommand(line) {
-			output.Commands(w, line)
+			output.Command(w, line)
 		} else {
 			output.Text(w, 0, line)
 		}

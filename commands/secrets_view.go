@@ -38,7 +38,7 @@ func printSecrets(w io.Writer, r *secrets.Report, limit int) {
 	for i, step := range r.Next {
 		output.Text(w, 5, fmt.Sprintf("  %d. %s", i+1, printable(step.Why)))
 		if step.Command != "" {
-			output.Commands(w, "       "+printable(step.Command))
+			output.Command(w, "       "+printable(step.Command))
 		}
 	}
 }

@@ -70,8 +70,8 @@ func Wrap(text string, first, others int) []string {
 }
 
 // Advice writes a next step below what it is about (see package hint). label comes before its
-// first line. Sentences are broken between words. A command has a line of its own that is never
-// broken, however narrow the terminal is, so that it can be copied.
+// first line. Sentences are broken between words. A command has lines of its own, so that it
+// can be copied (see [Command]).
 func Advice(w io.Writer, label, text string) { Message(w, Strong, label, text) }
 
 // Message is [Advice] with a label in this tone.
@@ -86,7 +86,7 @@ func Message(w io.Writer, tone Tone, label, text string) {
 			Lead(w, begin, tone, strings.TrimRight(label, " "), "")
 			fallthrough
 		default:
-			Commands(w, margin+Printable(line))
+			Command(w, margin+Printable(line))
 		}
 		label = margin
 	}

@@ -1,0 +1,73 @@
+package output
+
+import (
+	"io"
+	"strings"
+
+	"github.com/clipperhouse/displaywidth"
+)
+
+// Command writes one line for a shell. On a narrow [Screen], it continues the command on further
+// lines after a backslash, so that a shell reads the same arguments when they are pasted.
+func Command(w io.Writer, line string) {
+	const continued = ` \`
+	room, command := roomOf(w), strings.TrimLeft(line, " ")
+	if room == 0 || displaywidth.String(line) <= room || !canContinue(command) {
+		Commands(w, line)
+		return
+	}
+	margin := line[:len(line)-len(command)]
+	parts := flagsWithValues(shellWords(command), room-len(margin+"  "+continued))
+	lines := []string{margin + parts[0]}
+	for _, part := range parts[1:] {
+		if last := &lines[len(lines)-1]; displaywidth.String(*last+" "+part+continued) <= room {
+			*last += " " + part
+		} else {
+			lines = append(lines, margin+"  "+part)
+		}
+	}
+	Commands(w, strings.Join(lines, continued+"\n"))
+}
+
+// canContinue reports whether text is certainly a command, because messages also indent lists.
+// It must have no comment or substitution, in which backslashes and quotes follow other rules.
+func canContinue(text string) bool {
+	switch program, _, _ := strings.Cut(text, " "); program {
+	case "etcdkit", "etcd", "kubectl", "sudo":
+		return !strings.ContainsAny(text, "#`\n") && !strings.Contains(text, "$(") && !strings.Contains(text, "$'")
+	}
+	return false
+}
+
+// flagsWithValues joins each flag and its value, if both fit the width.
+func flagsWithValues(words []string, width int) []string {
+	parts := []string{words[0]}
+	for i, word := range words[1:] {
+		if pair := words[i] + " " + word; strings.HasPrefix(pair, "-") && !strings.HasPrefix(word, "-") && displaywidth.String(pair) <= width {
+			parts[len(parts)-1] = pair
+		} else {
+			parts = append(parts, word)
+		}
+	}
+	return parts
+}
+
+// shellWords splits a command at the spaces outside quotes.
+func shellWords(command string) (words []string) {
+	var quote byte
+	begin := 0
+	for i := 0; i < len(command)-1; i++ {
+		switch c := command[i]; {
+		case c == '\\' && quote != '\'':
+			i++
+		case c == quote:
+			quote = 0
+		case quote != 0:
+		case c == '\'', c == '"':
+			quote = c
+		case c == ' ':
+			words, begin = append(words, command[begin:i]), i+1
+		}
+	}
+	return append(words, command[begin:])
+}

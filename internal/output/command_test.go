@@ -1,0 +1,34 @@
+//go:build unix
+
+package output_test
+
+import (
+	"io"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+func TestAContinuedCommandKeepsItsArguments(t *testing.T) {
+	args := []string{"etcdkit", "put", "it's a  key", `a\`, "--lease", "12", `say "a b"`, "", "--cacert", "/etc/etcd/ca.crt"}
+	for columns := 25; columns < 60; columns += 3 {
+		shown := on(columns, func(w io.Writer) { output.Advice(w, "", hint.Command(args...)) })
+		for line := range strings.SplitSeq(shown, "\n") {
+			if len(line) > columns {
+				t.Errorf("wider than %d columns: %s", columns, line)
+			}
+		}
+		got, err := exec.CommandContext(t.Context(), "sh", "-c", `etcdkit() { printf '%s|' etcdkit "$@"; }`+shown).Output()
+		if err != nil || string(got) != strings.Join(args, "|")+"|" {
+			t.Errorf("got %s, %v from%s", got, err, shown)
+		}
+	}
+	for _, line := range []string{"  revisions 1 to 200, yesterday", "  etcdkit health # and a comment"} {
+		if got := on(20, func(w io.Writer) { output.Command(w, line) }); got != line+"\n" {
+			t.Errorf("got %q, want it unchanged", got)
+		}
+	}
+}
