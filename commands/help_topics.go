@@ -63,8 +63,9 @@ func environmentPage(root *cobra.Command) string {
 		terms = append(terms, output.Term{Name: "  " + name, Text: usages[name]})
 	}
 	return `A flag overrides its variable, and a variable overrides the configuration file.
-ETCDCTL_NAME is read if ETCDKIT_NAME is empty or unset. "etcdkit config view"
-shows where each setting comes from.
+ETCDCTL_NAME is read if ETCDKIT_NAME is empty or unset. To see where each
+setting comes from, run:
+  etcdkit config view
 
 Variables that set a flag
 ` + output.Terms(terms, app.HelpWidth) + `

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -140,7 +141,7 @@ func (d *descriptions) Add(i *objects.Item) error {
 
 func (d *descriptions) End() error {
 	if d.unread > 0 && d.written {
-		d.a.Warn("%s could not be read; \"etcdkit kube get events -A\" shows why", output.Count(d.unread, "Event"))
+		d.a.Warn("%s could not be read. To see why, run:%s", output.Count(d.unread, "Event"), hint.Command("etcdkit", "kube", "get", "events", "-A"))
 	}
 	return nil
 }

@@ -72,7 +72,7 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 		return hint.With(err, "did you mean:\n  %s", cmd.CommandPath()+" "+nearest)
 	}
 	if topic := nearestTopic(args[0]); topic != "" && !cmd.HasParent() {
-		return hint.With(err, "did you mean:\n  etcdkit help %s", topic)
+		return hint.With(err, "did you mean:%s", hint.Command("etcdkit", "help", topic))
 	}
 	return hint.With(err, "list the commands:\n  %s --help", cmd.CommandPath())
 }
@@ -141,7 +141,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	}
 	name := unknown.GetSpecifiedName()
 	if pathOf(cmd) == "get" && isKubectlFlag(name) {
-		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:\n  etcdkit kube get %s -A", resourceIn(args))
+		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", hint.Command("etcdkit", "kube", "get", resourceIn(args), "-A"))
 	}
 	if habit := flagOfOthers(pathOf(cmd) + " --" + name); habit != "" {
 		return hint.With(err, "%s", habit)
@@ -206,7 +206,8 @@ func newHelpCmd(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, t := range helpTopics() {
 				if len(args) == 1 && args[0] == t.name {
-					return a.PrintHelp(t.page(cmd.Root()))
+					_ = a.PrintHelp(t.page(cmd.Root())) // as with other help pages, a closed pipe is not a usage error
+					return nil
 				}
 			}
 			topic, rest, err := cmd.Root().Find(args)
