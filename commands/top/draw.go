@@ -271,7 +271,6 @@ func (d Data) database() line {
 
 // growth describes how long the quota lasts.
 func growth(t *live.Tick) line {
-	const years = 10 * 365 * 24 * time.Hour
 	g := t.Growth
 	speed := output.Bytes(int64(max(g.BytesPerSecond, -g.BytesPerSecond))) + "/s"
 	switch {
@@ -285,8 +284,6 @@ func growth(t *live.Tick) line {
 		return text("shrinking by " + speed)
 	case g.QuotaSeconds == nil:
 		return text("growing by " + speed)
-	case *g.QuotaSeconds > years.Seconds():
-		return text("growing by " + speed + ", quota full in years")
 	}
 	left := time.Duration(*g.QuotaSeconds * float64(time.Second))
 	l := plain

@@ -170,10 +170,10 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	for _, member := range []string{"control-1", "control-3", "control-1"} {
-		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads of " + member, Next: "check its disk"})
+		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk"})
 	}
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      ended recently: problems of control-1, control-3 (Enter") || strings.Contains(screen, "slow reads") {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      ended recently: control-1: slow reads (Enter shows 2 more)") || strings.Count(screen, "slow reads") != 1 {
 		t.Errorf("got\n%s", screen)
 	}
 	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "ended recently") })

@@ -133,14 +133,13 @@ func (d Data) problems(filter string, width int) (all []item) {
 	return all
 }
 
-// endedLine names the members of problems that have ended.
+// endedLine describes the first of several problems that have ended, and counts the others.
 func endedLine(ended []health.Problem) string {
-	var members []string
-	for _, p := range ended {
-		members = append(members, p.Member)
+	if len(ended) == 0 {
+		return ""
 	}
-	slices.Sort(members)
-	return "ended recently: problems of " + strings.Join(slices.Compact(members), ", ") + " (Enter shows them)"
+	what, _, _ := strings.Cut(strings.TrimPrefix(ended[0].Evidence, live.Recently), ", above the limit")
+	return fmt.Sprintf("ended recently: %s: %s (Enter shows %d more)", ended[0].Member, what, len(ended)-1)
 }
 
 // indent is the width of the column with the severities.

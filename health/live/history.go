@@ -93,11 +93,14 @@ func (h *history) series(value func(point) float64) []float64 {
 // are full, so the space in use counts.
 type Growth struct {
 	BytesPerSecond float64  `json:"bytesPerSecond"`
-	QuotaSeconds   *float64 `json:"quotaReachedInSeconds"` // at this growth; null if the data does not grow, or without a quota
+	QuotaSeconds   *float64 `json:"quotaReachedInSeconds"` // at this growth; null if the data does not grow, without a quota, or beyond maxForecast
 }
 
 // minGrowthTime is the shortest time from which a growth is calculated.
 const minGrowthTime = 10 * time.Second
+
+// maxForecast limits a forecast to this multiple of the measured time: a day for a whole Window.
+const maxForecast = float64(24 * time.Hour / Window)
 
 func (h *history) growth() (g Growth, measured bool) {
 	var first *point
@@ -114,7 +117,9 @@ func (h *history) growth() (g Growth, measured bool) {
 	g.BytesPerSecond = float64(last.inUse-first.inUse) / last.at.Sub(first.at).Seconds()
 	if g.BytesPerSecond > 0 && last.quota > 0 {
 		left := float64(max(0, last.quota-last.inUse)) / g.BytesPerSecond
-		g.QuotaSeconds = &left
+		if left <= maxForecast*last.at.Sub(first.at).Seconds() {
+			g.QuotaSeconds = &left
+		}
 	}
 	return g, true
 }

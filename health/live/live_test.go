@@ -214,3 +214,15 @@ func TestStates(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestAForecastNeedsALongEnoughMeasurement(t *testing.T) {
+	t.Parallel()
+	m := &Monitor{}
+	m.add(report(0, member(t, 1, 1, 100)))
+	if g := m.add(report(12, member(t, 1, 2, 101))).Growth; g.BytesPerSecond <= 0 || g.QuotaSeconds != nil {
+		t.Errorf("after 12 s: %+v, want a growth without a forecast of three hours", g)
+	}
+	if g := m.add(report(120, member(t, 1, 3, 110))).Growth; g.QuotaSeconds == nil {
+		t.Errorf("after 2 minutes: %+v, want a forecast", g)
+	}
+}

@@ -73,7 +73,7 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 		}
 		m.sightings = append(m.sightings, old)
 		p := old.problem
-		if p.Evidence = recently + p.Evidence; old.ticks == 0 {
+		if p.Evidence = Recently + p.Evidence; old.ticks == 0 {
 			p.Severity = health.Info
 		}
 		all = append(all, p)
@@ -81,13 +81,13 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 	return all
 }
 
-// recently begins the evidence of a problem that this measurement does not have.
-const recently = "recently: "
+// Recently begins the evidence of a problem that this measurement does not have.
+const Recently = "recently: "
 
 // Ended splits the problems of a tick into those that count now, and those that have ended recently.
 func Ended(problems []health.Problem) (now, ended []health.Problem) {
 	for _, p := range problems {
-		if p.Severity == health.Info && strings.HasPrefix(p.Evidence, recently) {
+		if p.Severity == health.Info && strings.HasPrefix(p.Evidence, Recently) {
 			ended = append(ended, p)
 		} else {
 			now = append(now, p)
