@@ -76,7 +76,10 @@ func healthWords(w io.Writer, r health.Report) {
 	if h := r.Cluster.Hash; h != nil {
 		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h))
 	}
-	writeGaps(w, r.Gaps)
+	// If no member answers, the problems already explain why nothing was checked.
+	if len(r.Problems) == 0 || len(r.Members) == 0 || slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable }) {
+		writeGaps(w, r.Gaps)
+	}
 	if len(r.Members)+len(r.Problems)+len(r.Gaps) > 0 {
 		fmt.Fprintln(w)
 	}

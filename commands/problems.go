@@ -31,7 +31,7 @@ func writeGaps(w io.Writer, gaps []health.Gap) {
 	for _, g := range health.JoinGaps(gaps) {
 		required := ""
 		if g.Required {
-			required = " (required)"
+			required = " (needed for a verdict)"
 		}
 		output.Text(w, 4, fmt.Sprintf("  %s%s: %s", strings.TrimPrefix(g.Member+": "+string(g.Check), ": "), required, g.Reason))
 	}

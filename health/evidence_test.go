@@ -31,7 +31,7 @@ func TestWhatAProblemSays(t *testing.T) {
 			down(&f.Members[1])
 			down(&f.Members[2])
 			f.Members[0].Reads = &Reads{Error: "timeout"} // it still takes itself for the leader
-		}, "", "quorum is lost: 1 of 3 voters answers, 2 are needed", "start etcd on b or c\n"},
+		}, "", "quorum is lost: 1 of 3 voters answers, 2 are needed", "start or resume etcd on b or c\n"},
 		"two leaders": {func(f *Facts) { f.Members[1].Status.LeaderID = 2 }, "", "0000000000000001 according to a, c; 0000000000000002 according to b", "the network"},
 
 		"NOSPACE":                       {alarm(AlarmNoSpace, 2), "b", "NOSPACE is armed", RecoverNext},

@@ -124,6 +124,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 			p.examine(ctx, doors, opts)
 		}
 	})
+	followElection(ctx, probes, opts)
 	replicate(ctx, probes, opts)
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
@@ -220,17 +221,36 @@ func awaitSameLeader(ctx context.Context, probes []*probe, opts Options) {
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
-		each(probes, func(p *probe) {
-			if p.Status == nil {
-				return
-			}
-			ctx, cancel := context.WithTimeout(ctx, opts.timeout())
-			defer cancel()
-			if err := p.status(ctx); err != nil {
-				p.markUnreachable(err)
-			}
-		})
+		refreshStatus(ctx, probes, opts)
 	}
+}
+
+// refreshStatus reads the status of the members that have answered again.
+func refreshStatus(ctx context.Context, probes []*probe, opts Options) {
+	each(probes, func(p *probe) {
+		if p.Status == nil {
+			return
+		}
+		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
+		defer cancel()
+		if err := p.status(ctx); err != nil {
+			p.markUnreachable(err)
+		}
+	})
+}
+
+// followElection asks again if reads succeed although the leader does not answer. The other
+// members may have elected a new leader while the check waited for the old one.
+func followElection(ctx context.Context, probes []*probe, opts Options) {
+	members := membersOf(probes)
+	old := LeaderID(members)
+	i := slices.IndexFunc(members, func(m Member) bool { return m.Listed && m.ID == old && !m.Reachable && m.Error != NotAsked })
+	if i < 0 || ctx.Err() != nil || !ReadsServed(Facts{Members: members}) {
+		return
+	}
+	refreshStatus(ctx, probes, opts)
+	awaitSameLeader(ctx, probes, opts)
+	probes[i].wasLeader = LeaderID(membersOf(probes)) != old
 }
 
 // followSameLeader reports whether all members that answered follow the same leader.

@@ -1,10 +1,15 @@
 package health_test
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
@@ -50,5 +55,47 @@ func TestCheckAsMembersDie(t *testing.T) {
 	got, err := health.Check(t.Context(), healthtest.Doors(), cluster.Endpoints(), opts)
 	if !errors.Is(err, health.ErrUnknown) || got.Verdict != health.Unknown {
 		t.Errorf("all dead: %s, %v; want unknown; %+v", got.Verdict, err, got.Problems)
+	}
+}
+
+// listedClient reports when a member has answered the first questions of a check.
+type listedClient struct {
+	health.Client
+	listed chan<- struct{}
+}
+
+func (c listedClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	defer func() { c.listed <- struct{}{} }()
+	return c.Client.MemberList(ctx, opts...)
+}
+
+func TestCheckShowsTheLeaderThatWasElectedWhileItWaited(t *testing.T) {
+	t.Parallel()
+	cluster := healthtest.Start(t, 3, nil)
+	doors, opts := healthtest.Doors(), health.Options{Limits: healthtest.Lenient(), Timeout: 30 * time.Second}
+	before := healthtest.Healthy(t, doors, cluster.Endpoints(), opts)
+	old := before.Members[slices.IndexFunc(before.Members, func(m health.Member) bool { return m.Name == before.Cluster.Leader })]
+	dial, listed := doors.Dial, make(chan struct{}, 16)
+	stop := sync.OnceFunc(func() {
+		for range 2 {
+			select {
+			case <-listed:
+			case <-time.After(opts.Timeout):
+			}
+		}
+		cluster.Members[slices.Index(cluster.Endpoints(), old.Endpoint)].Stop()
+	})
+	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		if endpoint == old.Endpoint {
+			stop()
+			return nil, context.DeadlineExceeded
+		}
+		client, err := dial(ctx, endpoint)
+		return listedClient{client, listed}, err
+	}
+	got, err := health.Check(t.Context(), doors, cluster.Endpoints(), opts)
+	said := slices.ContainsFunc(got.Problems, func(p health.Problem) bool { return strings.Contains(p.Evidence, "the leader changed from "+old.Name) })
+	if got.Cluster.Leader == old.Name || !said {
+		t.Errorf("leader %q, want the successor of %s; %v, %+v", got.Cluster.Leader, old.Name, err, got.Problems)
 	}
 }

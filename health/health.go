@@ -154,7 +154,8 @@ type Member struct {
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 
-	refused bool // nothing listens at the endpoint
+	refused   bool // nothing listens at the endpoint
+	wasLeader bool // it lost the leadership during the check
 }
 
 // Label returns the name of the member, or else its endpoint or its ID.

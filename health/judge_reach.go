@@ -9,6 +9,9 @@ import (
 // reach judges which members answer.
 func (j *judge) reach() {
 	for _, m := range j.facts.Members {
+		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
+			j.find(Info, "", KindReach, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
+		}
 		switch {
 		case m.Error == NotAsked:
 		case m.Reachable:

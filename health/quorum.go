@@ -97,6 +97,7 @@ func AliveFirst(facts Facts) string {
 // no voter answered.
 func LostQuorum(facts Facts) (why, next string) {
 	var silent []string
+	action := "start"
 	failed := false // a voter answered, but cannot serve
 	for _, m := range facts.Members {
 		switch life := m.Life(); {
@@ -107,6 +108,9 @@ func LostQuorum(facts Facts) (why, next string) {
 			failed = failed || m.Reads != nil && m.Reads.Error != "" || m.Status != nil && m.Status.LeaderID == 0
 		default:
 			silent = append(silent, m.Label())
+			if !m.refused { // the process may exist, but hang
+				action = "start or resume"
+			}
 		}
 	}
 	v := VotingOf(facts.Members)
@@ -120,7 +124,7 @@ func LostQuorum(facts Facts) (why, next string) {
 		return "", ""
 	case answering < v.Quorum():
 		return fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum()),
-			startNext(silent, v.Quorum()-answering) + restoreNext(facts)
+			action + " etcd on " + neededVoters(silent, v.Quorum()-answering) + restoreNext(facts)
 	case LeaderID(facts.Members) == 0:
 		return fmt.Sprintf("the cluster has no leader: %d of %d voters %s, but cannot elect one", answering, v.Voters, verb),
 			"check the network between the members (peer URLs), and their etcd logs"
@@ -128,20 +132,20 @@ func LostQuorum(facts Facts) (why, next string) {
 	return "", ""
 }
 
-// startNext returns which of the silent voters must be started for quorum.
-func startNext(silent []string, needed int) string {
+// neededVoters returns which of the silent voters must be started for quorum.
+func neededVoters(silent []string, needed int) string {
 	slices.Sort(silent)
 	last := len(silent) - 1
 	some := strings.Join(silent[:last], ", ")
 	switch {
 	case last == 0:
-		return "start etcd on " + silent[0]
+		return silent[0]
 	case needed == 1:
-		return "start etcd on " + some + " or " + silent[last]
+		return some + " or " + silent[last]
 	case needed == len(silent):
-		return "start etcd on " + some + " and " + silent[last]
+		return some + " and " + silent[last]
 	}
-	return fmt.Sprintf("start etcd on %d of %s and %s", needed, some, silent[last])
+	return fmt.Sprintf("%d of %s and %s", needed, some, silent[last])
 }
 
 // restoreNext returns the next step if too many voters cannot be started again.

@@ -56,7 +56,7 @@ func TestWhichChangesOfMembersAreRefused(t *testing.T) {
 		"add a second voter":                      {only, add(false), 2, 1, ErrRefused, "add it as a learner"},
 		"add a learner to one voter":              {only, add(true), 1, 1, nil, ""},
 		"add a learner while a voter is down":     {deadC, add(true), 3, 2, ErrRefused, "etcdkit member remove 0000000000000003"},
-		"add a learner without quorum":            {func(f *health.Facts) { alone(f); f.Members[0].Reads = &health.Reads{Error: "timeout"} }, add(true), 3, 0, ErrRefused, "start etcd on b or c"},
+		"add a learner without quorum":            {func(f *health.Facts) { alone(f); f.Members[0].Reads = &health.Reads{Error: "timeout"} }, add(true), 3, 0, ErrRefused, "start or resume etcd on b or c"},
 		"add a learner, most voters are hidden":   {alone, add(true), 3, 1, ErrRefused, health.ElsewhereNext},
 		"add a learner to an unknown cluster":     {func(f *health.Facts) { f.Members = nil }, add(true), 0, 0, health.ErrUnknown, "the endpoint of a voter"},
 		"add a learner while one of five is down": {func(f *health.Facts) { five(f); deadC(f) }, add(true), 5, 4, nil, ""},
