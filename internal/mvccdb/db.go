@@ -101,7 +101,9 @@ func (db *DB) readMeta() error {
 	}
 	db.meta, db.metaAt = use.meta, use.offset
 	db.noteMetaDamage(first, second)
-	db.noteTruncation()
+	if d := db.Truncation(); d != nil {
+		db.damage = append(db.damage, d)
+	}
 	return nil
 }
 
@@ -124,18 +126,18 @@ func (db *DB) noteMetaDamage(pages ...metaPage) {
 	}
 }
 
-// noteTruncation records damage if the file ends before the last page in use.
-func (db *DB) noteTruncation() {
+// Truncation returns damage if the file ends before the last page in use, else nil.
+func (db *DB) Truncation() *Damage {
 	if db.present() == db.meta.pages {
-		return
+		return nil
 	}
 	// The product may exceed 64 bits, because a damaged meta page can contain
 	// any number.
 	want := new(big.Int).Mul(new(big.Int).SetUint64(db.meta.pages), big.NewInt(int64(db.meta.pageSize)))
-	db.damage = append(db.damage, &Damage{
+	return &Damage{
 		Page: NoPage, Offset: db.file,
 		What: fmt.Sprintf("the file is truncated: %d bytes, but the database needs %d", db.file, want),
-	})
+	}
 }
 
 // metaPage is one of the two meta pages, with its faults.

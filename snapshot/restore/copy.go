@@ -42,10 +42,10 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options, s
 		if errors.Is(damage, mvccdb.ErrNotDatabase) {
 			err = fmt.Errorf("%s: %w", src.Name, damage)
 		}
-		return nil, err
+		return nil, src.explainTruncation(out, c.FileSize, err)
 	}
 	if damage != nil {
-		return nil, fmt.Errorf("%s: %w", src.Name, damage)
+		return nil, src.explainTruncation(out, c.FileSize, fmt.Errorf("%s: %w", src.Name, damage))
 	}
 	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	if kept.File != nil {
 		src.At = kept.File
 	}
-	if err := c.checkTrailer(src, opts.SkipHashCheck); err != nil {
+	if err := src.explainTruncation(src.At, c.FileSize, c.checkTrailer(src, opts.SkipHashCheck)); err != nil {
 		return f, err
 	}
 	if src.Log != nil {

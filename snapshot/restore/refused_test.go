@@ -55,7 +55,7 @@ func TestADamagedSnapshotLeavesNothingBehind(t *testing.T) {
 		"nothing":       {bytes: func() []byte { return nil }, want: "the file is empty"},
 		"a text file":   {bytes: func() []byte { return []byte("not a database\n") }, want: "it looks like a text file"},
 		"a zstd file":   {bytes: func() []byte { return append([]byte("\x28\xb5\x2f\xfd"), make([]byte, 600)...) }, want: "zstd"},
-		"a missing end": {bytes: func() []byte { return good[:len(good)-20000] }, want: "no SHA-256 at its end"},
+		"a missing end": {bytes: func() []byte { return good[:90000] }, want: "the file is truncated: 90000 bytes"},
 		"no hash (gardener/etcd-backup-restore#749)": {bytes: func() []byte { return good[:len(good)-32] }, want: "no SHA-256 at its end"},
 		"a changed bit": {bytes: func() []byte { return snapshottest.Flip(good, 100_000) }, want: "it was changed or damaged"},
 		"a damaged file without its hash check (etcd-io/etcd#16052)": {
