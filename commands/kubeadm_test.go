@@ -183,6 +183,7 @@ func (c *controlPlane) follow(t *testing.T, plan string) {
 		if !found || !strings.HasPrefix(command, "etcdkit snapshot restore ") || !strings.Contains(command, "--move-aside") {
 			t.Fatalf("no command for %s in\n%s", n.name, plan)
 		}
-		c.run(t, n, strings.ReplaceAll(command, "/VAR/lib/etcd", "/var/lib/etcd"))
+		// The nodes of this test share a host, so the plan gives each its own directory.
+		c.run(t, n, strings.ReplaceAll(command, "/VAR/lib/etcd-"+n.name, "/var/lib/etcd"))
 	}
 }

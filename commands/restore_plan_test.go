@@ -100,7 +100,7 @@ func TestAPlanNamesAllFilesThatNodesNeed(t *testing.T) {
 	for _, named := range regexp.MustCompile(`(?m)^#   (/.*)$`).FindAllStringSubmatch(out, -1) {
 		copyNamed(t, strings.Replace(named[1], dir, elsewhere, 1), named[1])
 	}
-	commands := regexp.MustCompile(`(?m)^etcdkit (.*)$`).FindAllStringSubmatch(strings.ReplaceAll(out, " \\\n  ", " "), -1)
+	commands := regexp.MustCompile(`(?m)^etcdkit (snapshot .*)$`).FindAllStringSubmatch(strings.ReplaceAll(out, " \\\n  ", " "), -1)
 	if len(commands) != 2 {
 		t.Fatalf("want two commands:\n%s", out)
 	}

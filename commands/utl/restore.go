@@ -18,7 +18,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -223,9 +222,10 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 		source := strings.Join(append([]string{src.pinned}, o.point.args()...), " ")
 		t.Note("restore the other members from %s, so that all members get the same data", source)
 	}
-	start := startHere(opts)
-	start.ClientURLs = storedClientURLs(&r.Report.State, start.PeerURLs)
-	return t.print(restored(r, start, src.newPlace(r)))
+	v := restoredViewOf(r)
+	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
+	v.Start, v.backups, v.dataTime = v.start.Line(), src.newPlace(r), src.dataTime(r, t.Now())
+	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
 }
 
 func (t *tree) warn(warnings []string) {
@@ -408,11 +408,4 @@ func (l *lazyFile) close() error {
 	}
 	l.stop()
 	return l.f.Close()
-}
-
-// restored returns the printable result of a restore.
-func restored(r *restore.Restored, start etcd.Start, backups string) output.Result {
-	v := restoredViewOf(r)
-	v.Start, v.start, v.backups = start.Line(), start, backups
-	return output.Result{JSON: v, Simple: v.simple, Routine: true}
 }

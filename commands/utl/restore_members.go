@@ -1,9 +1,14 @@
 package utl
 
 import (
+	"net"
+	"net/url"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -65,4 +70,57 @@ func storedClientURLs(state *mvccdb.State, peerURLs []string) []string {
 		}
 	}
 	return nil
+}
+
+// peerHost returns the host of a member. All loopback addresses are one host.
+func peerHost(peerURLs []string) string {
+	u, err := url.Parse(peerURLs[0])
+	switch {
+	case err != nil:
+		return peerURLs[0]
+	case net.ParseIP(u.Hostname()).IsLoopback():
+		return "localhost"
+	}
+	return u.Hostname()
+}
+
+// membersOnHost returns the members on the host of these peer URLs.
+func membersOnHost(opts restore.Options, peerURLs []string) []restore.Member {
+	return slices.DeleteFunc(restore.Members(opts), func(m restore.Member) bool { return peerHost(m.PeerURLs) != peerHost(peerURLs) })
+}
+
+// dirOf returns the directory of a member in a plan. NAME.etcd in dir gets the name of that member. Otherwise,
+// members that share a host get DIR-NAME, because each restore would move the previous member aside.
+func dirOf(dir string, opts restore.Options, m restore.Member) string {
+	if own := opts.Name + ".etcd"; strings.Contains(dir, own) {
+		return strings.ReplaceAll(dir, own, m.Name+".etcd")
+	}
+	if len(membersOnHost(opts, m.PeerURLs)) < 2 {
+		return dir
+	}
+	if inside, err := filepath.Rel(opts.DataDir, dir); err == nil && filepath.IsLocal(inside) {
+		return filepath.Join(absolute(opts.DataDir)+"-"+m.Name, inside)
+	}
+	return absolute(dir) + "-" + m.Name
+}
+
+// withClientURLs adds the stored client URLs to start, or else a port that no other member on its host uses.
+func withClientURLs(start etcd.Start, opts restore.Options, state *mvccdb.State) etcd.Start {
+	start.ClientURLs = storedClientURLs(state, start.PeerURLs)
+	members := membersOnHost(opts, start.PeerURLs)
+	var used []string
+	for _, m := range members {
+		used = slices.Concat(used, m.PeerURLs, storedClientURLs(state, m.PeerURLs))
+	}
+	port := etcd.ClientPort
+	for _, m := range members {
+		for slices.ContainsFunc(used, func(u string) bool { return strings.HasSuffix(u, ":"+strconv.Itoa(port)) }) {
+			port += 100
+		}
+		if m.Name == start.Name {
+			start.GuessedPort = port
+		}
+		port += 100
+	}
+	return start
 }

@@ -43,7 +43,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	var plan []planStep
 	for _, m := range restore.Members(opts) {
 		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source)
-		start.ClientURLs = storedClientURLs(facts.State, m.PeerURLs)
+		start = withClientURLs(start, opts, facts.State)
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
 	fields := map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
@@ -75,9 +75,12 @@ func printPlan(w io.Writer, plan []planStep, files []string) {
 			fmt.Fprintf(w, "# then copy to the same path on each node:\n#   %s\n\n", strings.Join(files, "\n#   "))
 		}
 	}
+	var endpoints []string
 	for _, s := range plan {
+		endpoints = append(endpoints, s.start.Endpoints()...)
 		fmt.Fprintf(w, "# on %s\n%s\n# then start etcd%s\n%s\n\n", s.Member, strings.Join(s.restore, " \\\n  "), s.start.Advice(), s.start)
 	}
+	fmt.Fprintf(w, "# finally, check the cluster%s\n%s\n", etcd.AddTLS(endpoints), hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(endpoints, ",")))
 }
 
 // filesOnNodes returns the local files and folders that the commands of a plan read, with absolute paths.
@@ -126,7 +129,7 @@ type planStep struct {
 func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m restore.Member, source string) []string {
 	lines := []string{
 		hint.ShellLine("etcdkit", "snapshot", "restore", source),
-		hint.ShellLine("--data-dir", dirOf(opts.DataDir, opts.Name, m.Name), "--name", m.Name),
+		hint.ShellLine("--data-dir", dirOf(opts.DataDir, opts, m), "--name", m.Name),
 		hint.ShellLine("--initial-cluster", opts.InitialCluster),
 		hint.ShellLine("--initial-advertise-peer-urls", strings.Join(m.PeerURLs, ",")),
 	}
@@ -147,7 +150,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		lines = append(lines, hint.ShellLine(point...))
 	}
 	if o.walDir != "" {
-		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts.Name, m.Name)))
+		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts, m)))
 	}
 	if o.sourceWALDir != "" {
 		lines = append(lines, hint.ShellLine("--source-wal-dir", absolute(o.sourceWALDir)))
@@ -221,9 +224,9 @@ func fileIn(value string) (path string, exists bool) {
 
 // startOf describes how to start a restored member.
 func startOf(opts restore.Options, m restore.Member) etcd.Start {
-	start := etcd.Start{Name: m.Name, DataDir: dirOf(opts.DataDir, opts.Name, m.Name), InitialCluster: opts.InitialCluster, PeerURLs: m.PeerURLs}
+	start := etcd.Start{Name: m.Name, DataDir: dirOf(opts.DataDir, opts, m), InitialCluster: opts.InitialCluster, PeerURLs: m.PeerURLs}
 	if opts.WALDir != "" {
-		start.WALDir = dirOf(opts.WALDir, opts.Name, m.Name)
+		start.WALDir = dirOf(opts.WALDir, opts, m)
 	}
 	return start
 }
@@ -231,16 +234,10 @@ func startOf(opts restore.Options, m restore.Member) etcd.Start {
 // startHere describes how to start the member that was restored on this machine. The command also works in another
 // folder.
 func startHere(opts restore.Options) etcd.Start {
-	start := startOf(opts, restore.Member{Name: opts.Name, PeerURLs: opts.PeerURLs})
+	start := etcd.Start{Name: opts.Name, DataDir: opts.DataDir, WALDir: opts.WALDir, InitialCluster: opts.InitialCluster, PeerURLs: opts.PeerURLs}
 	start.DataDir = absolute(start.DataDir)
 	if start.WALDir != "" {
 		start.WALDir = absolute(start.WALDir)
 	}
 	return start
-}
-
-// dirOf returns the directory of another member: dir with the name of that member
-// if it contains NAME.etcd, else dir itself.
-func dirOf(dir, name, other string) string {
-	return strings.ReplaceAll(dir, name+".etcd", other+".etcd")
 }

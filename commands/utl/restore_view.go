@@ -54,6 +54,7 @@ type restoredView struct {
 	replayed *restore.Replayed
 	start    etcd.Start
 	backups  string // see newPlace
+	dataTime string // "" if unknown
 }
 
 func restoredViewOf(r *restore.Restored) restoredView {
@@ -97,6 +98,9 @@ func (v restoredView) simple(w io.Writer) {
 		}
 	}
 	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
+	if v.dataTime != "" {
+		row("data from", "%s", v.dataTime)
+	}
 	row("member", "%s, ID %s, cluster %s, token %s", v.Name, v.MemberID, v.ClusterID, v.Token)
 	if v.BumpedBy > 0 {
 		row("revision", "%d, bumped by %s from %d; older revisions are compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
@@ -128,12 +132,12 @@ func (v restoredView) simple(w io.Writer) {
 		row("version", "starts with etcd %s; for an older version, first run:%s", strings.Join(v.BootsIn, " and "),
 			hint.Command("etcdkit", "migrate", "--data-dir", v.start.DataDir, "--target-version", "X.Y"))
 	}
-	row("next", "start etcd%s; --initial-cluster-state existing prevents an empty start if the data directory is wrong:\n\n  %s", v.start.Advice(),
-		strings.ReplaceAll(v.start.String(), "\n", "\n  "))
 	if v.backups != "" {
 		row("backups", "this cluster has a new ID. Save its backups to a new folder or bucket prefix. If you keep the old one, name the cluster in checks:%s",
 			hint.Command("etcdkit", "snapshot", "age", v.backups))
 	}
+	row("next", "start etcd%s; --initial-cluster-state existing prevents an empty start if the data directory is wrong:\n\n  %s", v.start.Advice(),
+		strings.ReplaceAll(v.start.String(), "\n", "\n  "))
 }
 
 // disarming says how to disarm alarms after the start.

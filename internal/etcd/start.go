@@ -1,8 +1,10 @@
 package etcd
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -16,7 +18,11 @@ type Start struct {
 	InitialCluster string
 	PeerURLs       []string
 	ClientURLs     []string // nil if they are unknown
+	GuessedPort    int      // of unknown client URLs; 0 means ClientPort
 }
+
+// ClientPort is the default port for clients.
+const ClientPort = 2379
 
 // AddTLS ends an instruction to start a member with these peer URLs. The command lacks the
 // flags for TLS, because the names of the files are unknown.
@@ -42,21 +48,29 @@ func (s Start) Line() string { return strings.Join(s.parts(), " ") }
 // String returns the command for people, with a line for each flag.
 func (s Start) String() string { return strings.Join(s.parts(), " \\\n  ") }
 
-// parts returns the command and its flags. Unknown client URLs are guessed from the peer URLs.
+// Endpoints returns the client URLs. Unknown ones are guessed from the peer URLs.
+func (s Start) Endpoints() (clients []string) {
+	if len(s.ClientURLs) > 0 {
+		return s.ClientURLs
+	}
+	port := strconv.Itoa(cmp.Or(s.GuessedPort, ClientPort))
+	for _, u := range s.PeerURLs {
+		if parsed, err := url.Parse(u); err == nil {
+			clients = append(clients, parsed.Scheme+"://"+strings.TrimSuffix(parsed.Host, ":"+parsed.Port())+":"+port)
+		}
+	}
+	return clients
+}
+
+// parts returns the command and its flags.
 // The state "existing" keeps etcd from starting a new,
 // empty cluster if the data directory is mistyped.
 func (s Start) parts() []string {
-	var listenPeers, listenClients, clients []string
+	var listenPeers, listenClients []string
 	for _, u := range s.PeerURLs {
 		listenPeers = append(listenPeers, ListenURL(u))
-		if parsed, err := url.Parse(u); err == nil {
-			client := parsed.Scheme + "://" + strings.TrimSuffix(parsed.Host, ":"+parsed.Port()) + ":2379"
-			clients = append(clients, client)
-		}
 	}
-	if len(s.ClientURLs) > 0 {
-		clients = s.ClientURLs
-	}
+	clients := s.Endpoints()
 	for _, u := range clients {
 		if listen := ListenURL(u); !slices.Contains(listenClients, listen) {
 			listenClients = append(listenClients, listen)
