@@ -52,14 +52,16 @@ func (w *pageWriter) flush() error {
 	return w.err
 }
 
-// searches is the maximum number of times that all pages are searched for free runs. Between two
-// searches, a file can grow although it has free pages.
+// searches limits how often all pages are searched for free runs: so many times whenever the file
+// would grow, and then only after this fraction of the file was released. Between two searches, a
+// file can grow although it has free pages.
 const searches = 256
 
 // freePages contains the pages that may be overwritten.
 type freePages struct {
 	words    []uint64 // one bit for each page of the old file
 	released uint64   // number of pages since the last search
+	searched int      // number of searches so far
 	// runs is the result of the last search, by the number of bits in the length of a run. The
 	// last run of each list is used first.
 	runs [65][]mvccdb.Run
@@ -89,7 +91,7 @@ func (f *freePages) allocate(count uint64) uint64 {
 		}
 		return r.First
 	}
-	if f.released > uint64(len(f.words))*64/searches {
+	if f.released > 0 && f.searched < searches || f.released > uint64(len(f.words))*64/searches {
 		f.search()
 		return f.allocate(count)
 	}
@@ -105,7 +107,7 @@ func (f *freePages) addRun(r mvccdb.Run) {
 
 // search finds all runs of free pages. It begins at the end, so low pages are used first.
 func (f *freePages) search() {
-	f.released = 0
+	f.released, f.searched = 0, f.searched+1
 	for class := range f.runs {
 		f.runs[class] = f.runs[class][:0]
 	}

@@ -1,6 +1,6 @@
 // Package repack writes the trees of an etcd database file anew, inside the same file, and
 // changes the key bucket on the way. Each page is read once and written once, and the new
-// pages replace those that were already read. bbolt needs many times as long to delete and
+// pages replace those that were already read. bbolt needs more than twice as long to delete and
 // add millions of records, and leaves pages that are half empty.
 //
 // There is no transaction: a file whose repacking fails or is interrupted is destroyed. Use

@@ -210,3 +210,13 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 		}
 	}
 }
+
+// A single page at the end of the file would keep it from shrinking.
+func TestADenseFileShrinksWithItsRecords(t *testing.T) {
+	t.Parallel()
+	s := newSample(t, 0, 512, 100)
+	s.repack(0, 250_000)
+	if before, after := s.repack(40, 0); after > before {
+		t.Errorf("the file grew from %d to %d bytes", before, after)
+	}
+}
