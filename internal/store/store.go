@@ -126,8 +126,22 @@ func CheckPath(location string) error {
 		// Not quoted completely: the part before an @ may be a secret.
 		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// URL", ErrConfig, scheme),
 			"use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
+	case isOtherHost(location):
+		return hint.With(fmt.Errorf("%w: the location seems to be on another host, but only paths and s3:// URLs are supported", ErrConfig),
+			"mount the storage, use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
 	}
 	return nil
+}
+
+// isOtherHost reports whether a location is written as for scp (user@host:/path) or restic (sftp:host:path).
+func isOtherHost(location string) bool {
+	first, _, _ := strings.Cut(location, "/")
+	backend, _, hasColon := strings.Cut(first, ":")
+	switch backend {
+	case "azure", "b2", "gs", "rclone", "rest", "sftp", "swift":
+		return hasColon
+	}
+	return len(first) > len("C:") && strings.HasSuffix(first, ":")
 }
 
 // IsS3 reports whether location is an s3:// URL.
