@@ -90,6 +90,7 @@ func (d *descriptions) addEvent(i *objects.Item, selections []objects.Selection)
 		d.unread++
 		return
 	}
+	o.Mask()
 	at := func(path string) string {
 		text, _ := o.Fields.Get(strings.Split(path, ".")...).(string)
 		return text

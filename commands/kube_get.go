@@ -174,6 +174,9 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 	if err == nil || errors.Is(err, objects.ErrNotFound) {
 		err = errors.Join(err, view.End())
 	}
+	for _, path := range o.fields.Missing() {
+		a.Warn("no object has the field %s; check its spelling in --field-selector", path)
+	}
 	switch {
 	case err != nil:
 		return s.adviseMissing(ctx, err)

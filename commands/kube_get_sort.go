@@ -83,6 +83,7 @@ func newSortedObjects(w objectsWriter, by string, names resourceNames, now time.
 		if err != nil {
 			return sortValue{}, nil // the writer reports it
 		}
+		o.Mask() // the order reveals values, and errors of a path contain them
 		text, err := textAt(path, columns.Plain(o.Fields))
 		if err != nil {
 			return sortValue{}, cli.Usage(fmt.Errorf("--sort-by: %w", err))

@@ -63,6 +63,7 @@ func TestKubeGetOfAFile(t *testing.T) {
 		"a list with a gap":         {"secrets -n payments,", 2, "", "a namespace is missing in the list"},
 		"another namespace":         {"deploy web", 1, "", "it exists in namespace team-a: add -n team-a"},
 		"no headers":                {"ns --no-headers", 0, "default ", ""},
+		"a mistyped field":          {"ns --field-selector status.phase=Active,status.phse!=x", 0, "default ", "no object has the field status.phse;"},
 		"sorted by a path":          {"ns -o name --sort-by .metadata.name", 0, "namespace/default\n", ""},
 		"sorted by no column":       {"ns --sort-by tea", 2, "", `have no column "tea"`},
 		"labels":                    {"ns default --show-labels", 0, "kubernetes.io/metadata.name=default\n", ""},
@@ -232,5 +233,17 @@ func TestADeletedNamespaceIsFoundAgain(t *testing.T) {
 	}
 	if code, _, errs := kubeGet(t, get...); code != 1 || !strings.Contains(errs, "older revisions are compacted") {
 		t.Errorf("after a compaction: exit code %d\n%s", code, errs)
+	}
+}
+
+// The error of a filter contains the value that it was applied to.
+func TestErrorsOfPathsKeepSecrets(t *testing.T) {
+	t.Parallel()
+	const path = ".data[?(@.x==1)]"
+	for _, flag := range []string{"--sort-by=" + path, "-o=jsonpath={" + path + "}", "-o=custom-columns=X:" + path} {
+		code, _, errs := kubeGet(t, "secret/web-tls", "-n", "payments", flag, "--from", mixedKeyspace)
+		if code == 0 || !strings.Contains(errs, "tls.key:<") {
+			t.Errorf("%s: exit code %d, want an error with masked values", flag, code)
+		}
 	}
 }

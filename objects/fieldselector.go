@@ -10,8 +10,9 @@ import (
 type FieldSelector []fieldCondition
 
 type fieldCondition struct {
-	path, value string
-	negated     bool
+	path, value  string
+	negated      bool
+	tried, found bool // an object was compared; an object had the path
 }
 
 // ParseFieldSelector parses conditions such as "spec.nodeName=a,status.phase!=Running". Unlike an
@@ -26,20 +27,34 @@ func ParseFieldSelector(text string) (all FieldSelector, err error) {
 		if path = strings.Trim(path, ". "); !found || path == "" || strings.ContainsAny(path, "[]<>") {
 			return nil, fmt.Errorf("invalid field selector %q: want PATH=VALUE or PATH!=VALUE, such as status.phase=Running", path)
 		}
-		all = append(all, fieldCondition{path, strings.TrimSpace(strings.TrimPrefix(value, "=")), negated})
+		all = append(all, fieldCondition{path: path, value: strings.TrimSpace(strings.TrimPrefix(value, "=")), negated: negated})
 	}
 	return all, nil
 }
 
-// Matches reports whether the fields meet all conditions.
+// Matches reports whether the fields meet all conditions. It records their paths for Missing.
 func (s FieldSelector) Matches(f Fields) bool {
-	return !slices.ContainsFunc(s, func(c fieldCondition) bool {
+	all := true
+	for i := range s {
+		c := &s[i]
 		values := valuesAt(f, c.path+".")
+		c.tried, c.found = true, c.found || len(values) > 0
 		if len(values) == 0 { // Kubernetes omits empty values
 			values = []string{"", "false", "0"}
 		}
-		return slices.Contains(values, c.value) == c.negated
-	})
+		all = all && slices.Contains(values, c.value) != c.negated
+	}
+	return all
+}
+
+// Missing returns the paths that were missing in every compared object. They may be mistyped.
+func (s FieldSelector) Missing() (paths []string) {
+	for _, c := range s {
+		if c.tried && !c.found {
+			paths = append(paths, c.path)
+		}
+	}
+	return paths
 }
 
 // valuesAt returns the values at a path in which a dot follows each name. Names may contain dots,
