@@ -62,7 +62,7 @@ func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, m
 	}
 	into := restore.Throwaway(folder.Through())
 	into.SkipHashCheck, into.ToRevision, into.KeepHistory, into.Now = true, backup.Revision, true, a.Now
-	r, err := restore.Run(ctx, restore.Source{Name: backup.Name, Reader: backup, Size: backup.Size, Changes: backup.Changes}, into)
+	r, err := restore.Run(ctx, backup.Source(), into)
 	if err != nil {
 		return nil, taken, errors.Join(fmt.Errorf("rebuild revision %d: %w", backup.Revision, folder.Dir().Named(err)), folder.Remove())
 	}

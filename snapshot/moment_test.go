@@ -95,7 +95,7 @@ func (l *logged) restore(m repository.Moment) (r *restore.Restored, value string
 	}
 	opts := snapshottest.Single(filepath.Join(l.t.TempDir(), "m1"))
 	opts.ToRevision = o.Revision
-	r, err = restore.Run(ctx, restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes}, opts)
+	r, err = restore.Run(ctx, o.Source(), opts)
 	if err := errors.Join(err, o.Close()); err != nil {
 		l.t.Fatal(err)
 	}
@@ -284,5 +284,29 @@ func TestALogIsListedWithFewRequests(t *testing.T) {
 	}
 	if _, err := repository.Age(t.Context(), l.repo, "", 2*time.Minute, 0, end.Add(3*time.Minute)); !errors.Is(err, repository.ErrTooOld) {
 		t.Errorf("3 minutes after the end of the log: %v, want ErrTooOld", err)
+	}
+}
+
+// A restore begins to read the log after the revision in the manifest, which can be wrong.
+func TestTheSnapshotDecidesWhereItsLogBegins(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	last, results := l.write(10), map[string]bool{}
+	l.archive()
+	for _, expected := range []int64{l.first.Revision, l.first.Revision - 1, l.first.Revision + 1, last, 0} {
+		o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: last}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		src, opts := o.Source(), snapshottest.Single(filepath.Join(t.TempDir(), "m1"))
+		src.Revision, opts.ToRevision = expected, last
+		r, err := restore.Run(t.Context(), src, opts)
+		if err := errors.Join(err, o.Close()); err != nil {
+			t.Fatalf("with revision %d in the manifest: %v", expected, err)
+		}
+		results[fmt.Sprint(r.Token, r.Report.HashKV, r.Rewound.Applied)] = true
+	}
+	if len(results) != 1 {
+		t.Errorf("got different results: %v", results)
 	}
 }

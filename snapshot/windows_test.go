@@ -75,7 +75,7 @@ func TestARebuiltDatabaseHasItsHistory(t *testing.T) {
 	}
 	opts := snapshottest.Single(filepath.Join(t.TempDir(), "m1"))
 	opts.Bump, opts.ToRevision, opts.KeepHistory = restore.Bump{}, o.Revision, true
-	r, err := restore.Run(t.Context(), restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes}, opts)
+	r, err := restore.Run(t.Context(), o.Source(), opts)
 	if err := errors.Join(err, o.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -195,9 +195,8 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 	if err != nil {
 		return nil, err
 	}
-	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, AuthRevision: o.AuthRevision}
 	return &restoreSource{
-		Source: src, close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At,
+		Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At,
 		later:      findLaterChanges(ctx, o, name),
 		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil

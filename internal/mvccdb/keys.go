@@ -48,12 +48,12 @@ func NewKeys() *Keys {
 	return &Keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 }
 
-// Reserve makes room for this number of keys in an empty table.
+// Reserve makes room for this number of keys, including those in the table.
 func (k *Keys) Reserve(keys int) {
 	const load = 70 // in percent; below maxLoad, because some shards get more keys than others
 	for i := range k.shards {
-		for range keys * 100 / load / keyShards / chunkSlots {
-			k.shards[i].chunks = append(k.shards[i].chunks, new([chunkSlots]keySlot))
+		if missing := keys*100/load/keyShards/chunkSlots - len(k.shards[i].chunks); missing > 0 {
+			k.grow(&k.shards[i], missing)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func (k *Keys) Get(id KeyID) (value uint32, known bool) {
 func (k *Keys) slot(id KeyID) (slot *keySlot, known bool) {
 	s := &k.shards[id.shard]
 	if s.count*100 >= s.size()*maxLoad {
-		k.grow(s)
+		k.grow(s, len(s.chunks)/growth+1)
 	}
 	at := s.find(id.hash)
 	slot = s.slot(at)
@@ -137,8 +137,8 @@ func (s *keyShard) find(hash uint64) uint {
 	}
 }
 
-// grow adds slots to a shard, and moves its keys to their new slots.
-func (k *Keys) grow(s *keyShard) {
+// grow adds chunks to a shard, and moves its keys to their new slots.
+func (k *Keys) grow(s *keyShard, chunks int) {
 	k.moved = k.moved[:0]
 	for _, chunk := range s.chunks {
 		for j := range chunk {
@@ -148,7 +148,7 @@ func (k *Keys) grow(s *keyShard) {
 		}
 		*chunk = [chunkSlots]keySlot{}
 	}
-	for range len(s.chunks)/growth + 1 {
+	for range chunks {
 		s.chunks = append(s.chunks, new([chunkSlots]keySlot))
 	}
 	for _, slot := range k.moved {

@@ -40,6 +40,14 @@ type Batch struct {
 	undecoded []place // positions of damaged records whose revision is known
 }
 
+// addLeaf adds a page to b.Leaves. Consecutive pages form one run.
+func (b *Batch) addLeaf(p *page) {
+	if last := len(b.Leaves) - 1; last < 0 || b.Leaves[last].First+b.Leaves[last].Count != p.id {
+		b.Leaves = append(b.Leaves, Run{First: p.id})
+	}
+	b.Leaves[len(b.Leaves)-1].Count += uint64(p.overflow) + 1
+}
+
 // Options are the options of a scan. The zero value scans every bucket with all
 // cores, and ends at the first damage.
 type Options struct {

@@ -141,7 +141,7 @@ func (w *worker[T]) fault(err error) error {
 func (w *worker[T]) add(p *page) {
 	w.batch.Pages += int(p.overflow) + 1
 	if p != w.task.inline {
-		w.batch.Leaves = append(w.batch.Leaves, Run{First: p.id, Count: uint64(p.overflow) + 1})
+		w.batch.addLeaf(p)
 	}
 	for i := range int(p.count) {
 		e := p.element(i)

@@ -96,8 +96,8 @@ func (s *sample) content() map[[2]string]string {
 	return all
 }
 
-// open returns the database and its pages, after a scan has found no damage.
-func (s *sample) open() (*os.File, *mvccdb.DB, *mvccdb.PageSet) {
+// open returns the database and its file, after a scan has found no damage.
+func (s *sample) open() (*os.File, *mvccdb.DB) {
 	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	fail(s.T, err)
 	s.Cleanup(func() { f.Close() })
@@ -105,36 +105,41 @@ func (s *sample) open() (*os.File, *mvccdb.DB, *mvccdb.PageSet) {
 	fail(s.T, err)
 	db, err := mvccdb.Open(f, size)
 	fail(s.T, err)
-	used := new(mvccdb.PageSet)
-	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{Reached: used}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
-	return f, db, used
+	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
+	return f, db
 }
 
 // repack keeps a percentage of the records and adds some. It returns the old and the new size.
 func (s *sample) repack(keep, add int) (before, after int64) {
 	want, rev := s.content(), 1
-	f, db, used := s.open()
-	size, err := repack.Run(s.Context(), db, f, repack.Options{Used: used, Keep: func() bool {
+	f, db := s.open()
+	destroy := func(r mvccdb.Run) {
+		_, err := f.WriteAt(make([]byte, int(r.Count)*s.pageSize), int64(r.First)*int64(s.pageSize))
+		fail(s.T, err)
+	}
+	var out bytes.Buffer
+	packed, err := repack.Copy(s.Context(), db, &out, repack.Options{Release: destroy, Keep: func() bool {
 		rev++
 		stays := s.random.IntN(100) < keep
 		if key, _ := s.record(rev); !stays {
 			delete(want, [2]string{"key", string(key)})
 		}
 		return stays
-	}, Append: func(put func(key, value []byte) error) (err error) {
-		for i := 1; i <= add && err == nil; i++ {
-			key, value := s.record(rev + i)
-			want[[2]string{"key", string(key)}], err = string(value), put(key, value)
-		}
-		return err
 	}})
-	after = size.File
-	fail(s.T, errors.Join(err, f.Truncate(after)))
+	fail(s.T, errors.Join(err, f.Close()))
+	for i := 1; i <= add; i++ {
+		key, value := s.record(rev + i)
+		want[[2]string{"key", string(key)}] = string(value)
+		fail(s.T, packed.Append(key, value))
+	}
+	meta, err := packed.Finish()
+	copy(out.Bytes(), meta)
+	fail(s.T, errors.Join(err, os.WriteFile(s.path, out.Bytes(), 0o600)))
 	s.open()
 	if got := s.content(); !maps.Equal(got, want) {
 		s.Fatalf("bbolt reads %d elements that differ from the %d expected ones", len(got), len(want))
 	}
-	return db.Extent(), after
+	return db.Extent(), int64(out.Len())
 }
 
 func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
@@ -157,7 +162,7 @@ func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
 }
 
 // A restored database must fit into the quota that was enough for the cluster.
-func TestNewPagesReplaceTheOldOnes(t *testing.T) {
+func TestTheNewFileIsNoLarger(t *testing.T) {
 	t.Parallel()
 	for _, largest := range []int{1000, 20_000} {
 		s := newSample(t, 3000, 4096, largest)
@@ -186,7 +191,7 @@ func TestBboltCanDeleteTheLastRecordOfEveryTree(t *testing.T) {
 // failingWriter fails once, after so many writes.
 type failingWriter struct{ left int }
 
-func (w *failingWriter) WriteAt(b []byte, _ int64) (int, error) {
+func (w *failingWriter) Write(b []byte) (int, error) {
 	if w.left--; w.left == -1 {
 		return 0, io.ErrShortWrite
 	}
@@ -196,11 +201,16 @@ func (w *failingWriter) WriteAt(b []byte, _ int64) (int, error) {
 func TestEveryFailedWriteIsReported(t *testing.T) {
 	t.Parallel()
 	s := newSample(t, 600, 4096, 1000)
-	_, db, used := s.open()
-	opts := repack.Options{Used: used, Keep: func() bool { return true }, Append: func(put func(key, value []byte) error) error { return put(s.record(1000)) }}
+	_, db := s.open()
 	for good := 0; ; good++ {
 		w := &failingWriter{good}
-		_, err := repack.Run(t.Context(), db, w, opts)
+		packed, err := repack.Copy(t.Context(), db, w, repack.Options{Keep: func() bool { return true }})
+		for rev := 1000; rev < 1600 && err == nil; rev++ {
+			err = packed.Append(s.record(rev))
+		}
+		if err == nil {
+			_, err = packed.Finish()
+		}
 		if w.left >= 0 {
 			fail(t, err)
 			return
@@ -208,15 +218,5 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 		if !errors.Is(err, io.ErrShortWrite) {
 			t.Fatalf("write %d failed, but the result is %v", good+1, err)
 		}
-	}
-}
-
-// A single page at the end of the file would keep it from shrinking.
-func TestADenseFileShrinksWithItsRecords(t *testing.T) {
-	t.Parallel()
-	s := newSample(t, 0, 512, 100)
-	s.repack(0, 250_000)
-	if before, after := s.repack(40, 0); after > before {
-		t.Errorf("the file grew from %d to %d bytes", before, after)
 	}
 }

@@ -52,7 +52,7 @@ func (r *rig) checkEnd(atLeast int64) {
 		return snapshottest.ContentOf(r.t, restored.DataDir)
 	}
 	live := snapshottest.Take(r.t, r.client)
-	got := contentOf(restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes})
+	got := contentOf(o.Source())
 	if want := contentOf(restore.Source{Name: "live", Reader: bytes.NewReader(live), Size: int64(len(live))}); got != want {
 		r.t.Errorf("revision %d:\n%s\nwant\n%s\n%q", o.Revision, got, want, r.events)
 	}

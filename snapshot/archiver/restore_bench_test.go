@@ -4,6 +4,7 @@ package archiver_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -157,9 +158,26 @@ func BenchmarkRestore(b *testing.B) {
 	fail(b, gendb.Write(b.Context(), base, gendb.Options{Keys: baseKeys, Object: func(i int) (string, []byte) { return pod(random, i) }}))
 	// etcd's metrics refer to the last store, whose index would make each garbage collection slow.
 	fail(b, gendb.Write(b.Context(), filepath.Join(dir, "small.db"), gendb.Options{Keys: 1}))
-	b.Run("like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, base, likeKubernetes) })
-	b.Run("any-pod", func(b *testing.B) { benchmarkRestore(b, base, anyPod) })
+	compressed := compressBase(b, base)
+	b.Run("like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, compressed, likeKubernetes) })
+	b.Run("any-pod", func(b *testing.B) { benchmarkRestore(b, compressed, anyPod) })
+	b.Run("uncompressed-like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, base, likeKubernetes) })
+	b.Run("uncompressed-any-pod", func(b *testing.B) { benchmarkRestore(b, base, anyPod) })
 	b.Run("live-etcd", func(b *testing.B) { benchmarkReplay(b, base) })
+}
+
+// compressBase writes a base as the archiver stores it by default, and returns its path.
+func compressBase(b *testing.B, base string) string {
+	b.Helper()
+	in, err := os.Open(base)
+	fail(b, err)
+	defer in.Close()
+	out, err := os.Create(base + ".zst")
+	fail(b, err)
+	w, err := codec.Codec{Compression: "zstd"}.NewWriter(out)
+	fail(b, err)
+	fail(b, errors.Join(codec.Copy(w, in), w.Close(), out.Close()))
+	return out.Name()
 }
 
 // restoreBase restores a base, and the changes after it.
@@ -168,9 +186,14 @@ func restoreBase(b *testing.B, base string, opts restore.Options, changes restor
 	f, err := os.Open(base)
 	fail(b, err)
 	defer f.Close()
-	info, err := f.Stat()
-	fail(b, err)
-	_, err = restore.Run(b.Context(), restore.Source{Name: base, Reader: f, Size: info.Size(), Changes: changes}, opts)
+	src := restore.Source{Name: base, Reader: f, Changes: changes, Revision: baseKeys + 1}
+	if codec.IsEncoded(f) {
+		plain, _, err := codec.Decode(f, nil)
+		fail(b, err)
+		defer plain.Close()
+		src.Reader = plain
+	}
+	_, err = restore.Run(b.Context(), src, opts)
 	fail(b, err)
 }
 

@@ -328,7 +328,8 @@ func (r *rig) restoreAs(revision int64, opts restore.Options) *restore.Restored 
 	defer o.Close()
 	opts.ToRevision = revision
 	restored, err := restore.Run(r.t.Context(), restore.Source{
-		Name: base.Name, Reader: o, Size: o.Size, Changes: &archive.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage},
+		Name: base.Name, Reader: o, Size: o.Size, Revision: base.Revision,
+		Changes: &archive.Log{Repository: r.Repository, ClusterID: base.ClusterID, Lineage: base.Lineage},
 	}, opts)
 	fail(r.t, err)
 	return restored

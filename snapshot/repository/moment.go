@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
 // Causes why a moment cannot be restored.
@@ -61,6 +62,15 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 		o.Changes = r.log
 	}
 	return o.withQuorumNote(), nil
+}
+
+// Source returns the snapshot and its log for a restore.
+func (o *Opened) Source() restore.Source {
+	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, AuthRevision: o.AuthRevision}
+	if o.Manifest != nil {
+		src.Revision = o.Manifest.Revision
+	}
+	return src
 }
 
 // describe returns a note about a route with a log.

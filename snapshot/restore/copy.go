@@ -8,7 +8,6 @@ import (
 	"os"
 	"runtime/debug"
 
-	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -136,16 +135,16 @@ func releaseTables(revisions int) {
 	}
 }
 
-// replay applies the write-ahead log of the source to the copied database, and
-// then checks the database again.
-func (c *Copied) replay(ctx context.Context, src Source, path string, log *zap.Logger, seen **keyWatch) (err error) {
-	if src.Log == nil {
-		return nil
+// copyAndReplay copies the database, and applies the write-ahead log of the source if there is one.
+func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (*Copied, error) {
+	c, err := copyDatabase(ctx, src, t, opts, *seen)
+	if err != nil || src.Log == nil {
+		return c, err
 	}
-	if c.Replayed, err = replayLog(ctx, src.Log, path, log); err != nil || c.Replayed.Entries == 0 {
-		return err
+	if c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log); err != nil || c.Replayed.Entries == 0 {
+		return c, err
 	}
-	return c.recheck(ctx, path, "applying the write-ahead log", seen)
+	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", seen)
 }
 
 // recheck checks the copied database after a change. change completes the
@@ -195,41 +194,20 @@ func writeFreelist(f *os.File, patches []mvccdb.Patch) error {
 
 // copyHashed writes src to out, and hashes it at the same time.
 func copyHashed(ctx context.Context, out *copyFile, src Source, progress func(done, total int64)) (*Copied, error) {
-	free, read := make(chan []byte, copyPieces), make(chan []byte, copyPieces)
-	for range copyPieces {
-		free <- make([]byte, copyPiece)
-	}
 	s := dbfile.NewTrailerHash()
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		defer close(read)
-		return readPieces(ctx, src, s, free, read)
-	})
-	g.Go(func() error {
-		for p := range read {
-			if err := out.write(p); err != nil {
-				return fmt.Errorf("write the database: %w", err)
-			}
-			progress(out.size, src.Size)
-			free <- p[:copyPiece]
-		}
-		return nil
-	})
-	if err := g.Wait(); err != nil {
+	err := out.appendWith(func(w *pieceWriter) error { return readPieces(ctx, src, s, w) }, func(size int64) { progress(size, src.Size) })
+	if err != nil {
 		return nil, err
 	}
 	return copiedOf(s), nil
 }
 
-// readPieces reads and hashes src to its end. It takes buffers from free and
-// sends them to the writer through to.
-func readPieces(ctx context.Context, src Source, s *dbfile.TrailerHash, free <-chan []byte, to chan<- []byte) error {
-	for {
-		var p []byte
-		select {
-		case p = <-free:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+// readPieces reads and hashes src to its end, and passes it to w.
+func readPieces(ctx context.Context, src Source, s *dbfile.TrailerHash, w *pieceWriter) error {
+	for ctx.Err() == nil {
+		p, err := w.nextPiece()
+		if err != nil {
+			return err
 		}
 		n, ended, err := readPiece(src.Reader, p)
 		if err != nil {
@@ -241,11 +219,12 @@ func readPieces(ctx context.Context, src Source, s *dbfile.TrailerHash, free <-c
 			}
 		}
 		s.Add(p[:n])
-		to <- p[:n]
+		w.full <- p[:n]
 		if ended {
 			return nil
 		}
 	}
+	return context.Cause(ctx)
 }
 
 // readPiece fills b and reports whether the source has ended. It replaces

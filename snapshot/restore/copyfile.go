@@ -1,22 +1,28 @@
 package restore
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"sync"
 )
 
 // writeBehind is the number of bytes after which the kernel begins to write the
 // page cache to the disk. The sync at the end then has less to write.
 const writeBehind = 32 << 20
 
+// waitingParts limits how many parts of this size the writer may be ahead of a busy disk.
+const waitingParts = 8
+
 // copyFile is the database that a restore writes. It is written through the page
 // cache, because etcd reads it from there when it starts. On most disks, direct
 // writes make a restore no faster, and the start of etcd much slower.
 type copyFile struct {
 	*os.File
-	cloned    bool  // the file shares the blocks of the source, so write writes nothing
-	temporary bool  // all pages will be overwritten, so they need not reach the disk
-	size      int64 // in bytes
+	cloned    bool          // the file shares the blocks of the source, so write writes nothing
+	temporary bool          // the file will be replaced, so it need not reach the disk
+	size      int64         // in bytes
+	waiting   chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
 func createCopy(path string) (*copyFile, error) {
@@ -24,7 +30,7 @@ func createCopy(path string) (*copyFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &copyFile{File: f}, nil
+	return &copyFile{File: f, waiting: make(chan struct{}, waitingParts)}, nil
 }
 
 // clone lets the file share the blocks of src, if the filesystem supports it.
@@ -41,7 +47,11 @@ func (f *copyFile) write(b []byte) error {
 		return err
 	}
 	if !f.temporary && at/writeBehind != f.size/writeBehind {
-		startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
+		f.waiting <- struct{}{}
+		go func() {
+			startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
+			<-f.waiting
+		}()
 	}
 	return nil
 }
@@ -54,48 +64,52 @@ func (f *copyFile) finish(size int64) error {
 	return nil
 }
 
-// overwriter writes to a file in any order. It divides the file into parts of writeBehind
-// bytes, and lets the kernel write a part to the disk when it is probably complete: most of
-// it was overwritten, and after that most of another part.
-type overwriter struct {
-	*os.File
-	written  map[int64]int // bytes, by the offset of their part
-	waiting  int64         // offset of the last part that was mostly overwritten, or -1
-	complete chan int64    // offsets of parts; another goroutine waits for a busy disk
-	done     chan struct{}
+// pieceWriter appends to a copyFile in another goroutine.
+type pieceWriter struct {
+	free, full chan []byte
+	err        error // that of the file; set before free is closed
 }
 
-func openOverwriter(path string) (*overwriter, error) {
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return nil, err
+// appendWith calls fill with a writer for f, and waits until all its pieces are written. It calls
+// progress with the size of f after each piece.
+func (f *copyFile) appendWith(fill func(*pieceWriter) error, progress func(size int64)) error {
+	w := &pieceWriter{free: make(chan []byte, copyPieces), full: make(chan []byte, copyPieces)}
+	for range copyPieces {
+		w.free <- make([]byte, copyPiece)
 	}
-	const ahead = 64 // parts that may wait for the disk
-	w := &overwriter{File: f, written: make(map[int64]int), waiting: -1, complete: make(chan int64, ahead), done: make(chan struct{})}
-	go func() {
-		defer close(w.done)
-		for part := range w.complete {
-			startWriting(f, part, writeBehind)
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		defer close(w.free)
+		for p := range w.full {
+			if err := f.write(p); err != nil {
+				w.err = fmt.Errorf("write the database: %w", err)
+				return
+			}
+			progress(f.size)
+			w.free <- p[:copyPiece]
 		}
-	}()
-	return w, nil
+	})
+	err := fill(w)
+	close(w.full)
+	writing.Wait()
+	return cmp.Or(w.err, err)
 }
 
-func (w *overwriter) WriteAt(b []byte, at int64) (int, error) {
-	part := at / writeBehind * writeBehind
-	if w.written[part] += len(b); w.written[part] > writeBehind*3/4 {
-		if w.waiting >= 0 {
-			w.complete <- w.waiting
-		}
-		w.written[part], w.waiting = 0, part
+// nextPiece returns a buffer, which the caller fills and sends to w.full.
+func (w *pieceWriter) nextPiece() ([]byte, error) {
+	if p, ok := <-w.free; ok {
+		return p, nil
 	}
-	return w.File.WriteAt(b, at)
+	return nil, w.err
 }
 
-// Close does not wait for the remaining parts: a later sync writes them.
-func (w *overwriter) Close() error {
-	close(w.complete)
-	err := w.File.Close()
-	<-w.done
-	return err
+func (w *pieceWriter) Write(b []byte) (int, error) {
+	for at := 0; at < len(b); at += copyPiece {
+		p, err := w.nextPiece()
+		if err != nil {
+			return at, err
+		}
+		w.full <- p[:copy(p, b[at:])]
+	}
+	return len(b), nil
 }

@@ -12,6 +12,13 @@ func startWriting(f *os.File, offset, size int64) {
 	_ = onFD(f, func(fd int) error { return unix.SyncFileRange(fd, offset, size, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
+// releaseBlocks frees the disk space of a part of f, if the filesystem supports it.
+func releaseBlocks(f *os.File, offset, size int64) {
+	_ = onFD(f, func(fd int) error {
+		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, offset, size)
+	})
+}
+
 // cloneFile lets dst share the blocks of src.
 func cloneFile(dst, src *os.File) error {
 	return onFD(src, func(from int) error {

@@ -10,5 +10,8 @@ import (
 // startWriting does nothing: the system decides when it writes to the disk.
 func startWriting(*os.File, int64, int64) {}
 
+// releaseBlocks does nothing: the file keeps its disk space until it is deleted.
+func releaseBlocks(*os.File, int64, int64) {}
+
 // cloneFile is not supported on this system.
 func cloneFile(_, _ *os.File) error { return errors.ErrUnsupported }

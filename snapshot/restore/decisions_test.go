@@ -154,28 +154,41 @@ func TestWhichChangesSurviveARestoreToARevision(t *testing.T) {
 		"a lease that was dropped":       {"a1+ a2", "a2"},
 		"not a later lease":              {"a1 b4+", "a1"},
 	} {
-		s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3})
 		words := strings.Fields(tc.changes)
-		for i, w := range slices.Backward(words) { // the log can be faster than the database
-			m := recordMark{key: s.keys.ID([]byte(w[:1])), rev: int64(w[1] - '0'), deleted: strings.HasSuffix(w, "-")}
-			if strings.HasSuffix(w, "+") {
-				m.lease = 7
+		for inFile := range len(words) + 1 {
+			if got := survivorsOf(t, words[:inFile], words[inFile:]); got != tc.want {
+				t.Errorf("%s, with %d in the database: got %q, want %q", name, inFile, got, tc.want)
 			}
-			s.add(uint32(i), m)
-		}
-		var left []string
-		for i, w := range words {
-			if !s.isRemoved(uint32(i)) {
-				left = append(left, w)
-			}
-			if wants := strings.Contains(tc.want, w) && strings.HasSuffix(w, "+"); (s.leases[uint32(i)] == 7) != wants {
-				t.Errorf("%s: %s has lease %d", name, w, s.leases[uint32(i)])
-			}
-		}
-		if got := strings.Join(left, " "); got != tc.want {
-			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
+}
+
+// survivorsOf returns the changes that survive a restore to revision 3. A change consists of a key, a
+// revision, and - for a deletion or + for a lease.
+func survivorsOf(t *testing.T, inFile, inLog []string) string {
+	t.Helper()
+	s, words := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 3}), slices.Concat(inLog, inFile)
+	for i, w := range words {
+		if i == len(inLog) {
+			s.inLog = s.count
+		}
+		m := recordMark{key: s.keys.ID([]byte(w[:1])), rev: int64(w[1] - '0'), deleted: strings.HasSuffix(w, "-")}
+		if strings.HasSuffix(w, "+") {
+			m.lease = 7
+		}
+		s.add(m)
+	}
+	var left []string
+	for i := range words {
+		number := uint32((i + len(inLog)) % len(words))
+		if !s.isRemoved(number) {
+			left = append(left, words[number])
+		}
+		if wants := !s.isRemoved(number) && strings.HasSuffix(words[number], "+"); (s.leases[number] == 7) != wants {
+			t.Errorf("%v: %s has lease %d", words, words[number], s.leases[number])
+		}
+	}
+	return strings.Join(left, " ")
 }
 
 // The newest revision of a lease key decides whether an API server still announces itself. The
@@ -210,9 +223,9 @@ func TestWhichAPIServersAreStillAnnounced(t *testing.T) {
 func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 	t.Parallel()
 	const changes = 130
-	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 1})
-	for i := range uint32(changes) {
-		s.add(i*7%changes, recordMark{key: s.keys.ID([]byte("a")), rev: 1})
+	s := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 1})
+	for range changes {
+		s.add(recordMark{key: s.keys.ID([]byte("a")), rev: 1})
 	}
 	for i := range uint32(changes) {
 		if s.isRemoved(i) != (i < changes-1) {
@@ -227,9 +240,9 @@ func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 // With the history, superseded changes stay. Only live keys need their leases.
 func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	t.Parallel()
-	s := newSurvivors(Source{}, &mvccdb.Report{}, Options{ToRevision: 3, KeepHistory: true})
+	s := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 3, KeepHistory: true})
 	key := s.keys.ID([]byte("a"))
-	err := s.addAll(new(int), []recordMark{{key: key, rev: 1, lease: 7}, {key: key, rev: 2, deleted: true}, {key: key, rev: 4}})
+	err := s.addAll([]recordMark{{key: key, rev: 1, lease: 7}, {key: key, rev: 2, deleted: true}, {key: key, rev: 4}})
 	if err != nil || s.isRemoved(0) || s.isRemoved(1) || !s.isRemoved(2) || len(s.leases) != 0 {
 		t.Errorf("removed %b, leases %v, %v; want only the last change removed, and no lease", s.removed, s.leases, err)
 	}
@@ -255,7 +268,7 @@ func TestTokensStayTheSame(t *testing.T) {
 	}
 	for want, c := range map[string]*Copied{
 		"etcdkit-000000000000": {},
-		"etcdkit-3911f0135874": {toRevision: 5, changes: changes.digest},
+		"etcdkit-5273b688239d": {toRevision: 5, changes: changes.digest},
 	} {
 		if got := c.Token(); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -37,8 +38,10 @@ type logRange struct {
 	copy *os.File // nil if there is no complete copy
 	room int64    // number of bytes by which the copy may still grow
 
-	ttls   map[int64]int64 // of leases, in seconds
-	digest []byte          // SHA-256 of all changes
+	ttls map[int64]int64 // of leases, in seconds
+	// digest is the XXH3 hash of all changes. It only has to distinguish logs: the reader of a log
+	// detects damage.
+	digest []byte
 }
 
 // Sizes in bytes.
@@ -47,34 +50,23 @@ const (
 	changePiece  = 256 << 10 // hashed, written or read at once
 )
 
-// read calls fn with each change of the log, and sets c.ttls and c.digest. Another goroutine
-// hashes and copies the changes.
+// read calls fn with each change of the log, and sets c.ttls and c.digest.
 func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) error {
 	if c.log == nil {
 		return nil
 	}
-	const pieces = 8
-	free, full := make(chan []byte, pieces+1), make(chan []byte, pieces)
-	for range pieces {
-		free <- nil
+	sum, piece := xxh3.New(), []byte(nil)
+	finishPiece := func() {
+		_, _ = sum.Write(piece) // never fails
+		c.addToCopy(piece)
+		piece = piece[:0]
 	}
-	sum, done := sha256.New(), make(chan struct{})
-	go func() {
-		defer close(done)
-		for p := range full {
-			sum.Write(p)
-			c.addToCopy(p)
-			free <- p[:0]
-		}
-	}()
-	var piece []byte
 	c.ttls = make(map[int64]int64)
 	err := c.log.Each(ctx, c.after, c.upTo, func(r *mvccdb.Record) error {
 		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawKey)))
 		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawValue)))
 		if piece = append(append(piece, r.RawKey...), r.RawValue...); len(piece) >= changePiece {
-			full <- piece
-			piece = <-free
+			finishPiece()
 		}
 		return fn(r)
 	}, func(id, ttl int64) error {
@@ -83,9 +75,7 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 		}
 		return nil
 	})
-	full <- piece
-	close(full)
-	<-done
+	finishPiece()
 	c.digest = sum.Sum(nil)
 	return err
 }
@@ -94,7 +84,7 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 // space, because the database can grow by more than its size.
 func (c *logRange) keepCopyIn(dir string) {
 	free, err := freespace.Of(dir)
-	if c.log == nil || !c.log.IsRemote() || err != nil {
+	if !c.log.IsRemote() || err != nil {
 		return
 	}
 	if f, err := os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err == nil {

@@ -108,7 +108,7 @@ type Copied struct {
 	Rewound        *Rewound  // nil without Options.ToRevision
 
 	toRevision   int64          // that of the options
-	changes      []byte         // SHA-256 of the changes in Source.Changes up to toRevision, nil if they were not needed
+	changes      []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
 	expectedKeys int            // at the next check, 0 if unknown
 	patches      []mvccdb.Patch // the free list, to be written to the copy
 
@@ -172,18 +172,11 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	opts.Log.Info("restoring snapshot", zap.String("path", src.Name), zap.String("wal-dir", t.wal), zap.String("data-dir", t.dir))
 	r := &Restored{Source: src.Name, DataDir: t.dir, WALDir: t.wal, Name: opts.Name, PeerURLs: opts.PeerURLs}
 	seen := newKeyWatch()
-	copied, err := copyDatabase(ctx, src, t, opts, seen)
-	if err != nil {
-		return nil, err
+	prepare := restoreNewest
+	if opts.ToRevision != 0 {
+		prepare = restoreRevision
 	}
-	if err := copied.replay(ctx, src, t.database(), opts.Log, &seen); err != nil {
-		return nil, err
-	}
-	if opts.ToRevision == 0 {
-		err = opts.Accept(*copied)
-	} else {
-		err = copied.rewind(ctx, src, t, opts, &seen)
-	}
+	copied, err := prepare(ctx, src, t, opts, &seen)
 	if err != nil {
 		return nil, err
 	}
@@ -210,6 +203,15 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	}
 	opts.Log.Info("restored snapshot", zap.String("path", src.Name), zap.String("wal-dir", t.wal), zap.String("data-dir", t.dir))
 	return r, nil
+}
+
+// restoreNewest creates the database with the newest state of the source, if opts.Accept agrees.
+func restoreNewest(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (*Copied, error) {
+	c, err := copyAndReplay(ctx, src, t, opts, seen)
+	if err != nil {
+		return nil, err
+	}
+	return c, opts.Accept(*c)
 }
 
 // Token returns the cluster token that a restore uses if Options.Token is empty.

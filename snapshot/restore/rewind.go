@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -32,36 +34,57 @@ type Rewound struct {
 	OldUsers int64
 }
 
-// rewind changes the copied database to its state at opts.ToRevision, if opts.Accept agrees, and
-// then checks it again. The result is what etcd has after a compaction at this revision, if no
-// later change follows.
-func (c *Copied) rewind(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (err error) {
-	if err := checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts); err != nil {
-		return err
+// restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
+// result is what etcd has after a compaction at this revision, if no later change follows.
+func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (c *Copied, err error) {
+	s := new(survivors)
+	defer func() { s.changes.dropCopy() }()
+	g, both := errgroup.WithContext(ctx)
+	g.Go(func() (err error) {
+		if c, err = copyAndReplay(both, src, t, opts, seen); err != nil {
+			return err
+		}
+		return checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts)
+	})
+	if src.Revision > 0 {
+		s = searchLog(both, src.Changes, src.Revision, t.stage, opts)
 	}
-	s := newSurvivors(src, c.Report, opts)
-	s.changes.keepCopyIn(t.stage)
-	defer s.changes.dropCopy()
-	if err := withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.find(ctx, db) }); err != nil {
-		return fmt.Errorf("find revision %d: %w", s.at, err)
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	if src.Revision <= 0 || src.Revision != c.Report.Revision {
+		s.changes.dropCopy()
+		s = searchLog(ctx, src.Changes, c.Report.Revision, t.stage, opts)
+	}
+	if err := withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.searchDatabase(ctx, db, c.Report) }); err != nil {
+		return nil, fmt.Errorf("find revision %d: %w", s.at, err)
 	}
 	c.toRevision, c.changes = s.at, s.changes.digest
 	if err := opts.Accept(*c); err != nil {
+		return nil, err
+	}
+	return c, c.rewind(ctx, src, s, t.database(), opts, seen)
+}
+
+// rewind replaces the copied database at path with one that contains only the survivors, and checks it.
+func (c *Copied) rewind(ctx context.Context, src Source, s *survivors, path string, opts Options, seen **keyWatch) (err error) {
+	old := path + ".old"
+	if err := os.Rename(path, old); err != nil {
 		return err
 	}
-	out, err := openOverwriter(t.database())
+	out, err := createCopy(path)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, out.Close()) }()
+	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
 	keys := s.keys.Len()
-	r, err := s.rewrite(ctx, out, opts)
+	r, err := s.rewrite(ctx, old, out, opts)
 	if err != nil {
 		return fmt.Errorf("restore revision %d: %w", s.at, err)
 	}
 	r.OldUsers, r.Newest, c.Rewound = src.oldUsers(c.Report), max(c.Report.Revision, s.at), r
 	c.expectedKeys = min(keys, int(s.count)-r.Removed)
-	return c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", s.at), seen)
+	return c.recheck(ctx, path, fmt.Sprintf("restoring revision %d", s.at), seen)
 }
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if
@@ -117,8 +140,8 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 	if err := checkRange(src, report.State.CompactRevision(), report.Revision, opts); err != nil {
 		return err
 	}
-	s := newSurvivors(src, report, opts)
-	if err := s.find(ctx, db); err != nil {
+	s := searchLog(ctx, src.Changes, report.Revision, "", opts)
+	if err := s.searchDatabase(ctx, db, report); err != nil {
 		return err
 	}
 	c.changes, c.oldUsers = s.changes.digest, src.oldUsers(report)

@@ -18,32 +18,45 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
+	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/repack"
-	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
-// rewrite removes all records from the database in out that do not survive, adds those of
-// the log that do, and marks the revision as compacted. It does not sync the file, because a
-// later step does.
-func (s *survivors) rewrite(ctx context.Context, out *overwriter, opts Options) (_ *Rewound, err error) {
-	path := out.Name()
+// rewrite writes the surviving records of the database file old and of the log to out, marks the
+// revision as compacted, and deletes old. It does not sync out, because a later step does.
+func (s *survivors) rewrite(ctx context.Context, old string, out *copyFile, opts Options) (_ *Rewound, err error) {
 	s.keys = nil
 	releaseTables(int(s.count))
-	r := &Rewound{Revision: s.at, Applied: int(s.count) - s.inFile}
-	err = withDatabase(path, func(_ *os.File, db *mvccdb.DB) (err error) {
-		if r.UnknownTTLs, err = s.unknownTTLs(ctx, db); err != nil {
+	r := &Rewound{Revision: s.at, Applied: int(s.inLog)}
+	var meta []byte
+	err = out.appendWith(func(w *pieceWriter) error {
+		var packed *repack.Database
+		err := withDatabase(old, func(f *os.File, db *mvccdb.DB) (err error) {
+			if r.UnknownTTLs, err = s.unknownTTLs(ctx, db); err == nil {
+				packed, err = s.copyFromDatabase(ctx, f, db, w)
+			}
+			return err
+		})
+		if err := errors.Join(err, os.Remove(old)); err != nil {
 			return err
 		}
-		return s.repack(ctx, out, db)
-	})
+		if err := s.copyFromLog(ctx, packed); err != nil {
+			return err
+		}
+		meta, err = packed.Finish()
+		return err
+	}, func(int64) {})
 	if err != nil {
 		return nil, err
 	}
-	if err := withDatabase(path, addEmptyFreelist); err != nil {
+	if _, err := out.WriteAt(meta, 0); err != nil {
 		return nil, err
 	}
-	db, err := openForChanges(path, opts.MmapSize)
+	if err := withDatabase(out.Name(), addEmptyFreelist); err != nil {
+		return nil, err
+	}
+	db, err := openForChanges(out.Name(), opts.MmapSize)
 	if err != nil {
 		return nil, err
 	}
@@ -55,58 +68,37 @@ func (s *survivors) rewrite(ctx context.Context, out *overwriter, opts Options) 
 	return r, db.Update(func(tx *bolt.Tx) error { return s.writeState(tx, opts) })
 }
 
-// repack replaces the records in f, the file of db, with those that survive.
-func (s *survivors) repack(ctx context.Context, f *overwriter, db *mvccdb.DB) error {
-	var number uint32 // of the next record
-	survives := func() bool {
-		number++
-		return number <= s.count && !s.isRemoved(number-1)
+// copyFromDatabase begins a new database with the surviving records of db. It may destroy f, the file of db.
+func (s *survivors) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (*repack.Database, error) {
+	next := s.inLog
+	opts := repack.Options{Keep: func() bool {
+		next++
+		return next <= s.count && !s.isRemoved(next-1)
+	}}
+	// Releasing blocks is slow on many filesystems, so it is only done if the disk may become full.
+	if free, err := freespace.Of(filepath.Dir(f.Name())); err != nil || int64(free) < 2*db.Size()+walSpace {
+		page := int64(db.PageSize())
+		opts.Release = func(r mvccdb.Run) { releaseBlocks(f, int64(r.First)*page, int64(r.Count)*page) }
 	}
-	appendLog := func(put func(key, value []byte) error) error {
-		return s.changes.readAgain(ctx, func(key, value []byte) error {
-			if !survives() {
-				return nil
-			}
-			return put(key, value)
-		})
+	packed, err := repack.Copy(ctx, db, out, opts)
+	if err == nil && next != s.count {
+		err = fmt.Errorf("the copy of the database: %w", ErrChanged)
 	}
-	size, err := repack.Run(ctx, db, f, repack.Options{Used: &s.pages, Keep: survives, Append: appendLog})
-	if err != nil {
-		return err
-	}
-	if number != s.count {
-		return fmt.Errorf("the number of revisions changed from %d to %d", s.count, number)
-	}
-	if err := f.Truncate(size.File); err != nil || s.whole || !isWasteful(size, db.Size()) {
-		return err
-	}
-	return withDatabase(f.Name(), func(f *os.File, db *mvccdb.DB) error { return dropFreePages(ctx, f, db) })
+	return packed, err
 }
 
-// isWasteful reports whether the free pages of a repacked database are worth a second pass. They count
-// toward etcd's quota, and a file grows if large values do not fit between its old pages.
-func isWasteful(size repack.Size, before int64) bool {
-	mostlyFree := size.InUse <= size.File/4
-	grewInVain := size.File > before && size.InUse <= before/10*9
-	return mostlyFree || grewInVain
-}
-
-// dropFreePages defragments f, the file of db. It leaves f as it is if the disk has no room for a
-// temporary copy.
-func dropFreePages(ctx context.Context, f *os.File, db *mvccdb.DB) (err error) {
-	dense, err := scratch.NewFile(filepath.Dir(f.Name()), "dense-")
-	if err != nil {
-		return err
+// copyFromLog appends the surviving records of the log.
+func (s *survivors) copyFromLog(ctx context.Context, packed *repack.Database) error {
+	var next uint32
+	err := s.changes.readAgain(ctx, func(key, value []byte) error {
+		if next++; next > s.inLog || s.isRemoved(next-1) {
+			return nil
+		}
+		return packed.Append(key, value)
+	})
+	if err == nil && next != s.inLog {
+		err = fmt.Errorf("the log: %w", ErrChanged)
 	}
-	defer func() { err = errors.Join(err, dense.Close()) }()
-	size, err := repack.Copy(ctx, db, dense)
-	if err != nil {
-		return context.Cause(ctx) // f is still complete, and is checked later
-	}
-	if err := f.Truncate(size.File); err != nil {
-		return err
-	}
-	_, err = io.Copy(io.NewOffsetWriter(f, 0), io.NewSectionReader(dense, 0, size.File))
 	return err
 }
 

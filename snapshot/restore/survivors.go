@@ -5,9 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -16,30 +13,44 @@ import (
 // the newest one: the last record of each key. A deletion is only kept if it belongs to this
 // revision itself, because a watch may begin there.
 //
-// Records are numbered in their order, first those of the database, then those of the log.
+// Records are numbered in their order, first those of the log, then those of the database.
 // The memory for each key is that of [mvccdb.Keys], and one bit for each record.
 type survivors struct {
 	at    int64
 	whole bool // superseded records survive, too
 
-	mu      sync.Mutex
 	keys    *mvccdb.Keys     // number of the last record of each key
 	removed []uint64         // one bit for each record that does not survive
 	leases  map[uint32]int64 // leases of the surviving records
 	count   uint32
 
-	inFile  int            // number of records in the database
-	pages   mvccdb.PageSet // those that the database uses
-	changes logRange       // those after the database
+	changes logRange // those after the database
+	inLog   uint32   // their number
+	logErr  error    // why they could not be read
 }
 
-// newSurvivors prepares the search in a source whose database has a report.
-func newSurvivors(src Source, r *mvccdb.Report, opts Options) *survivors {
-	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, inFile: r.Revisions, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
-	s.keys.Reserve(r.LiveKeys)
-	if s.at > r.Revision {
-		s.changes = logRange{log: src.Changes, after: r.Revision, upTo: s.at}
+// searchLog begins the search with the changes after a revision, if there are any. It may keep a
+// copy of them in the folder copyDir, unless that is "". An error is returned by searchDatabase.
+func searchLog(ctx context.Context, log ChangeLog, after int64, copyDir string, opts Options) *survivors {
+	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
+	if s.at <= after || log == nil {
+		return s
 	}
+	s.changes = logRange{log: log, after: after, upTo: s.at}
+	if copyDir != "" {
+		s.changes.keepCopyIn(copyDir)
+	}
+	marks := make([]recordMark, 0, 256)
+	s.logErr = s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
+		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
+			err, marks = s.addAll(marks), marks[:0]
+		}
+		return err
+	})
+	if s.logErr == nil {
+		s.logErr = s.addAll(marks)
+	}
+	s.inLog = s.count
 	return s
 }
 
@@ -55,62 +66,39 @@ func (s *survivors) markOf(r *mvccdb.Record) recordMark {
 	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
 }
 
-// find adds the records of a database that has passed its check and, at the same time, the
-// changes after it.
-func (s *survivors) find(ctx context.Context, db *mvccdb.DB) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.addDatabase(ctx, db) })
-	g.Go(func() error { return s.addChanges(ctx) })
-	return g.Wait()
-}
-
-func (s *survivors) addDatabase(ctx context.Context, db *mvccdb.DB) error {
-	next, opts := 0, mvccdb.Options{Reached: &s.pages, Damage: mvccdb.IgnoreMetaDamage}
+// searchDatabase completes the search with a database that has passed its check.
+func (s *survivors) searchDatabase(ctx context.Context, db *mvccdb.DB, r *mvccdb.Report) error {
+	if s.logErr != nil {
+		return s.logErr
+	}
+	s.keys.Reserve(r.LiveKeys)
+	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
 		marks := make([]recordMark, len(b.Records))
 		for i := range b.Records {
 			marks[i] = s.markOf(&b.Records[i])
 		}
 		return marks, nil
-	}, func(marks []recordMark) error { return s.addAll(&next, marks) })
+	}, s.addAll)
 }
 
-func (s *survivors) addChanges(ctx context.Context) error {
-	next, marks := s.inFile, make([]recordMark, 0, 256)
-	err := s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
-		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
-			err, marks = s.addAll(&next, marks), marks[:0]
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return s.addAll(&next, marks)
-}
-
-// addAll adds records whose numbers begin at next, and advances next. Several goroutines may
-// call it at the same time.
-func (s *survivors) addAll(next *int, marks []recordMark) error {
-	if uint64(*next+len(marks)) > math.MaxUint32 {
+// addAll adds the next records.
+func (s *survivors) addAll(marks []recordMark) error {
+	if uint64(s.count)+uint64(len(marks)) > math.MaxUint32 {
 		return errors.New("more than four billion revisions")
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	for i := range marks {
 		s.keys.Prefetch(marks[i].key)
 	}
 	for _, m := range marks {
-		s.add(uint32(*next), m)
-		*next++
+		s.add(m)
 	}
 	return nil
 }
 
-// add adds a record. The result does not depend on the order of the calls.
-func (s *survivors) add(number uint32, m recordMark) {
-	s.count++
-	for len(s.removed) <= int(number/64) {
+func (s *survivors) add(m recordMark) {
+	number := s.count
+	if s.count++; number%64 == 0 {
 		s.removed = append(s.removed, 0)
 	}
 	if m.rev > s.at {
@@ -123,11 +111,11 @@ func (s *survivors) add(number uint32, m recordMark) {
 	if m.deleted && m.rev < s.at && !s.whole {
 		s.remove(number)
 	}
-	other, known := s.keys.Set(m.key, number)
-	if other > number {
-		s.keys.Set(m.key, other)
+	older, known := s.keys.Set(m.key, number)
+	if known && older < s.inLog { // the log is newer than the database
+		older, _ = s.keys.Set(m.key, older)
 	}
-	switch older := min(other, number); {
+	switch {
 	case !known:
 	case s.whole:
 		delete(s.leases, older)

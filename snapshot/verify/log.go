@@ -162,7 +162,7 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	}
 	into := restore.Throwaway(dir)
 	into.DataDir, into.ToRevision, into.Now, into.Progress = dir, revision, v.opts.Now, v.opts.Progress
-	_, err = restore.Run(ctx, restore.Source{Name: b.Name, Reader: o, Size: o.Size, Changes: v.log}, into)
+	_, err = restore.Run(ctx, restore.Source{Name: b.Name, Reader: o, Size: o.Size, Changes: v.log, Revision: b.Revision}, into)
 	return errors.Join(err, o.Close())
 }
 
