@@ -10,6 +10,9 @@ import "hash/maphash"
 // table are in use. A table grows in small steps and in place, because a copy would take
 // its memory a second time.
 type Keys struct {
+	// GrowFast makes the table grow by half of its size. That saves time, but takes more memory.
+	GrowFast bool
+
 	seeds   [2]maphash.Seed
 	shards  [keyShards]keyShard
 	moved   []keySlot // reused when a shard grows
@@ -48,13 +51,11 @@ func NewKeys() *Keys {
 	return &Keys{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}}
 }
 
-// Reserve makes room for this number of keys, including those in the table.
+// Reserve makes room for this number of keys in an empty table.
 func (k *Keys) Reserve(keys int) {
 	const load = 70 // in percent; below maxLoad, because some shards get more keys than others
 	for i := range k.shards {
-		if missing := keys*100/load/keyShards/chunkSlots - len(k.shards[i].chunks); missing > 0 {
-			k.grow(&k.shards[i], missing)
-		}
+		k.grow(&k.shards[i], keys*100/load/keyShards/chunkSlots)
 	}
 }
 
@@ -105,7 +106,11 @@ func (k *Keys) Get(id KeyID) (value uint32, known bool) {
 func (k *Keys) slot(id KeyID) (slot *keySlot, known bool) {
 	s := &k.shards[id.shard]
 	if s.count*100 >= s.size()*maxLoad {
-		k.grow(s, len(s.chunks)/growth+1)
+		chunks := len(s.chunks) / growth
+		if k.GrowFast {
+			chunks = len(s.chunks) / 2
+		}
+		k.grow(s, chunks+1)
 	}
 	at := s.find(id.hash)
 	slot = s.slot(at)

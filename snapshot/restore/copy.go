@@ -113,7 +113,7 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, seen *key
 	if err != nil {
 		return err
 	}
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: seen.watch, Keys: c.expectedKeys})
+	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: seen.watch, Collect: seen.collect, Keys: c.expectedKeys})
 	if err != nil {
 		return err
 	}

@@ -167,7 +167,7 @@ func TestWhichChangesSurviveARestoreToARevision(t *testing.T) {
 // revision, and - for a deletion or + for a lease.
 func survivorsOf(t *testing.T, inFile, inLog []string) string {
 	t.Helper()
-	s, words := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 3}), slices.Concat(inLog, inFile)
+	s, words := newSurvivors(Options{ToRevision: 3}), slices.Concat(inLog, inFile)
 	for i, w := range words {
 		if i == len(inLog) {
 			s.inLog = s.count
@@ -223,7 +223,7 @@ func TestWhichAPIServersAreStillAnnounced(t *testing.T) {
 func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 	t.Parallel()
 	const changes = 130
-	s := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 1})
+	s := newSurvivors(Options{ToRevision: 1})
 	for range changes {
 		s.add(recordMark{key: s.keys.ID([]byte("a")), rev: 1})
 	}
@@ -240,7 +240,7 @@ func TestOnlyTheLastOfManyChangesSurvives(t *testing.T) {
 // With the history, superseded changes stay. Only live keys need their leases.
 func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 	t.Parallel()
-	s := searchLog(t.Context(), nil, 0, "", Options{ToRevision: 3, KeepHistory: true})
+	s := newSurvivors(Options{ToRevision: 3, KeepHistory: true})
 	key := s.keys.ID([]byte("a"))
 	err := s.addAll([]recordMark{{key: key, rev: 1, lease: 7}, {key: key, rev: 2, deleted: true}, {key: key, rev: 4}})
 	if err != nil || s.isRemoved(0) || s.isRemoved(1) || !s.isRemoved(2) || len(s.leases) != 0 {

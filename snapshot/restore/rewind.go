@@ -37,26 +37,39 @@ type Rewound struct {
 // restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
 // result is what etcd has after a compaction at this revision, if no later change follows.
 func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (c *Copied, err error) {
-	s := new(survivors)
+	s := newSurvivors(opts)
 	defer func() { s.changes.dropCopy() }()
-	g, both := errgroup.WithContext(ctx)
+	// If the revision of the snapshot is known, the log is read during the copy, and the check finds the survivors.
+	early, logRead := src.Revision > 0 && src.Log == nil, make(chan struct{})
+	if early {
+		(*seen).collect = func(b *mvccdb.Batch) func() error {
+			marks := s.marksOf(b)
+			return func() error {
+				<-logRead
+				return s.addAll(marks)
+			}
+		}
+	}
+	g, copying := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		if c, err = copyAndReplay(both, src, t, opts, seen); err != nil {
+		if c, err = copyAndReplay(copying, src, t, opts, seen); err != nil {
 			return err
 		}
 		return checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts)
 	})
-	if src.Revision > 0 {
-		s = searchLog(both, src.Changes, src.Revision, t.stage, opts)
+	if early {
+		err = s.addLog(copying, src.Changes, src.Revision, t.stage)
+		close(logRead)
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	if src.Revision <= 0 || src.Revision != c.Report.Revision {
+	if !early || src.Revision != c.Report.Revision {
 		s.changes.dropCopy()
-		s = searchLog(ctx, src.Changes, c.Report.Revision, t.stage, opts)
+		s = newSurvivors(opts)
+		err = withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.find(ctx, db, c.Report.Revision, src.Changes, t.stage) })
 	}
-	if err := withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.searchDatabase(ctx, db, c.Report) }); err != nil {
+	if err != nil {
 		return nil, fmt.Errorf("find revision %d: %w", s.at, err)
 	}
 	c.toRevision, c.changes = s.at, s.changes.digest
@@ -140,8 +153,8 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 	if err := checkRange(src, report.State.CompactRevision(), report.Revision, opts); err != nil {
 		return err
 	}
-	s := searchLog(ctx, src.Changes, report.Revision, "", opts)
-	if err := s.searchDatabase(ctx, db, report); err != nil {
+	s := newSurvivors(opts)
+	if err := s.find(ctx, db, report.Revision, src.Changes, ""); err != nil {
 		return err
 	}
 	c.changes, c.oldUsers = s.changes.digest, src.oldUsers(report)

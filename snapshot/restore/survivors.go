@@ -26,32 +26,46 @@ type survivors struct {
 
 	changes logRange // those after the database
 	inLog   uint32   // their number
-	logErr  error    // why they could not be read
 }
 
-// searchLog begins the search with the changes after a revision, if there are any. It may keep a
-// copy of them in the folder copyDir, unless that is "". An error is returned by searchDatabase.
-func searchLog(ctx context.Context, log ChangeLog, after int64, copyDir string, opts Options) *survivors {
+func newSurvivors(opts Options) *survivors {
 	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
+	s.keys.GrowFast = true
+	return s
+}
+
+// find adds the records of a database with this revision, and those of the log after it. The database
+// must have passed its check.
+func (s *survivors) find(ctx context.Context, db *mvccdb.DB, revision int64, log ChangeLog, copyDir string) error {
+	if err := s.addLog(ctx, log, revision, copyDir); err != nil {
+		return err
+	}
+	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
+	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) { return s.marksOf(b), nil }, s.addAll)
+}
+
+// addLog adds the changes after a revision, if there are any. It may keep a copy of them in the
+// folder copyDir, unless that is "".
+func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, copyDir string) error {
 	if s.at <= after || log == nil {
-		return s
+		return nil
 	}
 	s.changes = logRange{log: log, after: after, upTo: s.at}
 	if copyDir != "" {
 		s.changes.keepCopyIn(copyDir)
 	}
 	marks := make([]recordMark, 0, 256)
-	s.logErr = s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
+	err := s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
 		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
 			err, marks = s.addAll(marks), marks[:0]
 		}
 		return err
 	})
-	if s.logErr == nil {
-		s.logErr = s.addAll(marks)
+	if err == nil {
+		err = s.addAll(marks)
 	}
 	s.inLog = s.count
-	return s
+	return err
 }
 
 // recordMark contains what decides whether a record survives.
@@ -66,20 +80,13 @@ func (s *survivors) markOf(r *mvccdb.Record) recordMark {
 	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
 }
 
-// searchDatabase completes the search with a database that has passed its check.
-func (s *survivors) searchDatabase(ctx context.Context, db *mvccdb.DB, r *mvccdb.Report) error {
-	if s.logErr != nil {
-		return s.logErr
+// marksOf may be called by several goroutines at the same time, also while records are added.
+func (s *survivors) marksOf(b *mvccdb.Batch) []recordMark {
+	marks := make([]recordMark, len(b.Records))
+	for i := range b.Records {
+		marks[i] = s.markOf(&b.Records[i])
 	}
-	s.keys.Reserve(r.LiveKeys)
-	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
-	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) {
-		marks := make([]recordMark, len(b.Records))
-		for i := range b.Records {
-			marks[i] = s.markOf(&b.Records[i])
-		}
-		return marks, nil
-	}, s.addAll)
+	return marks
 }
 
 // addAll adds the next records.
