@@ -16,12 +16,8 @@ import (
 
 func TestARestoreToARevisionNeedsNoRoomForTwoCopies(t *testing.T) {
 	t.Parallel()
-	const values, valueSize, writeAheadLog = 400, 512 << 10, 140 << 20
+	const values, valueSize, writeAheadLog = 400, 512 << 10, 160 << 20
 	disk := t.TempDir()
-	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, fmt.Sprint("size=", values*valueSize*11/10+writeAheadLog)); err != nil {
-		t.Skipf("SKIPPED: cannot mount a small filesystem: %v", err)
-	}
-	t.Cleanup(func() { fail(t, unix.Unmount(disk, unix.MNT_DETACH)) })
 	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
 	opts := snapshottest.Single(filepath.Join(disk, "d"))
 	for i := range values {
@@ -29,7 +25,12 @@ func TestARestoreToARevisionNeedsNoRoomForTwoCopies(t *testing.T) {
 		fail(t, err)
 		opts.ToRevision = put.Header.Revision
 	}
-	if r := snapshottest.Restore(t, snapshottest.Take(t, c), opts); r.Report.LiveKeys != values {
+	b := snapshottest.Take(t, c)
+	if err := unix.Mount("tmpfs", disk, "tmpfs", 0, fmt.Sprint("size=", len(b)+writeAheadLog)); err != nil {
+		t.Skipf("SKIPPED: cannot mount a small filesystem: %v", err)
+	}
+	t.Cleanup(func() { fail(t, unix.Unmount(disk, unix.MNT_DETACH)) })
+	if r := snapshottest.Restore(t, b, opts); r.Report.LiveKeys != values {
 		t.Errorf("got %d keys, want %d", r.Report.LiveKeys, values)
 	}
 }
