@@ -2,21 +2,15 @@ package archiver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"runtime"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -24,17 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
-
-const (
-	manifestSuffix = ".json"
-	lockName       = "in-use"
-	// lastUpload limits the upload of the spool at the end of a run.
-	lastUpload = time.Minute
-	maxSegment = 1 << 32
-)
-
-// ErrFull means that the spool has no room for another segment.
-var ErrFull = errors.New("the spool is full")
 
 // outbox stores segments in the repository. With a spool, they wait there until the repository has
 // accepted them, also after the run was killed.
@@ -90,91 +73,6 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		o.wake <- struct{}{}
 	}
 	return o, nil
-}
-
-// checkPrivate returns an error if another user can write to the spool. The segments in it are signed when they are
-// uploaded.
-func checkPrivate(parent string, handle *dirfd.Dir) error {
-	info, err := handle.Stat()
-	if err == nil {
-		err = scratch.CheckOwner(info)
-	}
-	if err != nil || runtime.GOOS == "windows" { // its modes say nothing about other users
-		return err
-	}
-	above, err := os.Stat(parent)
-	if err == nil && above.Mode().Perm()&0o022 != 0 && above.Mode()&os.ModeSticky == 0 {
-		err = fmt.Errorf("%w: other users can replace it, because %s has mode %04o", scratch.ErrUnsafe, parent, above.Mode().Perm())
-	}
-	return err
-}
-
-// sweep counts the segments in the spool, and removes what a killed run has not finished.
-func (o *outbox) sweep(ctx context.Context) error {
-	parts, err := o.spool.Uploads(ctx, "")
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, part := range parts {
-		errs = append(errs, o.spool.Abort(ctx, part))
-	}
-	manifests, err := o.list(ctx)
-	if err != nil {
-		return err
-	}
-	objects, err := o.spool.List(ctx, "")
-	errs = append(errs, err)
-	for _, object := range objects {
-		name, _, _ := strings.Cut(object.Key, ".")
-		switch {
-		case object.Key == lockName || strings.HasSuffix(object.Key, manifestSuffix):
-		case slices.Contains(manifests, name+manifestSuffix):
-			o.segments++
-			o.bytes += object.Size
-		default:
-			errs = append(errs, o.spool.Delete(ctx, object.Key))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// list returns the keys of the manifests in the spool, in the order of their revisions.
-func (o *outbox) list(ctx context.Context) (manifests []string, err error) {
-	objects, err := o.spool.List(ctx, "")
-	for _, object := range objects {
-		if strings.HasSuffix(object.Key, manifestSuffix) {
-			manifests = append(manifests, object.Key)
-		}
-	}
-	return manifests, err
-}
-
-// waiting returns the number and the size of the segments in the spool.
-func (o *outbox) waiting() (segments int, size int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.segments, o.bytes
-}
-
-func (o *outbox) count(segments int, size int64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.segments += segments
-	o.bytes += size
-}
-
-// checkRoom returns ErrFull unless the spool has room for a segment.
-func (o *outbox) checkRoom() error {
-	size := o.MaxBytes
-	if size <= 0 {
-		size = archive.DefaultMaxBytes
-	}
-	size = min(size, o.MaxSpool/2)
-	if _, waiting := o.waiting(); waiting > 0 && waiting+size > o.MaxSpool {
-		return fmt.Errorf("%w: %s wait for the repository", ErrFull, output.Bytes(waiting))
-	}
-	return nil
 }
 
 // put stores a segment in the spool, or without a spool in the repository.
@@ -244,120 +142,6 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	return nil
 }
 
-// upload uploads the spool whenever a segment was added, until ctx is done.
-func (o *outbox) upload(ctx context.Context) {
-	if o.spool == nil {
-		return
-	}
-	retry, failing := pause{}, false
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-o.wake:
-		}
-		for err := o.uploadAll(ctx); ctx.Err() == nil; err = o.uploadAll(ctx) {
-			if err == nil {
-				if failing {
-					o.note("the repository accepts segments again; the spool is empty")
-				}
-				retry, failing = pause{}, false
-				break
-			}
-			if !failing {
-				o.warn("%v; new segments wait in %s", err, o.spool.URL())
-			}
-			failing = true
-			retry.wait(ctx)
-		}
-	}
-}
-
-// uploadAll uploads the segments in the spool, in the order of their revisions.
-func (o *outbox) uploadAll(ctx context.Context) error {
-	o.uploading.Lock()
-	defer o.uploading.Unlock()
-	all, err := o.list(ctx)
-	if err != nil {
-		return err
-	}
-	for _, key := range all {
-		if o.damaged[key] {
-			continue
-		}
-		err := o.uploadOne(ctx, key)
-		if archive.IsDamage(err) {
-			o.damaged[key] = true
-			o.count(-1, 0)
-			o.state.lose()
-			o.warn("gap in the log: %v; the segment stays in %s, and a new base is needed", err, o.spool.URL())
-			continue
-		}
-		if err != nil {
-			return err
-		}
-	}
-	o.stuckAt.Store(nil)
-	o.state.notify()
-	return nil
-}
-
-func (o *outbox) uploadOne(ctx context.Context, key string) error {
-	m, err := o.manifest(ctx, key)
-	if err != nil {
-		return err
-	}
-	data, err := readAll(ctx, o.spool, m.DataKey())
-	switch {
-	case errors.Is(err, store.ErrNotExist):
-		return o.removeUploaded(ctx, m, key)
-	case err != nil:
-		return err
-	}
-	if sum := sha256.Sum256(data); hex.EncodeToString(sum[:]) != m.StoredSHA256 {
-		return fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
-	}
-	if end := o.stuckAt.Load(); end == nil || end.Revision != m.First-1 {
-		o.stuckAt.Store(&archive.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &archive.Mark{To: o.Save.Now()}).To})
-	}
-	if err := o.store(ctx, m, data); err != nil {
-		return err
-	}
-	o.count(-1, -m.StoredBytes)
-	return errors.Join(o.spool.Delete(ctx, m.DataKey()), o.spool.Delete(ctx, key))
-}
-
-// removeUploaded removes a manifest without data, which remains if a run was killed right after the upload. If the repository
-// lacks the changes, the data was lost.
-func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest, key string) error {
-	log := &archive.Log{Repository: o.Repository, ClusterID: m.ClusterID, Lineage: m.Lineage}
-	h, err := log.History(ctx, m.First-1, m.Last)
-	if err != nil {
-		return err
-	}
-	if h.Broken != nil {
-		return fmt.Errorf("%s: %w: its data is missing in the spool and in the repository", m.Name, archive.ErrDamaged)
-	}
-	return o.spool.Delete(ctx, key)
-}
-
-func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {
-	raw, err := readAll(ctx, o.spool, key)
-	if err != nil {
-		return nil, err
-	}
-	return archive.Parse(key, raw)
-}
-
-func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {
-	body, _, err := s.Get(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := io.ReadAll(io.LimitReader(body, maxSegment))
-	return raw, errors.Join(err, body.Close())
-}
-
 // newest returns the segment with which the log ends, in the spool or in the repository.
 func (o *outbox) newest(ctx context.Context, cluster string, revision int64) (*archive.Manifest, error) {
 	stored, err := archive.Newest(ctx, o.Repository, cluster, revision)
@@ -372,30 +156,4 @@ func (o *outbox) newest(ctx context.Context, cluster string, revision int64) (*a
 		}
 	}
 	return stored, errors.Join(err, listErr)
-}
-
-// close uploads the spool once more, for a limited time. What is left is uploaded by the next run.
-func (o *outbox) close(ctx context.Context) error {
-	if o.spool == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastUpload)
-	defer cancel()
-	if err := o.flush(ctx); err != nil {
-		o.warn("%v", err)
-	}
-	return o.lock.Close()
-}
-
-// flush uploads the spool at the end of a run. It does not try again after a failure.
-func (o *outbox) flush(ctx context.Context) error {
-	if o.spool == nil || o.gaveUp {
-		return nil
-	}
-	err := o.uploadAll(ctx)
-	if o.gaveUp = err != nil && ctx.Err() == nil; err != nil {
-		segments, _ := o.waiting()
-		return fmt.Errorf("the spool %s still contains %s for the next run: %w", o.spool.URL(), output.Count(segments, "segment"), err)
-	}
-	return nil
 }

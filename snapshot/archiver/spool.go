@@ -1,0 +1,129 @@
+package archiver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+const (
+	manifestSuffix = ".json"
+	lockName       = "in-use"
+	maxSegment     = 1 << 32
+)
+
+// ErrFull means that the spool has no room for another segment.
+var ErrFull = errors.New("the spool is full")
+
+// checkPrivate returns an error if another user can write to the spool. The segments in it are signed when they are
+// uploaded.
+func checkPrivate(parent string, handle *dirfd.Dir) error {
+	info, err := handle.Stat()
+	if err == nil {
+		err = scratch.CheckOwner(info)
+	}
+	if err != nil || runtime.GOOS == "windows" { // its modes say nothing about other users
+		return err
+	}
+	above, err := os.Stat(parent)
+	if err == nil && above.Mode().Perm()&0o022 != 0 && above.Mode()&os.ModeSticky == 0 {
+		err = fmt.Errorf("%w: other users can replace it, because %s has mode %04o", scratch.ErrUnsafe, parent, above.Mode().Perm())
+	}
+	return err
+}
+
+// sweep counts the segments in the spool, and removes what a killed run has not finished.
+func (o *outbox) sweep(ctx context.Context) error {
+	parts, err := o.spool.Uploads(ctx, "")
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, part := range parts {
+		errs = append(errs, o.spool.Abort(ctx, part))
+	}
+	manifests, err := o.list(ctx)
+	if err != nil {
+		return err
+	}
+	objects, err := o.spool.List(ctx, "")
+	errs = append(errs, err)
+	for _, object := range objects {
+		name, _, _ := strings.Cut(object.Key, ".")
+		switch {
+		case object.Key == lockName || strings.HasSuffix(object.Key, manifestSuffix):
+		case slices.Contains(manifests, name+manifestSuffix):
+			o.segments++
+			o.bytes += object.Size
+		default:
+			errs = append(errs, o.spool.Delete(ctx, object.Key))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// list returns the keys of the manifests in the spool, in the order of their revisions.
+func (o *outbox) list(ctx context.Context) (manifests []string, err error) {
+	objects, err := o.spool.List(ctx, "")
+	for _, object := range objects {
+		if strings.HasSuffix(object.Key, manifestSuffix) {
+			manifests = append(manifests, object.Key)
+		}
+	}
+	return manifests, err
+}
+
+// waiting returns the number and the size of the segments in the spool.
+func (o *outbox) waiting() (segments int, size int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.segments, o.bytes
+}
+
+func (o *outbox) count(segments int, size int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.segments += segments
+	o.bytes += size
+}
+
+// checkRoom returns ErrFull unless the spool has room for a segment.
+func (o *outbox) checkRoom() error {
+	size := o.MaxBytes
+	if size <= 0 {
+		size = archive.DefaultMaxBytes
+	}
+	size = min(size, o.MaxSpool/2)
+	if _, waiting := o.waiting(); waiting > 0 && waiting+size > o.MaxSpool {
+		return fmt.Errorf("%w: %s wait for the repository", ErrFull, output.Bytes(waiting))
+	}
+	return nil
+}
+
+func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {
+	raw, err := readAll(ctx, o.spool, key)
+	if err != nil {
+		return nil, err
+	}
+	return archive.Parse(key, raw)
+}
+
+func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {
+	body, _, err := s.Get(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := io.ReadAll(io.LimitReader(body, maxSegment))
+	return raw, errors.Join(err, body.Close())
+}

@@ -1,0 +1,141 @@
+package archiver
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// lastUpload limits the upload of the spool at the end of a run.
+const lastUpload = time.Minute
+
+// upload uploads the spool whenever a segment was added, until ctx is done.
+func (o *outbox) upload(ctx context.Context) {
+	if o.spool == nil {
+		return
+	}
+	retry, failing := pause{}, false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-o.wake:
+		}
+		for err := o.uploadAll(ctx); ctx.Err() == nil; err = o.uploadAll(ctx) {
+			if err == nil {
+				if failing {
+					o.note("the repository accepts segments again; the spool is empty")
+				}
+				retry, failing = pause{}, false
+				break
+			}
+			if !failing {
+				o.warn("%v; new segments wait in %s", err, o.spool.URL())
+			}
+			failing = true
+			retry.wait(ctx)
+		}
+	}
+}
+
+// uploadAll uploads the segments in the spool, in the order of their revisions.
+func (o *outbox) uploadAll(ctx context.Context) error {
+	o.uploading.Lock()
+	defer o.uploading.Unlock()
+	all, err := o.list(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range all {
+		if o.damaged[key] {
+			continue
+		}
+		err := o.uploadOne(ctx, key)
+		if archive.IsDamage(err) {
+			o.damaged[key] = true
+			o.count(-1, 0)
+			o.state.lose()
+			o.warn("gap in the log: %v; the segment stays in %s, and a new base is needed", err, o.spool.URL())
+			continue
+		}
+		if err != nil {
+			return err
+		}
+	}
+	o.stuckAt.Store(nil)
+	o.state.notify()
+	return nil
+}
+
+func (o *outbox) uploadOne(ctx context.Context, key string) error {
+	m, err := o.manifest(ctx, key)
+	if err != nil {
+		return err
+	}
+	data, err := readAll(ctx, o.spool, m.DataKey())
+	switch {
+	case errors.Is(err, store.ErrNotExist):
+		return o.removeUploaded(ctx, m, key)
+	case err != nil:
+		return err
+	}
+	if sum := sha256.Sum256(data); hex.EncodeToString(sum[:]) != m.StoredSHA256 {
+		return fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
+	}
+	if end := o.stuckAt.Load(); end == nil || end.Revision != m.First-1 {
+		o.stuckAt.Store(&archive.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &archive.Mark{To: o.Save.Now()}).To})
+	}
+	if err := o.store(ctx, m, data); err != nil {
+		return err
+	}
+	o.count(-1, -m.StoredBytes)
+	return errors.Join(o.spool.Delete(ctx, m.DataKey()), o.spool.Delete(ctx, key))
+}
+
+// removeUploaded removes a manifest without data, which remains if a run was killed right after the upload. If the repository
+// lacks the changes, the data was lost.
+func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest, key string) error {
+	log := &archive.Log{Repository: o.Repository, ClusterID: m.ClusterID, Lineage: m.Lineage}
+	h, err := log.History(ctx, m.First-1, m.Last)
+	if err != nil {
+		return err
+	}
+	if h.Broken != nil {
+		return fmt.Errorf("%s: %w: its data is missing in the spool and in the repository", m.Name, archive.ErrDamaged)
+	}
+	return o.spool.Delete(ctx, key)
+}
+
+// close uploads the spool once more, for a limited time. What is left is uploaded by the next run.
+func (o *outbox) close(ctx context.Context) error {
+	if o.spool == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastUpload)
+	defer cancel()
+	if err := o.flush(ctx); err != nil {
+		o.warn("%v", err)
+	}
+	return o.lock.Close()
+}
+
+// flush uploads the spool at the end of a run. It does not try again after a failure.
+func (o *outbox) flush(ctx context.Context) error {
+	if o.spool == nil || o.gaveUp {
+		return nil
+	}
+	err := o.uploadAll(ctx)
+	if o.gaveUp = err != nil && ctx.Err() == nil; err != nil {
+		segments, _ := o.waiting()
+		return fmt.Errorf("the spool %s still contains %s for the next run: %w", o.spool.URL(), output.Count(segments, "segment"), err)
+	}
+	return nil
+}
