@@ -10,7 +10,7 @@ import (
 // ofBuiltIn returns the columns of a built-in resource. Those of an unknown one are its name
 // and its age.
 func ofBuiltIn(resource string) []Column {
-	for _, of := range []func(string) []Column{ofWorkload, ofNetwork, ofStorage, ofCluster, ofPolicy} {
+	for _, of := range []func(string) []Column{ofWorkload, ofBatch, ofNetwork, ofIngress, ofStorage, ofStorageDriver, ofCluster, ofPolicy, ofAdmission} {
 		if all := of(resource); all != nil {
 			return all
 		}

@@ -40,6 +40,13 @@ func ofNetwork(resource string) []Column {
 			}},
 			age(),
 		}
+	}
+	return nil
+}
+
+// ofIngress returns the columns of resources that admit traffic.
+func ofIngress(resource string) []Column {
+	switch resource {
 	case "ingresses.networking.k8s.io":
 		return []Column{
 			name(),

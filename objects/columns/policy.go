@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// ofPolicy returns the columns of limits, rights and admission.
+// ofPolicy returns the columns of autoscalers and limits.
 func ofPolicy(resource string) []Column {
 	switch resource {
 	case "horizontalpodautoscalers.autoscaling":
@@ -36,6 +36,13 @@ func ofPolicy(resource string) []Column {
 		}
 	case "resourcequotas":
 		return []Column{name(), quotaColumn("request", false), quotaColumn("limit", true), age()}
+	}
+	return nil
+}
+
+// ofAdmission returns the columns of rights and admission.
+func ofAdmission(resource string) []Column {
+	switch resource {
 	case "rolebindings.rbac.authorization.k8s.io", "clusterrolebindings.rbac.authorization.k8s.io":
 		return []Column{
 			name(),

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// ofStorage returns the columns of volumes and their classes.
+// ofStorage returns the columns of volumes and their claims.
 func ofStorage(resource string) []Column {
 	attributes := Column{Title: "volumeattributesclass", Minor: 5, path: "spec.volumeAttributesClassName", missing: unset}
 	class := Column{Title: "storageclass", Minor: 1, path: "spec.storageClassName", cell: func(r *Row) string {
@@ -41,23 +41,22 @@ func ofStorage(resource string) []Column {
 			age(), mode,
 		}
 	case "persistentvolumeclaims":
-		bound := func(cell cell) cell { // without a volume, the status does not count
-			return func(r *Row) string {
-				if textAt(r.fields, "spec", "volumeName") == "" {
-					return ""
-				}
-				return cell(r)
-			}
-		}
 		return []Column{
 			name(), status,
 			{Title: "volume", path: "spec.volumeName"},
-			{Title: "capacity", needs: []string{"status.capacity"}, cell: bound(func(r *Row) string {
+			{Title: "capacity", needs: []string{"status.capacity"}, cell: ifBound(func(r *Row) string {
 				return cmp.Or(textAt(r.fields, "status", "capacity", "storage"), "0")
 			})},
-			{Title: "access modes", Minor: 2, needs: []string{"status.accessModes"}, cell: bound(func(r *Row) string { return accessModes(r.fields, "status") })},
+			{Title: "access modes", Minor: 2, needs: []string{"status.accessModes"}, cell: ifBound(func(r *Row) string { return accessModes(r.fields, "status") })},
 			class, attributes, age(), mode,
 		}
+	}
+	return nil
+}
+
+// ofStorageDriver returns the columns of storage classes and attachments.
+func ofStorageDriver(resource string) []Column {
+	switch resource {
 	case "storageclasses.storage.k8s.io":
 		return []Column{
 			defaultName("storageclass.kubernetes.io/is-default-class"),
@@ -101,4 +100,14 @@ func defaultName(annotation string) Column {
 		}
 		return r.Name
 	}}
+}
+
+// ifBound returns a cell that is empty for a claim without a volume, whose status does not count.
+func ifBound(cell cell) cell {
+	return func(r *Row) string {
+		if textAt(r.fields, "spec", "volumeName") == "" {
+			return ""
+		}
+		return cell(r)
+	}
 }

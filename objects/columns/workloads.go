@@ -33,6 +33,13 @@ func ofWorkload(resource string) []Column {
 			}},
 			age(),
 		}, templateColumns("spec.template.spec", "spec.selector")...)
+	}
+	return nil
+}
+
+// ofBatch returns the columns of Jobs and CronJobs.
+func ofBatch(resource string) []Column {
+	switch resource {
 	case "jobs.batch":
 		return append([]Column{
 			name(),
