@@ -65,20 +65,14 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 // does not return this transaction before ctx is done.
 func LastTransactionOf(ctx context.Context, c Client, at Position) string {
 	at.First--
-	stream, changes, err := openStream(ctx, c, at)
-	for err == nil && len(changes) == 0 {
-		changes, err = stream.next()
-	}
-	seen := newSequence(at.First)
-	for _, r := range changes {
-		if r.Rev.Main != at.First || seen.event(r) != nil {
-			break
-		}
-	}
-	if seen.events == 0 {
+	w, err := (&Follower{Client: c}).openWatch(ctx, at)
+	if err != nil {
 		return ""
 	}
-	return seen.fingerprint()
+	defer w.Close()
+	changes, _ := w.next() // without changes, the fingerprint is ""
+	fingerprint, _ := cutTransaction(changes, at.First)
+	return fingerprint
 }
 
 // LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.

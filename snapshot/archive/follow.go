@@ -26,9 +26,6 @@ const (
 // ErrSilent means that the member has not answered for a while, or has lost its quorum.
 var ErrSilent = errors.New("the member does not answer")
 
-// ErrBacklog means that the log has fallen too far behind to continue with a watch.
-var ErrBacklog = errors.New("the log is too far behind the cluster")
-
 // Follower writes the changes of a cluster to a log while they happen.
 type Follower struct {
 	Client Client
@@ -43,9 +40,11 @@ type Follower struct {
 
 	// UpTo, if set, is a revision. Follow ends as soon as the log contains it.
 	UpTo int64
-	// MaxBacklog, if set, is a number of revisions. Follow ends with ErrBacklog if the cluster is further ahead
-	// after a segment was stored.
+	// MaxBacklog, if set, is a number of revisions. A watch ends with ErrBacklog if it falls further behind.
 	MaxBacklog int64
+	// Temp is the folder in which up to MaxTemp bytes of changes wait during an upload; "" means that of the system.
+	Temp    string
+	MaxTemp int64
 	// Seen, if set, is called with everything that was read from the cluster.
 	Seen func(Seen)
 }
@@ -71,18 +70,29 @@ func (f *Follower) interval() time.Duration {
 // stores what it has received, and returns the new end of the log. After a failed connection,
 // the caller can call Follow again with this end. ErrCompacted and ErrHistory are final.
 func (f *Follower) Follow(ctx context.Context, at Position) (Position, error) {
+	w, err := f.openWatch(ctx, at)
+	if err != nil {
+		return at, err
+	}
+	return f.FollowWatch(ctx, w, at)
+}
+
+// FollowWatch is Follow with a watch that Join has accepted. It closes the watch.
+func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Position, error) {
+	defer w.Close()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	stream, changes, err := openStream(running, f.Client, at)
+	changes, err := w.seek(running, f.Client, &at)
 	if err != nil {
 		return at, err
 	}
 	s := f.begin(at)
-	s.raise(stream.offset)
+	s.raise(w.member.offset)
 	err = s.add(running, changes)
 	if err == nil {
-		err = s.receive(running, f.receive(running, stream), f.marks(running))
+		err = s.receive(running, f.receive(running, w), f.marks(running, w))
 	}
+	w.Close()
 	if !errors.Is(err, errStore) {
 		err = errors.Join(err, s.seal(ctx))
 	}
@@ -98,12 +108,12 @@ type received struct {
 	err     error
 }
 
-// receive returns a channel with the changes of a stream. It ends with an error.
-func (f *Follower) receive(ctx context.Context, stream *changeStream) <-chan received {
+// receive returns a channel with the changes of a watch. It ends with an error.
+func (f *Follower) receive(ctx context.Context, w *Watch) <-chan received {
 	out := make(chan received)
 	go func() {
 		for {
-			changes, err := stream.next()
+			changes, err := w.next()
 			select {
 			case out <- received{changes, err}:
 			case <-ctx.Done():
@@ -124,6 +134,7 @@ type segments struct {
 	open    *SegmentWriter // nil if there was no change since the last segment
 	data    bytes.Buffer
 	times   timeline
+	timing  Timing         // including the open segment
 	pending []Mark         // marks of revisions that were not received yet, and two before the next change
 	leases  map[int64]bool // leases that the log contains
 	silent  bool           // the cluster did not answer the last question about a lease
@@ -134,6 +145,9 @@ type segments struct {
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
 	s := &segments{Follower: f, end: at, leases: make(map[int64]bool), offset: at.RaftOffset, auth: at.AuthRevision}
+	if s.timing.After = at.First - 1; at.Timing != nil {
+		s.timing = *at.Timing
+	}
 	if s.times.behind = at.BehindSince; at.LastMark != nil {
 		s.times.from, s.times.to = at.LastMark.From, at.LastMark.To
 	}
@@ -164,7 +178,6 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 	defer tick.Stop()
 	for !s.complete() {
 		var err error
-		first := s.end.First
 		select {
 		case <-ctx.Done():
 			return nil
@@ -179,9 +192,6 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 		case <-tick.C:
 			err = s.seal(ctx)
 		}
-		if err == nil && s.end.First > first {
-			err = s.checkBacklog(ctx)
-		}
 		switch {
 		case errors.Is(err, errStore):
 			return err
@@ -190,21 +200,6 @@ func (s *segments) receive(ctx context.Context, changes <-chan received, marks <
 		case err != nil:
 			return err
 		}
-	}
-	return nil
-}
-
-// checkBacklog returns ErrBacklog if too many changes have waited for Store. The marks report a member that does
-// not answer.
-func (s *segments) checkBacklog(ctx context.Context) error {
-	if s.MaxBacklog == 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, markInterval)
-	defer cancel()
-	now, err := s.Client.Get(ctx, readKey, clientv3.WithCountOnly(), clientv3.WithSerializable())
-	if err == nil && now.Header.GetRevision()-s.end.First >= s.MaxBacklog {
-		return ErrBacklog
 	}
 	return nil
 }
@@ -312,7 +307,7 @@ func (s *segments) writeMarks() error {
 		if err := s.open.Mark(m); err != nil {
 			return err
 		}
-		s.end.LastMark = &m
+		s.end.LastMark, s.timing = &m, s.timing.with(m)
 	}
 	if s.open != nil {
 		s.pending = slices.Delete(s.pending, 0, n)
@@ -352,6 +347,7 @@ func (s *segments) seal(ctx context.Context) error {
 		return err
 	}
 	s.open, m.RaftOffset, m.AuthRevision, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
+	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {
 		return fmt.Errorf("%w: %w", errStore, err)
 	}

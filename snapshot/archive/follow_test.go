@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -232,16 +234,59 @@ func TestABumpedRevisionIsNotCompared(t *testing.T) {
 // hexID formats an ID like a manifest.
 func hexID(id uint64) string { return fmt.Sprintf("%016x", id) }
 
-// A load balancer can send the watch to another cluster than the request that checks the cluster ID.
-func TestAWatchOfAnotherClusterIsRefused(t *testing.T) {
+// divert returns a client that sends its watches, and the requests with a text in their method, to another endpoint.
+func divert(t *testing.T, own, other, text string) *clientv3.Client {
+	t.Helper()
+	to := etcdtest.Client(t, other).ActiveConnection()
+	streams := func(ctx context.Context, d *grpc.StreamDesc, _ *grpc.ClientConn, method string, _ grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+		return to.NewStream(ctx, d, method, opts...)
+	}
+	requests := func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if strings.Contains(method, text) {
+			cc = to
+		}
+		return invoke(ctx, method, in, out, cc, opts...)
+	}
+	c, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{own}, DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(streams), grpc.WithChainUnaryInterceptor(requests)},
+	})
+	fail(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// A load balancer can send the watch to another cluster or member than the requests that check the history.
+func TestAWatchOfAnotherClusterOrMemberIsRefused(t *testing.T) {
 	t.Parallel()
-	own := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
-	other := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
+	members := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2}).Endpoints()
+	foreign := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]
+	own := etcdtest.Client(t, members[0])
 	log, at := begin(t, own, snapshottest.Take(t, own))
 	etcdtest.Fill(t, own, "own/", 1, 1)
-	etcdtest.Fill(t, other, "other/", 1, 1)
-	log.client, other.KV = other, own.KV
-	if end, err := log.follow(at, func() {}); err == nil || end.First != at.First {
-		t.Errorf("the log continues at revision %d, %v; want %d and an error", end.First, err, at.First)
+	etcdtest.Fill(t, etcdtest.Client(t, foreign), "other/", 1, 1)
+	for _, tc := range []struct{ other, method, want string }{
+		{foreign, "Watch", "instead of cluster"},
+		{members[1], "Watch", "different members"},
+		{members[1], "Range", "different members"},
+	} {
+		log.client = divert(t, members[0], tc.other, tc.method)
+		if end, err := log.follow(at, func() {}); !strings.Contains(fmt.Sprint(err), tc.want) || end.First != at.First {
+			t.Errorf("%+v: the log continues at revision %d, %v; want %d", tc, end.First, err, at.First)
+		}
+	}
+}
+
+// A watch of a process that was paused receives old changes. The first response shows how many there are.
+func TestAWatchThatIsTooFarBehindEnds(t *testing.T) {
+	t.Parallel()
+	c := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
+	_, at := begin(t, c, snapshottest.Take(t, c))
+	ledger{}.write(t, c, rand.New(rand.NewPCG(1, 1)), 20)
+	f := archive.Follower{
+		Client: c, Now: time.Now, MaxBacklog: 5, UpTo: at.First,
+		Store: func(context.Context, *archive.Manifest, []byte) error { return nil },
+	}
+	if end, err := f.Follow(t.Context(), at); !errors.Is(err, archive.ErrBacklog) || end.First != at.First {
+		t.Errorf("the log continues at revision %d, %v; want %d and ErrBacklog", end.First, err, at.First)
 	}
 }

@@ -24,8 +24,9 @@ type Idle struct {
 	Since     Mark   `json:"since"` // the first mark of the last revision
 	Until     Mark   `json:"until"` // the newest mark of the same revision
 	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
-	LastTransaction string `json:"lastTransaction,omitempty"`
-	Lock            string `json:"lock,omitempty"` // as in a Manifest
+	LastTransaction string  `json:"lastTransaction,omitempty"`
+	Lock            string  `json:"lock,omitempty"`   // as in a Manifest
+	Timing          *Timing `json:"timing,omitempty"` // of the last segment
 }
 
 // WithIdle completes the position after a backup with what an earlier run has stored about this revision.

@@ -66,6 +66,8 @@ type Manifest struct {
 	// FirstMark and LastMark are the first and the last mark in the segment.
 	FirstMark *Mark `json:"firstMark,omitempty"`
 	LastMark  *Mark `json:"lastMark,omitempty"`
+	// Timing summarizes the marks of the log up to the end of the segment.
+	Timing *Timing `json:"timing,omitempty"`
 	// LastTransaction is a hash of the revisions, versions and leases that the last
 	// transaction wrote. It contains neither keys nor values, which could be guessed.
 	LastTransaction string `json:"lastTransaction"`

@@ -26,8 +26,9 @@ type reading struct {
 }
 
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
-// is cut off from the cluster answers none, which is an error after a while.
-func (f *Follower) marks(ctx context.Context) <-chan reading {
+// is cut off from the cluster answers none, which is an error after a while. There are no marks after
+// the end of the watch, because the cluster may then have another history than the changes that still wait.
+func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
 	out := make(chan reading)
 	go func() {
 		tick := time.NewTicker(markInterval)
@@ -42,7 +43,10 @@ func (f *Follower) marks(ctx context.Context) <-chan reading {
 			if silent := time.Since(answered); err != nil && silent > silence {
 				m.err = fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err)
 			}
-			if err == nil || m.err != nil {
+			if err == nil {
+				answered = time.Now()
+			}
+			if err == nil && w.queue.cause() == nil || m.err != nil {
 				select {
 				case out <- m:
 				case <-ctx.Done():
@@ -64,7 +68,7 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	m.From = f.Now()
-	index, err := raftIndex(ctx, f.Client) // read before the revision, so the offset is not too high
+	index, _, err := raftIndex(ctx, f.Client) // read before the revision, so the offset is not too high
 	if err != nil {
 		return m, err
 	}

@@ -30,23 +30,33 @@ func Newest(ctx context.Context, repo store.Store, clusterID string, revision in
 	if err != nil {
 		return nil, fmt.Errorf("find the end of the log: %w", err)
 	}
+	if complete && len(all) > 0 {
+		return l.segment(ctx, all[len(all)-1].Key)
+	}
+	return l.NewestIn(ctx, objects, revision)
+}
+
+// NewestIn is Newest for a listing of the log. It sends 1 request if the log ends in the lineage of l, else at most 2.
+func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int64) (*Manifest, error) {
+	all := manifestsIn(objects)
 	if len(all) == 0 {
 		return nil, nil
 	}
-	newest, err := l.segment(ctx, all[len(all)-1].Key)
-	if err != nil || complete {
-		return newest, err
-	}
 	// A writer that was paused may have stored an old segment after a newer one of another writer.
+	last := all[len(all)-1].Key
 	further := slices.MaxFunc(all, func(a, b store.Object) int { return cmp.Compare(reach(a.Key, revision), reach(b.Key, revision)) })
-	if reach(further.Key, revision) <= newest.Last {
-		return newest, nil
+	if reach(further.Key, revision) <= lastIn(last) {
+		return l.segment(ctx, last)
 	}
-	other, err := l.segment(ctx, further.Key)
-	if err != nil || other.Lineage != newest.Lineage {
-		return newest, nil // the newest one is good enough
+	other, _ := l.segment(ctx, further.Key) // without it, the newest one is good enough
+	if other != nil && other.Lineage == l.Lineage {
+		return other, nil
 	}
-	return other, nil
+	newest, err := l.segment(ctx, last)
+	if err == nil && other != nil && other.Lineage == newest.Lineage {
+		return other, nil
+	}
+	return newest, err
 }
 
 // segment reads the manifest of a segment.

@@ -1,11 +1,11 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -49,11 +50,12 @@ type Client interface {
 
 // Position is the end of a log, where it continues.
 type Position struct {
-	Origin                 // of the next segment
-	LastTransaction string // that of the revision before First, "" if it is unknown
-	LastMark        *Mark  // nil if there is none
-	RaftOffset      *int64 // nil if it is unknown
-	AuthRevision    int64  // 0 if it is unknown
+	Origin                  // of the next segment
+	LastTransaction string  // that of the revision before First, "" if it is unknown
+	LastMark        *Mark   // nil if there is none
+	RaftOffset      *int64  // nil if it is unknown
+	AuthRevision    int64   // 0 if it is unknown
+	Timing          *Timing // nil if it is unknown
 	// BehindSince is since when the clock of the writer has been behind LastMark. It is zero if it is not.
 	BehindSince time.Time
 }
@@ -64,7 +66,7 @@ func (m *Manifest) End() Position {
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
 		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.LastMark, RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
-		BehindSince: m.ClockBehindSince,
+		BehindSince: m.ClockBehindSince, Timing: m.Timing,
 	}
 }
 
@@ -110,72 +112,36 @@ func AfterDatabase(ctx context.Context, db *mvccdb.DB, clusterID, lineage string
 	return at, err
 }
 
-// changeStream receives the changes after a position. It does not use the watch of the client
-// library, which silently continues in another history after the cluster was restored.
-type changeStream struct {
-	grpc.BidiStreamingClient[etcdserverpb.WatchRequest, etcdserverpb.WatchResponse]
-	clusterID string // of the log
-	offset    int64  // see Manifest.RaftOffset
-}
-
-// openStream starts a stream after checking that the cluster continues the history of the
-// log. It also returns the changes that the first response contains.
-func openStream(ctx context.Context, c Client, at Position) (*changeStream, []*mvccdb.Record, error) {
-	offset, err := at.checkCluster(ctx, c)
-	if err != nil {
-		return nil, nil, err
-	}
-	// A response contains complete transactions, so it can exceed any limit.
-	watch, err := etcdserverpb.NewWatchClient(c.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx), grpc.MaxCallRecvMsgSize(math.MaxInt32))
-	if err != nil {
-		return nil, nil, fmt.Errorf("watch the cluster: %w", err)
-	}
-	s, from := &changeStream{watch, at.ClusterID, offset}, at.First
-	if at.LastTransaction != "" {
-		from-- // to compare it
-	}
-	all := []byte{0} // as key and as end: every key
-	err = watch.Send(&etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{
-		CreateRequest: &etcdserverpb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: from},
-	}})
-	if err != nil {
-		return nil, nil, fmt.Errorf("watch the cluster: %w", err)
-	}
-	if from == at.First {
-		return s, nil, nil
-	}
-	for {
-		changes, err := s.next()
-		if err != nil {
-			return nil, nil, err
-		}
-		if len(changes) > 0 {
-			rest, err := at.prove(ctx, c, changes)
-			return s, rest, err
-		}
-	}
-}
-
 // applying is the number of log entries whose revision etcd may show before it counts them as
 // applied. After a restore, the offset is lower by the whole revision.
 const applying = 1
 
+// checkedMember is the member whose answers have shown that the cluster can continue a log.
+type checkedMember struct {
+	id     uint64
+	offset int64 // see Manifest.RaftOffset
+}
+
 // checkCluster returns ErrHistory if the cluster has another ID than the log, is at an earlier
-// revision, or has a shorter raft log. Else it returns the offset for Manifest.RaftOffset.
-func (p Position) checkCluster(ctx context.Context, c Client) (offset int64, err error) {
-	before, err := raftIndex(ctx, c)
+// revision, or has a shorter raft log. All answers must come from one member.
+func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, err error) {
+	before, first, err := raftIndex(ctx, c)
 	if err != nil {
-		return 0, err
+		return m, err
 	}
 	now, err := c.Get(ctx, readKey, clientv3.WithCountOnly()) // linearizable, so the member is up to date
 	if err != nil {
-		return 0, fmt.Errorf("read the revision: %w", err)
+		return m, fmt.Errorf("read the revision: %w", err)
 	}
-	after, err := raftIndex(ctx, c)
+	after, last, err := raftIndex(ctx, c)
 	if err != nil {
-		return 0, err
+		return m, err
 	}
 	revision := now.Header.GetRevision()
+	m = checkedMember{now.Header.GetMemberId(), before - revision}
+	if err := cmp.Or(checkMember(first, m.id), checkMember(last, m.id)); err != nil {
+		return m, err
+	}
 	switch id := output.ID(now.Header.GetClusterId()); {
 	case id != p.ClusterID:
 		err = fmt.Errorf("%w: its ID is %s instead of %s", ErrHistory, id, p.ClusterID)
@@ -184,57 +150,56 @@ func (p Position) checkCluster(ctx context.Context, c Client) (offset int64, err
 	case p.RaftOffset != nil && after-revision+applying < *p.RaftOffset:
 		err = fmt.Errorf("%w: its raft log is too short, so it was restored from a backup", ErrHistory)
 	}
-	return before - revision, err
+	return m, err
 }
 
-// raftIndex returns the index of the last raft entry that the member has applied.
-func raftIndex(ctx context.Context, c Client) (int64, error) {
+// ErrOtherMember means that several members answer on one connection. A check of one member proves nothing about another.
+var ErrOtherMember = errors.New("different members answer at this endpoint")
+
+// checkMember returns ErrOtherMember if two member IDs differ. A proxy can omit the ID.
+func checkMember(got, want uint64) error {
+	if got == want || got == 0 || want == 0 {
+		return nil
+	}
+	return hint.With(fmt.Errorf("%w: %s and %s", ErrOtherMember, output.ID(want), output.ID(got)), "pass the client URLs of the members to --endpoints")
+}
+
+// raftIndex returns the index of the last raft entry that a member has applied, and the ID of this member.
+func raftIndex(ctx context.Context, c Client) (index int64, member uint64, err error) {
 	r, err := etcdserverpb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
 	if err != nil {
-		return 0, fmt.Errorf("read the raft index: %w", err)
+		return 0, 0, fmt.Errorf("read the raft index: %w", err)
 	}
-	return int64(r.GetRaftAppliedIndex()), nil
+	return int64(r.GetRaftAppliedIndex()), r.GetHeader().GetMemberId(), nil
 }
 
 // readKey is a key for reads that only need the revision. It need not exist.
 const readKey = "etcdkit-archive"
 
-// next returns the changes in the next response, which can be none. A response never contains
-// only a part of a transaction.
-func (s *changeStream) next() ([]*mvccdb.Record, error) {
-	r, err := s.Recv()
-	switch id := r.GetHeader().GetClusterId(); {
-	case err != nil:
-		return nil, fmt.Errorf("watch the cluster: %w", err)
-	case id != 0 && output.ID(id) != s.clusterID: // a proxy can omit the ID
-		return nil, fmt.Errorf("watch the cluster: the answer is from member %s of cluster %s instead of cluster %s",
-			output.ID(r.GetHeader().GetMemberId()), output.ID(id), s.clusterID)
-	case r.GetCompactRevision() > 0:
-		return nil, &CompactedError{r.GetCompactRevision()}
-	case r.GetCanceled():
-		return nil, fmt.Errorf("watch the cluster: etcd has ended the watch: %s", r.GetCancelReason())
-	}
-	return recordsOf(r.GetEvents())
-}
-
 // prove returns the changes after the log if the first ones are its last transaction.
 func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record) ([]*mvccdb.Record, error) {
 	last := p.First - 1
-	seen := newSequence(last)
-	n := 0
-	for ; n < len(changes) && changes[n].Rev.Main == last; n++ {
-		if err := seen.event(changes[n]); err != nil {
-			break
-		}
-	}
-	if seen.events > 0 && seen.fingerprint() == p.LastTransaction {
-		return changes[n:], nil
+	if fingerprint, rest := cutTransaction(changes, last); fingerprint == p.LastTransaction {
+		return rest, nil
 	}
 	// A compaction at the last revision keeps only a part of its transaction.
 	if _, err := c.Get(ctx, readKey, clientv3.WithRev(last-1), clientv3.WithCountOnly()); errors.Is(err, rpctypes.ErrCompacted) {
 		return nil, fmt.Errorf("%w: revision %d can no longer be compared", ErrCompacted, last)
 	}
 	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, last)
+}
+
+// cutTransaction returns the fingerprint of the first transaction and the changes after it. The fingerprint is "" if the
+// changes begin with another revision.
+func cutTransaction(changes []*mvccdb.Record, revision int64) (fingerprint string, rest []*mvccdb.Record) {
+	seen := newSequence(revision)
+	for len(changes) > 0 && changes[0].Rev.Main == revision && seen.event(changes[0]) == nil {
+		changes = changes[1:]
+	}
+	if seen.events == 0 {
+		return "", changes
+	}
+	return seen.fingerprint(), changes
 }
 
 // recordsOf returns the changes of a watch as etcd stores them. Events of one revision are in

@@ -19,9 +19,13 @@ type Period struct {
 const leastUntimed = 10 * time.Second
 
 // FindUntimed sets the periods of a window in which only revisions are exact: an archiver that was stopped or cut off
-// reads the changes later, without their times. objects is a listing of the log. Each connection of an archiver has
-// names of its own, so FindUntimed only reads the manifests at which the names change.
+// reads the changes later, without their times. objects is a listing of the log. FindUntimed sends no request if the
+// Timing at the end of the window covers it. Otherwise, it reads the manifests at which the names of the runs change.
 func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []store.Object, bases []Base) error {
+	if w.timing.covers(w) {
+		w.Untimed = w.timing.untimedIn(w)
+		return nil
+	}
 	log := &Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
 	segments, _, err := log.manifests(ctx, w.joints(objects), w.First, w.Last)
 	// A joint may have been merged after the listing, or may lack a time.
@@ -45,7 +49,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 	w.Untimed = nil
 	for i := 1; i < len(timed); i++ {
 		before, next := timed[i-1][1], timed[i][0]
-		if next.Revision > before.Revision && next.To.Sub(before.To) >= leastUntimed {
+		if isUntimed(before, next) {
 			w.Untimed = append(w.Untimed, Period{before.To, next.To})
 		}
 		if timed[i][1].To.Before(before.To) { // a base inside a run

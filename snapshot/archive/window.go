@@ -41,6 +41,8 @@ type Window struct {
 	BrokenUpTo int64 `json:"brokenUpTo,omitempty"`
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
+
+	timing *Timing // at the end of the window, nil if it is unknown
 }
 
 // Break describes the revisions up to BrokenUpTo.
@@ -131,10 +133,15 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 
 // overlap reports whether two segments contain the same revision. They may belong to different lineages.
 func (f *windowFinder) overlap() bool {
-	for i := 1; i < len(f.spans); i++ {
-		if f.spans[i].first <= f.spans[i-1].last {
+	last := int64(0)
+	for _, s := range f.spans {
+		if !s.listed { // a killed run has left data without a manifest
+			continue
+		}
+		if s.first <= last {
 			return true
 		}
+		last = s.last
 	}
 	return false
 }
@@ -257,6 +264,9 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		}
 	}
 	if f.idle.continues(w.Lineage, last.last) {
+		if f.idle.Timing != nil {
+			w.timing = new(f.idle.Timing.with(f.idle.Since))
+		}
 		w.To = latest(w.To, f.idle.Until.To)
 		return nil
 	}
@@ -272,7 +282,7 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		if m.Lineage != w.Lineage {
 			return errLineage
 		}
-		if m.LastMark != nil {
+		if w.timing = m.Timing; m.LastMark != nil {
 			end = m.LastMark.To
 		}
 	}

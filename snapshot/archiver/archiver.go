@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -63,7 +64,7 @@ type Options struct {
 
 	Spool    string // folder for segments that the repository does not accept at the moment; "" means none
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects DefaultMaxSpool
-	Temp     string // folder for a temporary copy of a base; "" means that of the system
+	Temp     string // folder for a temporary copy of a base, and for changes that wait for an upload; "" means that of the system
 
 	Report func(Event)
 	Saved  func(*snapshot.Saved) // called with each base
@@ -97,14 +98,14 @@ type archiver struct {
 	state  state
 	saving sync.Mutex // held while a base is saved
 
-	clock   clock // Save.Now returns its time
-	differs bool  // from the clock of this machine; only used by compareClocks
+	clock   clock       // Save.Now returns its time
+	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
 	// The rest is only used by the goroutine that follows the cluster.
 	writer   archive.Writer
 	end      *archive.Position // of the log, nil if a base must be saved first
 	fresh    bool              // end is the end of a base that was just saved
-	repeated bool              // that base was saved because of the backlog after another one
+	nextBase time.Time         // earliest start of a base for a backlog; zero until this goroutine has saved a base
 	unsure   bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
 	member   int               // index of the endpoint to watch
 	begun    bool              // something was archived, so every failure counts as transient
@@ -136,7 +137,6 @@ func Run(ctx context.Context, o Options) (err error) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer stop()
-	a.compareClocks(ctx)
 	wg.Go(func() { a.keepClock(background) })
 	wg.Go(func() { a.observe(background) })
 	wg.Go(func() { a.out.upload(background) })

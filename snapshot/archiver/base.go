@@ -37,15 +37,6 @@ func revisionOf(base *repository.Manifest) int64 {
 	return base.RevisionBefore
 }
 
-// latestBase returns the latest good backup of a cluster, or nil.
-func (a *archiver) latestBase(ctx context.Context, cluster string) *repository.Manifest {
-	b, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
-	if err != nil || b.Lineage == "" {
-		return nil
-	}
-	return &b.Manifest
-}
-
 // save saves a base, if possible from a member other than the watched one. Only the goroutine that follows the
 // cluster may pass a copy.
 func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy) (*repository.Manifest, error) {
@@ -57,7 +48,8 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func() string {
 			db, err := copied.openDatabase()
-			a.state.setFollowing(err == nil && a.end.IsIn(ctx, db))
+			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
+			a.state.setFollowing(err == nil && (afterOwnBase || a.end.IsIn(ctx, db)))
 			return a.state.continued()
 		}
 	}
@@ -88,8 +80,8 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 }
 
 // begin saves the first base, after which the log begins.
-func (a *archiver) begin(ctx context.Context) error {
-	base, err := a.save(ctx, "a new log begins", nil)
+func (a *archiver) begin(ctx context.Context, reason string) error {
+	base, err := a.save(ctx, reason, nil)
 	if err != nil {
 		return err
 	}
@@ -104,6 +96,7 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 	defer c.close()
 	from := a.Save.Now()
 	base, err := a.save(ctx, reason, c)
+	a.fresh = false
 	if err != nil {
 		return err
 	}
@@ -194,17 +187,18 @@ func (a *archiver) merge(ctx context.Context) {
 func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var failed, merged time.Time
+	var failed time.Time
+	nextCheck := time.Now().Add(min(a.Interval, archive.DefaultInterval) + time.Second) // the first segment is more urgent
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if time.Since(merged) >= time.Hour {
+		if time.Now().After(nextCheck) {
 			a.merge(ctx)
 			a.checkRestorable(ctx)
-			merged = time.Now()
+			nextCheck = time.Now().Add(time.Hour)
 		}
 		if !failed.IsZero() && time.Since(failed) < retryBase {
 			continue

@@ -51,7 +51,7 @@ func (a *archiver) compareClocks(ctx context.Context) {
 		return
 	}
 	ahead := a.clock.compare(there)
-	if ahead != 0 && !a.differs {
+	if reported := a.differs.Swap(ahead != 0); ahead != 0 && !reported {
 		direction := "ahead of"
 		if ahead < 0 {
 			direction = "behind"
@@ -59,7 +59,6 @@ func (a *archiver) compareClocks(ctx context.Context) {
 		a.warn("the clock of this machine is %s %s the clock of the repository, which sets the times in the log: synchronize both clocks with NTP",
 			output.Duration(ahead.Abs().Round(time.Second)), direction)
 	}
-	a.differs = ahead != 0
 }
 
 // keepClock calls compareClocks again and again, until ctx is done.

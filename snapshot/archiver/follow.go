@@ -7,13 +7,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -31,6 +31,7 @@ func (a *archiver) archive(ctx context.Context) error {
 	if err := a.resume(ctx); err != nil {
 		return ignoreEnd(ctx, err)
 	}
+	a.compareClocks(ctx) // a bucket has sent its time with the listing
 	a.state.setActive(true)
 	if !a.Once {
 		a.note("storing new changes every %s in %s, until stopped", output.Duration(a.Interval), a.Repository.URL())
@@ -70,45 +71,6 @@ func (a *archiver) archive(ctx context.Context) error {
 		}
 		retry.wait(ctx)
 	}
-}
-
-// resume finds the end of the log. Without a log, it continues after the latest backup.
-func (a *archiver) resume(ctx context.Context) error {
-	client, now, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	cluster := output.ID(now.Header.GetClusterId())
-	newest, err := a.out.newest(ctx, cluster, now.Header.GetRevision())
-	damaged := isUnusable(err)
-	if err != nil && !damaged {
-		return err
-	}
-	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
-	a.end, a.unsure = nil, false
-	a.state.forget()
-	base := a.latestBase(ctx, cluster)
-	if newest != nil {
-		end := newest.End()
-		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
-	}
-	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
-		end := positionAfter(base).WithIdle(ctx, a.Repository)
-		if newest == nil || end.LastTransaction != "" || slices.Contains(base.Apart, newest.Lineage) {
-			a.end, a.unsure = &end, end.LastTransaction == ""
-		}
-	}
-	if damaged && (a.end == nil || a.unsure) {
-		a.warn("gap in the log: %v", err)
-		a.state.addGap()
-		a.end = nil
-	}
-	if a.end != nil {
-		a.state.resume(*a.end, base)
-		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
-	}
-	return nil
 }
 
 // finish ends a single run. It fails if the changes are only in the spool, which is lost with this machine.
@@ -154,13 +116,18 @@ func (a *archiver) connectTo(ctx context.Context, endpoint string) (Client, *cli
 	if err != nil {
 		return nil, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	now, err := client.Get(ctx, probeKey, clientv3.WithCountOnly())
+	now, err := readRevision(ctx, client)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("read the revision: %w", err), client.Close())
 	}
 	return client, now, nil
+}
+
+// readRevision sends a linearizable read, whose answer contains the cluster ID and the revision.
+func readRevision(ctx context.Context, client Client) (*clientv3.GetResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return client.Get(ctx, probeKey, clientv3.WithCountOnly())
 }
 
 // step saves the first base, reads a large backlog, or follows a member until that fails. done is true if
@@ -170,10 +137,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		a.continueAt(positionAfter(base))
 		a.fresh = true
 	}
-	if a.end == nil {
-		return false, a.begin(ctx)
-	}
-	if err := a.out.checkRoom(); err != nil { // the changes would be received again and again
+	if err := a.out.checkRoom(); err != nil && a.end != nil { // the changes would be received again and again
 		return false, err
 	}
 	from := a.Save.Now()
@@ -182,51 +146,79 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer client.Close()
-	f := a.follower(client)
-	behind := now.Header.GetRevision() - a.end.First + 1
-	if a.fresh && a.end.LastTransaction == "" {
+	if a.end == nil {
+		return a.saveAndWatch(ctx, client, now, "a new log begins")
+	}
+	switch behind := now.Header.GetRevision() - a.end.First + 1; {
+	case behind > a.MaxBacklog && a.Once && !a.nextBase.IsZero(): // the base contains all changes from before this run
+		return true, nil
+	case behind > a.MaxBacklog && time.Now().Before(a.nextBase):
+		return false, sleep.For(ctx, time.Until(a.nextBase))
+	case behind > a.MaxBacklog:
+		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
+	case a.unsure:
+		return a.saveAndWatch(ctx, client, now, "the latest backup has no log")
+	case a.fresh && a.end.LastTransaction == "":
 		a.learnLastTransaction(ctx, client)
 	}
-	if a.needsBaseFor(behind) {
-		a.repeated, a.fresh = a.fresh, false
-		return false, a.catchUp(ctx, f, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
+	return a.watch(ctx, a.follower(client), nil, archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()})
+}
+
+// saveAndWatch saves a base and continues the log after it. The watch starts before the base, so the changes during the upload
+// never become a backlog. A failure of the watch does not affect the base.
+func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, reason string) (done bool, err error) {
+	f, started := a.follower(client), time.Now()
+	w, watchErr := f.WatchFrom(ctx, output.ID(now.Header.GetClusterId()), now.Header.GetRevision())
+	if watchErr == nil {
+		defer w.Close()
+	} else if errors.Is(watchErr, archive.ErrOtherMember) { // no log would ever follow the base
+		a.member++
+		return false, watchErr
 	}
-	if a.unsure {
-		return false, a.catchUp(ctx, f, "the latest backup has no log")
-	}
-	a.fresh, a.repeated = false, false
-	if a.Once {
-		f.UpTo = now.Header.GetRevision()
-		a.state.seen(archive.Mark{Revision: f.UpTo, From: from, To: a.Save.Now()}, 0)
+	if a.end == nil {
+		err = a.begin(ctx, reason)
 	} else {
-		f.MaxBacklog = max(behind, 0) + busyFactor*a.MaxBacklog
+		err = a.catchUp(ctx, f, reason)
 	}
-	return a.watch(ctx, f)
+	if err != nil {
+		return false, err
+	}
+	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // the member gets a rest if the watch keeps failing
+	from := a.Save.Now()
+	if now, err = readRevision(ctx, client); err != nil || now.Header.GetRevision() < a.end.First {
+		return false, nil // the next step connects again
+	}
+	present := archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()}
+	if watchErr == nil {
+		watchErr = f.Join(ctx, w, *a.end)
+	}
+	if watchErr != nil {
+		a.warn("the changes after the base must be read again: %v", watchErr)
+		return false, nil
+	}
+	return a.watch(ctx, a.follower(client), w, present)
 }
 
-// busyFactor multiplies MaxBacklog for a backlog that builds up while a base or a segment is stored. A busy cluster
-// exceeds MaxBacklog during every upload of a few seconds, and would get one base after the other.
-const busyFactor = 10
-
-// needsBaseFor reports whether a backlog of so many revisions is read from a new base. A base is repeated only once,
-// because the next one would leave the same backlog.
-func (a *archiver) needsBaseFor(backlog int64) bool {
-	if a.fresh {
-		return !a.repeated && backlog > busyFactor*a.MaxBacklog
+// watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
+func (a *archiver) watch(ctx context.Context, f *archive.Follower, w *archive.Watch, present archive.Mark) (done bool, err error) {
+	if a.fresh = false; a.Once {
+		f.UpTo = present.Revision
+		a.state.seen(present, 0)
 	}
-	return backlog > a.MaxBacklog
-}
-
-// watch is the part of step that follows a member.
-func (a *archiver) watch(ctx context.Context, f *archive.Follower) (done bool, err error) {
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.state.setInterrupt(cancel)
-	end, err := f.Follow(running, *a.end)
+	var end archive.Position
+	if w == nil {
+		end, err = f.Follow(running, *a.end)
+	} else {
+		end, err = f.FollowWatch(running, w, *a.end)
+	}
 	a.state.setFollowing(err == nil)
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
-	if errors.Is(err, archive.ErrBacklog) { // the next step reads it from a base
+	if errors.Is(err, archive.ErrBacklog) { // the next step reads a large one from a base
+		a.note("ended the watch: %v", err)
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, errStore) {
@@ -254,7 +246,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 	a.writer.Run = newRun()
 	return &archive.Follower{
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
-		Seen: a.seen,
+		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
@@ -319,6 +311,9 @@ func (a *archiver) skip(err error) {
 // continueAt begins a new part of the log.
 func (a *archiver) continueAt(next archive.Position) {
 	next.Previous, next.LastTransaction = "", ""
+	if a.end == nil || next.First != a.end.First {
+		next.Timing = nil
+	}
 	if a.end != nil && next.LastMark == nil {
 		next.LastMark = a.end.LastMark // times never decrease
 	}

@@ -141,19 +141,3 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	}
 	return nil
 }
-
-// newest returns the segment with which the log ends, in the spool or in the repository.
-func (o *outbox) newest(ctx context.Context, cluster string, revision int64) (*archive.Manifest, error) {
-	stored, err := archive.Newest(ctx, o.Repository, cluster, revision)
-	if o.spool == nil {
-		return stored, err
-	}
-	all, listErr := o.list(ctx)
-	for _, key := range all {
-		m, readErr := o.manifest(ctx, key)
-		if readErr == nil && m.ClusterID == cluster && (stored == nil || m.Last > stored.Last) {
-			stored, err = m, nil // the repository may not be reachable
-		}
-	}
-	return stored, errors.Join(err, listErr)
-}

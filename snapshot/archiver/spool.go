@@ -127,3 +127,18 @@ func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(body, maxSegment))
 	return raw, errors.Join(err, body.Close())
 }
+
+// newest returns the last segment of a cluster in the spool, or nil.
+func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Manifest, err error) {
+	if o.spool == nil {
+		return nil, nil
+	}
+	all, err := o.list(ctx)
+	for _, key := range all {
+		m, readErr := o.manifest(ctx, key)
+		if readErr == nil && m.ClusterID == cluster && (last == nil || m.Last > last.Last) {
+			last = m
+		}
+	}
+	return last, err
+}

@@ -50,9 +50,10 @@ type state struct {
 	endpoint  string       // of the watched member
 	interrupt func()       // ends the watch
 	next      *repository.Manifest
-	apart     string        // the last lineage whose log the cluster did not continue
-	lastTxn   string        // fingerprint of the transaction with which the log ends, "" if it is unknown
-	changed   chan struct{} // has a value if the status is worth a report
+	apart     string          // the last lineage whose log the cluster did not continue
+	lastTxn   string          // fingerprint of the transaction with which the log ends, "" if it is unknown
+	timing    *archive.Timing // at the end of the log, nil if it is unknown
+	changed   chan struct{}   // has a value if the status is worth a report
 
 	// For the proof that a new backup belongs to the lineage.
 	lock      string // key of this run's lock
@@ -94,7 +95,7 @@ func (s *state) resume(end archive.Position, base *repository.Manifest) {
 	defer s.mu.Unlock()
 	s.cluster = end.ClusterID
 	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.AuthRevision, end.AuthRevision, 0
-	s.status.Revision, s.lastTxn = end.First-1, end.LastTransaction
+	s.status.Revision, s.lastTxn, s.timing = end.First-1, end.LastTransaction, end.Timing
 	s.base = base
 	if base != nil && base.Lineage != end.Lineage {
 		s.base = nil
@@ -122,7 +123,7 @@ func (s *state) begin(end archive.Position) {
 	if s.lineage != end.Lineage {
 		s.live, s.since, s.auth, s.gapped = archive.Mark{}, archive.Mark{}, 0, false
 	}
-	s.lastTxn = end.LastTransaction
+	s.lastTxn, s.timing = end.LastTransaction, end.Timing
 	s.notify()
 	s.cluster, s.lineage, s.status.Revision = end.ClusterID, end.Lineage, end.First-1
 	if s.base != nil && (s.base.Lineage != end.Lineage || revisionOf(s.base) < end.First-1) {
@@ -160,7 +161,7 @@ func (s *state) stored(m *archive.Manifest) {
 	s.status.Segments++
 	s.status.Bytes += m.StoredBytes
 	s.logBytes += m.StoredBytes
-	s.status.Revision, s.lastTxn = m.Last, m.LastTransaction
+	s.status.Revision, s.lastTxn, s.timing = m.Last, m.LastTransaction, m.Timing
 	s.notify()
 	if m.LastMark != nil {
 		s.status.CompleteUntil = m.LastMark.To
@@ -192,7 +193,9 @@ func (s *state) idle() *archive.Idle {
 	if s.lineage == "" || s.next != nil || s.live.Revision != s.status.Revision {
 		return nil
 	}
-	return &archive.Idle{ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.provingLock()}
+	return &archive.Idle{
+		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.provingLock(), Timing: s.timing,
+	}
 }
 
 // log returns the cluster and the lineage of the log, which is "" if there is none.

@@ -19,14 +19,16 @@ func TestEveryVersionIsArchived(t *testing.T) {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			r := newRigOf(t, etcdtest.ServerOptions{Program: program})
+			during := r.holdUpload(".json")
 			start(t, r.Options)
+			during(func() { r.write(3) })
 			first := r.awaitLog()
 			r.write(40)
 			r.compact()
 			r.awaitArchived(r.write(40))
 			r.checkSome(first, 4)
-			if r.reported("gap") {
-				t.Errorf("a gap was reported: %q", r.events)
+			if r.reported("gap") || r.reported("must be read again") {
+				t.Errorf("a gap was reported, or the watch did not outlive the base: %q", r.events)
 			}
 			for revision, hash := range r.hashes {
 				if r.restore(revision) != r.ledger[revision] {

@@ -71,6 +71,30 @@ func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	return bases
 }
 
+// LatestBase returns the latest backup in the listing of one cluster if a log can be replayed from it, else nil. It usually
+// sends 1 request, because it skips verifications that have all passed.
+func (l *Listing) LatestBase(ctx context.Context) *Manifest {
+	brief := *l.withUnlisted(ctx)
+	brief.Records = map[string][]string{}
+	for name, keys := range l.Records {
+		if slices.ContainsFunc(keys, func(key string) bool { v := outlineOf(key); return v == nil || v.Result != ResultOK }) {
+			brief.Records[name] = keys
+		}
+	}
+	all, err := brief.Newest(ctx, 1, func(all []*Backup) bool {
+		_, err := NewestGood(all, false)
+		return err == nil
+	})
+	if err != nil {
+		return nil
+	}
+	b, err := Latest(all, false)
+	if err != nil || b.Lineage == "" {
+		return nil
+	}
+	return &b.Manifest
+}
+
 // CompletedAt returns when the backup was complete. All of its revisions had been written by then.
 func (b *Backup) CompletedAt() time.Time {
 	return b.CreatedAt.Add(time.Duration(b.TookSeconds * float64(time.Second)))

@@ -1,0 +1,197 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// ErrBacklog means that a watch was ended because it had fallen too far behind.
+var ErrBacklog = errors.New("the log is too far behind the cluster")
+
+// Watch receives the changes of a cluster while they happen, also if its reader waits for an upload. It does not use the
+// watch of the client library, which silently continues in another history after the cluster was restored.
+type Watch struct {
+	stream     etcdserverpb.Watch_WatchClient
+	cancel     context.CancelFunc
+	clusterID  string // of the log
+	member     checkedMember
+	from       int64 // the first revision
+	maxBacklog int64
+	queue      *queue
+	answered   chan struct{} // has a value if the member has answered the request of ping
+	ended      chan struct{} // closed when nothing more is received
+}
+
+// WatchFrom starts a watch at the present revision of a cluster, before a base is saved. Join and FollowWatch continue the log
+// after this base. The caller must close the watch.
+func (f *Follower) WatchFrom(ctx context.Context, clusterID string, revision int64) (*Watch, error) {
+	return f.openWatch(ctx, Position{Origin: Origin{ClusterID: clusterID, First: revision}})
+}
+
+// openWatch checks the cluster and starts a watch at a position. If the last transaction of the log is known, the watch
+// begins with it.
+func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
+	member, err := at.checkCluster(ctx, f.Client)
+	if err != nil {
+		return nil, err
+	}
+	w := &Watch{
+		clusterID: at.ClusterID, member: member, from: at.First, maxBacklog: f.MaxBacklog, queue: newQueue(f.Temp, f.MaxTemp),
+		answered: make(chan struct{}, 1), ended: make(chan struct{}),
+	}
+	if at.LastTransaction != "" {
+		w.from--
+	}
+	ctx, w.cancel = context.WithCancel(clientv3.WithRequireLeader(ctx))
+	// A response contains complete transactions, so it can exceed any limit.
+	w.stream, err = etcdserverpb.NewWatchClient(f.Client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+	if err == nil {
+		all := []byte{0} // as key and as end: every key
+		err = w.request(&etcdserverpb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: w.from})
+	}
+	if err != nil {
+		w.cancel()
+		return nil, fmt.Errorf("watch the cluster: %w", err)
+	}
+	go func() {
+		defer close(w.ended)
+		defer w.cancel()
+		w.queue.end(w.fillQueue())
+	}()
+	return w, nil
+}
+
+func (w *Watch) request(r *etcdserverpb.WatchCreateRequest) error {
+	return w.stream.Send(&etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: r}})
+}
+
+// Close ends the watch and drops the changes that were not read.
+func (w *Watch) Close() {
+	w.cancel()
+	<-w.ended
+	w.queue.clear()
+}
+
+// fillQueue adds the responses of the member to the queue until an error occurs.
+func (w *Watch) fillQueue() error {
+	for first := true; ; first = false {
+		r, err := w.stream.Recv()
+		if err != nil {
+			return fmt.Errorf("watch the cluster: %w", err)
+		}
+		if r.GetCreated() && !first {
+			select {
+			case w.answered <- struct{}{}:
+			default:
+			}
+			continue
+		}
+		if err := w.checkResponse(r); err != nil {
+			return err
+		}
+		if len(r.GetEvents()) == 0 {
+			continue
+		}
+		if err := w.queue.push(r); err != nil {
+			return fmt.Errorf("%w: keep the changes that wait for an upload: %w", ErrBacklog, err)
+		}
+	}
+}
+
+// checkResponse returns an error if the watch must end before a response.
+func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {
+	header := r.GetHeader()
+	if id := header.GetClusterId(); id != 0 && output.ID(id) != w.clusterID { // a proxy can omit the ID
+		return fmt.Errorf("watch the cluster: the answer is from member %s of cluster %s instead of cluster %s",
+			output.ID(header.GetMemberId()), output.ID(id), w.clusterID)
+	}
+	if err := checkMember(header.GetMemberId(), w.member.id); err != nil {
+		return fmt.Errorf("watch the cluster: %w", err)
+	}
+	switch events := r.GetEvents(); {
+	case r.GetCompactRevision() > 0:
+		return &CompactedError{r.GetCompactRevision()}
+	case r.GetCanceled():
+		return fmt.Errorf("watch the cluster: etcd has ended the watch: %s", r.GetCancelReason())
+	case w.maxBacklog > 0 && len(events) > 0 && header.GetRevision()-events[0].GetKv().GetModRevision() > w.maxBacklog:
+		return ErrBacklog // this process was paused, or the network is too slow
+	}
+	return nil
+}
+
+// next returns the changes in the next response. A response never contains only a part of a transaction.
+func (w *Watch) next() ([]*mvccdb.Record, error) {
+	r, err := w.queue.pop()
+	if err != nil {
+		return nil, err
+	}
+	return recordsOf(r.GetEvents())
+}
+
+// skipTo is next without the changes before a revision.
+func (w *Watch) skipTo(revision int64) ([]*mvccdb.Record, error) {
+	for {
+		changes, err := w.next()
+		for len(changes) > 0 && changes[0].Rev.Main < revision {
+			changes = changes[1:]
+		}
+		if err != nil || len(changes) > 0 {
+			return changes, err
+		}
+	}
+}
+
+// Join checks a watch that is older than the base at whose end the log continues. The watch must still be running: otherwise,
+// the cluster may have been restored before the base was saved, and the received changes would belong to another history.
+func (f *Follower) Join(ctx context.Context, w *Watch, at Position) error {
+	if w.clusterID != at.ClusterID || w.from >= at.First {
+		return errors.New("the watch does not contain the last revision of the base")
+	}
+	ctx, cancel := context.WithTimeout(ctx, silence)
+	defer cancel()
+	member, err := at.checkCluster(ctx, f.Client)
+	if err := cmp.Or(err, checkMember(member.id, w.member.id)); err != nil {
+		return err
+	}
+	return w.ping(ctx)
+}
+
+// ping waits for an answer on the stream of the watch. It asks for an empty range, which etcd refuses at once.
+func (w *Watch) ping(ctx context.Context) error {
+	_ = w.request(&etcdserverpb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}) // Recv returns the cause of a failure
+	select {
+	case <-w.answered:
+		return nil
+	case <-w.ended:
+		return w.queue.cause()
+	case <-ctx.Done():
+		return fmt.Errorf("%w: %w", ErrSilent, context.Cause(ctx))
+	}
+}
+
+// seek reads a watch up to a position and compares the last transaction of the log. After a new base, it sets this transaction.
+// It returns the later changes that it has read.
+func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Record, error) {
+	if w.from == at.First {
+		return nil, nil
+	}
+	changes, err := w.skipTo(at.First - 1)
+	if err != nil {
+		return nil, err
+	}
+	if at.LastTransaction != "" {
+		return at.prove(ctx, c, changes)
+	}
+	at.LastTransaction, changes = cutTransaction(changes, at.First-1)
+	return changes, nil
+}

@@ -1,0 +1,137 @@
+package archiver_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+)
+
+// stalling is a repository that calls wait before it stores an object.
+type stalling struct {
+	store.Store
+	wait func(key string)
+}
+
+func (s stalling) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	s.wait(key)
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+// holdUpload stalls the first upload of an object with a text in its key. during waits for this upload, and lets it continue after
+// fn has returned.
+func (r *rig) holdUpload(text string) (during func(fn func())) {
+	var stalled atomic.Bool
+	stall, resume := context.WithCancel(r.t.Context())
+	r.Repository = stalling{r.Repository, func(key string) {
+		if strings.Contains(key, text) {
+			stalled.Store(true)
+			<-stall.Done()
+		}
+	}}
+	return func(fn func()) {
+		defer resume()
+		etcdtest.Until(r.t, "an upload beside a watch that is up to date", func(context.Context) bool {
+			return stalled.Load() && r.watchers() == 1 && r.metric("etcd_debugging_mvcc_slow_watcher_total") == 0
+		})
+		fn()
+	}
+}
+
+func (r *rig) metric(name string) float64 { return metricOf(r.t, r.servers.Endpoints()[0], name) }
+
+// flood writes 40 revisions that do not fit into the memory of a watch, and returns the last one.
+func (r *rig) flood() int64 {
+	for i := range 40 {
+		_, err := r.client.Put(r.t.Context(), "large", fmt.Sprint(i, strings.Repeat("x", 300<<10)))
+		fail(r.t, err)
+	}
+	return r.revision()
+}
+
+// The watch keeps receiving during every upload, so etcd sends no old changes, and a busy cluster gets no further base.
+func TestAnUploadLeavesNoBacklog(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		object string
+		missed int
+		bases  int
+	}{
+		"the first base":        {".json", 0, 1},
+		"a segment":             {"/log/0", 1, 1},
+		"the base of a backlog": {".json", 30, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			r.MaxBacklog, r.Connect = 10, nil
+			if r.write(3); tc.missed > 0 {
+				r.once()
+				etcdtest.Fill(t, r.client, "missed/", 1, 1)
+				r.write(tc.missed)
+			}
+			during := r.holdUpload(tc.object)
+			start(t, r.Options)
+			const watches = `grpc_server_started_total{grpc_method="Watch",grpc_service="etcdserverpb.Watch",grpc_type="bidi_stream"}`
+			end, before := int64(0), 0.0
+			during(func() { end, before = r.flood(), r.metric(watches) })
+			r.awaitArchived(end)
+			r.checkEnd(end)
+			if more := r.metric(watches) - before; more > 0 || len(r.bases()) != tc.bases || r.reported("gap") {
+				t.Errorf("%g more watches; want 0, %d bases and no gap: %q", more, tc.bases, r.events)
+			}
+		})
+	}
+}
+
+func TestChangesWithoutRoomAreReadFromABase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.MaxBacklog, r.MaxSpool = 10, 1<<20
+	r.once()
+	during := r.holdUpload("/log/0")
+	start(t, r.Options)
+	end := int64(0)
+	during(func() {
+		r.flood()
+		etcdtest.Until(t, "the end of the watch", func(context.Context) bool { return r.watchers() == 0 })
+		end = r.write(20)
+	})
+	r.awaitArchived(end)
+	r.checkComplete(r.bases()[0].Revision, end)
+	r.checkEnd(end)
+	if len(r.bases()) != 2 || r.reported("gap") {
+		t.Errorf("want a second base, and no gap: %q", r.events)
+	}
+}
+
+// The watch has received changes of a history that ends before the base is saved. They must not be added to this base.
+func TestAWatchFromBeforeARestoreIsDropped(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.write(3)
+	rollBack := r.copyDisk()
+	var once sync.Once
+	r.Connect, r.Report = nil, func(e archiver.Event) {
+		if r.report(e); strings.HasPrefix(e.Text, "saving a base") {
+			once.Do(func() {
+				r.write(20)
+				etcdtest.Until(t, "a watch that is up to date", func(context.Context) bool { return r.metric("etcd_debugging_mvcc_slow_watcher_total") == 0 })
+				r.write(5)
+				rollBack()
+			})
+		}
+	}
+	end := int64(0)
+	r.Saved = func(*snapshot.Saved) { end = r.write(5) }
+	r.once()
+	r.checkEnd(end)
+}

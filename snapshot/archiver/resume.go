@@ -1,0 +1,72 @@
+package archiver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// resume finds the end of the log. Without a log, it continues after the latest backup.
+func (a *archiver) resume(ctx context.Context) error {
+	client, now, err := a.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	cluster := output.ID(now.Header.GetClusterId())
+	base, newest, err := a.findEnd(ctx, cluster, now.Header.GetRevision())
+	damaged := isUnusable(err)
+	if err != nil && !damaged {
+		return err
+	}
+	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
+	a.end, a.unsure, a.fresh = nil, false, false
+	a.state.forget()
+	if newest != nil {
+		end := newest.End()
+		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
+	}
+	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
+		end := positionAfter(base).WithIdle(ctx, a.Repository)
+		if newest == nil || end.LastTransaction != "" || slices.Contains(base.Apart, newest.Lineage) {
+			a.end, a.unsure = &end, end.LastTransaction == ""
+		}
+	}
+	if damaged && (a.end == nil || a.unsure) {
+		a.warn("gap in the log: %v", err)
+		a.state.addGap()
+		a.end = nil
+	}
+	if a.end != nil {
+		a.state.resume(*a.end, base)
+		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
+	}
+	return nil
+}
+
+// findEnd returns the latest good backup of a cluster, and the segment with which its log ends, in the spool or in the
+// repository. Both can be nil. It sends 3 requests: one for a listing, and one for each manifest.
+func (a *archiver) findEnd(ctx context.Context, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
+	spooled, err := a.out.newest(ctx, cluster) // first, because segments move from the spool to the repository
+	if err != nil {
+		return nil, nil, err
+	}
+	listing, err := repository.ReadListing(ctx, a.Repository, cluster)
+	if err != nil {
+		err = fmt.Errorf("find the end of the log: %w", err)
+	} else {
+		log := archive.Log{Repository: a.Repository, ClusterID: cluster}
+		if base = listing.LatestBase(ctx); base != nil {
+			log.Lineage = base.Lineage
+		}
+		newest, err = log.NewestIn(ctx, listing.Logs[cluster], revision)
+	}
+	if spooled != nil && (newest == nil || spooled.Last > newest.Last) {
+		return base, spooled, nil // the repository may not be reachable
+	}
+	return base, newest, err
+}
