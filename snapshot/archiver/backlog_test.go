@@ -134,4 +134,7 @@ func TestAWatchFromBeforeARestoreIsDropped(t *testing.T) {
 	r.Saved = func(*snapshot.Saved) { end = r.write(5) }
 	r.once()
 	r.checkEnd(end)
+	if last := lastArchived(t, r.Repository); last != end || len(r.bases()) != 1 {
+		t.Errorf("the log ends at revision %d, want %d and one base: %q", last, end, r.events)
+	}
 }
