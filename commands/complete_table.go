@@ -49,7 +49,8 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 		app.ArgMemberCount:        offerWords("1", "2", "3", "4", "5"),
 		app.ArgMemberFolder:       offerMemberValue(offerFolderNames),
 		app.ArgNamespaces:         offerList(offerNamespaces),
-		app.ArgObject:             offerObjects(place),
+		app.ArgObject:             offerObjects(place, false),
+		app.ArgOneObject:          offerObjects(place, true),
 		app.ArgOlderVersion:       offerWords("3.5", "3.6"),
 		app.ArgPermission:         offerWords("read", "write", "readwrite"),
 		app.ArgRepository:         offerRepositories,
@@ -168,6 +169,12 @@ func nameCompleter(flag string) completer {
 		return offerList(offerResourceOrPair)
 	case "etcd-prefix":
 		return offerList(offerEtcdPrefixes)
+	case "field-selector":
+		return offerList(offerFieldConditions)
+	case "selector":
+		return offerList(offerLabelConditions)
+	case "label-columns":
+		return offerList(offerLabels)
 	case "sort-by":
 		return offerColumns
 	case "pattern":

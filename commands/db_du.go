@@ -161,18 +161,23 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by prefix", v.Prefixes)
 	section("by resource", v.Resources)
 	section("by namespace", v.Namespaces)
-	output.Columns(w, usageHeader("name"), rows)
+	output.Columns(w, usageHeader("name"), rows, "revisions", "size", "history", "keys")
 	keyLines(w, "largest keys", v.Largest)
 	keyLines(w, "most revised keys", v.MostRevised)
 }
 
+// keyLines lists keys behind their numbers, so that a long key does not split a row.
 func keyLines(w io.Writer, title string, keys []keyUse) {
-	fmt.Fprintln(w, title)
+	fmt.Fprintf(w, "\n%s (size, revisions)\n", title)
+	digits := 0
+	for _, k := range keys {
+		digits = max(digits, len(strconv.Itoa(k.Revisions)))
+	}
 	for _, k := range keys {
 		state := ""
 		if !k.Live {
 			state = ", deleted"
 		}
-		output.Text(w, 4, fmt.Sprintf("  %q: %s, %s%s", k.Key, output.Bytes(k.Bytes), output.Count(k.Revisions, "revision"), state))
+		fmt.Fprintf(w, "  %8s  %*d  %q%s\n", output.Bytes(k.Bytes), digits, k.Revisions, k.Key, state)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -40,12 +41,16 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--rev %d: a revision cannot be negative", rev)
 			}
 			var found *keyspace.Record
+			var deleted, compacted int64
 			err := d.with(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
 				keys := keyspace.Range{Prefix: args[1], Exact: true, Revision: rev}
 				_, err := f.Keyspace(update).Each(ctx, keys, func(r *keyspace.Record) error {
 					found = r
 					return nil
 				})
+				if err == nil && found == nil {
+					deleted, compacted, err = lastDeletion(ctx, f.Keyspace(update), keys)
+				}
 				return err
 			})
 			switch {
@@ -54,8 +59,7 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 			case err != nil:
 				return err
 			case found == nil:
-				return hint.With(fmt.Errorf("key %q does not exist in %s", args[1], args[0]), "list the keys:%s",
-					hint.Command("etcdkit", "db", "keys", args[0]))
+				return missingKeyError(args[0], args[1], deleted, compacted)
 			}
 			return printKey(a, found)
 		}),
@@ -63,6 +67,30 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 	d.bind(cmd)
 	cmd.Flags().Int64Var(&rev, "rev", 0, "print the value at this revision (default the latest revision)")
 	return app.Formats(cmd, output.Simple, output.JSON, output.YAML)
+}
+
+// lastDeletion returns the revisions of the last deletion of a key and of the last compaction; 0 means unknown.
+func lastDeletion(ctx context.Context, source keyspace.Source, key keyspace.Range) (deleted, compacted int64, err error) {
+	compacted, err = source.History(ctx, key, func(r *keyspace.Record) error {
+		if r.Deleted {
+			deleted = r.ModRevision
+		}
+		return nil
+	})
+	return deleted, compacted, err
+}
+
+// missingKeyError says that a key does not exist, and how to read it if it was deleted.
+func missingKeyError(source, key string, deleted, compacted int64) error {
+	err := fmt.Errorf("key %q does not exist in %s", key, source)
+	if deleted == 0 {
+		return hint.With(err, "list the keys:%s", hint.Command("etcdkit", "db", "keys", source))
+	}
+	err = fmt.Errorf("%w: it was deleted at revision %d", err, deleted)
+	if deleted <= compacted {
+		return hint.With(err, "older revisions are compacted; read an older backup")
+	}
+	return hint.With(err, "print its last value:%s", hint.Command("etcdkit", "db", "get", source, key, "--rev", strconv.FormatInt(deleted-1, 10)))
 }
 
 func printKey(a *app.App, r *keyspace.Record) error {

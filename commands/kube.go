@@ -10,10 +10,47 @@ import (
 // newKubeCmd returns the group of commands that read Kubernetes' objects.
 func newKubeCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("kube", "Read the objects that Kubernetes stores in etcd",
-		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a), newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
+		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeResourcesCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a),
+		newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
+	cmd.Annotations = app.LikeKubectl()
 	cmd.Long = `Reads the objects that Kubernetes stores in etcd, without an API server. Nothing
 is ever written to etcd.`
 	return cmd
+}
+
+// kubectlCommandHint returns what to use in place of a command that only kubectl has, or "".
+func kubectlCommandHint(name string) string {
+	switch name {
+	case "logs", "exec", "attach", "cp", "debug", "port-forward":
+		return "containers and their logs are on the nodes, not in etcd. Use kubectl, or crictl on the node if the API server is down. " +
+			"To see the node, the container IDs and the last exit code:\n  etcdkit kube describe pod NAME -n NAMESPACE"
+	case "apply", "create", "replace":
+		return "the kube commands only read; use kubectl " + name + ". To get files for kubectl from a backup:\n" +
+			"  etcdkit kube extract DIR --from SOURCE -n NAMESPACE --clean"
+	case "edit", "delete", "patch", "scale", "set", "label", "annotate", "cordon", "uncordon", "drain", "taint", "run", "expose":
+		return "the kube commands only read, because a write to etcd would bypass validation and finalizers; use kubectl " + name +
+			". If the API server fails, check etcd first:\n  etcdkit health"
+	case "events":
+		return "use:\n  etcdkit kube get events -A"
+	case "rollout":
+		return "to see how an object changed:\n  etcdkit kube history deployment NAME -n NAMESPACE"
+	case "top":
+		return "etcd does not store the use of CPU and memory. To see what Pods request:\n  etcdkit kube describe nodes"
+	case "api-versions", "explain":
+		return "to list the stored resources:\n  etcdkit kube api-resources"
+	}
+	return ""
+}
+
+// kubectlFlagHint returns what to use in place of a flag that only kubectl has, or "".
+func kubectlFlagHint(name string) string {
+	switch name {
+	case "kubeconfig", "server":
+		return "the kube commands read etcd, not the API server. Select a cluster with --endpoints or --context, or a backup with --from"
+	case "template":
+		return "to select fields, use kube get with -o jsonpath='{.items[*].metadata.name}'"
+	}
+	return ""
 }
 
 // shownFields selects what is shown of objects.

@@ -2,11 +2,13 @@ package commands
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -21,7 +23,7 @@ const maxCompletedSource = 64 << 20
 
 // source returns the SOURCE that the command reads, "" for the live cluster.
 func (p *prompt) source() string {
-	if path := pathOf(p.cmd); strings.HasPrefix(path, "db ") || path == "kube diff" || path == "secrets scan" {
+	if kinds := app.ArgKinds(p.cmd); len(kinds) > 0 && (kinds[0] == app.ArgSource || kinds[0] == app.ArgSourceOrLive) {
 		return liveOr(p.firstArgument())
 	}
 	return p.flag("from")
@@ -93,9 +95,10 @@ func offerEtcdPrefixes(ctx context.Context, p *prompt) []string {
 }
 
 // offerObjects completes the arguments that select objects, the first of which has this place.
-func offerObjects(first int) completer {
+// With single, they select one object.
+func offerObjects(first int, single bool) completer {
 	return func(ctx context.Context, p *prompt) []string {
-		args, single := p.args[first:], p.cmd.Name() == "history"
+		args := p.args[first:]
 		slashed := len(args) > 0 && strings.Contains(args[0], "/")
 		switch {
 		case single && (slashed || len(args) > 1):
@@ -186,6 +189,62 @@ func offerColumns(ctx context.Context, p *prompt) []string {
 		}
 		return titles
 	}), "name", "namespace", "age", "size", "revision")
+}
+
+// offerFromObjects offers what fn finds in the masked objects that the arguments select.
+func offerFromObjects(ctx context.Context, p *prompt, fn func(objects.Fields) []string) []string {
+	place := slices.Index(app.ArgKinds(p.cmd), app.ArgObject)
+	if place < 0 || place >= len(p.args) {
+		return nil
+	}
+	decoder, found := objects.NewDecoder(), map[string]bool{}
+	p.eachSelected(ctx, p.args[place], func(s *kubeSource, selection objects.Selection) []string {
+		_, _ = s.Each(ctx, selection, func(i *objects.Item) error { // offers what it finds in time
+			if o, err := i.Decode(decoder); err == nil {
+				new(shownFields).apply(o)
+				for _, word := range fn(o.Fields) {
+					found[word] = true
+				}
+			}
+			return nil
+		})
+		return nil
+	})
+	return slices.Sorted(maps.Keys(found))
+}
+
+// offerFieldConditions completes PATH=VALUE. It offers the common paths that the objects have.
+func offerFieldConditions(ctx context.Context, p *prompt) []string {
+	const common = "metadata.name metadata.namespace spec.nodeName spec.serviceAccountName spec.type spec.unschedulable " +
+		"status.phase status.podIP type reason involvedObject.kind involvedObject.name source.component"
+	return offerFromObjects(ctx, p, func(f objects.Fields) []string {
+		if condition := p.typed[:strings.LastIndex(p.typed, "=")+1]; condition != "" {
+			return affixed(condition, f.Values(strings.TrimRight(condition, "!=")), "")
+		}
+		return affixed("", slices.DeleteFunc(strings.Fields(common), func(path string) bool { return f.Values(path) == nil }), "=")
+	})
+}
+
+// offerLabels completes the name of a label.
+func offerLabels(ctx context.Context, p *prompt) []string {
+	return offerFromObjects(ctx, p, func(f objects.Fields) (names []string) {
+		labels, _ := f.Get("metadata", "labels").(objects.Fields)
+		for _, label := range labels {
+			names = append(names, label.Name)
+		}
+		return names
+	})
+}
+
+// offerLabelConditions completes LABEL=VALUE.
+func offerLabelConditions(ctx context.Context, p *prompt) []string {
+	condition := p.typed[:strings.LastIndex(p.typed, "=")+1]
+	if condition == "" {
+		return affixed("", offerLabels(ctx, p), "=")
+	}
+	return offerFromObjects(ctx, p, func(f objects.Fields) []string {
+		return affixed(condition, f.Values("metadata.labels."+strings.TrimRight(condition, "!=")), "")
+	})
 }
 
 // names returns the names of the selected objects that it finds in time.

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,9 @@ and prints the objects as the API server would. Reads FILE, or standard input:
 "etcdkit get KEY --raw | etcdkit kube decode".
 Fields that etcdkit does not know are shown by their number.
 
+--encryption-config decrypts values. A single encrypted value is taken for a Secret.
+Other resources, and the providers aesgcm and KMS, also need its --etcd-key.
+
 The values in Secrets are replaced by their size, such as "<13 bytes>", and so are
 all their annotations, which may have a copy of them.
 
@@ -33,26 +37,40 @@ Kubernetes object. The others are printed.`
 // maxDecodeInput bounds the input of kube decode.
 const maxDecodeInput = 1 << 30
 
+type kubeDecodeOptions struct {
+	shownFields
+	config, etcdKey string
+}
+
 func newKubeDecodeCmd(a *app.App) *cobra.Command {
-	var shown shownFields
+	var o kubeDecodeOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFile),
+		Annotations: app.ChangesNothing().Takes(app.ArgFile).FlagTakes("etcd-key", app.ArgKey),
 		Use:         "decode [FILE]", Short: "Decode values that were read from etcd", Long: kubeDecodeHelp,
 		Example: "  etcdkit kube decode pod.bin\n  etcdkit kube decode response.json -o json",
 		Args:    app.Named(cobra.MaximumNArgs(1)),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			if err := shown.confirm(a); err != nil {
-				return err
-			}
-			name, input, err := readDecodeInput(a, args)
-			if err != nil {
-				return err
-			}
-			return decodeValues(ctx, a, storedValues(name, input), shown)
-		}),
+		RunE:    a.Run(func(ctx context.Context, args []string) error { return o.run(ctx, a, args) }),
 	}
-	shown.bind(cmd)
+	o.bind(cmd)
+	bindEncryptionConfig(cmd, &o.config)
+	cmd.Flags().StringVar(&o.etcdKey, "etcd-key", "", "etcd key of a single value, such as /registry/secrets/shop/tls, to decrypt it")
 	return app.Formats(cmd, output.Simple, output.YAML, output.JSON)
+}
+
+func (o *kubeDecodeOptions) run(ctx context.Context, a *app.App, args []string) (err error) {
+	if err := o.confirm(a); err != nil {
+		return err
+	}
+	opener, closeOpener, err := openerOf(ctx, a, o.config, "")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeOpener()) }()
+	name, input, err := readDecodeInput(a, args)
+	if err != nil {
+		return err
+	}
+	return o.decodeValues(ctx, a, storedValues(cmp.Or(o.etcdKey, name), input), opener)
 }
 
 func readDecodeInput(a *app.App, args []string) (name string, input []byte, err error) {
@@ -87,61 +105,66 @@ func storedValues(name string, input []byte) []storedValue {
 
 // decodeValues prints the objects. A value that cannot be decoded is a warning, and
 // an error at the end.
-func decodeValues(ctx context.Context, a *app.App, values []storedValue, shown shownFields) error {
-	decode := objects.NewDecoder().Decode
-	if !shown.secrets {
-		decode = decoderWithKeys(ctx, values)
-	}
+func (o *kubeDecodeOptions) decodeValues(ctx context.Context, a *app.App, values []storedValue, opener objects.Opener) error {
+	decode := o.decoder(ctx, values, opener)
 	var decoded []any
 	encrypted := false
 	for _, v := range values {
-		o, err := decode(string(v.Key), v.Value)
+		object, err := decode(string(v.Key), v.Value)
 		if err != nil { // etcdctl prints a line break after a value
 			if line, ok := bytes.CutSuffix(v.Value, []byte("\n")); ok {
 				if again, err2 := decode(string(v.Key), line); err2 == nil {
-					o, err = again, nil
+					object, err = again, nil
 				}
 			}
 		}
-		encrypted = encrypted || isEncrypted(err)
+		encrypted = encrypted || err != nil && kube.Classify(v.Value).Format == kube.Encrypted
 		if err != nil && len(values) == 1 {
-			return cli.CannotTell(adviseGet(err, encrypted))
+			return cli.CannotTell(o.advise(err, encrypted))
 		}
 		if err != nil {
 			a.Warn("%v", err)
 			continue
 		}
-		shown.apply(o)
-		decoded = append(decoded, o.Fields)
+		o.apply(object)
+		decoded = append(decoded, object.Fields)
 	}
 	var err error
 	if failed := len(values) - len(decoded); failed > 0 {
-		err = cli.CannotTell(adviseGet(fmt.Errorf("%d of %s could not be decoded", failed, output.Count(len(values), "value")), encrypted))
+		err = cli.CannotTell(o.advise(fmt.Errorf("%d of %s could not be decoded", failed, output.Count(len(values), "value")), encrypted))
 	}
 	return errors.Join(a.Print(objectsView(decoded)), err)
 }
 
-// adviseGet adds a hint to an error about encrypted values: this command has only their bytes.
-func adviseGet(err error, encrypted bool) error {
-	if !encrypted {
-		return err
+// advise adds a hint to an error about encrypted values.
+func (o *kubeDecodeOptions) advise(err error, encrypted bool) error {
+	if encrypted && o.config != "" {
+		return hint.With(err, "use the configuration with which the API server wrote the object; for a single value, also name its key with --etcd-key")
 	}
-	return hint.With(err, "to decrypt an object, read it from etcd:\n  etcdkit kube get KEY -o yaml --encryption-config FILE")
+	return adviseEncrypted(err, encrypted, "")
 }
 
-// decoderWithKeys returns a function that decodes a value. It refuses an object that does not
+// decoder returns a function that decodes a value. Unless secrets are shown, it refuses an object that does not
 // belong to its key, because nothing says what is secret in it.
-func decoderWithKeys(ctx context.Context, values []storedValue) func(key string, value []byte) (*objects.Object, error) {
+func (o *kubeDecodeOptions) decoder(ctx context.Context, values []storedValue, opener objects.Opener) func(key string, value []byte) (*objects.Object, error) {
 	d, found := objects.NewDecoder(), new(kube.Finder)
 	for _, v := range values {
 		found.Add(v.Key, v.Value)
 	}
-	r := &objects.Reader{Prefixes: append(found.Prefixes(), kube.UsualPrefixes()...)}
+	r := &objects.Reader{Prefixes: append(found.Prefixes(), kube.UsualPrefixes()...), Opener: opener}
 	return func(key string, value []byte) (*objects.Object, error) {
-		if item, ok := r.Item(ctx, &keyspace.Record{Key: []byte(key), Value: value}); ok {
-			return item.Decode(d)
+		record := &keyspace.Record{Key: []byte(key), Value: value}
+		item, ok := r.Item(ctx, record)
+		if !ok {
+			item, ok = r.Secret(ctx, record)
 		}
-		return d.Decode(key, value)
+		switch {
+		case !ok:
+			return d.Decode(key, value)
+		case o.secrets && item.Err == nil:
+			return d.Decode(key, item.Value)
+		}
+		return item.Decode(d)
 	}
 }
 

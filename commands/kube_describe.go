@@ -5,22 +5,27 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-const kubeDescribeHelp = `Shows the fields of objects as a tree, how etcd stores them, and their Events,
-oldest first. The arguments are those of kube get, which also prints YAML and
-JSON. The values in Secrets, and their annotations, are replaced by their size.
+const kubeDescribeHelp = `Shows objects in detail: their settings, state and conditions, how etcd stores
+them, and their Events, oldest first. Also lists related objects, such as the Pods
+of a Node, the ReplicaSets of a Deployment and the endpoints of a Service.
+
+The arguments are those of kube get. If no object has the NAME, all objects whose
+names begin with it are shown. Common defaults are omitted; "kube get -o yaml"
+shows every field. The values in Secrets, and their annotations, are replaced by
+their size.
 
 Exit codes: 0 shown; 1 failed, or an object or its namespace does not exist; 2
 wrong usage, or the revision is not available; 3 the SOURCE is damaged; 4 a
@@ -37,159 +42,66 @@ func newKubeDescribeCmd(a *app.App) *cobra.Command {
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return o.run(ctx, a, args) }),
 	}
 	o.bindSelection(cmd)
-	return app.Formats(cmd, output.Simple)
+	return app.Formats(cmd, output.Simple, output.Wide)
 }
 
 // descriptions prints each object as a tree.
 type descriptions struct {
+	*describe.Describer
 	a       *app.App
-	decoder *objects.Decoder
 	names   resourceNames
-	now     time.Time
 	skip    func(error)
-	events  map[eventSubject][]describedEvent
-	unread  int // Events
 	written bool
 }
 
-// eventSubject is the object that an Event is about.
-type eventSubject struct{ prefix, kind, namespace, name string }
-
-type describedEvent struct {
-	uid            string // of the subject
-	seen           time.Time
-	revision       int64
-	tone           output.Tone
-	title, message string
-}
-
-// newDescriptions reads the Events that may be about the selected objects.
+// newDescriptions reads what is related to the selected objects. It changes a selection whose name does
+// not exist to all names with this beginning.
 func newDescriptions(ctx context.Context, a *app.App, s *kubeSource, selections []objects.Selection, skip func(error)) (objectsWriter, error) {
-	d := &descriptions{
-		a: a, decoder: objects.NewDecoder(), names: namesOf(selections), now: s.Taken, skip: skip,
-		events: map[eventSubject][]describedEvent{},
-	}
-	events := objects.Selection{Namespace: selections[0].Namespace}
-	events.Resource.Resource, _ = kube.BuiltIn(kube.GroupResource{Resource: "events"})
-	for _, sel := range selections {
-		if !sel.Resource.Namespaced || sel.Namespace != events.Namespace {
-			events.Namespace = ""
+	for n, selection := range selections {
+		if selection.Name == "" {
+			continue
 		}
+		exists, err := s.Exists(ctx, selection)
+		if err != nil {
+			return nil, err
+		}
+		selections[n].Partial = !exists
 	}
-	_, err := s.Each(ctx, events, func(i *objects.Item) error {
-		d.addEvent(i, selections)
-		return nil
-	})
-	return d, err
-}
-
-// addEvent keeps an Event if the name of its subject is selected.
-func (d *descriptions) addEvent(i *objects.Item, selections []objects.Selection) {
-	o, err := i.Decode(d.decoder)
-	if err != nil {
-		d.unread++
-		return
-	}
-	o.Mask()
-	at := func(path string) string {
-		text, _ := o.Fields.Get(strings.Split(path, ".")...).(string)
-		return text
-	}
-	subject := eventSubject{i.Prefix, at("involvedObject.kind"), at("involvedObject.namespace"), at("involvedObject.name")}
-	if !slices.ContainsFunc(selections, func(s objects.Selection) bool { return s.Name == "" || s.Name == subject.name }) {
-		return
-	}
-	age := "-"
-	seen, err := time.Parse(time.RFC3339, cmp.Or(at("series.lastObservedTime"), at("lastTimestamp"), at("eventTime"), at("metadata.creationTimestamp")))
-	if err == nil {
-		age = output.Age(d.now.Sub(seen)) + " ago"
-	}
-	if count := cmp.Or(scalarText(o.Fields.Get("series", "count")), scalarText(o.Fields.Get("count"))); count != "" && count != "1" {
-		age += " (x" + count + ")"
-	}
-	title := fmt.Sprintf("%-7s  %s  %s", at("type"), at("reason"), age)
-	if from := cmp.Or(at("source.component"), at("reportingComponent")); from != "" {
-		title += ", from " + from
-	}
-	d.events[subject] = append(d.events[subject], describedEvent{at("involvedObject.uid"), seen, i.ModRevision, output.ToneOf(at("type")), title, at("message")})
+	d := &descriptions{Describer: describe.New(s.Taken), a: a, names: namesOf(selections), skip: skip}
+	return d, d.ReadRelated(ctx, s.Reader, selections)
 }
 
 func (d *descriptions) Add(i *objects.Item) error {
-	o, err := i.Decode(d.decoder)
+	fields, err := d.Describe(i, d.names.resource(i))
 	if err != nil {
-		d.skip(err)
-		return nil
+		defer d.skip(err)
 	}
-	meta := o.Meta()
-	o.HideManagedFields()
-	o.Mask()
 	return d.a.Print(output.Result{Simple: func(w io.Writer) {
 		if d.written {
-			fmt.Fprintln(w)
+			fmt.Fprint(w, "\n\n")
 		}
 		d.written = true
-		output.Lead(w, 2, output.Strong, d.names.typeAndName(i), "")
-		writeTree(w, "  ", d.summary(i, meta))
-		writeContainers(w, o)
-		output.Heading(w, "\nFields")
-		writeTree(w, "  ", o.Fields)
-		output.Heading(w, "\nIn etcd")
-		writeTree(w, "  ", storedFields(i, meta))
-		output.Heading(w, "\nEvents")
-		writeObjectEvents(w, d.events[eventSubject{i.Prefix, o.Kind, meta.Namespace, meta.Name}], meta)
+		writeTree(w, "", fields)
 	}})
 }
 
 func (d *descriptions) End() error {
-	if d.unread > 0 && d.written {
-		d.a.Warn("%s could not be read. To see why, run:%s", output.Count(d.unread, "Event"), hint.Command("etcdkit", "kube", "get", "events", "-A"))
+	if !d.written {
+		return nil
+	}
+	for _, resource := range slices.Sorted(maps.Keys(d.Unread)) {
+		d.a.Warn("related %s may be missing: %s could not be read. To see why, run:%s",
+			resource, output.Count(d.Unread[resource], "value"), hint.Command("etcdkit", "kube", "get", resource, "-A"))
 	}
 	return nil
 }
 
-// writeObjectEvents writes the Events of an object, except those of an earlier object with its name.
-func writeObjectEvents(w io.Writer, events []describedEvent, meta *objects.Meta) {
-	// The kubelet identifies a Node by its name, and a static Pod by a hash.
-	uids := []string{"", meta.UID, meta.Name, meta.Annotations["kubernetes.io/config.mirror"]}
-	slices.SortFunc(events, func(a, b describedEvent) int {
-		return cmp.Or(a.seen.Compare(b.seen), cmp.Compare(a.revision, b.revision))
-	})
-	const margin = "           "
-	found := false
-	for _, e := range events {
-		if slices.Contains(uids, e.uid) {
-			found = true
-			output.Lead(w, len(margin), e.tone, "  "+e.title, "")
-			writeBranch(w, margin, e.message)
-		}
-	}
-	if !found {
-		fmt.Fprintln(w, "  no Events found")
-	}
-}
-
-// storedFields returns what etcd knows of an object.
-func storedFields(i *objects.Item, meta *objects.Meta) objects.Fields {
-	fields := objects.Fields{
-		{Name: "key", Value: strings.TrimSuffix(string(i.Record.Key), i.Name) + i.ShownName()},
-		{Name: "size", Value: output.Bytes(int64(i.Stored))},
-		{Name: "created", Value: fmt.Sprint("revision ", i.CreateRevision)},
-		{Name: "changed", Value: fmt.Sprint("revision ", i.ModRevision)},
-		{Name: "writes", Value: i.Version},
-		{Name: "last writer", Value: cmp.Or(meta.LastWriter(), "-")},
-	}
-	if i.Lease != 0 {
-		fields = append(fields, objects.Field{Name: "lease", Value: fmt.Sprintf("%016x", i.Lease)})
-	}
-	return fields
-}
-
 // writeTree writes fields with aligned values. lead begins the first line, and the others are indented as far.
 func writeTree(w io.Writer, lead string, fields objects.Fields) {
-	const longestAligned = 30
+	const longestAligned = 26
 	width, margin := 0, strings.Repeat(" ", len(lead))
 	for _, f := range fields {
-		if scalarText(f.Value) != "" && len(f.Name) <= longestAligned {
+		if linesBeside(f.Value) != nil && len(f.Name) <= longestAligned {
 			width = max(width, len(f.Name)+len(":"))
 		}
 	}
@@ -197,14 +109,61 @@ func writeTree(w io.Writer, lead string, fields objects.Fields) {
 		if f.Value == nil {
 			continue
 		}
-		if text := scalarText(f.Value); text != "" && !strings.Contains(text, "\n") {
-			output.Lead(w, len(lead)+width+2, output.Advised, fmt.Sprintf("%s%-*s", lead, width, f.Name+":"), "  "+text)
-		} else {
-			output.Lead(w, len(lead), output.Advised, lead+f.Name+":", "")
+		title, lines := lead+f.Name+":", linesBeside(f.Value)
+		for _, line := range lines {
+			output.Labeled(w, fmt.Sprintf("%-*s  ", len(lead)+width, title), valueTone(f.Name, line), line)
+			title = strings.Repeat(" ", len(title))
+		}
+		if lines == nil {
+			output.Lead(w, len(lead), output.Advised, title, "")
 			writeBranch(w, margin+"  ", f.Value)
 		}
 		lead = margin
 	}
+}
+
+// valueTone returns the tone of a value. Only states have one.
+func valueTone(title, value string) output.Tone {
+	switch strings.TrimSpace(title) {
+	case "Status", "State", "Reason", "Ready":
+		return output.ToneOf(value)
+	}
+	return output.Neutral
+}
+
+// linesBeside returns the lines of a value that stands beside its title, or nil if it stands below.
+func linesBeside(value any) []string {
+	if lines, ok := value.(describe.Lines); ok {
+		return strings.Split(strings.TrimSuffix(strings.Join(lines, "\n"), "\n"), "\n")
+	}
+	if text := scalarText(value); text != "" && !strings.Contains(text, "\n") {
+		return []string{text}
+	}
+	return nil
+}
+
+// writeDescribedTable writes an indented table, without the empty columns at its end.
+func writeDescribedTable(w io.Writer, margin string, t describe.Table) {
+	used := 1
+	for _, row := range t.Rows {
+		for n, cell := range row {
+			if cell != "" {
+				used = max(used, n+1)
+			}
+		}
+	}
+	rows := output.NewRows(w, append([]string{margin + t.Header[0]}, t.Header[1:used]...)...)
+	rows.Optional, rows.MayTighten = t.Optional, true
+	for _, row := range t.Rows {
+		cells := make([]string, used)
+		for n := range cells {
+			cells[n] = cmp.Or(strings.Join(strings.Fields(row[n]), " "), "-")
+		}
+		cells[0] = margin + cells[0]
+		_ = rows.Add(cells) // w keeps its first error
+	}
+	_ = rows.Flush()
+	writeRowsFooter(w, margin, rows)
 }
 
 // writeBranch writes a value on lines of its own.
@@ -215,6 +174,8 @@ func writeBranch(w io.Writer, lead string, value any) {
 		lead = margin
 	}
 	switch v := value.(type) {
+	case describe.Table:
+		writeDescribedTable(w, margin, v)
 	case objects.Fields:
 		writeTree(w, lead, v)
 	case []any:
@@ -228,7 +189,7 @@ func writeBranch(w io.Writer, lead string, value any) {
 // scalarText returns a value as text, or "" if it contains further values.
 func scalarText(value any) string {
 	switch v := value.(type) {
-	case nil:
+	case nil, describe.Table:
 	case objects.Fields:
 		if len(v) == 0 {
 			return "{}"

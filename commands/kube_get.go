@@ -24,7 +24,8 @@ between them, or all. An etcd key selects the object that it stores.
 The table has the columns of kubectl, and the size of the stored value, the revision of
 its last change, and the field manager that wrote last. A narrow terminal shows fewer
 columns, and -o wide shows all. In a backup, AGE is the age at its time.
---sort-by sorts by a column, such as size, or by a JSONPath.
+--sort-by sorts by a column, such as size, or by a JSONPath. A table of Events
+is sorted by time, oldest first.
 
 The values in Secrets, and their annotations, are replaced by their size. YAML and JSON
 omit metadata.managedFields unless you use --show-managed-fields.
@@ -45,6 +46,9 @@ type kubeGetOptions struct {
 	sortBy        string
 	noHeaders     bool
 	showLabels    bool
+	labelColumns  []string
+	showKind      bool
+	ignoreMissing bool
 	describe      bool
 	shownFields
 
@@ -71,6 +75,9 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&o.sortBy, "sort-by", "", "sort by a column, such as size or age, or by a JSONPath, such as .metadata.creationTimestamp")
 	fs.BoolVar(&o.noHeaders, "no-headers", false, "omit the titles of the columns")
 	fs.BoolVar(&o.showLabels, "show-labels", false, "show the labels in the last column")
+	fs.StringSliceVarP(&o.labelColumns, "label-columns", "L", nil, "add a column for each of these labels, such as app,tier")
+	fs.BoolVar(&o.showKind, "show-kind", false, "show the kind before each name, such as pod/web")
+	fs.BoolVar(&o.ignoreMissing, "ignore-not-found", false, "exit with 0 and without a message if an object does not exist")
 	config.Filled(fs, "sort-by")
 	o.shownFields.bind(cmd)
 	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
@@ -121,6 +128,8 @@ func (o *kubeGetOptions) parse(a *app.App, args []string) (err error) {
 		return errors.New("--show-secrets requires -o yaml or -o json")
 	case o.managed && (isTable || a.Format == nameFormat):
 		return errors.New("--show-managed-fields requires -o yaml or -o json")
+	case len(o.labelColumns) > 0 && !isTable:
+		return errors.New("--label-columns adds columns to a table, and cannot be used with -o " + string(a.Format))
 	case o.showLabels && !isTable:
 		return errors.New("--show-labels adds a column to a table, and cannot be used with -o " + string(a.Format))
 	}
@@ -171,6 +180,9 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 		}
 	}
 	found, err := s.Get(ctx, objects.Query{Selections: selections, Labels: o.labels, Fields: o.fields}, view.Add, skip)
+	if o.ignoreMissing && errors.Is(err, objects.ErrNotFound) {
+		err = nil
+	}
 	if err == nil || errors.Is(err, objects.ErrNotFound) {
 		err = errors.Join(err, view.End())
 	}
@@ -183,12 +195,35 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 	case skipped > 0:
 		err := fmt.Errorf("%s could not be read", output.Count(skipped, "value"))
 		return cli.CannotTell(adviseEncrypted(err, encrypted, o.config))
-	case found == 0 && selections[0].Resource.Namespaced && o.namespace != "":
-		a.Note("no objects found in namespace %s; -A shows all namespaces", strings.Join(o.namespaces, " or "))
-	case found == 0:
-		a.Note("no objects found")
+	case found == 0 && !o.ignoreMissing:
+		a.Note("%s", o.explainEmpty(ctx, s, selections))
 	}
 	return nil
+}
+
+// explainEmpty says whether the selectors or the namespace caused an empty result.
+func (o *kubeGetOptions) explainEmpty(ctx context.Context, s *kubeSource, selections []objects.Selection) string {
+	var place, next string
+	if selections[0].Resource.Namespaced && o.namespace != "" {
+		place, next = " in namespace "+strings.Join(o.namespaces, " or "), "; -A shows all namespaces"
+	}
+	var flags []string
+	if o.selector != "" {
+		flags = append(flags, "-l", o.selector)
+	}
+	if o.fieldSelector != "" {
+		flags = append(flags, "--field-selector") // without its values, which may be guesses of a secret
+	}
+	compared := 0
+	for _, selection := range selections {
+		if flags != nil {
+			compared += len(s.names(ctx, selection))
+		}
+	}
+	if compared == 0 {
+		return "no objects found" + place + next
+	}
+	return fmt.Sprintf("no objects match %s (checked %s%s)", hint.ShellLine(flags...), output.Count(compared, "object"), place)
 }
 
 // isEncrypted reports whether an object could not be read because it is encrypted.

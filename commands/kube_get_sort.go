@@ -10,8 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/columns"
 )
@@ -55,6 +58,14 @@ func (s *sortedObjects) Add(i *objects.Item) error {
 }
 
 func (s *sortedObjects) End() error {
+	if err := s.flush(); err != nil {
+		return err
+	}
+	return s.objectsWriter.End()
+}
+
+// flush passes on the objects that have arrived.
+func (s *sortedObjects) flush() error {
 	slices.SortStableFunc(s.all, func(a, b sortedObject) int {
 		return cmp.Or(cmp.Compare(a.resource, b.resource), cmp.Compare(a.value.number, b.value.number), strings.Compare(a.value.text, b.value.text))
 	})
@@ -63,12 +74,64 @@ func (s *sortedObjects) End() error {
 			return err
 		}
 	}
-	return s.objectsWriter.End()
+	s.all = nil
+	return nil
+}
+
+// maxSortedEvents limits the bytes that are sorted without --sort-by. A flood of Events must not use up the
+// memory of a control plane node.
+const maxSortedEvents = 32 << 20
+
+// eventsByTime sorts Events, oldest first, and passes other objects on at once.
+type eventsByTime struct {
+	sortedObjects
+	a     *app.App
+	bytes int
+}
+
+func newEventsByTime(a *app.App, w objectsWriter) *eventsByTime {
+	return &eventsByTime{a: a, sortedObjects: sortedObjects{objectsWriter: w, value: byLastSeen(), order: map[string]int{}}}
+}
+
+func (e *eventsByTime) Add(i *objects.Item) error {
+	if i.GroupResource() == "events" {
+		if e.bytes += i.Stored; e.bytes <= maxSortedEvents {
+			return e.sortedObjects.Add(i)
+		}
+	}
+	if err := e.flush(); err != nil {
+		return err
+	}
+	return e.objectsWriter.Add(i)
+}
+
+func (e *eventsByTime) End() error {
+	err := e.sortedObjects.End()
+	if e.bytes > maxSortedEvents {
+		e.a.Note("the Events are not sorted by time, because they take %s; to sort them in memory, add --sort-by 'last seen'", output.Bytes(int64(e.bytes)))
+	}
+	return err
+}
+
+// byLastSeen returns the function that sorts Events by their time, and then by their revision.
+func byLastSeen() func(*objects.Item) (sortValue, error) {
+	decoder := objects.NewDecoder()
+	return func(i *objects.Item) (sortValue, error) {
+		o, err := i.Decode(decoder)
+		if err != nil {
+			return sortValue{}, nil // the writer reports it
+		}
+		return sortValue{float64(describe.LastSeen(o.Fields).UnixMicro()), fmt.Sprintf("%020d", i.ModRevision)}, nil
+	}
 }
 
 // newSortedObjects returns a writer that sorts by a path, such as .metadata.creationTimestamp, or by a column.
 func newSortedObjects(w objectsWriter, by string, names resourceNames, now time.Time) (objectsWriter, error) {
 	s := &sortedObjects{objectsWriter: w, order: map[string]int{}}
+	if _, hasEvents := names["events"]; hasEvents && strings.EqualFold(by, "last seen") {
+		s.value = byLastSeen()
+		return s, nil
+	}
 	if !strings.ContainsAny(by, ".{") {
 		s.value = columnSorter{strings.ToLower(by), names, now, map[string]*columns.Table{}}.value
 		return s, nil

@@ -74,7 +74,7 @@ func TestKubeGetOfAFile(t *testing.T) {
 		"an unknown format":         {"ns -o jsn", 2, "", "did you mean json?"},
 		"labels in YAML":            {"ns -o yaml --show-labels", 2, "", "--show-labels adds a column"},
 		"a field":                   {"ns -o name --field-selector metadata.name=team-a,status.phase!=x", 0, "namespace/team-a\n", ""},
-		"a field without a match":   {"ns --field-selector status.phase==x", 0, "", "no objects found"},
+		"a field without a match":   {"ns --field-selector status.phase==x", 0, "", "no objects match"},
 		"a field without a value":   {"ns --field-selector status", 2, "", "invalid field selector"},
 		"a key":                     {"/registry/namespaces/default", 0, "\n- namespace/default Active ", ""},
 		"a missing object":          {"ns default nope", 1, "\ndefault ", `namespace "nope" not found`},

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,7 +44,10 @@ func newObjectsWriter(a *app.App, s *kubeSource, selections []objects.Selection,
 		view = l
 	default:
 		t := newObjectTable(a, s, selections, names, skip)
-		t.noHeaders, t.withLabels = o.noHeaders, o.showLabels
+		t.noHeaders, t.withLabels, t.labelColumns, t.withType = o.noHeaders, o.showLabels, o.labelColumns, t.withType || o.showKind
+		if _, hasEvents := names["events"]; hasEvents && o.sortBy == "" {
+			return newEventsByTime(a, t), nil
+		}
 		view = t
 	}
 	if o.sortBy == "" {
@@ -111,6 +115,7 @@ type objectTable struct {
 
 	withPrefix, withNamespace, withType bool
 	withLabels, noHeaders               bool
+	labelColumns                        []string
 	canOpen                             bool // encrypted values should be readable
 
 	resource string // of the current table
@@ -161,6 +166,9 @@ func (t *objectTable) begin(r objects.Resource) error {
 		t.stored--
 	}
 	header = slices.Insert(header, t.stored, storedColumns()...)
+	for _, label := range t.labelColumns { // capitals keep a label such as size apart from the optional column
+		header = append(header, strings.ToUpper(path.Base(label)))
+	}
 	if t.withLabels {
 		header = append(header, "labels")
 	}
@@ -194,10 +202,22 @@ func (t *objectTable) Add(i *objects.Item) error {
 	}
 	row = append(row, cells...)
 	row = slices.Insert(row, t.stored, output.Bytes(int64(i.Stored)), strconv.FormatInt(i.ModRevision, 10), cmp.Or(writer, "-"))
+	for _, label := range t.labelColumns {
+		row = append(row, labelOf(i, label))
+	}
 	if t.withLabels {
 		row = append(row, labelsOf(i))
 	}
 	return t.rows.Add(row)
+}
+
+// labelOf returns the value of one label of an object.
+func labelOf(i *objects.Item, label string) string {
+	meta, err := i.Meta()
+	if err != nil {
+		return "-" // an encrypted object
+	}
+	return meta.Labels[label]
 }
 
 // labelsOf returns the labels of an object as kubectl prints them.
@@ -249,11 +269,16 @@ func (t *objectTable) End() error {
 		return nil
 	}
 	err := t.rows.Flush()
-	if len(t.rows.Omitted) > 0 && !t.noHeaders {
-		output.Remark(t.out, "-o wide also shows: "+strings.Join(t.rows.Omitted, ", "))
-	}
-	if t.rows.Shortened {
-		output.Remark(t.out, "-o wide shows the shortened cells in full")
-	}
+	writeRowsFooter(t.out, "", t.rows)
 	return err
+}
+
+// writeRowsFooter says what a table had no room for.
+func writeRowsFooter(w io.Writer, margin string, rows *output.Rows) {
+	if len(rows.Omitted) > 0 && !rows.NoHeader {
+		output.Remark(w, margin+"-o wide also shows: "+strings.Join(rows.Omitted, ", "))
+	}
+	if rows.Shortened {
+		output.Remark(w, margin+"-o wide shows the shortened cells in full")
+	}
 }

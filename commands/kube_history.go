@@ -50,7 +50,7 @@ type kubeHistoryOptions struct {
 func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	var o kubeHistoryOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore),
+		Annotations: app.ChangesNothing().Takes(app.ArgOneObject, app.ArgMore),
 		Use:         "history RESOURCE NAME | RESOURCE/NAME | KEY", Short: "Show what changed in an object, when, and by whom", Long: kubeHistoryHelp,
 		Example: "  etcdkit kube history deployment web -n payments\n  etcdkit kube history configmap/app --from @main --diff",
 		Args:    app.Named(cobra.RangeArgs(1, 2)),
@@ -112,6 +112,9 @@ type historyReader struct {
 	target  objects.Target
 	history objects.History
 	unread  int // number of sources that could not be read
+
+	early    []*repository.Backup // backups without Kubernetes or without the resource
+	earlyErr error                // of the first of them
 
 	elsewhere string // the other namespaces in which an object of this name exists
 	hasLog    bool   // the source is a repository with a log of changes

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -38,6 +40,9 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	newest := r.readBackup(ctx, place, backups[last]) // it decides what the resource is
 	if last > 0 && ctx.Err() == nil {
 		r.readBetween(ctx, place, backups, r.readBackup(ctx, place, backups[0]), newest)
+	}
+	if err := r.readEarly(ctx, place, len(found.Windows) > 0); err != nil {
+		return err
 	}
 	if r.unread == len(backups) || r.history.Selection.Name == "" {
 		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", place.Repository))
@@ -89,9 +94,36 @@ func (r *historyReader) readBetween(ctx context.Context, place repository.Place,
 // counted, and the others are shown.
 func (r *historyReader) readBackup(ctx context.Context, place repository.Place, b *repository.Backup) (last int64) {
 	last, err := r.read(ctx, place.Source(b))
+	if errors.Is(err, errNotKubernetes) || errors.Is(err, objects.ErrUnknownResource) {
+		if r.early = append(r.early, b); r.earlyErr == nil {
+			r.earlyErr = err
+		}
+		return 0
+	}
 	if err != nil && ctx.Err() == nil {
 		r.app.Warn("%v", err)
 		r.unread++
 	}
 	return last
+}
+
+// readEarly reads the backups again that did not know the resource. If no other backup knew it, the end of the
+// log may: an archive can be older than Kubernetes, or than a custom resource.
+func (r *historyReader) readEarly(ctx context.Context, place repository.Place, hasLog bool) error {
+	if len(r.early) > 0 && r.history.Selection.Name == "" {
+		if !hasLog {
+			return r.earlyErr
+		}
+		err := r.with(ctx, r.app, strings.TrimSuffix(r.from, "/")+"/@end", func(s *kubeSource) error {
+			r.prefixes = s.Prefixes
+			return r.choose(ctx, s)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for _, b := range r.early {
+		r.readBackup(ctx, place, b)
+	}
+	return nil
 }

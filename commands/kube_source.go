@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -179,6 +180,7 @@ func (s *kubeSource) elsewhere(ctx context.Context, missing objects.Selection) s
 		found = append(found, i.Namespace)
 		return nil
 	})
+	found = slices.Compact(found)
 	const most = 5
 	switch n := len(found); {
 	case n == 0:

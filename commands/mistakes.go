@@ -58,6 +58,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if habit := commandOfOthers(cmd.CommandPath(), args[0]); habit != "" {
 		return hint.With(err, "use:\n  %s", habit)
 	}
+	if habit := kubectlCommandHint(args[0]); habit != "" && app.IsLikeKubectl(cmd) {
+		return hint.With(err, "%s", habit)
+	}
 	var names []string
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
@@ -132,8 +135,8 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() && len(args) > 0 {
 		return onlySubcommands(cmd, args)
 	}
-	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetFlag().Name == "write-out" && strings.HasPrefix(pathOf(cmd), "kube ") {
-		return hint.With(err, "-w sets the output format, for example: -w json. To see which objects are written:\n  etcdkit kube writers --watch")
+	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetFlag().Name == "write-out" && app.IsLikeKubectl(cmd) {
+		return hint.With(err, app.WatchHint)
 	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
@@ -144,6 +147,9 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", hint.Command("etcdkit", "kube", "get", resourceIn(args), "-A"))
 	}
 	if habit := flagOfOthers(pathOf(cmd) + " --" + name); habit != "" {
+		return hint.With(err, "%s", habit)
+	}
+	if habit := kubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
 	switch cmp.Or(unknown.GetSpecifiedShortnames(), name) {

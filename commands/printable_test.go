@@ -54,6 +54,8 @@ func commandsThatShowText(dir, repo, file string) [][]string {
 		{"kube", "get", "widgets", "-A"},
 		{"kube", "get", "widgets,namespaces,customresourcedefinitions", "-A", "--from", file},
 		{"kube", "history", "widgets", hostileText, "-n", hostileText},
+		{"kube", "describe", "widgets", "-A"},
+		{"kube", "api-resources"},
 		{"kube", "du", "--by", "object"},
 		{"kube", "du", "--by", "manager", "--from", file},
 		{"kube", "writers", "--for", "1ms"},

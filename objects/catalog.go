@@ -33,6 +33,8 @@ type Resource struct {
 	Converted bool
 	// Columns are the additional columns of a custom resource in tables.
 	Columns []Column
+	// Objects is the number of stored objects. Only [Reader.Present] and [Reader.Resources] set it.
+	Objects int
 }
 
 // Column is a column that a CustomResourceDefinition adds to tables.

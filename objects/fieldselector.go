@@ -37,7 +37,7 @@ func (s FieldSelector) Matches(f Fields) bool {
 	all := true
 	for i := range s {
 		c := &s[i]
-		values := valuesAt(f, c.path+".")
+		values := f.Values(c.path)
 		c.tried, c.found = true, c.found || len(values) > 0
 		if len(values) == 0 { // Kubernetes omits empty values
 			values = []string{"", "false", "0"}
@@ -56,6 +56,9 @@ func (s FieldSelector) Missing() (paths []string) {
 	}
 	return paths
 }
+
+// Values returns the values at a path of a [FieldSelector], as text.
+func (f Fields) Values(path string) []string { return valuesAt(f, path+".") }
 
 // valuesAt returns the values at a path in which a dot follows each name. Names may contain dots,
 // as those of labels do. The path continues in each element of a list.

@@ -28,11 +28,12 @@ func (e *UnknownResourceError) Unwrap() error { return ErrUnknownResource }
 // Present returns the resources that have objects, in the order of their names. It
 // reads all keys.
 func (r *Reader) Present(ctx context.Context) ([]Resource, error) {
-	namespaced := make(map[kube.GroupResource]bool)
+	namespaced, counts := make(map[kube.GroupResource]bool), make(map[string]int)
 	for _, prefix := range r.Prefixes {
 		keys := keyspace.Range{Prefix: prefix + "/", Revision: r.Revision, KeysOnly: true}
 		_, err := r.Keys.Each(ctx, keys, func(rec *keyspace.Record) error {
-			if item, ok := r.Item(ctx, rec); ok {
+			if item, ok := r.Item(ctx, rec); ok && item.Prefix == prefix { // one prefix may be below another
+				counts[item.GroupResource()]++
 				gr := kube.GroupResource{Group: item.Group, Resource: item.Resource}
 				namespaced[gr] = namespaced[gr] || item.Namespace != ""
 			}
@@ -49,10 +50,33 @@ func (r *Reader) Present(ctx context.Context) ([]Resource, error) {
 		if known, ok := kube.BuiltIn(gr); ok {
 			found = Resource{Resource: known}
 		}
+		found.Objects = counts[gr.String()]
 		all = append(all, found)
 	}
 	slices.SortFunc(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
 	return all, nil
+}
+
+// Resources returns the known resources and those that have objects, sorted by group and name. It reads all
+// keys. A definition of a custom resource that cannot be read is passed to skipped.
+func (r *Reader) Resources(ctx context.Context, skipped func(error)) ([]Resource, error) {
+	catalog, err := NewCatalog(ctx, r.Keys, r.Prefixes, r.Revision, skipped)
+	if err != nil {
+		return nil, err
+	}
+	present, err := r.Present(ctx)
+	all := catalog.resources
+	for _, p := range present {
+		if i := slices.IndexFunc(all, func(known Resource) bool { return known.GroupResource == p.GroupResource }); i >= 0 {
+			all[i].Objects = p.Objects
+		} else if p.Group != "" { // the others are bookkeeping, such as masterleases
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, func(a, b Resource) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
+	})
+	return all, err
 }
 
 // FindResource finds a resource by a name that [Catalog.Find] accepts. It also finds those

@@ -189,6 +189,7 @@ func (r *Reader) Exists(ctx context.Context, s Selection) (exists bool, err erro
 // last one at which it was whole: after that, its deletion began. Until a namespace is
 // deleted, that of its objects has ended. whole is 0 if this revision is not available.
 func (r *Reader) LastWhole(ctx context.Context, s Selection) (deleted, whole int64, err error) {
+	s.Partial = false
 	for _, keys := range s.ranges(r.Prefixes, r.Revision) {
 		began := int64(0) // revision at which the present deletion began
 		compacted, err := r.Keys.History(ctx, keys, func(rec *keyspace.Record) error {

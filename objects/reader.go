@@ -3,6 +3,7 @@ package objects
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -27,6 +28,9 @@ type Item struct {
 	*keyspace.Record
 	Stored int   // size of the value as stored, in bytes
 	Err    error // why the value cannot be read: an *EncryptedError, or an error of the Opener
+
+	// Encrypted says how the stored value is encrypted, even if it was decrypted. It is nil for clear text.
+	Encrypted *EncryptedError
 }
 
 // Selection selects objects of a resource, or one object by its key.
@@ -34,13 +38,19 @@ type Selection struct {
 	Resource  Resource
 	Namespace string // "" selects all
 	Name      string // "" selects all
+	Partial   bool   // Name is only the beginning of the names
 	Key       string // the etcd key of the only object; the other fields do not matter then
 	KeysOnly  bool   // values are not needed; they may be missing
 }
 
 // One reports whether at most one object below each etcd prefix can be selected.
 func (s Selection) One() bool {
-	return s.Key != "" || s.Name != "" && (s.Namespace != "" || !s.Resource.Namespaced)
+	return s.Key != "" || s.Name != "" && !s.Partial && (s.Namespace != "" || !s.Resource.Namespaced)
+}
+
+// HasName reports whether objects with this name can be selected.
+func (s Selection) HasName(name string) bool {
+	return s.Name == "" || s.Name == name || s.Partial && strings.HasPrefix(name, s.Name)
 }
 
 // ranges returns the ranges of keys that may have selected objects.
@@ -65,7 +75,10 @@ func (s Selection) ranges(prefixes []string, revision int64) (all []keyspace.Ran
 
 // selects reports whether an item in one of the ranges is selected.
 func (s Selection) selects(i *Item) bool {
-	return s.Key != "" || i.GroupResource() == s.Resource.GroupResource.String() && (s.Name == "" || i.Name == s.Name)
+	if s.Partial && i.ShownName() != i.Name { // a secret name could be guessed letter by letter
+		return false
+	}
+	return s.Key != "" || i.GroupResource() == s.Resource.GroupResource.String() && s.HasName(i.Name)
 }
 
 // Each calls fn for every selected object, in the order of the keys. It returns the
@@ -106,15 +119,28 @@ func (r *Reader) Item(ctx context.Context, rec *keyspace.Record) (_ *Item, ok bo
 	return item, true
 }
 
+// Secret returns a record whose etcd key is unknown as a Secret, with its value decrypted.
+// ok is false if the value is not encrypted.
+func (r *Reader) Secret(ctx context.Context, rec *keyspace.Record) (_ *Item, ok bool) {
+	storage := kube.Classify(rec.Value)
+	if storage.Format != kube.Encrypted {
+		return nil, false
+	}
+	item := &Item{Key: kube.Key{Resource: "secrets"}, Record: rec, Stored: len(rec.Value)}
+	item.decrypt(ctx, r.Opener, storage)
+	return item, true
+}
+
 // decrypt decrypts the value of an item.
 func (i *Item) decrypt(ctx context.Context, opener Opener, storage kube.Storage) {
+	i.Encrypted = &EncryptedError{Provider: storage.Provider, Key: storage.Key}
 	if opener == nil {
-		i.Err = &EncryptedError{Provider: storage.Provider, Key: storage.Key}
+		i.Err = i.Encrypted
 		return
 	}
 	value, err := opener.Open(ctx, i.Key, i.Record.Key, i.Value)
 	if err != nil {
-		i.Err = fmt.Errorf("%w: %w", &EncryptedError{Provider: storage.Provider, Key: storage.Key}, err)
+		i.Err = fmt.Errorf("%w: %w", i.Encrypted, err)
 		return
 	}
 	rec := *i.Record

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -42,6 +41,7 @@ type App struct {
 	ran  bool         // the command's own code has started
 
 	allColumns bool // of tables, for --write-out wide
+	kubectl    bool // the command is marked with LikeKubectl
 	endless    bool // the user ends the command with Ctrl-C
 
 	waiting sync.Once
@@ -89,13 +89,9 @@ func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
 	}
 	format, err := output.Parse(a.Global.WriteOut, formats(cmd))
 	if err != nil {
-		if name, _, ok := strings.Cut(a.Global.WriteOut, "="); ok && slices.Contains([]string{"jsonpath", "custom-columns", "go-template"}, name) {
-			err = hint.With(err, "to select fields, use -w json and a program such as jq")
-		} else if nearest := config.Nearest(a.Global.WriteOut, FormatNames(cmd)); nearest != "" {
-			err = hint.With(err, "did you mean %s?", nearest)
-		}
-		return cli.Usage(err)
+		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))
 	}
+	a.kubectl = IsLikeKubectl(cmd)
 	if a.Format = format; format == output.Wide {
 		a.Format, a.allColumns = output.Simple, true
 	}
@@ -307,6 +303,9 @@ func (a *App) Screen(w io.Writer) io.Writer {
 	if a.OutTTY || a.Width > 0 {
 		w = output.Screen(w, a.Width)
 	}
+	if a.kubectl {
+		w = output.LikeKubectl(w)
+	}
 	if a.allColumns {
 		w = output.AllColumns(w)
 	}
@@ -391,41 +390,6 @@ func (a *App) tell(kind, text string) {
 func (a *App) errColor() bool {
 	color := a.colorMode()
 	return a.Live && color != config.ColorNever && (color == config.ColorAlways || a.Getenv("NO_COLOR") == "")
-}
-
-// formatsMark is the annotation that lists a command's formats.
-const formatsMark = "etcdkit_formats"
-
-// Formats declares the output formats of cmd. The default is output.Standard.
-func Formats(cmd *cobra.Command, all ...output.Format) *cobra.Command {
-	if cmd.Annotations == nil {
-		cmd.Annotations = map[string]string{}
-	}
-	for _, f := range all {
-		cmd.Annotations[formatsMark] += string(f) + "\n"
-	}
-	return cmd
-}
-
-// FormatNames returns the values of --write-out that cmd supports.
-func FormatNames(cmd *cobra.Command) []string {
-	var names []string
-	for _, f := range formats(cmd) {
-		names = append(names, string(f))
-	}
-	return names
-}
-
-func formats(cmd *cobra.Command) []output.Format {
-	marks := cmd.Annotations[formatsMark]
-	if marks == "" {
-		return output.Standard()
-	}
-	var all []output.Format
-	for name := range strings.FieldsSeq(marks) {
-		all = append(all, output.Format(name))
-	}
-	return all
 }
 
 // TrackRunning wraps the body of a command of etcdctl or etcdutl. It stores the command in

@@ -25,6 +25,7 @@ const (
 	ArgNamespaces
 	ArgObject
 	ArgOlderVersion
+	ArgOneObject
 	ArgPermission
 	ArgRepository
 	ArgRepositorySettings

@@ -73,8 +73,8 @@ func flagGroups(path string) []flagGroup {
 		}
 	case "kube get":
 		return []flagGroup{
-			{"Which objects", "namespace all-namespaces selector field-selector from rev etcd-prefix encryption-config"},
-			{"What to print", "sort-by no-headers show-labels show-managed-fields show-secrets"},
+			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev etcd-prefix encryption-config"},
+			{"What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"},
 		}
 	case "options":
 		return []flagGroup{

@@ -15,6 +15,8 @@ const (
 	addsContexts = "adds"
 	// unabbreviatedMark is set by Unabbreviated.
 	unabbreviatedMark = "etcdkit_unabbreviated"
+	// kubectlMark is set by LikeKubectl.
+	kubectlMark = "etcdkit_kubectl"
 )
 
 // Marks are the annotations with which a constructor describes its command.
@@ -56,3 +58,11 @@ func Unabbreviated(marks Marks) Marks {
 
 // IsUnabbreviated reports whether the name of cmd must be typed in full.
 func IsUnabbreviated(cmd *cobra.Command) bool { return cmd.Annotations[unabbreviatedMark] != "" }
+
+// LikeKubectl returns the annotations of a group whose commands people use with the habits of kubectl.
+func LikeKubectl() Marks { return Marks{kubectlMark: "true"} }
+
+// IsLikeKubectl reports whether cmd is such a group, or belongs to one.
+func IsLikeKubectl(cmd *cobra.Command) bool {
+	return cmd != nil && (cmd.Annotations[kubectlMark] != "" || IsLikeKubectl(cmd.Parent()))
+}

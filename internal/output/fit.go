@@ -116,7 +116,7 @@ func (f fitted) above(w io.Writer) {
 // below names the columns without room.
 func (f fitted) below(w io.Writer) {
 	if len(f.omitted) > 0 {
-		Remark(w, fmt.Sprintf("-w wide also shows: %s", strings.Join(f.omitted, ", ")))
+		Remark(w, fmt.Sprintf("%s also shows: %s", wideFlag(w), strings.Join(f.omitted, ", ")))
 	}
 }
 

@@ -129,7 +129,7 @@ func (r Result) columns(w io.Writer) {
 		if !narrow(widths(fitted.header, fitted.rows), fitted.header, room, narrowestText) {
 			header, rows = r.Brief()
 			writeColumns(w, header, rows, narrowest)
-			Remark(w, "-w wide shows everything")
+			Remark(w, wideFlag(w)+" shows everything")
 			return
 		}
 	}

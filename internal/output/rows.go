@@ -96,6 +96,11 @@ func (r *Rows) layOut(rows [][]string, room int) {
 		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room, narrowestText)
 		r.blocks = !r.below
 	}
+	for _, row := range chosenCells(rows, r.kept) { // a long word would run over the edge
+		for word := range strings.FieldsSeq(row[last]) {
+			r.below = r.below || last > 1 && displaywidth.String(word) > r.columns[last]
+		}
+	}
 	if r.below {
 		r.columns = r.columns[:last]
 	}

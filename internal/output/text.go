@@ -48,6 +48,24 @@ func Lead(w io.Writer, indent int, tone Tone, lead, rest string) {
 	c.flush(w)
 }
 
+// Labeled writes a label, which includes its padding, and a value. The value begins on the line of the label and is
+// broken between its words.
+func Labeled(w io.Writer, label string, tone Tone, value string) {
+	label, value = Printable(label), Printable(value)
+	lines, indent := []string{value}, displaywidth.String(label)
+	if room := roomOf(w) - indent; room >= narrowest && displaywidth.String(value) > room {
+		lines = Wrap(value, room, room)
+	}
+	var c canvas
+	for _, line := range lines {
+		c.paint(Advised, label)
+		c.paint(tone, line)
+		c.WriteString("\n")
+		label = strings.Repeat(" ", indent)
+	}
+	c.flush(w)
+}
+
 // Wrap breaks text between words into a first line and others of these widths, in columns of
 // the terminal. A longer word gets a line of its own.
 func Wrap(text string, first, others int) []string {

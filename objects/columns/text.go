@@ -35,19 +35,19 @@ func firstThree(all []string) string {
 func selectorColumn(title, path string, wide bool) Column {
 	return Column{Title: title, Wide: wide, missing: none, needs: []string{path}, cell: func(r *Row) string {
 		selector, _ := r.fields.Get(strings.Split(path, ".")...).(objects.Fields)
-		return selectorText(selector)
+		return SelectorText(selector)
 	}}
 }
 
 // labelsAt returns the labels at a path as text.
 func labelsAt(f objects.Fields, path ...string) string {
 	labels, _ := f.Get(path...).(objects.Fields)
-	return cmp.Or(selectorText(labels), none)
+	return cmp.Or(SelectorText(labels), none)
 }
 
-// selectorText returns a selector as kubectl accepts it, sorted by its labels. A selector is
+// SelectorText returns a selector as kubectl accepts it, sorted by its labels. A selector is
 // either a map of labels or has matchLabels and matchExpressions.
-func selectorText(selector objects.Fields) string {
+func SelectorText(selector objects.Fields) string {
 	labels := selector
 	if selector.Get("matchLabels") != nil || selector.Get("matchExpressions") != nil {
 		labels, _ = selector.Get("matchLabels").(objects.Fields)

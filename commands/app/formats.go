@@ -1,0 +1,69 @@
+package app
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// formatsMark is the annotation that lists a command's formats.
+const formatsMark = "etcdkit_formats"
+
+// Formats declares the output formats of cmd. The default is output.Standard.
+func Formats(cmd *cobra.Command, all ...output.Format) *cobra.Command {
+	if cmd.Annotations == nil {
+		cmd.Annotations = map[string]string{}
+	}
+	for _, f := range all {
+		cmd.Annotations[formatsMark] += string(f) + "\n"
+	}
+	return cmd
+}
+
+// FormatNames returns the values of --write-out that cmd supports.
+func FormatNames(cmd *cobra.Command) []string {
+	var names []string
+	for _, f := range formats(cmd) {
+		names = append(names, string(f))
+	}
+	return names
+}
+
+func formats(cmd *cobra.Command) []output.Format {
+	marks := cmd.Annotations[formatsMark]
+	if marks == "" {
+		return output.Standard()
+	}
+	var all []output.Format
+	for name := range strings.FieldsSeq(marks) {
+		all = append(all, output.Format(name))
+	}
+	return all
+}
+
+// WatchHint is the hint for -w as kubectl understands it.
+const WatchHint = "-w sets the output format, for example: -w json. To see which objects are written:\n  etcdkit kube writers --watch"
+
+// adviseFormat adds a hint to the error about a format that cmd does not support.
+func adviseFormat(err error, cmd *cobra.Command, format string) error {
+	name, _, _ := strings.Cut(format, "=")
+	isTemplate := strings.Contains(name, "template") || strings.HasPrefix(name, "jsonpath") || strings.HasPrefix(name, "custom-columns")
+	supported := FormatNames(cmd)
+	switch {
+	case isTemplate && slices.Contains(supported, "jsonpath="):
+		return hint.With(err, "to select fields, use -o jsonpath='{.items[*].metadata.name}' or -o custom-columns=NAME:.metadata.name")
+	case isTemplate && slices.Contains(supported, "json"):
+		return hint.With(err, "to select fields, use -w json and a program such as jq")
+	case IsLikeKubectl(cmd) && strings.HasPrefix(format, "-"):
+		return hint.With(err, WatchHint)
+	}
+	if nearest := config.Nearest(format, supported); nearest != "" {
+		return hint.With(err, "did you mean %s?", nearest)
+	}
+	return err
+}
