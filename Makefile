@@ -10,7 +10,6 @@ GO ?= go
 LINT = $(GO) tool -modfile=internal/tools/golangci-lint.mod golangci-lint
 ACTIONLINT = $(GO) tool -modfile=internal/tools/actionlint.mod actionlint
 VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git rev-parse --short HEAD 2>/dev/null))
-LDFLAGS = -s -w -funcalign=16 -X github.com/etcdkit/etcdkit/internal/version.stamped=$(VERSION)
 
 .PHONY: help
 help: ## list the targets
@@ -18,7 +17,7 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build bin/etcdkit, one static binary
-	GO='$(GO)' CGO_ENABLED=0 internal/tools/gobuild -trimpath -buildvcs=false -gcflags=./commands/...=-l -ldflags='$(LDFLAGS)' -o bin/etcdkit ./cmd/etcdkit
+	GO='$(GO)' VERSION='$(VERSION)' internal/tools/gobuild -o bin/etcdkit ./cmd/etcdkit
 
 # PREFIX is where make install puts the files. DESTDIR is for packagers.
 PREFIX ?= /usr/local

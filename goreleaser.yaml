@@ -11,10 +11,10 @@ before:
 builds:
   - id: etcdkit
     main: ./cmd/etcdkit
-    env: [CGO_ENABLED=0]
-    flags: [-trimpath, -buildvcs=false] # also without the history, the same source gives the same bytes
-    gcflags: [./commands/...=-l] # see "Size" in docs/release.md
-    ldflags: ["-s -w -funcalign=16 -X github.com/etcdkit/etcdkit/internal/version.stamped=v{{ .Version }}"]
+    tool: bash
+    command: internal/tools/gobuild # has all flags
+    ldflags: [""]
+    env: ["VERSION=v{{ .Version }}"]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes
     targets:
       - linux_amd64
