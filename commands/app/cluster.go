@@ -142,8 +142,8 @@ func Judged(err error) error {
 	return err
 }
 
-// LockExpired reports whether a maintenance command was refused before its first step because of a lock that nobody
-// renews. It returns after that lock has expired. The command must then plan again, because its facts are old.
+// LockExpired reports whether a maintenance command was refused before its first step because of an abandoned
+// lock. It returns after that lock has expired. The command must then plan again, because its facts are old.
 func (a *App) LockExpired(ctx context.Context, out *maintain.Outcome, err error) bool {
 	if !errors.Is(err, maintain.ErrLocked) || out.Lock != "none" {
 		return false

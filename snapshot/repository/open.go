@@ -1,10 +1,8 @@
 package repository
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +15,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -272,171 +269,4 @@ func SkippedNotes(all []*Backup, latest *Backup) (notes []string) {
 		}
 	}
 	return notes
-}
-
-// openFile opens a file, and its manifest if there is one.
-func openFile(ctx context.Context, name string, opts OpenOptions) (*Opened, error) {
-	m, err := opts.Signing.ManifestOf(name)
-	if err != nil {
-		return nil, err
-	}
-	dir, file := filepath.Split(name)
-	body, _, err := store.NewFolder(dir).Get(ctx, file)
-	if err != nil {
-		return nil, err
-	}
-	return openStored(ctx, body, name, m, opts)
-}
-
-// ManifestOf reads the manifest of a file: FILE.json, or in a repository the name without
-// its extension and with .json. It returns nil if there is none.
-func ManifestOf(name string) (*Manifest, error) { return Signing{}.ManifestOf(name) }
-
-// ManifestOf reads the manifest of a file. If there is none, it returns nil, or
-// ErrUntrusted if s requires signatures.
-func (s Signing) ManifestOf(name string) (*Manifest, error) {
-	m, err := s.manifestOf(name)
-	if err == nil && m == nil && s.Trusting() {
-		err = fmt.Errorf("%s: %w: the file has no manifest", name, ErrUntrusted)
-	}
-	return m, err
-}
-
-func (s Signing) manifestOf(name string) (*Manifest, error) {
-	names := []string{name + ManifestSuffix}
-	base, _, _ := strings.Cut(filepath.Base(name), ".")
-	if _, _, ok := parseBase(base); ok {
-		names = append(names, filepath.Join(filepath.Dir(name), base+ManifestSuffix))
-	}
-	for _, candidate := range names {
-		raw, err := regular.ReadFile(candidate, MaxManifest)
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read manifest: %w", err)
-		}
-		if err := s.checkFile(candidate, raw); err != nil {
-			return nil, err
-		}
-		m, err := ParseManifest(raw)
-		if err != nil {
-			return nil, fmt.Errorf("read manifest %s: %w", candidate, err)
-		}
-		if m.Data == filepath.Base(name) {
-			return m, nil
-		}
-	}
-	return nil, nil
-}
-
-// Describes returns an error if an unencoded snapshot is not the one that was stored.
-func (m *Manifest) Describes(c restore.Copied) error {
-	if hex.EncodeToString(c.FileSHA256[:]) != m.SnapshotSHA256 || m.StoredSHA256 != m.SnapshotSHA256 {
-		return fmt.Errorf("%w: %w", stream.ErrIncomplete, errOther)
-	}
-	return nil
-}
-
-// Outline returns what a plan can know without reading the snapshot.
-func (m *Manifest) Outline() restore.Outline {
-	known := restore.Outline{Revision: m.LatestRevision(), AuthRevision: m.AuthRevision}
-	if m.CompactRevision != nil {
-		known.CompactRevision = *m.CompactRevision
-	}
-	return known
-}
-
-// errOther means that the data differs from the manifest.
-var errOther = errors.New("the data differs from its manifest")
-
-// openStored decodes body and compares it with the manifest. Reading fails when ctx is
-// done.
-func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifest, opts OpenOptions) (*Opened, error) {
-	stored := stream.NewCounted(stream.WithContext(ctx, body))
-	plain, encoded, err := codec.Decode(stored, opts.Identities)
-	withoutIdentity := opts.withoutIdentity() && m != nil
-	if withoutIdentity && errors.Is(err, codec.ErrNoIdentity) {
-		return &Opened{ReadCloser: undecryptable{body, err}, Name: name, Manifest: m, WithoutIdentity: true}, nil
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open %s: %w", name, err), body.Close())
-	}
-	bound, size := m.Bound(plain, encoded)
-	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity}
-	v := &verified{Checked: stream.NewChecked(bound), stored: stored, manifest: m, name: name}
-	v.Lenient = opts.AnyTrailer
-	o.ReadCloser = struct {
-		io.Reader
-		io.Closer
-	}{v, closers{plain, body}}
-	return o, nil
-}
-
-// undecryptable is a reader that always fails.
-type undecryptable struct {
-	io.Closer
-	err error
-}
-
-func (u undecryptable) Read([]byte) (int, error) { return 0, u.err }
-
-// verified is a reader that ends with io.EOF only if the data matches the manifest.
-type verified struct {
-	*stream.Checked
-	stored   *stream.Counted
-	manifest *Manifest
-	name     string
-}
-
-func (v *verified) Read(p []byte) (int, error) {
-	n, err := v.Checked.Read(p)
-	if err == nil {
-		return n, nil
-	}
-	if err != io.EOF { //nolint:errorlint // only the bare EOF is an end
-		return n, fmt.Errorf("read %s: %w", v.name, err)
-	}
-	// The decoder may not have read the stored object to its end.
-	if _, err := io.Copy(io.Discard, v.stored); err != nil {
-		return n, fmt.Errorf("read %s: %w", v.name, err)
-	}
-	if m := v.manifest; m != nil && (v.Sum != m.SnapshotSHA256 || v.stored.Sum() != m.StoredSHA256) {
-		return n, v.explainMismatch(fmt.Errorf("read %s: %w: %w", v.name, stream.ErrIncomplete, errOther))
-	}
-	return n, io.EOF
-}
-
-// explainMismatch adds a hint to the error if a file has a valid SHA-256 at its end but
-// differs from its manifest: another program has probably overwritten it.
-func (v *verified) explainMismatch(err error) error {
-	if v.Sum == "" || v.Lenient || v.manifest.Data != filepath.Base(v.name) {
-		return err
-	}
-	return hint.With(err, "the SHA-256 at the end of the snapshot is correct; if another program has overwritten an older snapshot with it, move %s elsewhere and try again", v.name+ManifestSuffix)
-}
-
-// closers closes all of its elements in order.
-type closers []io.Closer
-
-func (c closers) Close() error {
-	var errs []error
-	for _, closer := range c {
-		errs = append(errs, closer.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// ParseIdentities parses age identities.
-func ParseIdentities(raw []byte) ([]age.Identity, error) {
-	ids, err := age.ParseIdentities(bytes.NewReader(raw))
-	if err != nil {
-		return nil, errors.New("the file contains no valid age identities") // the cause may quote a secret
-	}
-	return ids, nil
-}
-
-// ParseRecipients parses age recipients, one per line.
-func ParseRecipients(raw []byte) ([]age.Recipient, error) {
-	return age.ParseRecipients(bytes.NewReader(raw))
 }

@@ -1,0 +1,65 @@
+package commands
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// identities reads the identity files.
+func (f *repoFlags) identities(a *app.App) ([]age.Identity, error) {
+	var all []age.Identity
+	for _, name := range f.identity {
+		if isIdentity(name) {
+			return nil, cli.Usagef("--identity takes the name of a file, not the secret key itself: other users of this machine can read command lines")
+		}
+		raw, err := a.ReadFile(name, cli.MaxSecretFile)
+		if err != nil {
+			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
+		}
+		ids, err := repository.ParseIdentities(raw)
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "create an identity with: age-keygen -o FILE"))
+		}
+		all = append(all, ids...)
+	}
+	return all, nil
+}
+
+// isIdentity reports whether a value is an age identity, which is secret and must
+// not appear in errors.
+func isIdentity(value string) bool {
+	return strings.HasPrefix(strings.ToUpper(value), "AGE-SECRET-KEY-")
+}
+
+const createAgeKey = "to create a key and print its recipient, install age (https://age-encryption.org) and run:\n  age-keygen -o key.txt"
+
+// recipients parses the values of --encrypt-to: recipients, or files with recipients.
+func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
+	var all []age.Recipient
+	for _, value := range f.encryptTo {
+		if isIdentity(value) {
+			return nil, cli.Usage(hint.With(errors.New("--encrypt-to takes a recipient (public key), not an identity (secret key)"), "print the recipient of an identity with: age-keygen -y FILE"))
+		}
+		raw := []byte(value)
+		if !strings.HasPrefix(value, "age1") {
+			var err error
+			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
+				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
+			}
+		}
+		some, err := repository.ParseRecipients(raw)
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}

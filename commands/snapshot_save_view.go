@@ -1,0 +1,78 @@
+package commands
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// reportProblems prints the warnings and notes of a save.
+func reportProblems(a *app.App, saved *snapshot.Saved) {
+	if saved == nil || saved.Manifest == nil {
+		return // the error is reported by the caller
+	}
+	for _, failed := range saved.Failed {
+		a.Warn("could not take a snapshot from %v", failed)
+	}
+	for _, warning := range saved.Warnings {
+		a.Warn("%s", warning)
+	}
+	for _, note := range saved.Notes {
+		a.Note("%s", note)
+	}
+	for _, l := range saved.Cleaned {
+		switch {
+		case l.Removed:
+			a.Note("removed %s: %s", l.Key, l.Reason)
+		case l.Kept:
+			a.Note("kept %s: %s", l.Key, l.Reason)
+		}
+	}
+}
+
+func savedResult(o outcome) output.Result {
+	m := o.saved.Manifest
+	return output.Result{
+		JSON: struct {
+			*repository.Manifest
+			Unchanged bool              `json:"unchanged"`
+			Pruned    *retention.Pruned `json:"pruned,omitempty"`
+		}{m, o.saved.Unchanged, o.pruned},
+		Routine: true,
+		Simple: func(w io.Writer) {
+			if o.saved.Unchanged {
+				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
+				return
+			}
+			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, backupPath(o.target, m)))
+			output.Text(w, 2, fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds)))
+			if o.pruned != nil {
+				fmt.Fprintf(w, "Pruned %d of %s\n", countDeleted(o.pruned), output.Count(len(o.pruned.Decisions), "backup"))
+			}
+		},
+		Table: func() ([]string, [][]string) { return manifestTable(m) },
+	}
+}
+
+// backupPath returns the path or URL of a backup.
+func backupPath(target string, m *repository.Manifest) string {
+	if isRepository(target) {
+		return strings.TrimSuffix(target, "/") + "/" + m.ClusterID + "/" + m.Data
+	}
+	return target
+}
+
+func countDeleted(p *retention.Pruned) (n int) {
+	for _, d := range p.Decisions {
+		if !d.Keep {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,89 @@
+package repository
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/regular"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/stream"
+)
+
+// openFile opens a file, and its manifest if there is one.
+func openFile(ctx context.Context, name string, opts OpenOptions) (*Opened, error) {
+	m, err := opts.Signing.ManifestOf(name)
+	if err != nil {
+		return nil, err
+	}
+	dir, file := filepath.Split(name)
+	body, _, err := store.NewFolder(dir).Get(ctx, file)
+	if err != nil {
+		return nil, err
+	}
+	return openStored(ctx, body, name, m, opts)
+}
+
+// ManifestOf reads the manifest of a file: FILE.json, or in a repository the name without
+// its extension and with .json. It returns nil if there is none.
+func ManifestOf(name string) (*Manifest, error) { return Signing{}.ManifestOf(name) }
+
+// ManifestOf reads the manifest of a file. If there is none, it returns nil, or
+// ErrUntrusted if s requires signatures.
+func (s Signing) ManifestOf(name string) (*Manifest, error) {
+	m, err := s.manifestOf(name)
+	if err == nil && m == nil && s.Trusting() {
+		err = fmt.Errorf("%s: %w: the file has no manifest", name, ErrUntrusted)
+	}
+	return m, err
+}
+
+func (s Signing) manifestOf(name string) (*Manifest, error) {
+	names := []string{name + ManifestSuffix}
+	base, _, _ := strings.Cut(filepath.Base(name), ".")
+	if _, _, ok := parseBase(base); ok {
+		names = append(names, filepath.Join(filepath.Dir(name), base+ManifestSuffix))
+	}
+	for _, candidate := range names {
+		raw, err := regular.ReadFile(candidate, MaxManifest)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read manifest: %w", err)
+		}
+		if err := s.checkFile(candidate, raw); err != nil {
+			return nil, err
+		}
+		m, err := ParseManifest(raw)
+		if err != nil {
+			return nil, fmt.Errorf("read manifest %s: %w", candidate, err)
+		}
+		if m.Data == filepath.Base(name) {
+			return m, nil
+		}
+	}
+	return nil, nil
+}
+
+// Describes returns an error if an unencoded snapshot is not the one that was stored.
+func (m *Manifest) Describes(c restore.Copied) error {
+	if hex.EncodeToString(c.FileSHA256[:]) != m.SnapshotSHA256 || m.StoredSHA256 != m.SnapshotSHA256 {
+		return fmt.Errorf("%w: %w", stream.ErrIncomplete, errOther)
+	}
+	return nil
+}
+
+// Outline returns what a plan can know without reading the snapshot.
+func (m *Manifest) Outline() restore.Outline {
+	known := restore.Outline{Revision: m.LatestRevision(), AuthRevision: m.AuthRevision}
+	if m.CompactRevision != nil {
+		known.CompactRevision = *m.CompactRevision
+	}
+	return known
+}
