@@ -157,7 +157,7 @@ func restoreNext(facts Facts) string {
 		}
 	}
 	slices.Sort(command[3:])
-	return "\nif that is impossible, see:\n" + hint.Page("disaster-recovery.md#quorum-is-lost") +
+	return "\nif that is impossible, see \"Quorum is lost\" in:\n" + hint.Page("disaster-recovery.md") +
 		"\nto find the best data directory, stop etcd everywhere, copy each one to a folder with the name of its member, and run:" +
 		hint.Command(command...)
 }

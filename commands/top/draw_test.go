@@ -129,7 +129,7 @@ func TestLostQuorumIsTheHeadline(t *testing.T) {
 	if !strings.HasPrefix(screen, "UNHEALTHY   quorum is lost: 1 of 3 voters answers, 2 are needed\n") || strings.Contains(screen, "quota full in") || strings.Contains(screen, "leader control-1") {
 		t.Errorf("got\n%s", screen)
 	}
-	if url := "https://github.com/etcdkit/etcdkit/blob/main/docs/disaster-recovery.md#quorum-is-lost"; !slices.Contains(lines, url) {
+	if url := "https://github.com/etcdkit/etcdkit/blob/main/docs/disaster-recovery.md"; !strings.Contains(screen, url+"\n") {
 		t.Errorf("the address is broken:\n%s", screen)
 	}
 }

@@ -31,7 +31,7 @@ func TestTheResultOfAComparison(t *testing.T) {
 		"a single voter":               {Consistency{Hashes: health.Hashes{Result: health.HashesSingle}}, false, nil, "", ""},
 		"one did not answer":           {Consistency{Hashes: health.Hashes{Result: health.HashesEqual}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the compared members agree"},
 		"they differ":                  {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Revision: 9}}, false, ErrDiffers, "at revision 9", ""},
-		"one has more":                 {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "one-member-is-corrupt"},
+		"one has more":                 {Consistency{Hashes: health.Hashes{Result: health.HashesDiffer, Ahead: "b is ahead"}}, false, ErrDiffers, "b is ahead", "One member is corrupt"},
 		"none answered":                {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}, Gaps: gaps}, true, ErrNotCompared, "no endpoint answered", "check the etcd log"},
 		"none returned a hash":         {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: failed}, Gaps: gaps}, false, ErrNotCompared, "b: refused", "the role root"},
 		"none was asked for a hash":    {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown}}, false, ErrNotCompared, "no two members", "try again"},

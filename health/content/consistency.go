@@ -121,8 +121,8 @@ func (c Consistency) err(facts health.Facts) error {
 	switch {
 	case c.Result == health.HashesDiffer:
 		if c.Ahead != "" {
-			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see:\n%s",
-				hint.Page("disaster-recovery.md#one-member-is-corrupt"))
+			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see \"One member is corrupt\" in:\n%s",
+				hint.Page("disaster-recovery.md"))
 		}
 		return fmt.Errorf("%w at revision %d", ErrDiffers, c.Revision)
 	case c.Result == health.HashesEqual && len(c.Gaps) == 0:

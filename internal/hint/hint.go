@@ -22,8 +22,8 @@ func Command(args ...string) string { return "\n" + Indent + ShellLine(args...) 
 // IsCommand reports whether a line of a next step is a command.
 func IsCommand(line string) bool { return strings.HasPrefix(line, Indent) }
 
-// Page returns the address of a page of the documentation, such as "members.md#replace". Installed
-// programs have no copy of it.
+// Page returns the address of a page of the documentation, such as "members.md". Installed
+// programs have no copy of it. Name a section in words: with an anchor, the address exceeds 80 columns.
 func Page(page string) string { return "https://github.com/etcdkit/etcdkit/blob/main/docs/" + page }
 
 // hinted is an error with a next step.
