@@ -208,8 +208,12 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		if h.Broken != nil {
 			return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
 		}
-		r.revision = h.Last
-		r.notes = append(r.notes, fmt.Sprintf("the log ends at revision %d", h.Last)+lastTime(h))
+		r.revision, r.at = h.Last, lastTime(h)
+		note := fmt.Sprintf("the log ends at revision %d", h.Last)
+		if !r.at.IsZero() {
+			note += fmt.Sprintf(" (%s)", stamp(r.at))
+		}
+		r.notes = append(r.notes, note)
 		if idle != nil && idle.Revision > h.Last {
 			r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, stamp(idle.To)))
 		}
@@ -238,14 +242,14 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	return nil
 }
 
-// lastTime returns the time of the last mark in a history, as the end of a note.
-func lastTime(h *archive.History) string {
+// lastTime returns the time of the last mark in a history, or zero.
+func lastTime(h *archive.History) time.Time {
 	for _, m := range slices.Backward(h.Segments) {
 		if m.LastMark != nil {
-			return fmt.Sprintf(" (%s)", stamp(m.LastMark.To))
+			return m.LastMark.To
 		}
 	}
-	return ""
+	return time.Time{}
 }
 
 // stamp formats a time so that two marks within a second differ.

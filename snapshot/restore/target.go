@@ -191,6 +191,8 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 			if err := refuseInUse(t.dir); err != nil {
 				return err
 			}
+		case name == dbfile.MemberDir && errors.Is(refuseInUse(t.dir), ErrInUse):
+			return hint.With(fmt.Errorf("%w: %w: %s", ErrNotEmpty, ErrInUse, t.dir), "choose another --data-dir; to replace this member, first stop its etcd")
 		case name == dbfile.MemberDir:
 			return hint.With(fmt.Errorf("%w: %s contains a member", ErrNotEmpty, t.dir), "add --move-aside to keep the old member as %s%s<time>", dbfile.MemberDir, asideInfix)
 		case moveAside: // not a file of etcd, so it stays where it is
@@ -206,6 +208,9 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 		return mayMoveLog(t.wal)
 	}
 	if _, err := os.Stat(t.wal); err == nil {
+		if err := mayMoveLog(t.wal); errors.Is(err, ErrInUse) {
+			return fmt.Errorf("%w: the WAL directory exists: %w", ErrNotEmpty, err)
+		}
 		return hint.With(fmt.Errorf("%w: the WAL directory %s exists", ErrNotEmpty, t.wal), "add --move-aside to keep it under another name")
 	}
 	return nil

@@ -156,6 +156,13 @@ func TestALogInUseIsNotMovedAside(t *testing.T) {
 	if _, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), opts); !errors.Is(err, restore.ErrInUse) {
 		t.Errorf("got %v, want ErrInUse", err)
 	}
+	unasked := opts
+	unasked.MoveAside = false
+	for _, opts := range []restore.Options{unasked, snapshottest.Single(s.Members[0].DataDir)} {
+		if _, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), opts); !errors.Is(err, restore.ErrInUse) {
+			t.Errorf("without --move-aside: got %v, want ErrInUse", err)
+		}
+	}
 	opts.WALDir = t.TempDir()
 	fail(t, os.WriteFile(filepath.Join(opts.WALDir, "thesis.txt"), nil, 0o600))
 	if _, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Kubernetes()), opts); !errors.Is(err, restore.ErrNotEmpty) {
