@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -69,7 +70,14 @@ func settingsResult(a *app.App, settings []config.Setting) output.Result {
 	}
 	return output.Result{JSON: v, Table: table, Simple: func(w io.Writer) {
 		fmt.Fprintf(w, "configuration file: %s\n", orNone(v.File))
-		fmt.Fprintf(w, "context: %s\n\n", orNone(v.Context))
+		fmt.Fprintf(w, "context: %s\n", orNone(v.Context))
+		for _, name := range v.Repositories {
+			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, etcd.Shown([]string{file.Repositories[name].URL})[0]))
+		}
+		if found, err := a.Global.DefaultRepository(a.Env); err == nil {
+			output.Text(w, 2, fmt.Sprintf("default repository: %s, %s", found.Location, found.Reason))
+		}
+		fmt.Fprintln(w)
 		header, rows := table()
 		output.Columns(w, header, rows)
 	}}
@@ -141,6 +149,7 @@ contexts:
     cacert: /etc/kubernetes/pki/etcd/ca.crt
     cert: /etc/kubernetes/pki/etcd/healthcheck-client.crt
     key: /etc/kubernetes/pki/etcd/healthcheck-client.key
+    repository: main # the default of snapshot commands
   lab:
     endpoints: [http://127.0.0.1:2379]
     # user: ops
@@ -151,6 +160,7 @@ repositories:
   main:
     url: s3://backups/etcd/prod
     region: eu-central-1
+    compress: zstd
     keepHourly: 48
     keepDaily: 14
     keepWeekly: 8

@@ -66,6 +66,7 @@ func newConfigSetContextCmd(a *app.App) *cobra.Command {
 		return o.run(ctx, a, args[0])
 	})
 	cmd.Flags().BoolVar(&o.use, "use", false, "also select the context for commands without --context")
+	cmd.Flags().String(config.RepositorySetting, "", "name of the configured repository that snapshot commands use by default")
 	cmd.Flags().StringSliceVar(&o.unset, "unset", nil, "settings to remove from the context, such as user,password-file")
 	return cmd
 }
@@ -74,6 +75,9 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 	_, exists := a.Global.File.Contexts[name]
 	changes, err := a.Global.Changes(!exists)
 	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := a.Global.File.CheckRepositoryOf(changes); err != nil {
 		return cli.Usage(err)
 	}
 	for _, key := range o.unset {

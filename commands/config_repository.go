@@ -22,7 +22,9 @@ import (
 const setRepositoryHelp = `Stores a folder or s3://BUCKET/PREFIX/ under a name, with the flags that you
 give. Other commands then accept @NAME. An existing repository keeps its other
 settings. Paths are made absolute. Secret keys and passwords are never stored.
-With --keep-* rules, each snapshot save to @NAME also deletes old backups.`
+With --keep-* rules, each snapshot save to @NAME also deletes old backups.
+
+` + defaultRepositoryHelp
 
 func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	var f repoFlags
@@ -70,6 +72,9 @@ func (f *repoFlags) storable(a *app.App, location string, unset []string) (r con
 		return r, err
 	}
 	if _, err := f.trusted(a); err != nil {
+		return r, err
+	}
+	if err := f.checkCompression(); err != nil {
 		return r, err
 	}
 	if policy := f.keep.policy(); !policy.IsZero() {

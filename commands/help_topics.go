@@ -70,10 +70,11 @@ setting comes from, run:
 Variables that set a flag
 ` + output.Terms(terms, app.HelpWidth) + `
 Other variables
-  AWS_...          credentials, region and endpoint of buckets, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION
-  NO_COLOR         any value turns colours off
-  XDG_CONFIG_HOME  base folder of the configuration file (default ~/.config)
-  XDG_STATE_HOME   base folder of the journal of changes (default ~/.local/state)
+  AWS_...             credentials, region and endpoint of buckets, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION
+  ETCDKIT_REPOSITORY  default repository of snapshot commands: a folder, s3://BUCKET/PREFIX/ or @NAME
+  NO_COLOR            any value turns colours off
+  XDG_CONFIG_HOME     base folder of the configuration file (default ~/.config)
+  XDG_STATE_HOME      base folder of the journal of changes (default ~/.local/state)
 `
 }
 

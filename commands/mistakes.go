@@ -95,12 +95,20 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit snapshot save TARGET"
 	case "etcdkit restore":
 		return "etcdkit snapshot restore SOURCE"
-	case "etcdkit snapshots", "etcdkit snapshot ls":
+	case "etcdkit snapshots", "etcdkit snapshot ls", "etcdkit snapshot snapshots":
 		return "etcdkit snapshot list REPO"
 	case "etcdkit forget", "etcdkit snapshot forget", "etcdkit snapshot rm", "etcdkit snapshot delete":
 		return "etcdkit snapshot prune REPO"
-	case "etcdkit snapshot check":
-		return "etcdkit snapshot verify REPO"
+	case "etcdkit init", "etcdkit snapshot init":
+		return "etcdkit config set-repository NAME URL"
+	case "etcdkit snapshot diff":
+		return "etcdkit db diff A B"
+	case "etcdkit snapshot stats":
+		return "etcdkit db du SOURCE"
+	case "etcdkit snapshot dump":
+		return "etcdkit db get SOURCE KEY"
+	case "etcdkit config repositories", "etcdkit config get-repositories":
+		return "etcdkit config view"
 	case "etcdkit member ls":
 		return "etcdkit member list"
 	case "etcdkit describe":
@@ -122,6 +130,10 @@ func flagOfOthers(line string) string {
 		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
 	case "kube get --watch", "kube get --watch-only":
 		return "to see which objects are written:\n  etcdkit kube writers --watch"
+	case "snapshot restore --target":
+		return "--data-dir names the directory to restore to"
+	case "snapshot save --tag":
+		return "use --label KEY=VALUE"
 	case "snapshot restore --dry-run":
 		return "--plan prints what to run, and restores nothing"
 	}
@@ -158,7 +170,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	case "version", "v":
 		return hint.With(err, "use:\n  etcdkit version")
 	case "r", "repo":
-		return hint.With(err, "the repository is an argument, for example:\n  etcdkit snapshot list REPO")
+		return hint.With(err, "the repository is an argument or the variable ETCDKIT_REPOSITORY, for example:\n  etcdkit snapshot list REPO")
 	}
 	if unknown.GetSpecifiedShortnames() != "" {
 		return err

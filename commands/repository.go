@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -34,12 +35,15 @@ type repoFlags struct {
 	keep   keepFlags
 	set    *pflag.FlagSet
 	prefix string // of the flags
+
+	cmd       *cobra.Command
+	byDefault config.DefaultRepository // zero if the user has named the repository
 }
 
 // bindS3 defines the flags for access to a bucket. The flags of a second
 // repository have a prefix.
 func (f *repoFlags) bindS3(cmd *cobra.Command, prefix string) {
-	f.set, f.prefix = cmd.Flags(), prefix
+	f.cmd, f.set, f.prefix = cmd, cmd.Flags(), prefix
 	o, fs := &f.S3Options, f.set
 	fs.StringVar(&o.Endpoint, prefix+"s3-endpoint", "", "URL of the S3 service (default AWS)")
 	fs.StringVar(&o.Region, prefix+"s3-region", "", "region of the bucket")
@@ -66,7 +70,7 @@ func (f *repoFlags) bindIdentity() {
 
 // bindEncryption defines the flag for the recipients of encrypted backups.
 func (f *repoFlags) bindEncryption() {
-	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from age-keygen) to encrypt the backup for, or a file with recipients; may be repeated")
+	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from snapshot keygen) to encrypt the backup for, or a file with recipients; may be repeated")
 	config.Env(f.set, "encrypt-to")
 	config.Filled(f.set, "encrypt-to")
 }
@@ -79,6 +83,13 @@ func (f *repoFlags) bindSettings(cmd *cobra.Command) {
 	f.bindTrust()
 	f.bindSigning()
 	f.keep.bind(cmd.Flags())
+	f.set.String("compress", "", "compression: none, zstd, or zstd:1 to zstd:22")
+}
+
+// checkCompression validates the compression of a repository, after bindSettings.
+func (f *repoFlags) checkCompression() error {
+	_, err := codec.ParseCompression(f.set.Lookup("compress").Value.String())
+	return err
 }
 
 // checkRepositories validates the settings of all configured repositories. Other
@@ -92,6 +103,9 @@ func checkRepositories(file *config.File) error {
 			if err := config.FillFrom(f.set, flag, settings[flag]); err != nil {
 				return badRepositorySetting(file, name, flag, err)
 			}
+		}
+		if err := f.checkCompression(); err != nil {
+			return badRepositorySetting(file, name, "compress", err)
 		}
 	}
 	return nil
@@ -125,6 +139,9 @@ func (f *repoFlags) locate(a *app.App, location, prefix string) (string, error) 
 			unknownRepositoryHint(a, names, name)))
 	}
 	for _, flag := range slices.Sorted(maps.Keys(repository.Settings)) {
+		if flag == "max-size" && f.set.Lookup("keep-last") == nil {
+			continue // the setting is a retention rule, but --max-size of snapshot archive is the size of a segment
+		}
 		if err := config.FillFrom(f.set, prefix+flag, repository.Settings[flag]); err != nil {
 			return "", badRepositorySetting(a.Global.File, name, flag, err)
 		}
@@ -206,6 +223,8 @@ func (f *repoFlags) existing(ctx context.Context, a *app.App, location string) (
 	}
 	info, err := os.Stat(location)
 	switch {
+	case err != nil && missingAtSign(a, location) != "":
+		return nil, hint.With(err, "%s", missingAtSign(a, location))
 	case err != nil:
 		return nil, hint.With(err, "check the path, and that its disk is mounted; REPO is a folder, s3://BUCKET/PREFIX/ or @NAME")
 	case !info.IsDir():

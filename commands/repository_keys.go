@@ -26,7 +26,7 @@ func (f *repoFlags) identities(a *app.App) ([]age.Identity, error) {
 		}
 		ids, err := repository.ParseIdentities(raw)
 		if err != nil {
-			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "create an identity with: age-keygen -o FILE"))
+			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "name the file that snapshot keygen or age-keygen has created"))
 		}
 		all = append(all, ids...)
 	}
@@ -39,7 +39,7 @@ func isIdentity(value string) bool {
 	return strings.HasPrefix(strings.ToUpper(value), "AGE-SECRET-KEY-")
 }
 
-const createAgeKey = "to create a key and print its recipient, install age (https://age-encryption.org) and run:\n  age-keygen -o key.txt"
+const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
 
 // recipients parses the values of --encrypt-to: recipients, or files with recipients.
 func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
@@ -56,6 +56,9 @@ func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
 			}
 		}
 		some, err := repository.ParseRecipients(raw)
+		if own := repository.RecipientOf(raw); own != "" {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own)))
+		}
 		if err != nil {
 			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
 		}

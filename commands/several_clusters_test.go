@@ -57,6 +57,7 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		t.Errorf("%s: %s", next[1], out)
 	}
 
+	command := regexp.MustCompile(`(?m)^  etcdkit (.*` + next[3] + `.*)$`)
 	replace := regexp.MustCompile(`replace (\S+) by:\s+(\S+)`)
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
@@ -72,6 +73,10 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		}
 		line = strings.NewReplacer("REPO/", repo, "REPO", repo, "DIR/", dir).Replace(line)
 		code, out, errs := kit(t, strings.Fields(line)...)
+		if pasted := command.FindStringSubmatch(errs); code != 0 && pasted != nil {
+			do(pasted[1])
+			continue
+		}
 		found := replace.FindStringSubmatch(errs)
 		if code == 0 || found == nil || !strings.Contains(found[2], next[3]) {
 			t.Errorf("%s: exit code %d, want how to name the newest cluster, %s\n%s%s", line, code, next[3], out, errs)
@@ -85,6 +90,11 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		}
 		if code, out, errs := kit(t, words...); code != 0 {
 			t.Errorf("%s: exit code %d\n%s%s", words, code, out, errs)
+		}
+	}
+	for _, check := range []string{"age", "verify", "show"} { // the selected cluster counts, not the newest one
+		if _, errs := do("snapshot " + check + " " + repo + " --endpoints " + first.Endpoints()[0]); !strings.Contains(errs, "connected to") || strings.Contains(errs, next[3]) {
+			t.Errorf("%s did not use the old cluster: %s", check, errs)
 		}
 	}
 	testPlaces(t, repo, next[3], do)

@@ -19,12 +19,20 @@ func newSnapshotCmd(a *app.App) *cobra.Command {
 		newSnapshotCopyCmd(a),
 		newSnapshotAgeCmd(a),
 		newSnapshotCheckStoreCmd(a),
+		newSnapshotKeygenCmd(a),
 	)
 	cmd.Long = `Takes, manages, verifies and restores backups. Most commands work with a
 repository (REPO), which holds the backups of one or more clusters: a folder,
 s3://BUCKET/PREFIX/, or @NAME of a repository in the configuration file.
-REPO/CLUSTERID/ is one of its clusters.`
+REPO/CLUSTERID/ is one of its clusters. The first save creates a repository.
+
+` + defaultRepositoryHelp
+	cmd.Example = `  etcdkit config set-repository main /var/backups/etcd/ --keep-within 14d
+  etcdkit snapshot save
+  etcdkit snapshot list
+  etcdkit snapshot verify --drill
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
 	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
-	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "list", "prune", "show", "verify")
+	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "keygen", "list", "prune", "show", "verify")
 	return cmd
 }

@@ -31,7 +31,7 @@ func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 	f := ageFlags{limit: longDuration(26 * time.Hour)}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
-		Use:         "age REPO",
+		Use:         "age [REPO]",
 		Short:       "Check that the newest backup and the newest verified backup are recent enough",
 		Long: `Shows the age of the newest good backup of REPO, and of the newest backup whose
 content was verified. If save --skip-unchanged finds no change, the last backup
@@ -39,12 +39,14 @@ counts as taken at that time. If a log of changes continues the newest backup,
 this backup counts as taken at the end of the log. Backups with a date in the
 future are ignored with a warning.
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 recent enough; 2 wrong usage or configuration; 3 too old or
 missing; 4 unknown: REPO could not be read, or the only backup that may be
 recent enough is unreadable or has a date in the future.`,
 		Example: "  etcdkit snapshot age s3://backups/prod/ --max 26h --verified-max 8d",
-		Args:    cobra.ExactArgs(1),
-		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotAge(ctx, a, &f, args[0]) }),
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotAge(ctx, a, &f, args) }),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
@@ -57,20 +59,28 @@ recent enough is unreadable or has a date in the future.`,
 	return cmd
 }
 
-func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, location string) error {
+func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string) error {
 	unknown := func(err error) error {
 		if f.metricsFile != "" { // an unreadable repository is not fresh, whatever the last run wrote
 			err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(&repository.Freshness{})))
 		}
 		return unreachable(err)
 	}
+	location, err := f.orDefault(a, args)
+	if err != nil {
+		return unknown(err)
+	}
 	repo, err := f.places(ctx, a, location, &f.cluster)
 	if err != nil {
 		return unknown(err)
 	}
-	age, err := repository.Age(ctx, repo, f.cluster, time.Duration(f.limit), time.Duration(f.verifiedLimit), a.Now())
+	var age *repository.Freshness
+	err = f.withOneCluster(ctx, a, location, &f.cluster, func() (err error) {
+		age, err = repository.Age(ctx, repo, f.cluster, time.Duration(f.limit), time.Duration(f.verifiedLimit), a.Now())
+		return err
+	})
 	if age == nil {
-		return unknown(repository.AdviseCluster(err, location))
+		return unknown(err)
 	}
 	err = judgeAge(err)
 	for _, note := range age.Notes {
@@ -86,7 +96,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, location strin
 func judgeAge(err error) error {
 	switch {
 	case errors.Is(err, repository.ErrTooOld):
-		return cli.Verdict(err)
+		return cli.Verdict(hint.With(err, "check the jobs that run snapshot save and snapshot verify"))
 	case errors.Is(err, repository.ErrClock):
 		return cli.CannotTell(hint.With(err, "synchronize the clocks with NTP, then save a new backup"))
 	case errors.Is(err, repository.ErrUnread):
@@ -129,7 +139,7 @@ func ageFleet() app.Fleet {
 			return [][]string{{age(f.AgeSeconds), age(f.VerifiedAgeSeconds), cmp.Or(f.Newest, "none")}}, nil
 		},
 		Check: func(cmd *cobra.Command, args []string) error {
-			if !strings.Contains(args[0], app.ContextVariable) {
+			if len(args) > 0 && !strings.Contains(args[0], app.ContextVariable) {
 				return hint.With(fmt.Errorf("all contexts would use the repository %s", args[0]), "add %s to REPO, for example: @%s", app.ContextVariable, app.ContextVariable)
 			}
 			return app.CheckFleet(cmd, args)
@@ -155,7 +165,13 @@ func ageResult(f *repository.Freshness) output.Result {
 		JSON:    f,
 		Routine: f.OK,
 		Simple: func(w io.Writer) {
+			if f.OK && f.MaxSeconds > 0 && output.IsScreen(w) {
+				output.Lead(w, 2, output.Good, "OK: ", "the newest backup is within the limit of "+output.Seconds(f.MaxSeconds))
+			}
 			for i, row := range rows() {
+				if output.IsScreen(w) {
+					row[1] = "ID " + repository.ShortID(row[1])
+				}
 				if i == 0 && f.LogRevision > 0 { // the newest backup is as old as the end of the log
 					output.Text(w, 2, fmt.Sprintf("archive: complete up to %s ago, revision %d (%s)", row[3], f.LogRevision, output.Time(f.LogEnd)))
 					output.Text(w, 2, fmt.Sprintf("newest backup: %s, which the archive continues", f.Newest))

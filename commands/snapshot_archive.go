@@ -38,7 +38,7 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 	f := &archiveFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
-		Use:         "archive REPO",
+		Use:         "archive [REPO]",
 		Short:       "Store every change of the cluster, until stopped",
 		Long: `Archives a cluster in REPO: a folder ending in /, s3://BUCKET/PREFIX/, or @NAME
 of a configured repository. The archive consists of backups, called bases, and a
@@ -49,12 +49,14 @@ one is active and the others are on standby.
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
 you delete its old parts with "etcdkit snapshot prune REPO --keep-log 7d".
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 stopped, or with --once done; 1 failed; 2 wrong usage or
 configuration; 5 with --once, another run archives the cluster.`,
 		Example: "  etcdkit snapshot archive s3://backups/prod/ --spool /var/lib/etcdkit/spool\n" +
 			"  etcdkit snapshot archive /backup/ --once",
-		Args: cobra.ExactArgs(1),
-		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotArchive(ctx, a, f, args[0]) }),
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotArchive(ctx, a, f, args) }),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
@@ -77,12 +79,16 @@ configuration; 5 with --once, another run archives the cluster.`,
 	return cmd
 }
 
-func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, target string) error {
+func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args []string) error {
 	a.SaveMemory()
+	target, err := f.orDefault(a, args)
+	if err != nil {
+		return err
+	}
 	if !isRepository(target) {
 		return cli.Usagef("%s is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
-	target, err := f.locate(a, target, "")
+	target, err = f.locate(a, target, "")
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -18,18 +20,28 @@ func newSnapshotCheckStoreCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
-		Use:         "check-store REPO",
+		Use:         "check-store [REPO]",
 		Short:       "Check that a repository supports everything that backups need",
 		Long: `Writes, reads, lists and deletes small test objects in REPO, uploads one in
 parts and aborts another upload. For each step that fails, the output names the
 missing permission or feature. Existing objects are not changed.
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 all steps passed; 2 wrong usage or configuration; 3 a permission
 or feature is missing; 4 REPO is unreachable.`,
 		Example: "  etcdkit snapshot check-store s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com",
-		Args:    cobra.ExactArgs(1),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			repo, err := f.repository(ctx, a, args[0])
+			if slices.Contains(a.Line, "check") && !slices.Contains(a.Line, "check-store") { // a success must not pass for verified backups
+				return cli.Usage(hint.With(errors.New(`"snapshot check" is ambiguous`),
+					"to check the backups:\n  etcdkit snapshot verify REPO --all\nto check the permissions of the store:\n  etcdkit snapshot check-store REPO"))
+			}
+			location, err := f.orDefault(a, args)
+			if err != nil {
+				return err
+			}
+			repo, err := f.repository(ctx, a, location)
 			if err != nil {
 				return unreachable(err)
 			}

@@ -24,7 +24,7 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 	var cluster string
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
-		Use:         "list REPO",
+		Use:         "list [REPO]",
 		Short:       "List the backups in a repository",
 		Long: `Lists the backups of REPO (a folder, s3://BUCKET/PREFIX/ or @NAME), oldest
 first, with the state of each (good, without quorum, damaged or incomplete) and
@@ -33,12 +33,18 @@ of time in which snapshot restore --to-time can restore every second.
 
 The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME.
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 listed; 1 REPO, or a backup in it, could not be read; 2 wrong
 usage or configuration.`,
 		Example: "  etcdkit snapshot list s3://backups/prod/\n  etcdkit snapshot list @main -w json | jq -r '.backups[-1].name'",
-		Args:    cobra.ExactArgs(1),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			repo, err := f.places(ctx, a, args[0], &cluster)
+			location, err := f.orDefault(a, args)
+			if err != nil {
+				return err
+			}
+			repo, err := f.places(ctx, a, location, &cluster)
 			if err != nil {
 				return err
 			}
@@ -50,7 +56,7 @@ usage or configuration.`,
 				err = found.FindUntimed(ctx, repo)
 			}
 			if len(found.Backups) == 0 {
-				a.Note("no backups in %s", args[0])
+				a.Note("no backups in %s", location)
 			}
 			return errors.Join(a.Print(listResult(found, a.Now())), unreadBackups(found.Backups), storeKind(err))
 		}),
@@ -100,8 +106,12 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 			header, rows := listTable(all, now)
 			if output.IsScreen(w) { // a pipe has room for the name
 				header, rows = withShortIDs(header, rows)
+				header, rows = withLabels(header, rows, all)
 			}
 			output.Columns(w, header, rows, optionalInList(all)...)
+			if output.IsScreen(w) {
+				output.Text(w, 2, listTotal(all))
+			}
 			writeWindows(w, found.Windows, now)
 		},
 		After:    func(w io.Writer) { writeWindows(w, found.Windows, now) },
@@ -112,7 +122,7 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 
 // optionalInList returns the columns that a narrow terminal omits. The short ID replaces the name.
 func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"name", "stored", "size", "created", "revision"}
+	optional := []string{"name", "stored", "size", "revision", "labels", "created"}
 	if len(repository.Clusters(all)) == 1 {
 		return slices.Insert(optional, 1, "cluster")
 	}
@@ -125,6 +135,38 @@ func withShortIDs(header []string, rows [][]string) ([]string, [][]string) {
 		rows[i] = slices.Insert(row, 0, repository.ShortID(row[0]))
 	}
 	return slices.Insert(header, 0, "id"), rows
+}
+
+// withLabels adds a column for labels if any backup has one.
+func withLabels(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
+	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return len(b.Labels) > 0 }) {
+		return header, rows
+	}
+	for i, b := range all {
+		var labels []string
+		for _, key := range slices.Sorted(maps.Keys(b.Labels)) {
+			labels = append(labels, key+"="+b.Labels[key])
+		}
+		rows[i] = append(rows[i], strings.Join(labels, ", "))
+	}
+	return append(header, "labels"), rows
+}
+
+// listTotal returns the line below a list of backups.
+func listTotal(all []*repository.Backup) string {
+	var stored int64
+	encrypted := 0
+	for _, b := range all {
+		stored += b.StoredBytes
+		if isEncryptedBackup(&b.Manifest) {
+			encrypted++
+		}
+	}
+	return fmt.Sprintf("%s, %d encrypted, %s stored", output.Count(len(all), "backup"), encrypted, output.Bytes(stored))
+}
+
+func isEncryptedBackup(m *repository.Manifest) bool {
+	return strings.HasSuffix(m.Data, ".age") || len(m.Recipients) > 0
 }
 
 // writeWindows describes what can be restored from the logs, and how.

@@ -24,7 +24,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	var stale longDuration
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository),
-		Use:         "prune REPO",
+		Use:         "prune [REPO]",
 		Short:       "Delete backups that no --keep-* rule keeps, and leftovers of killed runs",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason
 for each backup. The rules count only good backups, and the newest good backup
@@ -37,13 +37,16 @@ Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
 backup is much older than the usual interval, prune deletes only with --force.
 
+` + defaultRepositoryHelp + ` Rules on the command line
+delete from the default repository only after a question, or with --yes.
+
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
-configuration; 5 refused, because a clock may be wrong.`,
+configuration; 5 refused: a clock may be wrong, or not confirmed.`,
 		Example: "  etcdkit snapshot prune s3://backups/prod/ --keep-hourly 48 --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
-		Args:    cobra.ExactArgs(1),
+		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			opts.StaleAfter = time.Duration(stale)
-			return runSnapshotPrune(ctx, a, &f, args[0], opts)
+			return runSnapshotPrune(ctx, a, &f, args, opts)
 		}),
 	}
 	f.bindS3(cmd, "")
@@ -58,7 +61,11 @@ configuration; 5 refused, because a clock may be wrong.`,
 	return cmd
 }
 
-func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, target string, opts retention.PruneOptions) error {
+func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []string, opts retention.PruneOptions) error {
+	target, err := f.orDefault(a, args)
+	if err != nil {
+		return err
+	}
 	location, err := f.locate(a, target, "")
 	if err != nil {
 		return err
@@ -70,6 +77,11 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, target stri
 	repo, err := f.places(ctx, a, location, &opts.Cluster)
 	if err != nil {
 		return err
+	}
+	if !opts.DryRun {
+		if err := f.confirmTypedRules(a); err != nil {
+			return err
+		}
 	}
 	opts.Runs = repository.Runs{Dir: runsDir(a)}
 	pruned, err := retention.Prune(ctx, repo, opts)
@@ -88,7 +100,8 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, target stri
 	return storeKind(err)
 }
 
-func prunedResult(p *retention.Pruned) output.Result {
+// prunedRows returns a row for each backup, followed by rows for logs and leftovers.
+func prunedRows(p *retention.Pruned) [][]string {
 	action := func(deleted, kept bool) string {
 		switch {
 		case kept:
@@ -100,39 +113,73 @@ func prunedResult(p *retention.Pruned) output.Result {
 		}
 		return "not deleted"
 	}
-	rows := func() [][]string {
-		var rows [][]string
-		for _, d := range p.Decisions {
-			what := "keep"
-			if !d.Keep {
-				what = action(d.Deleted, false)
-			}
-			rows = append(rows, []string{what, d.Backup.Name, output.Bytes(d.Backup.StoredBytes), strings.Join(d.Reasons, ", ")})
+	var rows [][]string
+	for _, d := range p.Decisions {
+		what := "keep"
+		if !d.Keep {
+			what = action(d.Deleted, false)
 		}
-		for _, l := range p.Logs {
-			if l.Objects > 0 {
-				rows = append(rows, []string{
-					action(l.Deleted, false), "log of " + l.ClusterID, output.Bytes(l.Bytes),
-					fmt.Sprintf("%s up to revision %d, which no kept backup needs", output.Count(l.Objects, "object"), l.UpTo),
-				})
-			}
-			if l.Locked > 0 {
-				rows = append(rows, []string{"keep", "log of " + l.ClusterID, "", fmt.Sprintf("%s locked", output.Count(l.Locked, "object"))})
-			}
-		}
-		for _, l := range p.Leftovers {
-			rows = append(rows, []string{action(l.Removed, l.Kept), l.Key, "", l.Reason})
-		}
-		return rows
+		rows = append(rows, []string{what, d.Backup.Name, output.Bytes(d.Backup.StoredBytes), strings.Join(d.Reasons, ", ")})
 	}
+	for _, l := range p.Logs {
+		if l.Objects > 0 {
+			rows = append(rows, []string{
+				action(l.Deleted, false), "log of " + l.ClusterID, output.Bytes(l.Bytes),
+				fmt.Sprintf("%s up to revision %d, which no kept backup needs", output.Count(l.Objects, "object"), l.UpTo),
+			})
+		}
+		if l.Locked > 0 {
+			rows = append(rows, []string{"keep", "log of " + l.ClusterID, "", fmt.Sprintf("%s locked", output.Count(l.Locked, "object"))})
+		}
+	}
+	for _, l := range p.Leftovers {
+		rows = append(rows, []string{action(l.Removed, l.Kept), l.Key, "", l.Reason})
+	}
+	return rows
+}
+
+func prunedResult(p *retention.Pruned) output.Result {
 	return output.Result{
 		JSON:    p,
 		Routine: !p.DryRun,
 		Simple: func(w io.Writer) {
-			for _, row := range rows() {
+			rows := prunedRows(p)
+			if n := len(p.Decisions); n > 0 && output.IsScreen(w) {
+				writeDecisions(w, p, rows[:n])
+				rows = rows[n:]
+			}
+			for _, row := range rows {
 				output.Lead(w, 13, output.ToneOfChange(row[0]), fmt.Sprintf("%-12s ", row[0]), row[1]+": "+row[3])
 			}
+			if output.IsScreen(w) {
+				output.Text(w, 2, prunedTotal(p))
+			}
 		},
-		Table: func() ([]string, [][]string) { return []string{"action", "name", "stored", "reason"}, rows() },
+		Table: func() ([]string, [][]string) { return []string{"action", "name", "stored", "reason"}, prunedRows(p) },
 	}
+}
+
+// writeDecisions shows the rows of the backups with the IDs and times that snapshot list shows.
+func writeDecisions(w io.Writer, p *retention.Pruned, rows [][]string) {
+	for i, d := range p.Decisions {
+		rows[i][1], rows[i][2] = repository.ShortID(d.Backup.Name), output.Time(d.Backup.CreatedAt)
+	}
+	output.Columns(w, []string{"action", "id", "created", "reason"}, rows)
+}
+
+func prunedTotal(p *retention.Pruned) string {
+	all := output.Count(len(p.Decisions), "backup")
+	if p.DryRun {
+		return fmt.Sprintf("Would delete %d of %s; this was a dry run", countDecisions(p, func(d *retention.Decision) bool { return !d.Keep }), all)
+	}
+	return fmt.Sprintf("Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
+}
+
+func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool) (n int) {
+	for _, d := range p.Decisions {
+		if matches(d) {
+			n++
+		}
+	}
+	return n
 }

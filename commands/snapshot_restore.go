@@ -32,6 +32,11 @@ func (s *restoreSources) Open(ctx context.Context, source string, opts repositor
 	return s.repo.openSource(ctx, s.a, source, opts)
 }
 
+// Qualify adds the default repository to a source that is only a backup.
+func (s *restoreSources) Qualify(source string) (string, error) {
+	return s.repo.backupOrDefault(s.a, []string{source})
+}
+
 // Split splits a source REPO/@MOMENT.
 func (s *restoreSources) Split(source string) (repo string, moment repository.Moment, err error) {
 	return splitMoment(source, s.a.Now())

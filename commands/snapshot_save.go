@@ -39,27 +39,30 @@ type saveFlags struct {
 	quorum    bool // required
 }
 
-func newSnapshotSaveCmd(a *app.App) *cobra.Command {
-	f := &saveFlags{}
-	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
-		Use:         "save TARGET",
-		Short:       "Save a verified snapshot to a file, a folder, S3 or a pipe",
-		Long: `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
+const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
 s3://BUCKET/PREFIX/, @NAME of a configured repository, or - for standard output.
 The snapshot comes from a healthy follower if there is one, else from another
 member. The SHA-256 that etcd appends is checked before an upload completes. An
 existing file is replaced only by a newer snapshot of the same cluster. In a
 repository, leftovers of killed runs are removed first; --keep-* prunes last.
+Without TARGET, the default repository is used (see snapshot --help).
 
 Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
 wrong usage or configuration; 4 with --require-quorum, saved without quorum; 5
-TARGET is a file that must not be replaced.`,
+TARGET is a file that must not be replaced, or pruning was not confirmed.`
+
+func newSnapshotSaveCmd(a *app.App) *cobra.Command {
+	f := &saveFlags{}
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
+		Use:         "save [TARGET]",
+		Short:       "Save a verified snapshot to a file, a folder, S3 or a pipe",
+		Long:        saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
 			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
 			"  etcdkit snapshot save - | ssh vault 'cat > etcd.db'",
-		Args: cobra.ExactArgs(1),
-		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args[0]) }),
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
@@ -95,7 +98,7 @@ TARGET is a file that must not be replaced.`,
 // garbage, so collecting it often costs nothing.
 const garbagePercent = 40
 
-func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, target string) (err error) {
+func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []string) (err error) {
 	start := a.Now()
 	if a.GCPercent != nil {
 		a.GCPercent(garbagePercent)
@@ -103,10 +106,9 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, target strin
 	var done outcome
 	var printed error // the backup itself succeeded, so monitoring does not see this error
 	defer func() { err = errors.Join(f.report(ctx, a, done, start, err), printed) }()
-	if isRepository(target) {
-		if target, err = f.locate(a, target, ""); err != nil {
-			return err
-		}
+	target, err := f.target(a, args)
+	if err != nil {
+		return err
 	}
 	opts, err := f.options(a)
 	if err != nil {
@@ -143,6 +145,24 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, target strin
 	}
 	printed = f.printSaved(a, done)
 	return err
+}
+
+// target returns where to save. A configured repository is resolved.
+func (f *saveFlags) target(a *app.App, args []string) (string, error) {
+	target, err := f.orDefault(a, args)
+	if err != nil {
+		return "", err
+	}
+	if advice := missingAtSign(a, target); advice != "" {
+		a.Remind("%s", advice)
+	}
+	if !isRepository(target) {
+		return target, nil
+	}
+	if err := f.confirmTypedRules(a); err != nil {
+		return "", err
+	}
+	return f.locate(a, target, "")
 }
 
 // printSaved prints the result of a save, unless the snapshot itself went to standard output.
@@ -275,7 +295,7 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 	case opts.Lock != (store.Lock{}) && !store.IsS3(target):
 		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
 	case (!f.keep.policy().IsZero() || f.SkipUnchanged || f.Keep) && !isRepository(target):
-		return errors.New("--keep, --keep-* and --skip-unchanged require a folder or bucket, not a single file or a pipe")
+		return hint.With(errors.New("--keep, --keep-* and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
 	case opts.Signing.Key != nil && target == "-":
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:

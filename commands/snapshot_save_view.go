@@ -50,14 +50,30 @@ func savedResult(o outcome) output.Result {
 				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
 				return
 			}
-			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, backupPath(o.target, m)))
-			output.Text(w, 2, fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds)))
+			where := backupPath(o.target, m)
+			if output.IsScreen(w) { // the ID replaces the path, which is longer than a line
+				where = o.target
+			}
+			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
+			output.Text(w, 2, savedDetails(o.target, m))
 			if o.pruned != nil {
-				fmt.Fprintf(w, "Pruned %d of %s\n", countDeleted(o.pruned), output.Count(len(o.pruned.Decisions), "backup"))
+				fmt.Fprintln(w, prunedTotal(o.pruned))
 			}
 		},
 		Table: func() ([]string, [][]string) { return manifestTable(m) },
 	}
+}
+
+// savedDetails returns the second line of a save.
+func savedDetails(target string, m *repository.Manifest) string {
+	line := fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds))
+	if isRepository(target) {
+		line = "ID " + repository.ShortID(m.Name) + ", " + line
+	}
+	if isEncryptedBackup(m) {
+		return line + ", encrypted"
+	}
+	return line + ", not encrypted"
 }
 
 // backupPath returns the path or URL of a backup.
@@ -66,13 +82,4 @@ func backupPath(target string, m *repository.Manifest) string {
 		return strings.TrimSuffix(target, "/") + "/" + m.ClusterID + "/" + m.Data
 	}
 	return target
-}
-
-func countDeleted(p *retention.Pruned) (n int) {
-	for _, d := range p.Decisions {
-		if !d.Keep {
-			n++
-		}
-	}
-	return n
 }

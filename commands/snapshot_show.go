@@ -18,35 +18,45 @@ func newSnapshotShowCmd(a *app.App) *cobra.Command {
 	var cluster string
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
-		Use:         "show REPO [NAME]",
+		Use:         "show [REPO] [NAME]",
 		Short:       "Show the manifest and the newest verification of a backup",
 		Long: `Shows the manifest of a backup of REPO and its newest verification. NAME is the
 name of the backup, or latest (the default).
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 shown; 1 the backup does not exist, or REPO could not be read; 2
 wrong usage or configuration.`,
 		Example: "  etcdkit snapshot show s3://backups/prod/\n  etcdkit snapshot show @main 20260102T030405Z-8e9e05c52164694d-0a1b2c3d -w json",
-		Args:    app.Named(cobra.RangeArgs(1, 2)),
-		RunE: a.Run(func(ctx context.Context, args []string) error {
-			repo, name, err := f.place(ctx, a, args[0], &cluster)
-			if err != nil {
-				return err
-			}
-			if len(args) == 2 {
-				name = args[1]
-			}
-			b, all, err := repository.Choose(ctx, repo, repository.Choice{Cluster: cluster, Name: cmp.Or(name, "latest")})
-			if err != nil {
-				return storeKind(repository.AdviseCluster(err, args[0]))
-			}
-			noteLineages(a, all)
-			return a.Print(showResult(b))
-		}),
+		Args:    app.Named(cobra.MaximumNArgs(2)),
+		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotShow(ctx, a, &f, cluster, args) }),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
 	bindCluster(cmd.Flags(), &cluster, "consider only backups of this cluster")
 	return cmd
+}
+
+func runSnapshotShow(ctx context.Context, a *app.App, f *repoFlags, cluster string, args []string) error {
+	source, err := f.backupOrDefault(a, args)
+	if err != nil {
+		return err
+	}
+	repo, name, err := f.place(ctx, a, source, &cluster)
+	if err != nil {
+		return err
+	}
+	if len(args) == 2 {
+		name = args[1]
+	}
+	return f.withOneCluster(ctx, a, source, &cluster, func() error {
+		b, all, err := repository.Choose(ctx, repo, repository.Choice{Cluster: cluster, Name: cmp.Or(name, "latest")})
+		if err != nil {
+			return storeKind(err)
+		}
+		noteLineages(a, all)
+		return a.Print(showResult(b))
+	})
 }
 
 // noteLineages prints a note if latest had several lineages to choose from.

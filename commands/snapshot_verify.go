@@ -35,13 +35,7 @@ type verifyFlags struct {
 	cluster     string
 }
 
-func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
-	f := &verifyFlags{}
-	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
-		Use:         "verify REPO|FILE [NAME]",
-		Short:       "Verify that a backup can be restored",
-		Long: `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
+const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
 one of these levels:
 
   stored     the stored bytes match the SHA-256 in the manifest
@@ -58,12 +52,28 @@ to the next one, and compares all keys.
 The result is recorded beside the backup, for list, show and age. Without an
 identity, an encrypted backup is verified only to level stored.
 
+` + defaultRepositoryHelp + `
+
 Exit codes: 0 verified; 2 wrong usage; 3 damaged; 4 unknown: the backup could
-not be read, has neither a SHA-256 nor a manifest, or requires another identity.`,
+not be read, has neither a SHA-256 nor a manifest, or requires another identity.`
+
+func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
+	f := &verifyFlags{}
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
+		Use:         "verify [REPO|FILE] [NAME]",
+		Short:       "Verify that a backup can be restored",
+		Long:        verifyHelp,
 		Example: "  etcdkit snapshot verify s3://backups/prod/ --identity key.txt\n" +
 			"  etcdkit snapshot verify @main --drill --scratch /var/tmp\n  etcdkit snapshot verify backup.db",
-		Args: app.Named(cobra.RangeArgs(1, 2)),
-		RunE: a.Run(func(ctx context.Context, args []string) error { return unreachable(runSnapshotVerify(ctx, a, f, args)) }),
+		Args: app.Named(cobra.MaximumNArgs(2)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			source, err := f.backupOrDefault(a, args)
+			if err != nil {
+				return unreachable(err)
+			}
+			return unreachable(runSnapshotVerify(ctx, a, f, source, args[min(1, len(args)):]))
+		}),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
@@ -81,13 +91,13 @@ not be read, has neither a SHA-256 nor a manifest, or requires another identity.
 	return cmd
 }
 
-func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, args []string) error {
+func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source string, names []string) error {
 	// Locate REPO first: its settings can include the identity.
-	location, err := f.locate(a, args[0], "")
+	location, err := f.locate(a, source, "")
 	if err != nil {
 		return err
 	}
-	opts, err := f.options(a, args[1:])
+	opts, err := f.options(a, names)
 	if err != nil {
 		return err
 	}
@@ -96,7 +106,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, args []s
 		opts.Progress = meter.Update
 	}
 	defer meter.Done()
-	if info, err := os.Stat(location); err == nil && info.Mode().IsRegular() && len(args) == 1 && !f.chain {
+	if info, err := os.Stat(location); err == nil && info.Mode().IsRegular() && len(names) == 0 && !f.chain {
 		v, err := verify.File(ctx, location, opts)
 		if err != nil {
 			return err
@@ -108,23 +118,25 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, args []s
 	if err != nil {
 		return err
 	}
-	names := args[1:]
 	if name != "" && name != "latest" {
 		names = append(names, name)
 	}
 	if f.chain {
-		defer meter.Done()
 		return verifyChain(ctx, a, repo, f.cluster, opts)
 	}
-	chosen, err := f.choose(ctx, a, repo, names)
+	var chosen []*repository.Backup
+	err = f.withOneCluster(ctx, a, source, &f.cluster, func() (err error) {
+		chosen, err = f.choose(ctx, a, repo, names)
+		return err
+	})
 	if err != nil {
-		return repository.AdviseCluster(err, args[0])
+		return err
 	}
 	results, err := verifyEach(ctx, repo, chosen, opts)
 	meter.Done()
 	verdict := reportVerified(a, results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
-		verdict = f.adviseFallback(ctx, repo, args[0], chosen[0], len(names) == 0, verdict)
+		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)
 	}
 	return errors.Join(err, verdict)
 }

@@ -18,10 +18,7 @@ func MissingArgument(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	name := required[len(args)]
-	err := fmt.Errorf("missing argument %s", name)
-	if what := meaning(name); what != "" {
-		err = fmt.Errorf("%w: want %s", err, what)
-	}
+	err := missingError(name)
 	next := cmd.CommandPath() + " --help"
 	switch strings.Trim(name, "<>") {
 	case "memberID", "transferee-member-id", "OLD":
@@ -36,6 +33,18 @@ func MissingArgument(cmd *cobra.Command, args []string) error {
 		next = "etcdkit role list"
 	}
 	return hint.With(err, "usage: %s\n  %s", usageLine(cmd), next)
+}
+
+// MissingFirst returns the error for an optional first argument that has no default in this run.
+func MissingFirst(cmd *cobra.Command) error {
+	return missingError(strings.Trim(strings.Fields(cmd.Use)[1], "[]"))
+}
+
+func missingError(placeholder string) error {
+	if what := meaning(placeholder); what != "" {
+		return fmt.Errorf("missing argument %s: want %s", placeholder, what)
+	}
+	return fmt.Errorf("missing argument %s", placeholder)
 }
 
 // ExplainArguments replaces cobra's errors about the number of arguments.

@@ -62,6 +62,16 @@ func (a *App) checkClusterID(ctx context.Context, client *clientv3.Client) error
 	return nil
 }
 
+// AskClusterID connects to the cluster and returns its ID.
+func (a *App) AskClusterID(ctx context.Context) (uint64, error) {
+	client, err := a.Client(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = client.Close() }()
+	return a.clusterID(ctx, client)
+}
+
 // clusterID returns the cluster's ID. Each endpoint has its own deadline, so a silent
 // one does not block the others.
 func (a *App) clusterID(ctx context.Context, client *clientv3.Client) (uint64, error) {

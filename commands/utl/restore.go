@@ -28,6 +28,8 @@ type Sources interface {
 	Bind(cmd *cobra.Command)
 	// Open opens a source. It adds the options of the flags for access.
 	Open(ctx context.Context, source string, opts repository.OpenOptions) (*repository.Opened, error)
+	// Qualify adds the default repository to a source that is only a backup, such as latest.
+	Qualify(source string) (string, error)
 	// Split splits a source REPO/@MOMENT. For any other source, moment is not set.
 	Split(source string) (repo string, moment repository.Moment, err error)
 	// Signing returns the keys that must have signed a source.
@@ -37,7 +39,8 @@ type Sources interface {
 const restoreHelp = `Restores a snapshot to a data directory, for one member of a new cluster. SOURCE
 is a snapshot file, a data directory or a backup. If SOURCE is a data directory,
 its whole write-ahead log is applied. The snapshot is checked while it is
-copied, and a failed restore leaves nothing behind.
+copied, and a failed restore leaves nothing behind. Without a repository, latest,
+an ID and @MOMENT refer to the default repository (see snapshot --help).
 
 Restore each member of the new cluster with a separate command, from the same
 snapshot and with the same --initial-cluster; --plan prints the commands for all
@@ -85,9 +88,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
 		o.access = AccessFlags(cmd.Flags())
-		o.given = givenFlags(cmd.Flags(), func(flag string) bool {
-			return flag != "older-ok" && (isAccess(flag) || flag == "write-out" || cmd.LocalNonPersistentFlags().Lookup(flag) != nil)
-		})
+		o.given = slices.DeleteFunc(OwnFlags(cmd), func(arg string) bool { return arg == "--older-ok" })
 		o.noMembers = o.cluster == "" && o.peers == ""
 		if err := t.refuseEmpty(cmd.Flags()); err != nil {
 			return err
@@ -108,6 +109,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	}
 	cmd.Use = "restore SOURCE [--data-dir DIR]"
 	return t.native(cmd, restoreHelp, `  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd
   etcdkit snapshot restore s3://backups/prod/latest --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
@@ -151,6 +153,13 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	t.SaveMemory()
 	if t.upstream() {
 		return upstreamRestore(ctx, t, o, args)
+	}
+	if sources != nil {
+		qualified, err := sources.Qualify(args[0])
+		if err != nil {
+			return err
+		}
+		args = []string{qualified}
 	}
 	source, err := o.point.takeFrom(sources, args[0])
 	if err != nil {

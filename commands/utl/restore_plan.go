@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
@@ -135,7 +136,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	}
 	var args []string
 	if f.Token != "" {
-		args = []string{"--initial-cluster-token", f.Token}
+		lines = append(lines, hint.ShellLine("--initial-cluster-token", f.Token))
 	}
 	switch {
 	case f.Bump.Auto:
@@ -176,6 +177,13 @@ func isAccess(flag string) bool {
 
 // AccessFlags returns the given flags that another command needs to open the same repository.
 func AccessFlags(fs *pflag.FlagSet) []string { return givenFlags(fs, isAccess) }
+
+// OwnFlags returns the typed flags with which a hint repeats cmd. Connection flags are left out.
+func OwnFlags(cmd *cobra.Command) []string {
+	return givenFlags(cmd.Flags(), func(flag string) bool {
+		return isAccess(flag) || flag == "write-out" || cmd.LocalNonPersistentFlags().Lookup(flag) != nil
+	})
+}
 
 // givenFlags returns the given flags for which wanted returns true, to repeat them in a command. It omits a proxy URL
 // with a password.

@@ -15,11 +15,11 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
-// ContextSettings returns the connection flags that Changes stores, in the order in which a
+// ContextSettings returns the flags that Changes stores, in the order in which a
 // new context has them.
 func ContextSettings() []string {
 	return append(clusterSettings(), "insecure-transport", "insecure-discovery", "dial-timeout", "command-timeout",
-		"keepalive-time", "keepalive-timeout", "max-request-bytes", "max-recv-bytes")
+		"keepalive-time", "keepalive-timeout", "max-request-bytes", "max-recv-bytes", RepositorySetting)
 }
 
 // Changes returns the typed connection flags as settings of a context. Without typed endpoints,

@@ -23,6 +23,7 @@ func contextFlags() *pflag.FlagSet {
 			fs.AddFlag(flag)
 		}
 	})
+	fs.String(RepositorySetting, "", "")
 	return fs
 }
 
@@ -83,6 +84,9 @@ func (f *File) Validate(env *cli.Env) error {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
+		if err := f.CheckRepositoryOf(f.Contexts[name]); err != nil {
+			return fmt.Errorf("configuration file %s: context %s: %w", f.Path, name, err)
+		}
 		flags := contextFlags()
 		for _, key := range slices.Sorted(maps.Keys(f.Contexts[name])) {
 			value := f.Contexts[name][key]

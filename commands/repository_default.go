@@ -1,0 +1,113 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const defaultRepositoryHelp = `The default repository is ETCDKIT_REPOSITORY, else the repository of the
+context, else the only one in the configuration file.`
+
+// orDefault returns the first argument, or else the default repository, which it announces.
+func (f *repoFlags) orDefault(a *app.App, args []string) (string, error) {
+	if len(args) > 0 {
+		return args[0], nil
+	}
+	found, err := a.Global.DefaultRepository(a.Env)
+	if errors.Is(err, config.ErrNoRepository) {
+		err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s", configCommand(a, "set-repository", "main", "/var/backups/etcd/"))
+	}
+	if err != nil {
+		return "", cli.Usage(err)
+	}
+	f.byDefault = found
+	a.Note("using %s, %s", found.Location, found.Reason)
+	return found.Location, nil
+}
+
+// backupOrDefault is orDefault for a command whose first argument can also be a backup of the default repository.
+func (f *repoFlags) backupOrDefault(a *app.App, args []string) (string, error) {
+	if len(args) != 1 || !lacksRepository(a, args[0]) {
+		return f.orDefault(a, args)
+	}
+	if _, err := a.Global.DefaultRepository(a.Env); errors.Is(err, config.ErrNoRepository) {
+		return "", hint.With(fmt.Errorf("%s: no such file, and %w", args[0], err), "write REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", args[0])
+	}
+	repo, err := f.orDefault(a, nil)
+	return strings.TrimSuffix(repo, "/") + "/" + args[0], err
+}
+
+// lacksRepository reports whether arg is only latest, @MOMENT, or the ID or name of a backup. Files, configured
+// repositories and backups in the current folder take precedence.
+func lacksRepository(a *app.App, arg string) bool {
+	if _, err := os.Lstat(arg); !errors.Is(err, os.ErrNotExist) || filepath.Base(arg) != arg {
+		return false
+	}
+	if name, ok := strings.CutPrefix(arg, "@"); ok {
+		_, configured := a.Global.File.Repositories[name]
+		_, _, err := splitMoment("./"+arg, a.Now())
+		return !configured && err == nil
+	}
+	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) // the pattern is valid
+	return len(clusters) == 0 && (repository.IsShortID(arg) || repository.ParsePlace(arg).Name != "")
+}
+
+// confirmTypedRules asks before flags decide what is deleted from a repository that the user has not named. They may be
+// meant for another repository, whose shell variable is unset.
+func (f *repoFlags) confirmTypedRules(a *app.App) error {
+	var typed []string
+	f.set.Visit(func(flag *pflag.Flag) {
+		if name := flag.Name; strings.HasPrefix(name, "keep-") || name == "max-size" || name == "lineage" || name == "force" || name == "stale-after" {
+			typed = append(typed, "--"+name)
+		}
+	})
+	if f.byDefault.Location == "" || len(typed) == 0 {
+		return nil
+	}
+	return a.Confirm(fmt.Sprintf("prune the default repository %s with %s?", f.byDefault.Location, strings.Join(typed, ", ")))
+}
+
+// withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
+// running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
+func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
+	err := read()
+	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
+	if !ok {
+		return err
+	}
+	if f.byDefault.OfContext || a.Global.ClusterTyped() {
+		id, askErr := a.AskClusterID(ctx)
+		if askErr == nil {
+			*cluster = output.ID(id)
+			a.Note("the repository has %d clusters; using %s, the cluster that you are connected to", len(ambiguous.Clusters), *cluster)
+			return read()
+		}
+		a.Warn("could not ask etcd which cluster it is: %v", askErr)
+	}
+	line := append(strings.Fields(f.cmd.CommandPath()), repository.InCluster(source, ambiguous.Newest))
+	return hint.With(err, "a restored cluster has a new ID. Add --endpoints or --context to select a running cluster. For the cluster with the newest backup, run:%s",
+		hint.Command(append(line, utl.OwnFlags(f.cmd)...)...))
+}
+
+// missingAtSign returns advice for a path that is also the name of a configured repository, or "".
+func missingAtSign(a *app.App, path string) string {
+	name := strings.TrimSuffix(path, "/")
+	if _, configured := a.Global.File.Repositories[name]; !configured {
+		return ""
+	}
+	return fmt.Sprintf("%s is a path in the current folder; for the configured repository, write @%s", path, name)
+}

@@ -1,0 +1,116 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+const (
+	repositoryVariable = nativePrefix + "REPOSITORY"
+	// RepositorySetting is the setting of a context that names its repository.
+	RepositorySetting = "repository"
+)
+
+// ErrNoRepository means that neither the variable nor the configuration file names any repository.
+var ErrNoRepository = errors.New("no repository is configured")
+
+// DefaultRepository is the repository of commands that do not name one.
+type DefaultRepository struct {
+	Location  string // @NAME, or a folder or bucket that ends with a slash
+	Reason    string // why it is the default
+	OfContext bool   // the context in use names it
+}
+
+// DefaultRepository returns the repository of the variable, else that of the context, else the only one. It returns an
+// error if that repository may belong to another cluster. Call Fill first.
+func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
+	own, err := f.repositoryInFile()
+	location := env.Getenv(repositoryVariable)
+	if location == "" || f.sources["context"] == sourceFlag { // a typed context ignores the variables for a cluster
+		return own, err
+	}
+	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
+		return DefaultRepository{}, fmt.Errorf("invalid %s: want a folder, s3://BUCKET/PREFIX/ or @NAME, without credentials", repositoryVariable)
+	}
+	if !strings.HasPrefix(location, "@") {
+		location = strings.TrimSuffix(location, "/") + "/"
+	}
+	switch {
+	case !own.OfContext:
+		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
+	case own.Location == location:
+		return own, nil
+	}
+	return DefaultRepository{}, hint.With(fmt.Errorf("%s is %s, but %s is %s", repositoryVariable, location, own.Reason, own.Location),
+		"name the repository, or unset %s", repositoryVariable)
+}
+
+// repositoryInFile returns the repository of the context, or the only repository of a file with at most one cluster.
+func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
+	names := slices.Sorted(maps.Keys(f.File.Repositories))
+	name := cmp.Or(f.Context, f.File.Current)
+	settings := f.File.Contexts[name]
+	own := settings.repository()
+	if len(names) == 0 && own == "" {
+		return none, ErrNoRepository
+	}
+	choose := "name one of: @" + strings.Join(names, ", @")
+	switch {
+	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
+		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
+	case own != "":
+		if other := f.File.otherClusterOf(settings); other != "" {
+			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
+		}
+		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
+	case len(names) == 1 && len(f.File.Contexts) <= 1:
+		return DefaultRepository{Location: "@" + names[0], Reason: "the only configured repository"}, nil
+	case name == "":
+		return none, hint.With(errors.New("no repository given, and several are configured"), "set %s, or %s", repositoryVariable, choose)
+	}
+	return none, hint.With(fmt.Errorf("no repository given, and context %s does not name one", name), "%s\nor set the default of this context:%s",
+		choose, hint.Command("etcdkit", "config", "set-context", name, "--repository", "NAME"))
+}
+
+// connectsTo reports whether this run uses the cluster of a context, which flags and variables can override.
+func (f *Flags) connectsTo(settings Context) bool {
+	overridden := func(flag string) bool { return f.sources[flag] != "" && f.sources[flag] != sourceFile }
+	return settings != nil && !overridden("discovery-srv") && (!overridden("endpoints") || f.isSubset("endpoints", contextChoice{settings: settings}))
+}
+
+// ClusterTyped reports whether the command line selects a cluster. Call Fill first.
+func (f *Flags) ClusterTyped() bool {
+	return f.sources["context"] == sourceFlag || f.sources["endpoints"] == sourceFlag
+}
+
+// otherClusterOf returns a context with the repository of c but with other endpoints, or "".
+func (f *File) otherClusterOf(c Context) string {
+	url := func(c Context) string { return strings.TrimSuffix(f.Repositories[c.repository()].URL, "/") }
+	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
+		other := f.Contexts[name]
+		sameCluster := slices.Equal(other["endpoints"].Values, c["endpoints"].Values) && other.first("discovery-srv") == c.first("discovery-srv")
+		if url(c) != "" && url(other) == url(c) && !sameCluster {
+			return name
+		}
+	}
+	return ""
+}
+
+// repository returns the name of the context's repository, or "".
+func (c Context) repository() string { return strings.TrimPrefix(c.first(RepositorySetting), "@") }
+
+// CheckRepositoryOf returns an error if a context names a repository that the file does not have.
+func (f *File) CheckRepositoryOf(c Context) error {
+	if _, ok := f.Repositories[c.repository()]; ok || c.first(RepositorySetting) == "" {
+		return nil
+	}
+	return hint.With(fmt.Errorf("unknown repository %q: want the name of a configured repository", c.repository()), "%s\nto add one, run:%s",
+		Known("repositories", slices.Sorted(maps.Keys(f.Repositories)), c.repository()), hint.Command("etcdkit", "config", "set-repository", "NAME", "URL"))
+}
