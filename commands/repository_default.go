@@ -62,7 +62,7 @@ func lacksRepository(a *app.App, arg string) bool {
 		_, _, err := splitMoment("./"+arg, a.Now())
 		return !configured && err == nil
 	}
-	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) // the pattern is valid
+	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) //nolint:forbidigo // the pattern is constant and valid
 	return len(clusters) == 0 && (repository.IsShortID(arg) || repository.ParsePlace(arg).Name != "")
 }
 
