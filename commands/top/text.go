@@ -1,8 +1,10 @@
 package top
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/clipperhouse/displaywidth"
 
@@ -178,4 +180,20 @@ func wrap(s string, l look, indent, width int) (all []line) {
 		all = append(all, line{{part, l}})
 	}
 	return all
+}
+
+// perSecond formats events per second.
+func perSecond(rate float64) string {
+	if rate == 0 || rate >= 100 {
+		return fmt.Sprintf("%.0f", rate)
+	}
+	return fmt.Sprintf("%.1f", rate)
+}
+
+// seconds formats a duration, or "-" if there is none.
+func seconds(s *float64) string {
+	if s == nil {
+		return "-"
+	}
+	return output.Duration(time.Duration(*s * float64(time.Second)))
 }

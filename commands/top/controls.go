@@ -1,0 +1,98 @@
+package top
+
+import (
+	"fmt"
+	"strings"
+)
+
+// tabs names the panels with their keys. A narrow screen has less space between them, or only the
+// name of the chosen one.
+func (v View) tabs(width int) (l line) {
+	for _, form := range []struct {
+		margin string
+		named  bool
+	}{{" ", true}, {"", true}, {"", false}} {
+		l = nil
+		for p := range panels {
+			name := fmt.Sprint(int(p) + 1)
+			if form.named || p == v.Panel {
+				name += " " + p.title()
+			}
+			if p == v.Panel {
+				l = append(l, piece{"[" + name + "]", chosen})
+			} else {
+				l = append(l, piece{form.margin + name + form.margin, plain})
+			}
+			if form.margin == "" {
+				l = append(l, piece{text: " "})
+			}
+		}
+		if text(strings.TrimRight(l.plain(), " ")).width() <= width {
+			break
+		}
+	}
+	return l
+}
+
+// choices shows what the user has chosen for the list below, if anything.
+func (v View) choices() []line {
+	if v.typing {
+		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   Enter keeps it, Esc clears it", faint}}}
+	}
+	var parts []string
+	if v.members > 0 {
+		parts = append(parts, "members sorted by "+memberColumns()[v.members-1].title)
+	}
+	if by := v.sorted[v.Panel]; by > 0 {
+		parts = append(parts, "sorted by "+columnsOf(v.Panel)[by-1].title)
+	}
+	if v.filter != "" {
+		parts = append(parts, "filter: "+v.filter)
+	}
+	if parts == nil {
+		return nil
+	}
+	return []line{{styled(strings.Join(parts, "   "), strong), piece{"   Esc resets", faint}}}
+}
+
+// footer shows the keys for which there is room.
+func (v View) footer(width int) line {
+	keys := []string{"q quit", "? help", "Enter details", "/ filter", "s sort", "space pause", "up/down select"}
+	if v.help || v.opened {
+		keys = []string{"q quit", "Esc back", "up/down scroll"}
+	}
+	var l line
+	if v.Paused {
+		l = line{{"PAUSED", chosen}, {text: "   "}}
+	}
+	for i, key := range keys {
+		if i > 0 {
+			key = "  " + key
+		}
+		if next := append(l[:len(l):len(l)], piece{key, faint}); next.width() <= width {
+			l = next
+		}
+	}
+	return l
+}
+
+func helpLines() (all []line) {
+	for _, row := range [][2]string{
+		{"1 to 6", "select a panel; Tab and the arrow keys select the next one"},
+		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
+		{"Enter", "show everything about the selected row; Esc closes it"},
+		{"space", "pause all panels, or continue"},
+		{"s, S", "sort the list of the selected row by the next or the previous column"},
+		{"/", "show only rows that contain a text"},
+		{"Esc", "show all rows again, in their own order"},
+		{"g", "group writers by resource, namespace, field manager or object"},
+		{"q, Ctrl-C", "quit"},
+	} {
+		all = append(all, line{{fmt.Sprintf("%-10s", row[0]), strong}, {row[1], plain}})
+	}
+	return append(all, nil,
+		text("Rates and p99 values are those since the last update."),
+		text("The requests with which top measures the members are not counted."),
+		text("A dimmed value is older than the last update."),
+		text("Bars show the last 10 minutes, the newest at the right."))
+}
