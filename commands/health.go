@@ -145,16 +145,10 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if err != nil {
 		return err
 	}
-	check := func(ctx context.Context) (health.Report, error) { return checkHealth(ctx, a, doors, endpoints, opts) }
 	if opts.watch > 0 {
-		opts.Shown = "health"
-		return healthWatch{a, opts.watch, func(ctx context.Context) (health.Report, error) {
-			report, err := check(ctx)
-			opts.Previous = membersOf(report)
-			return report, err
-		}}.run(ctx)
+		return watchHealth(ctx, a, doors, endpoints, opts)
 	}
-	report, err := check(ctx)
+	report, err := checkHealth(ctx, a, doors, endpoints, opts)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -86,7 +86,7 @@ func healthWords(w io.Writer, r health.Report) {
 	if u := r.Upgrade; u != nil {
 		output.Text(w, 0, map[bool]string{true: "READY", false: "NOT READY"}[u.Ready]+" for an upgrade to "+u.To)
 	}
-	output.Text(w, 0, strings.ToUpper(string(r.Verdict))+": "+reasonOf(r)+healthSummary(r))
+	output.Clauses(w, strings.ToUpper(string(r.Verdict))+": "+reasonOf(r)+healthSummary(r))
 }
 
 // reasonOf returns the worst problem of an unhealthy cluster that has quorum: the summary would read like good news.
@@ -113,6 +113,8 @@ func healthSummary(r health.Report) string {
 		return fmt.Sprintf("0 of %d voters answer", c.Voters)
 	case asked < len(r.Members): // the number of tolerated failures is unknown
 		return fmt.Sprintf("cluster %s, %s, quorum is %d; checked only %d of %d members", c.IDHex, output.Count(c.Voters, "voter"), c.Quorum, asked, len(r.Members))
+	case health.Stalled(r.Facts) != "":
+		return fmt.Sprintf("cluster %s, %s", c.IDHex, health.Stalled(r.Facts))
 	case c.Voters > 0:
 		return fmt.Sprintf("cluster %s, %d of %d voters alive, quorum is %d, tolerates %s", c.IDHex, c.Alive, c.Voters, c.Quorum, output.Count(c.CanLose, "more failure"))
 	}

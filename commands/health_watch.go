@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -27,6 +28,20 @@ type healthWatch struct {
 	a     *app.App
 	every time.Duration
 	check func(ctx context.Context) (health.Report, error)
+}
+
+// watchHealth repeats the check. As in top, a member that hangs does not delay the report on the others.
+func watchHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	opts.Shown = "health"
+	supervised := live.Supervised(ctx, doors, live.Patience(opts.Timeout), opts.Timeout)
+	var known []health.Member
+	return healthWatch{a, opts.watch, func(ctx context.Context) (health.Report, error) {
+		report, err := checkHealth(ctx, a, supervised(known), endpoints, opts)
+		known, opts.Previous = report.Members, membersOf(report)
+		return report, err
+	}}.run(ctx)
 }
 
 // run shows the last report on a page of the terminal. In a pipe, it prints one line at each
@@ -78,6 +93,7 @@ func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error)
 
 func (h healthWatch) onScreen(ctx context.Context, terminal top.Terminal) error {
 	key, err := top.ShowPages(ctx, terminal, func(ctx context.Context, show func(top.Page)) error {
+		show(func(int, int) []string { return []string{"Waiting for the first check.   q quit"} })
 		return h.repeat(ctx, func(r health.Report) error {
 			show(func(columns, rows int) []string { return h.page(r, columns, rows) })
 			return nil

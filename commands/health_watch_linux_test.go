@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
@@ -29,5 +30,22 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 		if opened, closed := strings.Index(raw, "\x1b[?1049h"), strings.Index(raw, "\x1b[?1049l"); opened < 0 || closed < opened || opened > strings.Index(raw, "HEALTHY") {
 			t.Errorf("%q: the page was opened at %d and closed at %d: %q", key, opened, closed, raw)
 		}
+	}
+}
+
+func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
+	servers.Members[2].Pause()
+	watch := pty.Start(t, 200, program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
+	shows(t, watch, ": it does not respond") // a check that waits for the timeout has other words
+	shows(t, watch, etcd.HungNext)
+	shows(t, watch, "DEGRADED")
+	watch.Type("q")
+	const room = 24 - 2 - 3 // without two prompts, and the news of an election
+	once := strings.TrimPrefix(onTerminal(t, 80, program(t, "etcdkit", servers.Endpoints()[0], line)), "\n")
+	if strings.Count(once, "\n") > room || !strings.Contains(once, "next: "+etcd.HungNext) {
+		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}
 }

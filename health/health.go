@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -209,7 +210,12 @@ func (m Member) MarshalJSON() ([]byte, error) {
 }
 
 // Next returns the next step for a member that does not answer.
-func (m Member) Next() string { return cmp.Or(m.hint, "check the etcd log on that host") }
+func (m Member) Next() string {
+	if m.Listed && strings.HasSuffix(m.hint, etcd.HungNext) { // the member list confirms the port
+		return etcd.HungNext
+	}
+	return cmp.Or(m.hint, "check the etcd log on that host")
+}
 
 // Status is a member's view of itself and of its leader.
 type Status struct {

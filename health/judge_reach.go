@@ -32,7 +32,7 @@ func (j *judge) reach() {
 		case m.Listed && j.facts.Cluster.replacedBy(m) != "":
 			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "no answer at %s: %s", m.Endpoint, m.Error)
 		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused || MayLive(j.facts, m)):
-			j.find(Warning, m.Label(), KindReach, m.Next()+"\nif only this host cannot reach that URL, pass another endpoint of the member with --endpoints, or run this command on a host that can reach it",
+			j.find(Warning, m.Label(), KindReach, m.Next()+"\nif only this host cannot reach it, use another host or other --endpoints",
 				"not seen from here: no answer at %s (URL from the member list): %s", m.Endpoint, m.Error)
 		case m.Listed:
 			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it:"+ReplaceCommand(m)),
@@ -96,7 +96,7 @@ func (j *judge) quorum() {
 	case voting.CanLose() == 0 && voting.Alive < voting.Voters:
 		next := AliveFirst(j.facts)
 		if j.opts.Shown == "" {
-			next += "; watch until they are alive:\n  etcdkit health --watch"
+			next += "; then watch:\n  etcdkit health --watch"
 		}
 		j.find(Warning, "", KindQuorum, next, "%s: the next failure stops the cluster", voting)
 	}

@@ -132,6 +132,19 @@ func LostQuorum(facts Facts) (why, next string) {
 	return "", ""
 }
 
+// Stalled describes a cluster in which enough voters answer but too few serve reads, as during an
+// election. The number of voters that are alive would suggest that the others have stopped. It
+// returns "" for any other cluster.
+func Stalled(facts Facts) string {
+	v := VotingOf(facts.Members)
+	answering := v.Voters - v.Unseen
+	failed := slices.ContainsFunc(facts.Members, func(m Member) bool { return m.Reads != nil && m.Reads.Error != "" })
+	if v.Serves() || answering < v.Quorum() || !failed {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d voters answer, reads fail on %d", answering, v.Voters, answering-v.Alive)
+}
+
 // neededVoters returns which of the silent voters must be started for quorum.
 func neededVoters(silent []string, needed int) string {
 	slices.Sort(silent)

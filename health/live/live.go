@@ -3,7 +3,6 @@
 package live
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -90,17 +89,10 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 	defer next.Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	dog := &watchdog{
-		doors: m.doors(), least: m.Patience, timeout: cmp.Or(m.Options.Timeout, health.DefaultTimeout),
-		background: func(work func(context.Context)) { go work(ctx) }, pulses: map[string]*pulse{},
-	}
+	doors := Supervised(ctx, m.doors(), m.Patience, m.Options.Timeout)
 	var known []health.Member
 	for {
-		doors := dog.doors
-		if m.Patience > 0 {
-			doors = dog.watchedDoors(known)
-		}
-		tick, err := m.measureThrough(ctx, doors)
+		tick, err := m.measureThrough(ctx, doors(known))
 		if err != nil {
 			return err
 		}

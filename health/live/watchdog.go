@@ -35,6 +35,23 @@ type watchdog struct {
 	latest time.Duration     // how long the last answer of any member took; 0 before the first one
 }
 
+// Supervised returns a function that gives the doors for the next of many checks, from the members of
+// the last one. These doors wait for a member that has become silent for about the patience, not for
+// the whole timeout. A patience of 0 turns this off. ctx ends the work between the checks.
+func Supervised(ctx context.Context, doors health.Doors, patience, timeout time.Duration) func(known []health.Member) health.Doors {
+	if patience == 0 {
+		return func([]health.Member) health.Doors { return doors }
+	}
+	w := &watchdog{
+		doors: doors, least: patience, timeout: cmp.Or(timeout, health.DefaultTimeout),
+		background: func(work func(context.Context)) { go work(ctx) }, pulses: map[string]*pulse{},
+	}
+	return w.watchedDoors
+}
+
+// Patience returns how long a live view waits for a silent member if requests have this timeout.
+func Patience(timeout time.Duration) time.Duration { return max(time.Second, timeout/5) }
+
 // pulse is what a watchdog knows about one endpoint.
 type pulse struct {
 	took       time.Duration // to connect and read the status, the last time
@@ -194,7 +211,7 @@ func (w *watchdog) dial(ctx context.Context, endpoint string) (health.Client, er
 func (w *watchdog) explain(ctx context.Context, endpoint string, err error) error {
 	switch {
 	case errors.Is(err, errSilent):
-		return hint.With(err, "check the etcd process on that host, its disk and the network")
+		return hint.With(err, etcd.HungNext)
 	case w.doors.Explain == nil:
 		return err
 	}

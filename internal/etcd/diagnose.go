@@ -288,6 +288,8 @@ func (c Config) explainTLS(err error) error {
 		record  tls.RecordHeaderError
 	)
 	switch {
+	case os.IsTimeout(err):
+		return hungServer()
 	case errors.As(err, &record):
 		return plainServer()
 	case errors.As(err, &unknown) && c.emptyCA():
@@ -394,6 +396,13 @@ func checkCertificates(content []byte) error {
 	return nil
 }
 
+// HungNext is the next step for a member that does not respond.
+const HungNext = "check its host and its log; resume etcd if it is paused, or restart it"
+
+func hungServer() error {
+	return hint.With(errors.New("the port accepts connections but does not respond"), "check that this is etcd's client port; %s", HungNext)
+}
+
 // probePlain sends a request without TLS. An etcd that requires TLS responds with
 // a plain error or a TLS alert, or closes the connection.
 func probePlain(conn net.Conn) error {
@@ -404,7 +413,7 @@ func probePlain(conn net.Conn) error {
 	n, err := conn.Read(answer)
 	if err != nil && n == 0 {
 		if os.IsTimeout(err) {
-			return hint.With(errors.New("the port accepts connections but does not respond"), "check that this is etcd's client port; on its host, resume etcd if it is paused, or read its log and restart it")
+			return hungServer()
 		}
 		return hint.With(errClosed, "if the server requires TLS, use https:// in --endpoints and set --cacert")
 	}

@@ -18,6 +18,18 @@ func Text(w io.Writer, indent int, text string) {
 	Lead(w, indent, ToneOf(state), text[:end], text[end:])
 }
 
+// Clauses is [Text] for a list with commas. If two lines are enough, it breaks after a comma.
+func Clauses(w io.Writer, text string) {
+	if room := roomOf(w); room > 0 && displaywidth.String(text) > room {
+		end := strings.LastIndex(displaywidth.TruncateString(text, room+1, ""), ", ") + 1
+		if end > 0 && displaywidth.String(text[end:]) < room {
+			Text(w, 0, text[:end])
+			text = " " + text[end:]
+		}
+	}
+	Text(w, 0, text)
+}
+
 // Remark is [Text] for a faint line about the output itself.
 func Remark(w io.Writer, text string) { Lead(w, 2, Faint, text, "") }
 
