@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,7 +22,7 @@ func TestDrawThePictureOfTop(t *testing.T) {
 	const columns, rows = 110, 22
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Fsync: true})
 	client := etcdtest.Client(t, servers.Endpoints()...)
-	ctx, stop := context.WithTimeout(t.Context(), 40*time.Second)
+	ctx, stop := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer stop()
 	for _, writer := range []struct {
 		key, manager string
@@ -40,11 +41,26 @@ func TestDrawThePictureOfTop(t *testing.T) {
 	term.Resize(columns, rows)
 	shows(t, term, "3 of 3 voters alive")
 	term.Type("3")
-	<-ctx.Done() // the bars need some history
-	if err := os.WriteFile("../docs/top.svg", []byte(pty.Picture(term.Screen(), columns)), 0o644); err != nil {
+	time.Sleep(40 * time.Second) // the bars need some history
+	screen := term.Screen()
+	for ; !isTypical(screen); screen = term.Screen() {
+		if ctx.Err() != nil {
+			t.Fatalf("this machine is too busy for a typical picture:\n%s", strings.Join(screen, "\n"))
+		}
+		time.Sleep(300 * time.Millisecond)
+	}
+	if err := os.WriteFile("../docs/top.svg", []byte(pty.Picture(screen, columns)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	t.Log("\n" + strings.Join(term.Screen(), "\n"))
+	t.Log("\n" + strings.Join(screen, "\n"))
+}
+
+// isTypical reports whether the screen shows a healthy cluster at work, without a value in yellow or red.
+// Nothing compacts this cluster, so a forecast for its quota would mislead.
+func isTypical(screen []string) bool {
+	text := strings.Join(screen, "\n")
+	return regexp.MustCompile(`(?s)HEALTHY.*growing by.*configmaps`).MatchString(text) &&
+		!regexp.MustCompile(`\x1b\[3[13]m|quota full`).MatchString(text)
 }
 
 // renew writes an object again and again, as a controller does.
