@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
@@ -23,7 +26,7 @@ import (
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, and for each
 member its lag, disk latency and requests. Panels below list problems with their
 next steps, requests, writers, leases, watchers and slow operations. Press ? for
-the keys.
+the keys, and c to switch to another context.
 
 The view needs only a connection to etcd, and works over slow links. Without a
 terminal, -w json prints one line per interval.
@@ -55,11 +58,16 @@ func newTopCmd(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.DurationVar(&opts.interval, "interval", 2*time.Second, "time between two measurements")
 	f.IntVar(&opts.count, "count", 0, "with -w json: number of measurements; 0 to continue until Ctrl-C")
-	f.StringSliceVar(&opts.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
-	f.Int64Var(&opts.quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
-	f.StringSliceVar(&opts.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
-	config.Env(f, "metrics-urls")
+	bindTopCluster(f, &opts)
 	return app.Formats(cmd, output.Simple, output.JSON)
+}
+
+// bindTopCluster defines the flags that describe one cluster.
+func bindTopCluster(f *pflag.FlagSet, o *topOptions) {
+	f.StringSliceVar(&o.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
+	f.Int64Var(&o.quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
+	f.StringSliceVar(&o.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
+	config.Env(f, "metrics-urls")
 }
 
 func runTop(ctx context.Context, a *app.App, opts topOptions) error {
@@ -87,8 +95,7 @@ func (o topOptions) monitor(ctx context.Context, a *app.App) (*live.Monitor, err
 		return nil, err
 	}
 	const reads = 3 // for each member and measurement: they count as its requests, too
-	patience := max(time.Second, a.Global.CommandTimeout/5)
-	return &live.Monitor{Doors: doors, Endpoints: endpoints, Patience: patience, Options: health.Options{
+	return &live.Monitor{Doors: doors, Endpoints: endpoints, Patience: live.Patience(a.Global.CommandTimeout), Options: health.Options{
 		Timeout: a.Global.CommandTimeout, Sample: time.Second, Reads: reads, Quota: o.quota,
 	}}, nil
 }
@@ -126,33 +133,65 @@ func adviseNext(a *app.App, t *live.Tick) {
 // showTop shows the view until the user quits.
 func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	defer holdMessages(a)()
-	m, err := opts.monitor(ctx, a)
+	source, err := opts.source(ctx, a)
 	if err != nil {
 		return err
 	}
-	m.Options.Shown = "top"
 	terminal, err := a.OpenFullScreen()
 	if err != nil {
 		return noScreen()
 	}
 	defer terminal.Close()
-	source := &panelSource{}
 	p := &top.Program{
 		Terminal: terminal,
 		Interval: opts.interval,
 		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
-		Data:     top.Data{Endpoints: strings.Join(m.Endpoints, ", "), Context: a.Global.ContextInUse()},
+		Source:   source,
+		Contexts: slices.Sorted(maps.Keys(a.Global.File.Contexts)),
+		Open:     func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
+	}
+	return app.Judged(p.Run(ctx))
+}
+
+// source returns the feeds of the selected cluster.
+func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) {
+	settings, err := o.monitor(ctx, a)
+	if err != nil {
+		return top.Source{}, err
+	}
+	settings.Options.Shown = "top"
+	panels := &panelSource{}
+	return top.Source{
+		Endpoints: strings.Join(settings.Endpoints, ", "),
+		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
-			return m.Run(ctx, opts.interval, func(t *live.Tick) error {
+			// The history begins anew when the user returns to this cluster.
+			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience}
+			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				adviseNext(a, t)
-				source.tick.Store(t)
+				panels.tick.Store(t)
 				send(func(d *top.Data) { d.Tick = t })
 				return nil
 			})
 		},
-		Panels: opts.panels(a, source),
+		Panels: o.panels(a, panels),
+	}, nil
+}
+
+// sourceIn returns the feeds of another context.
+func (o topOptions) sourceIn(ctx context.Context, a *app.App, name string) (top.Source, error) {
+	flags := pflag.NewFlagSet("top", pflag.ContinueOnError)
+	bindTopCluster(flags, &o)
+	other, err := a.InContext(name, flags)
+	if err != nil {
+		return top.Source{}, err
 	}
-	return app.Judged(p.Run(ctx))
+	source, err := o.source(ctx, other)
+	if errors.Is(err, cli.ErrNoTerminal) {
+		err = hint.With(errors.New("this context asks for a password"), "quit, and run:%s", hint.Command("etcdkit", "top", "--context", name))
+	}
+	source.Context = name
+	return source, err
 }
 
 // holdMessages keeps messages on standard error away from the view. The function that it returns

@@ -2,7 +2,10 @@ package commands_test
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -176,4 +179,21 @@ func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 	showsWriter("/after")
 	term.Type("q")
 	term.End()
+}
+
+func TestTopSwitchesTheContext(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	contexts := fmt.Sprintf("contexts: {locked: {endpoints: [%q], user: root}, other: {endpoints: [%[1]q]}}", etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	if err := os.WriteFile(file, []byte(contexts), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// The typed endpoint does not answer, and must not apply to the contexts.
+	term := pty.Start(t, 100, program(t, "etcdkit", "", "top --config "+file+" --endpoints "+etcdtest.ReservePort(t)))
+	for _, step := range [][2]string{
+		{"", "q quit"}, {"cj\r", "this context asks for a password"}, {"j\r", "1 of 1 voters alive"}, {"c", "* other"}, {"kk\r", "no member answers"},
+	} {
+		term.Type(step[0])
+		shows(t, term, step[1])
+	}
 }

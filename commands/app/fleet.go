@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -149,6 +150,27 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 		_, _ = io.WriteString(a.Err, message)
 	}
 	return run
+}
+
+// InContext returns an App for another context of the same configuration file, and fills the flags of
+// the command in fs. Other typed flags do not apply to it, because they may hold the credentials
+// of this cluster. It never reads from the terminal.
+func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
+	env := *a.Env
+	env.In, env.InTTY, env.TTY, env.Editor = strings.NewReader(""), false, nil, nil
+	other := New(a.Name, a.Dialect, &env)
+	other.Global.Bind(fs, a.Dialect)
+	line := []string{"--context=" + name}
+	if a.Global.ConfigFile != "" {
+		line = append(line, "--config="+a.Global.ConfigFile)
+	}
+	if err := fs.Parse(line); err != nil {
+		return nil, err
+	}
+	if err := other.Global.Fill(fs, &env); err != nil {
+		return nil, err
+	}
+	return other, checkValues(fs)
 }
 
 // table returns the rows of all contexts. A context without a result has one row.

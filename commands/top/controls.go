@@ -57,9 +57,12 @@ func (v View) choices() []line {
 
 // footer shows the keys for which there is room.
 func (v View) footer(width int) line {
-	keys := []string{"q quit", "? help", "Enter details", "/ filter", "s sort", "space pause", "up/down select"}
+	keys := []string{"q quit", "? help", "Enter details", "/ filter", "s sort", "space pause", "c context", "up/down select"}
 	if v.help || v.opened {
 		keys = []string{"q quit", "Esc back", "up/down scroll"}
+	}
+	if v.menu != nil {
+		keys = []string{"q quit", "Esc back", "Enter switch", "up/down select"}
 	}
 	var l line
 	if v.Paused {
@@ -86,6 +89,7 @@ func helpLines() (all []line) {
 		{"/", "show only rows that contain a text"},
 		{"Esc", "show all rows again, in their own order"},
 		{"g", "group writers by resource, namespace, field manager or object"},
+		{"c", "switch to another context of the configuration file"},
 		{"q, Ctrl-C", "quit"},
 	} {
 		all = append(all, line{{fmt.Sprintf("%-10s", row[0]), strong}, {row[1], plain}})

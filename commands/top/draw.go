@@ -61,6 +61,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	var rows []line
 	switch {
+	case v.menu != nil:
+		return s.fill(slices.Concat(summary, v.menu.lines(s.Columns, s.Rows-len(summary)-1)), v.footer(s.Columns)), v
 	case v.help:
 		head, rows = summary, helpLines()
 	case v.opened:

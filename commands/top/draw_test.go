@@ -259,16 +259,17 @@ func onScreen(t *testing.T, lines []string, columns int) (shown []string) {
 	return shown
 }
 
-// A command must reach the clipboard without line breaks, so the terminal itself wraps it.
-func TestACommandIsOneLineForTheTerminal(t *testing.T) {
+// A command that is copied from the screen must work in a shell.
+func TestACommandIsBrokenBetweenWords(t *testing.T) {
 	t.Parallel()
 	command := "etcdkit --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 member replace control-2 --dry-run"
 	for name, next := range map[string]string{"in a sentence": "if the host is lost: " + command, "on a line of its own": "the host is lost\n  " + command} {
 		d := cluster()
 		d.Tick.Problems[0].Next = next
 		for _, keys := range []string{"", "\r"} {
-			lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 60, Rows: 24})
-			if !slices.Contains(lines, command) {
+			lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
+			pasted := strings.ReplaceAll(strings.Join(onScreen(t, lines, 90), "\n"), "\\\n", "")
+			if slices.Contains(lines, continued) || !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
 				t.Errorf("%s: the command is broken:\n%s", name, strings.Join(lines, "\n"))
 			}
 		}

@@ -80,7 +80,8 @@ func (d Data) byName() []int {
 
 // state returns what the member is, in the colour of its worst problem.
 func (d Data) state(m health.Member, load live.Load) piece {
-	if lost, _ := health.LostQuorum(d.Tick.Facts); lost != "" && m.Reachable && !m.Learner {
+	cutOff := m.Status != nil && m.Status.LeaderID == 0
+	if lost, _ := health.LostQuorum(d.Tick.Facts); (lost != "" || cutOff) && m.Reachable && !m.Learner {
 		return piece{"no leader", bad} // it may still take itself for the leader
 	}
 	if output.ToneOf(load.State) == output.Bad { // as in health

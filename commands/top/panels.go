@@ -170,18 +170,35 @@ func findingLines(f *health.Finding, width int) (all []line) {
 	for _, step := range stepLines(f.Next) {
 		switch {
 		case step.isCommand && len(lead+step.text) <= width-indent:
-			all = append(all, append(margin, styled(lead+step.text, strong)))
+			all = append(all, append(margin, styled(lead+step.text, advised)))
 		case step.isCommand:
 			if lead != "" {
 				all = append(all, append(margin, styled(lead, plain)))
 			}
-			all = append(all, unbroken(step.text, width)...)
+			all = append(all, commandLines(step.text, width)...)
 		default:
 			for _, l := range wrap(lead+step.text, plain, 0, width-indent) {
 				all = append(all, append(margin, l...))
 			}
 		}
 		lead = ""
+	}
+	return all
+}
+
+// commandLines breaks a command between words, with backslashes, so that a shell still reads it as one.
+// A word that is too long for the margin gets the whole width, and beyond that the terminal wraps it.
+func commandLines(command string, width int) (all []line) {
+	for _, margin := range []int{indent, 0} {
+		var broken strings.Builder
+		output.Command(output.Screen(&broken, width), strings.Repeat(" ", margin)+output.Printable(command))
+		all = nil
+		for l := range strings.Lines(broken.String()) {
+			all = append(all, unbroken(strings.TrimSuffix(l, "\n"), width)...)
+		}
+		if !slices.ContainsFunc(all, line.isJoined) {
+			break
+		}
 	}
 	return all
 }

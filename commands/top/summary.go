@@ -36,7 +36,9 @@ func (d Data) summary() []line {
 		return []line{verdict, {styled(lost, bad)}, revision, d.database()}
 	}
 	quorum := text("unknown quorum")
-	if c.Voters > 0 {
+	if stalled := health.Stalled(t.Facts); stalled != "" {
+		quorum = line{styled(stalled, bad)}
+	} else if c.Voters > 0 {
 		quorum = text(fmt.Sprintf("%d of %d voters alive, tolerates %s", c.Alive, c.Voters, output.Count(c.CanLose, "more failure")))
 	}
 	return []line{

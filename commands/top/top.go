@@ -27,14 +27,23 @@ type Terminal interface {
 // Feed measures something until ctx ends or it fails. It hands each result to send.
 type Feed func(ctx context.Context, send func(change func(*Data))) error
 
+// Source measures one cluster.
+type Source struct {
+	Endpoints string
+	Context   string         // of the configuration file, "" without one
+	Cluster   Feed           // its failure ends the program
+	Panels    map[Panel]Feed // feeds that run only while their panel is shown
+}
+
 // Program is a running view.
 type Program struct {
 	Terminal Terminal
-	Screen   Screen         // the size is that of the terminal
-	Data     Data           // before the first measurement
-	Interval time.Duration  // between two measurements of the cluster
-	Cluster  Feed           // its failure ends the program
-	Panels   map[Panel]Feed // feeds that run only while their panel is shown
+	Screen   Screen        // the size is that of the terminal
+	Interval time.Duration // between two measurements of the cluster
+	Source   Source        // at the start
+	Contexts []string      // of the configuration file
+	// Open returns the source of another context. It must not use the terminal.
+	Open func(ctx context.Context, name string) (Source, error)
 }
 
 const (
@@ -57,21 +66,23 @@ type session struct {
 	measured time.Time // when the last measurement arrived
 	answered time.Time // when the last one arrived in which a member answered
 
-	stop context.CancelFunc
+	source Source                  // that is shown
+	stop   context.CancelFunc      // ends the feed of the panel
+	leave  context.CancelFunc      // ends the feed of the cluster
+	fail   context.CancelCauseFunc // ends the program
 }
 
 // Run shows the view until the user quits, ctx ends or the cluster can no longer be measured.
 func (p *Program) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := &session{Program: p, changes: make(chan func(*Data)), painter: newPainter(impatient{ctx, p.Terminal}), fresh: p.Data, stop: func() {}}
+	s := &session{Program: p, changes: make(chan func(*Data)), painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, fail: cancel}
 	defer func() { s.stop() }()
-	p.start(func() { cancel(p.Cluster(ctx, s.sender(ctx))) })
 	typed := make(chan string)
 	p.start(func() { readKeys(ctx, p.Terminal, typed) })
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
-	s.startFeed(ctx)
+	s.show(ctx, p.Source)
 	for {
 		quit, err := false, error(nil)
 		select {
@@ -135,8 +146,13 @@ func readKeys(ctx context.Context, r io.Reader, typed chan<- string) {
 // sender returns a function that hands changes to the session.
 func (s *session) sender(ctx context.Context) func(func(*Data)) {
 	return func(change func(*Data)) {
+		current := func(d *Data) {
+			if ctx.Err() == nil { // otherwise another panel or cluster is shown by now
+				change(d)
+			}
+		}
 		select {
-		case s.changes <- change:
+		case s.changes <- current:
 		case <-ctx.Done():
 		}
 	}
@@ -185,6 +201,10 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			}
 			continue
 		}
+		if s.pressInMenu(ctx, key) {
+			s.stale = true
+			continue
+		}
 		panel := s.view.Panel
 		if s.view, quit = s.view.Press(key); quit {
 			return true, nil
@@ -201,7 +221,7 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 func (s *session) startFeed(ctx context.Context) {
 	s.stop()
 	s.fresh.Writers, s.fresh.Leases, s.fresh.Failed = nil, nil, [panels]error{}
-	feed, panel := s.Panels[s.view.Panel], s.view.Panel
+	feed, panel := s.source.Panels[s.view.Panel], s.view.Panel
 	if feed == nil {
 		s.stop = func() {}
 		return

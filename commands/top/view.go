@@ -59,6 +59,7 @@ type View struct {
 	group   group
 	offset  int // lines scrolled away
 	cursor  cursor
+	menu    *contextMenu // nil unless it is open
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.

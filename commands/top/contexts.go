@@ -1,0 +1,93 @@
+package top
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// contextMenu is the list from which the user selects another cluster.
+type contextMenu struct {
+	names   []string
+	current string // the name of the cluster that is shown
+	at      int    // index of the selected name
+	failed  error  // why the selected context could not be opened
+}
+
+// name returns what the menu calls the source.
+func (s Source) name() string { return cmp.Or(s.Context, s.Endpoints) }
+
+// show starts to measure a source, and forgets all values of the one before.
+func (s *session) show(ctx context.Context, source Source) {
+	s.leave()
+	s.source, s.fresh = source, Data{Endpoints: source.Endpoints, Context: source.Context}
+	s.view = View{Panel: s.view.Panel}
+	s.startFeed(ctx)
+	ctx, s.leave = context.WithCancel(ctx)
+	s.start(func() {
+		if err := source.Cluster(ctx, s.sender(ctx)); ctx.Err() == nil {
+			s.fail(err)
+		}
+	})
+}
+
+// pressInMenu handles a key that opens the menu or belongs to it, and reports whether it did.
+func (s *session) pressInMenu(ctx context.Context, key string) bool {
+	m := s.view.menu
+	switch {
+	case m == nil && key == "c" && !s.view.typing:
+		names := s.Contexts
+		if s.Source.Context == "" {
+			names = append([]string{s.Source.name()}, names...)
+		}
+		s.view.menu = &contextMenu{names: names, current: s.source.name(), at: max(0, slices.Index(names, s.source.name()))}
+	case m == nil, key == "q", key == "ctrl+c":
+		return false
+	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current:
+		s.view.menu = nil
+	case key == "enter":
+		m.failed = s.switchTo(ctx, m.names[m.at])
+	default:
+		m.at, m.failed = max(0, min(m.at+steps(key), len(m.names)-1)), nil
+	}
+	return true
+}
+
+// switchTo shows another cluster. The first one keeps its flags and the password that the user has typed.
+func (s *session) switchTo(ctx context.Context, name string) (err error) {
+	source := s.Source
+	if name != source.name() {
+		if source, err = s.Open(ctx, name); err != nil {
+			return err
+		}
+	}
+	s.show(ctx, source)
+	return nil
+}
+
+// lines returns the menu. If there are too many names for the rows, the selected one is visible.
+func (m *contextMenu) lines(width, rows int) []line {
+	var note []line
+	switch {
+	case m.failed != nil:
+		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
+	case len(m.names) == 1:
+		note = []line{nil, text("No other context is configured. To add one, see:"), {{"  etcdkit config set-context --help", advised}}}
+	}
+	all := []line{{{"  CONTEXT", strong}}}
+	room := max(1, rows-len(all)-len(note))
+	first := max(0, m.at-room+1)
+	for i := first; i < min(first+room, len(m.names)); i++ {
+		l := text("  " + m.names[i])
+		if m.names[i] == m.current {
+			l = text("* " + m.names[i])
+		}
+		if i == m.at {
+			l = l.highlighted(width)
+		}
+		all = append(all, l)
+	}
+	return append(all, note...)
+}
