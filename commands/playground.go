@@ -45,6 +45,10 @@ type playgroundOptions struct {
 const playgroundHelp = `Starts etcd members in this process, on free loopback ports and in a temporary
 folder. Ctrl-C stops the cluster and deletes its data.
 
+To break a member, type one of these lines into the playground's terminal:
+
+` + faultsHelp + `
+
 --kubernetes adds the objects of a small, invented Kubernetes cluster, for the
 commands in "etcdkit kube". Its leases are renewed all the time. Some of the
 Secrets are encrypted, some are not.
@@ -114,6 +118,7 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 	}
 	cluster, err := embedded.Start(ctx, embedded.Options{
 		Members: o.members, Scratch: o.scratch, Configure: o.configure, Prepare: func(dir string) error { return content.prepare(ctx, dir) },
+		Fsync: len(command) == 0 || o.a.OutTTY, // a person may look at the latency of the disk
 	})
 	if err != nil {
 		if o.port > 0 && strings.Contains(err.Error(), "address already in use") {
@@ -135,12 +140,11 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 		return runAgainst(ctx, o.a, vars, command)
 	}
 	o.welcome(vars, cluster.Dir(), content.advice(cluster.Dir()))
-	select {
-	case <-ctx.Done():
-		return nil
-	case <-cluster.Failed():
-		return fmt.Errorf("playground: %w", cluster.Err())
+	injectFaults(ctx, o.a, cluster)
+	if err := cluster.Err(); err != nil {
+		return fmt.Errorf("playground: %w", err)
 	}
+	return nil
 }
 
 // welcome prints how to use the cluster in another terminal.
@@ -156,6 +160,9 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 	}
 	if dir := missingInPath(o.a.Getenv("PATH")); dir != "" {
 		output.Commands(w, "  export PATH=$PATH:"+hint.ShellLine(dir))
+	}
+	if o.a.InTTY {
+		advice += "\nTo break a member, type here: kill m1, isolate m1, start m1 or restart m1."
 	}
 	for line := range strings.SplitSeq("  etcdkit health\n"+advice+"\nPress Ctrl-C to stop the cluster and delete its data.", "\n") {
 		if hint.IsCommand(line) {

@@ -25,3 +25,7 @@ func stopProcess() {
 	case <-time.After(orphaned):
 	}
 }
+
+// KeepRunningInBackground makes a read from the terminal fail while the process is a background job.
+// Otherwise such a read stops the process.
+func KeepRunningInBackground() { signal.Ignore(syscall.SIGTTIN) }

@@ -6,3 +6,6 @@ import "os"
 
 func notifyContinued(chan<- os.Signal) {}
 func stopProcess()                     {}
+
+// KeepRunningInBackground does nothing.
+func KeepRunningInBackground() {}

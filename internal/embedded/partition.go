@@ -30,3 +30,17 @@ func (m *Member) link(peer uint64, cut bool) {
 		m.server.Server.MendPeer(types.ID(peer))
 	}
 }
+
+// SetCutOff makes the member drop all messages to and from its peers, or ends that. Unlike
+// [Cluster.Isolate], it needs no other member, and it ends when the member stops.
+func (m *Member) SetCutOff(cut bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.server == nil:
+	case cut:
+		m.server.Server.PauseSending()
+	default:
+		m.server.Server.ResumeSending()
+	}
+}

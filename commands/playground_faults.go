@@ -1,0 +1,145 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+)
+
+// faultsHelp lists what a person can type into a playground.
+const faultsHelp = `  kill m1      stop the member at once, and keep its data
+  isolate m1   cut it off from the other members; clients still reach it
+  start m1     undo kill or isolate
+  restart m1   kill it and start it`
+
+// faultyMember is a member of a playground that the user can break.
+type faultyMember struct {
+	*embedded.Member
+	abort   context.CancelFunc // ends the last start, which lasts until the cluster has quorum
+	started chan struct{}      // closed when that start has ended
+}
+
+// injectFaults runs what the user types, until ctx ends or a member fails.
+func injectFaults(ctx context.Context, a *app.App, cluster *embedded.Cluster) {
+	ctx, cancel := context.WithCancel(ctx)
+	var members []*faultyMember
+	for _, m := range cluster.Members {
+		started := make(chan struct{})
+		close(started)
+		members = append(members, &faultyMember{Member: m, abort: func() {}, started: started})
+	}
+	defer func() {
+		cancel()
+		for _, m := range members {
+			<-m.started
+		}
+	}()
+	lines := make(chan string)
+	if a.InTTY {
+		go readTypedLines(ctx, a, lines)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-cluster.Failed():
+			return
+		case line := <-lines:
+			if words := strings.Fields(line); len(words) > 0 {
+				output.Text(a.Screen(a.Out), 0, injectFault(ctx, a, members, words))
+			}
+		}
+	}
+}
+
+// readTypedLines sends the lines of the terminal until its input ends.
+func readTypedLines(ctx context.Context, a *app.App, lines chan<- string) {
+	cli.KeepRunningInBackground()
+	for {
+		line, err := a.ReadLine()
+		if errors.Is(err, syscall.EIO) && sleep.For(ctx, time.Second) == nil {
+			continue // a background job can return to the foreground
+		}
+		if err != nil {
+			return
+		}
+		select {
+		case lines <- line:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// injectFault runs one typed line, and returns the answer.
+func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words []string) string {
+	var names []string
+	for _, m := range members {
+		if names = append(names, m.Name()); len(words) != 2 || words[1] != m.Name() {
+			continue
+		}
+		switch words[0] {
+		case "kill", "stop":
+			m.kill()
+			return fmt.Sprintf("%s is stopped. To undo this, type: start %[1]s", m.Name())
+		case "isolate":
+			if m.isStarting() || m.ID() == 0 {
+				return m.Name() + " is not serving, so it cannot be isolated."
+			}
+			m.SetCutOff(true)
+			return fmt.Sprintf("%s is cut off from the other members. To undo this, type: start %[1]s", m.Name())
+		case "pause":
+			return "The members share one process, so one cannot be paused. Try: isolate " + m.Name()
+		case "restart":
+			m.kill()
+			return m.start(ctx, a)
+		case "start":
+			return m.start(ctx, a)
+		}
+	}
+	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Run other commands in a second terminal."
+}
+
+func (m *faultyMember) isStarting() bool {
+	select {
+	case <-m.started:
+		return false
+	default:
+		return true
+	}
+}
+
+func (m *faultyMember) kill() {
+	m.abort()
+	<-m.started
+	m.Stop()
+}
+
+// start returns at once, because the user may have to start another member for quorum.
+func (m *faultyMember) start(ctx context.Context, a *app.App) string {
+	switch {
+	case m.isStarting():
+	case m.ID() != 0:
+		m.SetCutOff(false)
+		return m.Name() + " is running and connected."
+	default:
+		ctx, abort := context.WithCancel(ctx)
+		m.abort, m.started = abort, make(chan struct{})
+		go func() {
+			defer close(m.started)
+			if err := m.Start(ctx); err != nil && ctx.Err() == nil {
+				a.Warn("%s", err)
+			}
+		}()
+	}
+	return m.Name() + " is starting. It serves as soon as the cluster has quorum."
+}

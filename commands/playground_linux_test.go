@@ -1,0 +1,41 @@
+package commands_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/pty"
+)
+
+func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
+	t.Parallel()
+	cmd := program(t, "etcdkit", "", "playground --members 2")
+	cmd.Env = append(cmd.Env, "TMPDIR="+t.TempDir())
+	term := pty.Start(t, 80, cmd)
+	term.Wait("Press Ctrl-C")
+	endpoint, _, _ := strings.Cut(found(t, term, `ETCDKIT_ENDPOINTS=(\S+)`), ",")
+	for _, step := range []struct {
+		typed, answer string
+		serves        bool
+	}{
+		{"kill m9\n", "a member: m1, m2.", true},
+		{"isolate m2\n", "m2 is cut off", false},
+		{"start m2\n", "m2 is running", true},
+		{"kill m2\nrestart m1\n", "m1 is starting", false},
+		{"restart m1\nstart m2\n", "m2 is starting", true},
+		{"kill m1\nrestart m2\nisolate m2\n", "m2 is not serving", false},
+	} {
+		term.Type(step.typed)
+		term.Wait(step.answer)
+		etcdtest.Until(t, "the effect of "+step.typed, func(context.Context) bool {
+			code, _, _ := run(t, "etcdkit", "--endpoints", endpoint, "--command-timeout=500ms", "get", "a")
+			return (code == 0) == step.serves
+		})
+	}
+	term.Type("\x03") // while m2 waits for quorum
+	if text := term.End(); cmd.Wait() != nil {
+		t.Errorf("%s:\n%s", cmd.ProcessState, text)
+	}
+}
