@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/ctl"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -22,6 +23,8 @@ func setHelp(a *app.App, root *cobra.Command) {
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see app.KeepAbbreviations
 	root.SetHelpCommand(newHelpCmd(a))
+	groups := ctl.Groups()
+	root.SetHelpCommandGroupID(groups[len(groups)-1].ID) // the utility commands
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		moveExamples(cmd)
 		bucket, restore := hideShared(cmd)

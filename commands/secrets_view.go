@@ -103,7 +103,7 @@ func inFile(name string) string {
 // written says when a version was written.
 func written(revision, created int64, index uint64) string {
 	switch {
-	case created > 0:
+	case created > 0 && created != revision:
 		return fmt.Sprintf("  written at revision %d, created at %d", revision, created)
 	case revision > 0:
 		return fmt.Sprintf("  written at revision %d", revision)

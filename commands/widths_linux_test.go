@@ -1,0 +1,69 @@
+package commands_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/etcdkit/etcdkit/internal/testing/pty"
+)
+
+// The commands that people type most fit a narrow and a wide terminal. go test -v prints the screens.
+func TestEverydayCommandsFitTerminals(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	playground := program(t, "etcdkit", "", "playground --members 3 --kubernetes")
+	playground.Env = append(playground.Env, "TMPDIR="+t.TempDir())
+	term := pty.Start(t, 80, playground)
+	term.Wait("Press Ctrl-C")
+	endpoints := found(t, term, `ETCDKIT_ENDPOINTS=(\S+)`)
+	for _, tc := range []struct{ line, want string }{
+		{"--help", "health"},
+		{"helath", "health"},
+		{"health --sample 0 --max-latency 1m", "tolerates 1 more failure"},
+		{"endpoint status", "ENDPOINT"},
+		{"endpoint health", "healthy"},
+		{"member list", "m3"},
+		{"lease grant 600", "granted"},
+		{"lease list", "600 s"},
+		{"check consistency", "revision"},
+		{"defrag-all --all --dry-run", "defrag m1"},
+		{"snapshot save backups/", "Saved"},
+		{"snapshot list backups/", "CREATED"},
+		{"snapshot verify backups/ --latest", "OK"},
+		{"snapshot age backups/ --max 1h", "newest backup"},
+		{"snapshot prune backups/ --keep-last 1 --dry-run", "keep"},
+		{"db du backups/", "/registry/"},
+		{"kube get pods -A", "CrashLoopBackOff"},
+		{"kube history deployment web -n shop", "kubectl"},
+		{"kube du", "pods"},
+		{"secrets scan", "next steps"},
+		{"config view", "endpoints"},
+	} {
+		for _, columns := range []int{80, 140} {
+			cmd := program(t, "etcdkit", endpoints, tc.line)
+			cmd.Dir = dir
+			screen := withoutProgress(onTerminal(t, columns, cmd))
+			name := fmt.Sprintf("etcdkit %s (%d columns)", tc.line, columns)
+			t.Log(name + screen)
+			if !strings.Contains(screen, tc.want) {
+				t.Errorf("%s: %q is missing", name, tc.want)
+			}
+			for line := range strings.SplitSeq(screen, "\n") {
+				if utf8.RuneCountInString(line) > columns {
+					t.Errorf("%s: too wide: %s", name, line)
+				}
+			}
+		}
+	}
+}
+
+// withoutProgress returns text without what was overwritten after a carriage return.
+func withoutProgress(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		lines[i] = line[strings.LastIndex(line, "\r")+1:]
+	}
+	return strings.Join(lines, "\n")
+}
