@@ -141,7 +141,7 @@ func (u useView) row() []string {
 }
 
 func (v usageView) simple(w io.Writer, limit int) {
-	var rows [][]string
+	rows := [][]string{v.Total.row()}
 	section := func(title string, all []useView) {
 		if len(all) == 0 {
 			return
@@ -157,7 +157,6 @@ func (v usageView) simple(w io.Writer, limit int) {
 			rows = append(rows, row)
 		}
 	}
-	section("all", []useView{v.Total})
 	section("by prefix", v.Prefixes)
 	section("by resource", v.Resources)
 	section("by namespace", v.Namespaces)
