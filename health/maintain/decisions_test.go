@@ -145,7 +145,7 @@ func TestTheDiskMustHaveSpaceForACopy(t *testing.T) {
 func TestACompactionKeepsRevisions(t *testing.T) {
 	t.Parallel()
 	for keep, want := range map[int64]string{0: "at revision 10,", 9: "at revision 1,", 10: "nothing", 11: "nothing"} {
-		if got := compaction(sound(), keep); !strings.HasPrefix(got.Detail, want) { // the newest revision is 10
+		if got := planCompaction(sound(), keep); !strings.HasPrefix(got.Detail, want) { // the newest revision is 10
 			t.Errorf("keeping %d: got %s", keep, got.Detail)
 		}
 	}

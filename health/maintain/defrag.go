@@ -91,7 +91,7 @@ func (r *maintenance) execute(ctx context.Context) error {
 	}
 	work := r.opts.Compact || hasDefrag(r.out.Plan)
 	if err == nil && work {
-		facts, err = r.ready(ctx, facts)
+		facts, err = r.checkReady(ctx, facts)
 	}
 	r.showPlan(err)
 	if err == nil && !hasDefrag(r.out.Plan) && (r.dry || !r.opts.Compact) {
@@ -147,7 +147,7 @@ func (r *maintenance) plan(ctx context.Context) (health.Facts, error) {
 	opts.Compact = opts.Compact && newestRevision(facts) > opts.Keep
 	plan, err := PlanDefrag(facts, opts)
 	if r.opts.Compact {
-		plan = slices.Insert(plan, 0, compaction(facts, r.opts.Keep))
+		plan = slices.Insert(plan, 0, planCompaction(facts, r.opts.Keep))
 	}
 	r.out.Plan = append([]Action{}, plan...)
 	return facts, err

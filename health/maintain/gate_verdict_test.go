@@ -14,7 +14,7 @@ import (
 func TestAClusterThatStaysUnhealthyIsAVerdict(t *testing.T) {
 	for name, tc := range map[string]struct{ cause, want error }{
 		"a member that does not answer": {errors.New("m2 does not answer"), health.ErrUnhealthy},
-		"a member that is behind":       {caughtUp(health.Facts{Members: []health.Member{{Name: "m1", Listed: true, Status: &health.Status{Index: 9000}}}}), health.ErrUnhealthy},
+		"a member that is behind":       {checkCaughtUp(health.Facts{Members: []health.Member{{Name: "m1", Listed: true, Status: &health.Status{Index: 9000}}}}), health.ErrUnhealthy},
 		"a removed member":              {errMemberGone, health.ErrUnhealthy},
 		"an alarm":                      {errArmed, health.ErrUnhealthy},
 		"quorum at risk":                {ErrRefused, ErrRefused},

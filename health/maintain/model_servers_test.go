@@ -66,7 +66,7 @@ func newServerWorld(t *testing.T, seed uint64) *serverWorld {
 	w.readList()
 	w.armAlarms()
 	w.breakMembers()
-	w.settle()
+	w.waitForFreedSpace()
 	return w
 }
 
@@ -195,8 +195,8 @@ func (w *serverWorld) breakMembers() {
 	}
 }
 
-// settle waits until the members of etcd serve reads exactly as the model predicts.
-func (w *serverWorld) settle() {
+// waitForFreedSpace waits until the members of etcd serve reads exactly as the model predicts.
+func (w *serverWorld) waitForFreedSpace() {
 	for _, s := range w.members {
 		if s.m.IsLearner || s.dead || s.stopped {
 			continue

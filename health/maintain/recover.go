@@ -129,7 +129,7 @@ func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint
 	if err := r.checkClearable(facts, armed); err != nil {
 		return facts, err
 	}
-	if facts, err = r.ready(ctx, facts); err != nil {
+	if facts, err = r.checkReady(ctx, facts); err != nil {
 		return facts, err
 	}
 	if r.request.Survey {
@@ -262,7 +262,7 @@ func (r *recovery) room(m health.Member) bool {
 
 // describe returns the plan with the reason for each step, and the error that would refuse it.
 func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error) {
-	c := compaction(facts, r.request.Keep)
+	c := planCompaction(facts, r.request.Keep)
 	if newestRevision(facts) > r.request.Keep {
 		c.Detail += r.fitted
 	}

@@ -1,0 +1,174 @@
+package maintain
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+// gateRun is a maintenance of three simulated members, which were healthy when it began.
+type gateRun struct {
+	*maintenance
+	w      *world
+	facts  health.Facts
+	cancel func()
+}
+
+// gateCase changes a gateRun, and says how and when a step of it ends.
+type gateCase struct {
+	change func(*gateRun)
+	want   error
+	after  time.Duration
+}
+
+func checkGate(t *testing.T, step func(context.Context, *gateRun) error, cases map[string]gateCase) {
+	t.Helper()
+	for name, tc := range cases {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			w, endpoints := soundWorld(3)
+			g := &gateRun{maintenance: newMaintenance(w.tools(), endpoints, DefragOptions{All: true}), w: w, cancel: cancel}
+			var err error
+			if g.facts, err = g.plan(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if tc.change != nil {
+				tc.change(g)
+			}
+			start := time.Now()
+			if err := step(ctx, g); !errors.Is(err, tc.want) || time.Since(start) != tc.after {
+				t.Errorf("%s: got %v after %s, want %v after %s", name, err, time.Since(start), tc.want, tc.after)
+			}
+		})
+	}
+}
+
+// showMetrics makes all members show a page of metrics for some time.
+func (g *gateRun) showMetrics(page string, d time.Duration) {
+	end := time.Now().Add(d)
+	g.tools.Scrape = func(context.Context, string) (health.Samples, error) {
+		if !time.Now().Before(end) {
+			return nil, errNoConnection
+		}
+		return health.ParseMetrics(strings.NewReader(page))
+	}
+}
+
+const (
+	defragmentingPage = "# TYPE " + health.MetricDefrag + " gauge\n" + health.MetricDefrag + " 1\n"
+	snapshotPage      = "# TYPE grpc_server_started_total counter\n" +
+		`grpc_server_started_total{grpc_method="Snapshot",grpc_service="etcdserverpb.Maintenance"} 1` + "\n"
+)
+
+// expiredLock is a lock that has been lost.
+type expiredLock struct{ freeLock }
+
+func (expiredLock) Lost() <-chan struct{} {
+	lost := make(chan struct{})
+	close(lost)
+	return lost
+}
+
+// Between two members, maintenance waits only for what can pass by itself.
+func TestHowLongTheGateWaits(t *testing.T) {
+	t.Parallel()
+	checkGate(t, func(ctx context.Context, g *gateRun) error {
+		_, err := g.waitUntilHealthy(ctx, g.facts, false)
+		return err
+	}, map[string]gateCase{
+		"healthy":             {},
+		"a pause":             {func(g *gateRun) { g.opts.Pause = time.Minute }, nil, time.Minute},
+		"a member stays down": {func(g *gateRun) { g.w.members[2].dead = true }, health.ErrUnhealthy, 2*time.Minute + gateInterval},
+		"a shorter timeout":   {func(g *gateRun) { g.w.members[2].dead, g.opts.GateTimeout = true, time.Second }, health.ErrUnhealthy, time.Second + gateInterval},
+		"a dry run":           {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, health.ErrUnhealthy, gateInterval},
+		"no member answers":   {func(g *gateRun) { clear(g.w.urls); g.dry = true }, health.ErrUnknown, gateInterval},
+		"a member is removed": {func(g *gateRun) { g.w.members, g.w.built = g.w.members[:2], nil }, errMemberGone, 0},
+		"an alarm":            {func(g *gateRun) { g.w.members[1].alarms = []pb.AlarmType{pb.AlarmType_CORRUPT} }, errArmed, 0},
+		"the lock is lost":    {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
+		"a signal":            {func(g *gateRun) { g.cancel() }, context.Canceled, 0},
+		"a signal in a pause": {func(g *gateRun) { g.opts.Pause = time.Minute; time.AfterFunc(time.Second, g.cancel) }, context.Canceled, time.Second},
+	})
+}
+
+func TestWhatTheGateChecksBeforeTheFirstChange(t *testing.T) {
+	t.Parallel()
+	checkGate(t, func(ctx context.Context, g *gateRun) error {
+		_, err := g.checkReady(ctx, g.facts)
+		return err
+	}, map[string]gateCase{
+		"there is no pause yet":    {func(g *gateRun) { g.opts.Pause = time.Minute }, nil, 0},
+		"another tool defragments": {func(g *gateRun) { g.showMetrics(defragmentingPage, time.Hour) }, ErrRefused, 0},
+		"the same, outside of the plan": {func(g *gateRun) {
+			g.showMetrics(defragmentingPage, time.Hour)
+			g.out.Plan = []Action{{Action: actionMove}}
+		}, nil, 0},
+		"the metrics cannot be read":      {func(g *gateRun) { g.showMetrics(defragmentingPage, 0) }, nil, 0},
+		"a dry run reads the lock":        {func(g *gateRun) { g.w.keys[LockKey+"/1"], g.dry = "", true }, ErrLocked, 0},
+		"a dry run checks the health":     {func(g *gateRun) { g.w.members[2].dead, g.dry = true, true }, health.ErrUnhealthy, gateInterval},
+		"a real run takes the lock later": {func(g *gateRun) { g.w.keys[LockKey+"/1"] = "" }, nil, 0},
+	})
+}
+
+func TestTheGateWaitsForASnapshot(t *testing.T) {
+	t.Parallel()
+	checkGate(t, func(ctx context.Context, g *gateRun) error { return g.waitForSnapshots(ctx, g.out.Plan[0]) }, map[string]gateCase{
+		"no snapshot":     {},
+		"it ends":         {func(g *gateRun) { g.showMetrics(snapshotPage, time.Minute) }, nil, time.Minute},
+		"it does not end": {func(g *gateRun) { g.showMetrics(snapshotPage, time.Hour) }, ErrRefused, 2*time.Minute + gateInterval},
+		"forced":          {func(g *gateRun) { g.showMetrics(snapshotPage, time.Hour); g.opts.Force = true }, nil, 0},
+		"a signal":        {func(g *gateRun) { g.showMetrics(snapshotPage, time.Hour); g.cancel() }, context.Canceled, 0},
+	})
+}
+
+// compactor calls a function in place of a compaction.
+type compactor struct {
+	Operator
+	compact func(revision int64) error
+}
+
+func (c compactor) Compact(_ context.Context, revision int64, _ ...clientv3.CompactOption) (*clientv3.CompactResponse, error) {
+	return &clientv3.CompactResponse{}, c.compact(revision)
+}
+
+func (g *gateRun) onCompaction(compact func(revision int64) error) {
+	g.tools.Operate = func(_ context.Context, url string) (Operator, error) { return compactor{g.w.dial(url), compact}, nil }
+}
+
+// After the compaction, the servers get time to count the freed space. Then the plan is made and shown again.
+func TestACompactionComesBeforeTheFinalPlan(t *testing.T) {
+	t.Parallel()
+	failing := func(err error, keep int64) func(*gateRun) {
+		return func(g *gateRun) { g.opts.Keep = keep; g.onCompaction(func(int64) error { return err }) }
+	}
+	checkGate(t, func(ctx context.Context, g *gateRun) error {
+		var shown []Action
+		g.tools.Planned = func(plan []Action) { shown = plan }
+		g.opts.Compact, g.out.Plan = true, []Action{{Action: actionCompact}}
+		_, err := g.compactFirst(ctx, g.facts)
+		if err == nil && (!hasDefrag(shown) || shown[0].Action == actionCompact || len(g.out.Plan) != 1+len(shown) || g.w.changes < 2 || len(g.w.keys) > 0) {
+			return fmt.Errorf("showed %v of %v, and left the keys %v after %d changes", shown, g.out.Plan, g.w.keys, g.w.changes)
+		}
+		return err
+	}, map[string]gateCase{
+		"done":                       {nil, nil, time.Second},
+		"already compacted":          {failing(rpctypes.ErrCompacted, 0), nil, time.Second},
+		"denied":                     {failing(rpctypes.ErrPermissionDenied, 99), rpctypes.ErrPermissionDenied, 0},
+		"all 100 revisions are kept": {failing(rpctypes.ErrPermissionDenied, 100), nil, time.Second},
+		"the lock is lost":           {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
+		"no member answers":          {func(g *gateRun) { clear(g.w.urls) }, errNoConnection, 0},
+		"a signal meanwhile":         {func(g *gateRun) { g.onCompaction(func(int64) error { g.cancel(); return nil }) }, context.Canceled, 0},
+		"all members fail meanwhile": {func(g *gateRun) { g.onCompaction(func(int64) error { clear(g.w.urls); return nil }) }, health.ErrUnknown, time.Second},
+		"another tool has begun":     {func(g *gateRun) { g.showMetrics(defragmentingPage, time.Hour) }, ErrRefused, time.Second},
+	})
+}
