@@ -1,7 +1,7 @@
 package commands
 
 import (
-	"fmt"
+	"errors"
 	"strconv"
 
 	"github.com/spf13/pflag"
@@ -35,7 +35,7 @@ func (c clusterID) Set(s string) error {
 	}
 	id, err := strconv.ParseUint(digits, hex, bits)
 	if err != nil {
-		return fmt.Errorf("invalid cluster ID %q: want up to 16 hexadecimal digits", s)
+		return errors.New("want up to 16 hexadecimal digits")
 	}
 	*c.to = output.ID(id)
 	return nil

@@ -1,7 +1,8 @@
 package commands
 
 import (
-	"fmt"
+	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -52,11 +53,12 @@ func (d *longDuration) String() string {
 
 func (d *longDuration) Set(s string) error {
 	const day = 24 * time.Hour
+	invalid := errors.New("want a number with a unit, such as 36h, 14d or 8w")
 	for suffix, unit := range map[string]time.Duration{"d": day, "w": 7 * day} {
 		if number, ok := strings.CutSuffix(s, suffix); ok {
 			n, err := strconv.ParseFloat(number, 64)
-			if err != nil || n < 0 || n > 36500 {
-				return fmt.Errorf("invalid duration %q: want a number with a unit, such as 36h, 14d or 8w", s)
+			if err != nil || math.IsNaN(n) || n < 0 || n > float64(36500*day/unit) {
+				return invalid
 			}
 			*d = longDuration(n * float64(unit))
 			return nil
@@ -64,7 +66,7 @@ func (d *longDuration) Set(s string) error {
 	}
 	parsed, err := time.ParseDuration(s)
 	if err != nil || parsed < 0 {
-		return fmt.Errorf("invalid duration %q: want a number with a unit, such as 36h, 14d or 8w", s)
+		return invalid
 	}
 	*d = longDuration(parsed)
 	return nil

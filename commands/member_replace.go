@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -80,10 +79,8 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 		return cli.Usagef("--name and --peer-urls of the new member are required")
 	}
 	opts.PeerURLs = health.CleanURLs(opts.PeerURLs)
-	for _, u := range opts.PeerURLs {
-		if parsed, err := url.Parse(u); err != nil || parsed.Host == "" || parsed.Port() == "" {
-			return cli.Usagef("invalid --peer-urls %q: want https://HOST:2380", u)
-		}
+	if err := app.CheckPeerURLs(opts.PeerURLs); err != nil {
+		return err
 	}
 	tools, endpoints, err := a.Tools(ctx, nil)
 	if err != nil {

@@ -147,14 +147,14 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() && len(args) > 0 {
 		return onlySubcommands(cmd, args)
 	}
-	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok && missing.GetFlag().Name == "write-out" && app.IsLikeKubectl(cmd) {
-		return hint.With(err, app.WatchHint)
-	}
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
-		return err
+		return explainFlagValue(cmd, err)
 	}
 	name := unknown.GetSpecifiedName()
+	if unknown.GetSpecifiedShortnames() != "" { // the rest of the word may be a value or a password
+		err = fmt.Errorf("unknown flag: -%s", name)
+	}
 	if pathOf(cmd) == "get" && isKubectlFlag(name) {
 		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", hint.Command("etcdkit", "kube", "get", resourceIn(args), "-A"))
 	}
@@ -172,7 +172,13 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	case "r", "repo":
 		return hint.With(err, "the repository is an argument or the variable ETCDKIT_REPOSITORY, for example:\n  etcdkit snapshot list REPO")
 	}
-	if unknown.GetSpecifiedShortnames() != "" {
+	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
+		if long, _, _ := strings.Cut(letters, "="); cmd.Flags().Lookup(long) != nil {
+			return hint.With(err, "did you mean --%s?", long)
+		}
+		if strings.ContainsAny(name, "0123456789") {
+			return hint.With(err, "write -- before an argument that begins with a dash")
+		}
 		return err
 	}
 	var names []string
@@ -185,6 +191,29 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		return hint.With(err, "did you mean --%s?", nearest)
 	}
 	return err
+}
+
+// explainFlagValue replaces pflag's errors about a missing or invalid value.
+func explainFlagValue(cmd *cobra.Command, err error) error {
+	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		flag := invalid.GetFlag()
+		cause := config.ExplainValue(flag, invalid.Unwrap())
+		if _, isList := flag.Value.(pflag.SliceValue); isList { // it may contain a key, or a URL with a password
+			return fmt.Errorf("invalid --%s: %w", flag.Name, cause)
+		}
+		return fmt.Errorf("invalid --%s %q: %w", flag.Name, invalid.GetValue(), cause)
+	}
+	missing, ok := errors.AsType[*pflag.ValueRequiredError](err)
+	if !ok {
+		return err
+	}
+	flag := missing.GetFlag()
+	err = fmt.Errorf("--%s requires a value", flag.Name)
+	if flag.Name == "write-out" && app.IsLikeKubectl(cmd) {
+		return hint.With(err, app.WatchHint)
+	}
+	_, usage := pflag.UnquoteUsage(flag)
+	return hint.With(err, "--%s: %s", flag.Name, usage)
 }
 
 // isKubectlFlag reports whether a flag selects or shows objects in kubectl get.

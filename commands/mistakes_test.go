@@ -2,9 +2,12 @@ package commands_test
 
 import (
 	"bytes"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -64,6 +67,58 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 			}
 			if code != wantCode || !strings.Contains(stderr, want) || want != "" && stdout != "" {
 				t.Errorf("exit code %d, want %d; no %q in\n%s%s", code, wantCode, want, stdout, stderr)
+			}
+		})
+	}
+}
+
+func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"get a --limit many":                       `invalid --limit "many": want a whole number`,
+		"get a --limit 99999999999999999999":       "the number is too large",
+		"get a --dial-timeout 5":                   `invalid --dial-timeout "5": want a number with the unit`,
+		"get a --limit":                            "--limit requires a value",
+		"get a -prefix":                            "did you mean --prefix?",
+		"get a -psecret":                           "unknown flag: -p\n",
+		"put a -5":                                 "write -- before",
+		"get a --order up":                         "want ASCEND or DESCEND",
+		"get a --min-mod-rev 2 --max-mod-rev 1":    "--min-mod-rev 2 is greater than --max-mod-rev 1",
+		"lease grant 5m":                           `invalid TTL "5m": want a number of seconds`,
+		"lease revoke x":                           `invalid lease ID "x"`,
+		"put a b --lease x":                        `invalid --lease "x"`,
+		"user add alice secret":                    "accepts at most 1 argument, got 2\n",
+		"member promote a b":                       "accepts at most 1 argument, got 2\n",
+		"completion csh":                           "want one of bash, ",
+		"db diff a.db ":                            "argument B is empty",
+		"snapshot prune a/ --keep-within 30000w":   `invalid --keep-within "30000w": want`,
+		"make-mirror host":                         `destination: invalid endpoint "host"`,
+		"make-mirror 127.0.0.1:1 --dest-cacert no": "--dest-cacert: open no",
+
+		// etcd would refuse these URLs only after the old member has been removed.
+		"member replace a --name b --peer-urls htps://b:2380":    "invalid --peer-urls",
+		"member replace a --name b --peer-urls https://b:2380/x": "invalid --peer-urls",
+		"member add b --peer-urls 10.0.0.1:2380":                 "invalid --peer-urls",
+		"member update b --peer-urls https://b:":                 "invalid --peer-urls",
+	} {
+		code, _, stderr := run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Split(line, " ")...)...)
+		if code != 2 || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d, want 2; no %q in\n%s", line, code, want, stderr)
+		}
+	}
+}
+
+// The errors of pflag's types name Go functions, such as strconv.ParseInt.
+func TestEveryFlagSaysWhatItAccepts(t *testing.T) {
+	t.Parallel()
+	plain := regexp.MustCompile(`^invalid --[\w-]+( "x\\"")?: want [^:]+$`)
+	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
+		leaf.Flags().AddFlagSet(leaf.InheritedFlags())
+		leaf.Flags().VisitAll(func(f *pflag.Flag) {
+			if err := leaf.Flags().Set(f.Name, `x"`); err != nil {
+				if err = leaf.FlagErrorFunc()(leaf, err); !plain.MatchString(err.Error()) {
+					t.Errorf("%s: %v", leaf.CommandPath(), err)
+				}
 			}
 		})
 	}

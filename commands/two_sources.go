@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,11 +48,11 @@ func sourceError(name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, keyspace.ErrFuture):
-		return cli.Usage(fmt.Errorf("%s: %w", name, err))
+		return cli.Usage(withName(name, err))
 	case errors.Is(err, cli.ErrUsage):
 		return err
 	}
-	return cli.CannotTell(fmt.Errorf("%s: %w", name, err))
+	return cli.CannotTell(withName(name, err))
 }
 
 // named returns the keys of a source whose errors name it.
@@ -125,4 +126,12 @@ func (d *differences) verdict(a *app.App, noun, ignored string) error {
 		return nil
 	}
 	return cli.Verdict(fmt.Errorf("the sources differ: %s added, %d removed, %d changed", output.Count(d.added, noun), d.removed, d.changed))
+}
+
+// withName puts the name of a source before an error that does not begin with it.
+func withName(name string, err error) error {
+	if strings.HasPrefix(strings.TrimPrefix(err.Error(), "stat "), name+": ") {
+		return err
+	}
+	return fmt.Errorf("%s: %w", name, err)
 }

@@ -35,7 +35,7 @@ const MaxReport = 256 << 20
 func ReadReport(from io.Reader) (*Report, error) {
 	r := new(Report)
 	if err := json.NewDecoder(io.LimitReader(from, MaxReport)).Decode(r); err != nil {
-		return nil, fmt.Errorf("read report: %w", err)
+		return nil, fmt.Errorf("read report: invalid JSON: %w", err)
 	}
 	if r.Path == "" || r.Pattern == "" || len(r.Rounds) == 0 {
 		return nil, errors.New("read report: this is not a report of disk check")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
@@ -122,7 +123,7 @@ func (o Options) complete() (Options, error) {
 
 func (o Options) validate() error {
 	if o.Duration < 0 || o.Duration > maxTime {
-		return fmt.Errorf("%w: duration %s must be between 0 and %s", ErrOptions, o.Duration, maxTime)
+		return fmt.Errorf("%w: duration %s must be between 0 and %s", ErrOptions, o.Duration, output.Duration(maxTime))
 	}
 	for _, limit := range []struct {
 		what     string
@@ -134,7 +135,7 @@ func (o Options) validate() error {
 		{"jobs", int64(o.Jobs), maxJobs},
 	} {
 		if limit.got < 1 || limit.got > limit.max {
-			return fmt.Errorf("%w: %s %d must be between 1 and %d", ErrOptions, limit.what, limit.got, limit.max)
+			return fmt.Errorf("%w: --%s %d must be between 1 and %d", ErrOptions, limit.what, limit.got, limit.max)
 		}
 	}
 	switch {

@@ -1,7 +1,9 @@
 package app
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,23 +49,55 @@ func missingError(placeholder string) error {
 	return fmt.Errorf("missing argument %s", placeholder)
 }
 
-// ExplainArguments replaces cobra's errors about the number of arguments.
+// ExplainArguments replaces cobra's errors about arguments, and refuses an empty source.
 func ExplainArguments(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		err := check(cmd, args)
-		if err == nil || !isAboutNumber(err) {
+		switch {
+		case err == nil:
+			return refuseEmptySource(cmd, args)
+		case len(cmd.ValidArgs) > 0 && len(args) == 1:
+			return fmt.Errorf("invalid argument %q: want one of %s", args[0], strings.Join(cmd.ValidArgs, ", "))
+		case !isAboutNumber(err):
 			return err
 		}
 		if missing := MissingArgument(cmd, args); missing != nil {
 			return missing
 		}
 		required, optional := placeholders(cmd.Use)
-		most := "no arguments"
-		if n := len(required) + optional; n > 0 {
-			most = "at most " + output.Count(n, "argument")
-		}
-		return hint.With(fmt.Errorf("%s accepts %s, got %d: %s", cmd.CommandPath(), most, len(args), strings.Join(args, " ")), "usage: %s", usageLine(cmd))
+		return fmt.Errorf("%w: %s", TooManyArguments(cmd, len(required)+optional, len(args)), strings.Join(args, " "))
 	}
+}
+
+// refuseEmptySource returns an error for an unset shell variable in place of a source. It would select the
+// current folder or the live cluster.
+func refuseEmptySource(cmd *cobra.Command, args []string) error {
+	required, _ := placeholders(cmd.Use)
+	for i, name := range required[:min(len(required), len(args))] {
+		if args[i] == "" && slices.Contains([]string{"SOURCE", "A", "B", "<filename>"}, name) {
+			return hint.With(fmt.Errorf("argument %s is empty: want %s", name, meaning(name)), "check that the shell variable is set")
+		}
+	}
+	return nil
+}
+
+// SurplusArguments returns an error if there are more arguments than the usage line of a command has.
+func SurplusArguments(cmd *cobra.Command, args []string) error {
+	required, optional := placeholders(cmd.Use)
+	if most := len(required) + optional; len(args) > most && !strings.Contains(cmd.Use, "...") {
+		return TooManyArguments(cmd, most, len(args))
+	}
+	return nil
+}
+
+// TooManyArguments returns the error for more arguments than a command accepts. It does not repeat them, because
+// they may be values or passwords.
+func TooManyArguments(cmd *cobra.Command, most, got int) error {
+	accepted := "no arguments"
+	if most > 0 {
+		accepted = "at most " + output.Count(most, "argument")
+	}
+	return hint.With(fmt.Errorf("%s accepts %s, got %d", cmd.CommandPath(), accepted, got), "usage: %s", usageLine(cmd))
 }
 
 // isAboutNumber reports whether cobra wrote the error.
@@ -118,13 +152,15 @@ func meaning(placeholder string) string {
 	case "SHELL":
 		return "bash, zsh, fish or powershell"
 	case "NAME", "NEW_NAME":
-		return "the name of a context"
+		return "a name in the configuration file"
 	case "TARGET_VERSION":
 		return "the previous minor version of etcd, such as 3.6"
 	case "lockname", "election-name":
 		return "a name that all participants use"
 	case "memberName":
 		return "the --name of the new etcd"
+	case "URL":
+		return "a folder or s3://BUCKET/PREFIX/"
 	case "DIR":
 		return "a folder"
 	case "KEY", "key":
@@ -147,4 +183,15 @@ func meaning(placeholder string) string {
 		return "an endpoint of the other cluster"
 	}
 	return ""
+}
+
+// Named checks the number of arguments and rejects empty ones. An empty argument is
+// usually an unset shell variable, which must not select the default.
+func Named(number cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if slices.Contains(args, "") {
+			return hint.With(errors.New("an argument is empty"), "check that the shell variable is set, or omit the argument")
+		}
+		return number(cmd, args)
+	}
 }

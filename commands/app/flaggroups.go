@@ -22,6 +22,44 @@ type flagGroup struct {
 // the path of the command without the name of the program. Flags that no group names form
 // the last one.
 func flagGroups(path string) []flagGroup {
+	switch path {
+	case "health":
+		return []flagGroup{
+			{"What to check", "only-endpoints hash require strict watch"},
+			{"Before an upgrade", "upgrade-to snapshot repository trust"},
+			{"Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"},
+		}
+	case "defrag-all":
+		return []flagGroup{
+			{"Which members", "all members skip-leader min-fragmentation min-free min-quota-used"},
+			{"What to do", "dry-run compact keep continue-on-error pause gate-timeout stall-timeout"},
+			{"Free disk space", "data-dir disk-free"},
+		}
+	case "get":
+		return []flagGroup{
+			{"Which keys", "prefix from-key limit rev min-mod-rev max-mod-rev min-create-rev max-create-rev"},
+			{"What to print", "keys-only print-value-only raw null text count-only sort-by order exit-missing"},
+		}
+	case "kube get":
+		return []flagGroup{
+			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev etcd-prefix encryption-config"},
+			{"What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"},
+		}
+	case "options":
+		return []flagGroup{
+			{"Cluster", "endpoints context all-contexts config discover discovery-srv discovery-srv-name insecure-discovery resolve expect-cluster-id"},
+			{"Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify"},
+			{"User", "user password-file password auth-jwt-token"},
+			{"Output", "write-out output quiet color hex debug"},
+			{"Safety", "yes force no-journal"},
+			{"Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"},
+		}
+	}
+	return backupFlagGroups(path)
+}
+
+// backupFlagGroups is flagGroups for the commands that work with repositories.
+func backupFlagGroups(path string) []flagGroup {
 	const rules = "keep-last keep-hourly keep-daily keep-weekly keep-monthly keep-yearly keep-within max-size keep-log keep-by-member"
 	switch path {
 	case "snapshot save":
@@ -53,37 +91,6 @@ func flagGroups(path string) []flagGroup {
 		return []flagGroup{
 			{"Which backups to keep", rules},
 			{"Which backups to check", "cluster-id lineage trust"},
-		}
-	case "health":
-		return []flagGroup{
-			{"What to check", "only-endpoints hash require strict watch"},
-			{"Before an upgrade", "upgrade-to snapshot repository trust"},
-			{"Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"},
-		}
-	case "defrag-all":
-		return []flagGroup{
-			{"Which members", "all members skip-leader min-fragmentation min-free min-quota-used"},
-			{"What to do", "dry-run compact keep continue-on-error pause gate-timeout stall-timeout"},
-			{"Free disk space", "data-dir disk-free"},
-		}
-	case "get":
-		return []flagGroup{
-			{"Which keys", "prefix from-key limit rev min-mod-rev max-mod-rev min-create-rev max-create-rev"},
-			{"What to print", "keys-only print-value-only raw null text count-only sort-by order exit-missing"},
-		}
-	case "kube get":
-		return []flagGroup{
-			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev etcd-prefix encryption-config"},
-			{"What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"},
-		}
-	case "options":
-		return []flagGroup{
-			{"Cluster", "endpoints context all-contexts config discover discovery-srv discovery-srv-name insecure-discovery resolve expect-cluster-id"},
-			{"Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify"},
-			{"User", "user password-file password auth-jwt-token"},
-			{"Output", "write-out output quiet color hex debug"},
-			{"Safety", "yes force no-journal"},
-			{"Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"},
 		}
 	}
 	return nil

@@ -8,8 +8,10 @@ import (
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -181,4 +183,15 @@ func advertises(m *pb.Member, endpoint string) bool {
 
 func label(m *pb.Member) string {
 	return strings.TrimSpace(fmt.Sprintf("%s (%s)", m.GetName(), output.ID(m.GetID())))
+}
+
+// CheckPeerURLs returns a usage error unless etcd accepts the URLs of --peer-urls. etcd itself checks them only when
+// it adds the member, which is too late for a replacement.
+func CheckPeerURLs(urls []string) error {
+	for _, u := range urls {
+		if parsed, err := types.NewURLs([]string{u}); err != nil || strings.HasPrefix(parsed[0].Scheme, "http") && parsed[0].Port() == "" {
+			return cli.Usagef("invalid --peer-urls %q: want https://HOST:2380", u)
+		}
+	}
+	return nil
 }

@@ -58,7 +58,7 @@ func (o *checkOptions) workload() (string, error) {
 	case "xl", "xLarge":
 		return "xl", nil
 	}
-	return "", code(exitBadFeature, "unknown load option %v", o.load)
+	return "", reworded(code(exitBadFeature, "unknown load option %v", o.load), "invalid --load %q: want s, m, l or xl", o.load)
 }
 
 // checking is a check that is ready to write.

@@ -89,7 +89,8 @@ func (a downgradeAction) version(t *tree, args []string) (string, error) {
 	case len(args) > 1:
 		return "", badArgs("too many arguments")
 	case args[0] == "":
-		return "", badArgs("target version not provided")
+		return "", reworded(badArgs("target version not provided"),
+			"the version is empty: want the previous minor version of etcd, such as 3.6")
 	}
 	return args[0], nil
 }

@@ -46,9 +46,10 @@ func runElect(ctx context.Context, t *tree, args []string, listen bool) error {
 	var wrong error
 	switch {
 	case len(args) == 1 && !listen:
-		wrong = badArgs("no proposal argument but -l not set")
+		wrong = reworded(badArgs("no proposal argument but -l not set"),
+			"missing argument: want a proposal, or --listen to observe the election")
 	case len(args) == 2 && listen:
-		wrong = badArgs("proposal given but -l is set")
+		wrong = reworded(badArgs("proposal given but -l is set"), "--listen accepts no proposal")
 	}
 	if wrong != nil {
 		if t.upstream() { // which connects before it checks the arguments

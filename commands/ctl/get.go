@@ -181,7 +181,8 @@ func (o *getOptions) op(t *tree, args []string) (op clientv3.Op, sort clientv3.S
 		return op, sort, errPrefixAndFromKey()
 	}
 	if o.keysOnly && o.countOnly {
-		return op, sort, badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one")
+		return op, sort, reworded(badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one"),
+			"--keys-only and --count-only cannot be used together")
 	}
 	serializable, err := isSerializable(o.consistency)
 	if err != nil {
@@ -216,14 +217,15 @@ func (o *getOptions) sort() (sort clientv3.SortOption, err error) {
 		"": clientv3.SortNone, "ASCEND": clientv3.SortAscend, "DESCEND": clientv3.SortDescend,
 	}[strings.ToUpper(o.order)]
 	if !ok {
-		return sort, code(exitBadFeature, "bad sort order %v", o.order)
+		return sort, reworded(code(exitBadFeature, "bad sort order %v", o.order), "invalid --order %q: want ASCEND or DESCEND", o.order)
 	}
 	sort.Target, ok = map[string]clientv3.SortTarget{
 		"": clientv3.SortByKey, "KEY": clientv3.SortByKey, "CREATE": clientv3.SortByCreateRevision,
 		"MODIFY": clientv3.SortByModRevision, "VALUE": clientv3.SortByValue, "VERSION": clientv3.SortByVersion,
 	}[strings.ToUpper(o.sortBy)]
 	if !ok {
-		return sort, code(exitBadFeature, "bad sort target %v", o.sortBy)
+		return sort, reworded(code(exitBadFeature, "bad sort target %v", o.sortBy),
+			"invalid --sort-by %q: want CREATE, KEY, MODIFY, VALUE or VERSION", o.sortBy)
 	}
 	if sort.Target == clientv3.SortByKey && sort.Order == clientv3.SortAscend {
 		sort.Order = clientv3.SortNone
@@ -245,7 +247,8 @@ func (o *getOptions) filters() ([]clientv3.OpOption, error) {
 	}
 	if o.maxCreate > 0 {
 		if o.minCreate > o.maxCreate {
-			return nil, code(exitBadFeature, "getMinCreateRev(=%v) > getMaxCreateRev(=%v)", o.minCreate, o.maxCreate)
+			return nil, reworded(code(exitBadFeature, "getMinCreateRev(=%v) > getMaxCreateRev(=%v)", o.minCreate, o.maxCreate),
+				"--min-create-rev %d is greater than --max-create-rev %d", o.minCreate, o.maxCreate)
 		}
 		opts = append(opts, clientv3.WithMaxCreateRev(o.maxCreate))
 	}
@@ -254,7 +257,8 @@ func (o *getOptions) filters() ([]clientv3.OpOption, error) {
 	}
 	if o.maxMod > 0 {
 		if o.minMod > o.maxMod {
-			return nil, code(exitBadFeature, "getMinModRev(=%v) > getMaxModRev(=%v)", o.minMod, o.maxMod)
+			return nil, reworded(code(exitBadFeature, "getMinModRev(=%v) > getMaxModRev(=%v)", o.minMod, o.maxMod),
+				"--min-mod-rev %d is greater than --max-mod-rev %d", o.minMod, o.maxMod)
 		}
 		opts = append(opts, clientv3.WithMaxModRev(o.maxMod))
 	}

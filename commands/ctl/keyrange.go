@@ -3,11 +3,13 @@ package ctl
 import clientv3 "go.etcd.io/etcd/client/v3"
 
 func errPrefixAndFromKey() error {
-	return badArgs("`--prefix` and `--from-key` cannot be set at the same time, choose one")
+	return reworded(badArgs("`--prefix` and `--from-key` cannot be set at the same time, choose one"),
+		"--prefix and --from-key cannot be used together")
 }
 
 func errRangeAndPrefix() error {
-	return badArgs("too many arguments, only accept one argument when `--prefix` or `--from-key` is set")
+	return reworded(badArgs("too many arguments, only accept one argument when `--prefix` or `--from-key` is set"),
+		"--prefix and --from-key accept one key, and no end of a range")
 }
 
 // keyRange returns the key and the options for the range that the arguments and
@@ -27,6 +29,8 @@ func keyRange(args []string, prefix, fromKey bool) (string, []clientv3.OpOption)
 	return key, nil
 }
 
+const invalidConsistency = "invalid --consistency %q: want l (linearizable) or s (serializable)"
+
 // isSerializable reads the value of --consistency.
 func isSerializable(consistency string) (bool, error) {
 	switch consistency {
@@ -35,5 +39,5 @@ func isSerializable(consistency string) (bool, error) {
 	case "l":
 		return false, nil
 	}
-	return false, code(exitBadFeature, "unknown consistency flag %q", consistency)
+	return false, reworded(code(exitBadFeature, "unknown consistency flag %q", consistency), invalidConsistency, consistency)
 }

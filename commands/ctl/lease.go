@@ -54,7 +54,7 @@ func runLeaseGrant(ctx context.Context, t *tree, args []string) error {
 	}
 	ttl, err := strconv.ParseInt(args[0], 10, 64)
 	if err != nil {
-		return badArgs("bad TTL (%w)", err)
+		return reworded(badArgs("bad TTL (%w)", err), "invalid TTL %q: want a number of seconds, such as 60", args[0])
 	}
 	return t.request(ctx, func(ctx context.Context, client *clientv3.Client) error {
 		resp, err := client.Grant(ctx, ttl)
@@ -310,7 +310,8 @@ func (t *tree) keepAliveOnce(ctx context.Context, client *clientv3.Client, id cl
 func leaseID(arg string) (clientv3.LeaseID, error) {
 	id, err := strconv.ParseInt(arg, 16, 64)
 	if err != nil {
-		return 0, badArgs("bad lease ID arg (%w), expecting ID in Hex", err)
+		return 0, reworded(badArgs("bad lease ID arg (%w), expecting ID in Hex", err),
+			"invalid lease ID %q: want up to 16 hexadecimal digits", arg)
 	}
 	return clientv3.LeaseID(id), nil
 }

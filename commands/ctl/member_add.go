@@ -50,7 +50,7 @@ func newMemberAddCmd(t *tree) *cobra.Command {
 }
 
 func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOptions) error {
-	if err := opts.check(args); err != nil {
+	if err := opts.check(t, args); err != nil {
 		return err
 	}
 	add := func(ctx context.Context, client *clientv3.Client) error {
@@ -79,7 +79,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 	return t.changeMembers(ctx, facts, 0, add)
 }
 
-func (o memberAddOptions) check(args []string) error {
+func (o memberAddOptions) check(t *tree, args []string) error {
 	if len(args) == 0 {
 		return badArgs("member name not provided")
 	}
@@ -90,12 +90,20 @@ func (o memberAddOptions) check(args []string) error {
 				text += ", did you mean --peer-urls=" + a
 			}
 		}
-		return badArgs("%s", text)
+		return reworded(badArgs("%s", text), "too many arguments: want only the name of the member; set its URLs with --peer-urls")
 	}
-	if o.peerURLs == "" {
-		return badArgs("member peer urls not provided")
+	return t.checkPeerURLs(o.peerURLs)
+}
+
+// checkPeerURLs returns an error if --peer-urls is missing or, natively, invalid.
+func (t *tree) checkPeerURLs(list string) error {
+	switch {
+	case list == "":
+		return reworded(badArgs("member peer urls not provided"), "--peer-urls is required, such as https://HOST:2380")
+	case t.upstream():
+		return nil
 	}
-	return nil
+	return app.CheckPeerURLs(t.peerURLs(list))
 }
 
 func (t *tree) memberAddResult(name, peerURLs string, r *pb.MemberAddResponse) result {

@@ -88,12 +88,7 @@ new one, and remove the old one afterwards.
 Exit codes: 0 updated; 1 failed; 2 wrong usage; 5 refused: the quorum is or
 could be lost (--force overrides).`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
-			ready := func() error {
-				if peerURLs == "" {
-					return badArgs("member peer urls not provided")
-				}
-				return nil
-			}
+			ready := func() error { return t.checkPeerURLs(peerURLs) }
 			return t.runMember(ctx, args, memberCommand{
 				ready: ready,
 				guard: func(facts health.Facts, id uint64) (maintain.Change, error) {

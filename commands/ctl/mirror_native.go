@@ -1,9 +1,11 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -70,9 +72,12 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 	if err != nil {
 		return err
 	}
+	if err := cmp.Or(dest.CheckEndpoints(), dest.CheckFiles()); err != nil {
+		return cli.Usage(aboutDestination(err))
+	}
 	to, err := etcd.Dial(ctx, dest)
 	if err != nil {
-		return fmt.Errorf("destination: %w", err)
+		return aboutDestination(err)
 	}
 	defer to.Close()
 	m := &mirror.Mirror{
@@ -101,7 +106,7 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 func (o *mirrorOptions) check() error {
 	switch {
 	case o.noDestPrefix && o.destPrefix != "":
-		return badArgs("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one")
+		return cli.Usagef("--dest-prefix and --no-dest-prefix cannot be used together")
 	case o.rev < 0:
 		return cli.Usagef("invalid --rev %d: must not be negative", o.rev)
 	}
@@ -132,13 +137,15 @@ func mirrorError(err error) error {
 }
 
 // aboutDestination keeps only the text of err. Connection errors are explained with
-// the source's endpoints, and this one is about the destination.
+// the source's endpoints, and this one is about the destination. So it also names the flags of the destination.
 func aboutDestination(err error) error {
-	told := fmt.Errorf("destination: %s", err.Error()) // not wrapped on purpose
+	flags := strings.NewReplacer("--endpoints", "<destination>", "--cacert", "--dest-cacert", "--cert", "--dest-cert", "--key", "--dest-key",
+		"--user and --password-file", "--dest-user", "--user", "--dest-user", "--password", "--dest-password")
+	text := errors.New("destination: " + flags.Replace(err.Error()))
 	if next := hint.Of(err); next != "" {
-		return hint.With(told, "%s", next)
+		return hint.With(text, "%s", flags.Replace(next))
 	}
-	return told
+	return text
 }
 
 // guardMirror asks for confirmation before keys are overwritten in the whole keyspace

@@ -75,7 +75,7 @@ func FuzzTxn(f *testing.F) {
 	f.Add("val(`a`) = \"\\xff\"\n\nput -- --lease=1 -1\n\ndel '' --from-key\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "del") {
-			t.Skip() // upstream's pauses for two seconds
+			t.Skip("upstream's del pauses for two seconds")
 		}
 		for _, d := range []cli.Dialect{cli.Upstream, cli.Native} {
 			_, _, _, _ = parseTxn(t, d, text)
@@ -134,7 +134,7 @@ func FuzzHexIDs(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		raw := rawJSON(text)
 		if raw == nil {
-			t.Skip()
+			t.Skip("not JSON")
 		}
 		if _, err := withHexIDs(raw); err != nil {
 			t.Errorf("%s: %v", text, err)

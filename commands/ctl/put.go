@@ -97,7 +97,8 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 		return clientv3.Op{}, badArgs("%w", errNoValue)
 	}
 	if o.ignoreValue && len(args) > 1 {
-		return clientv3.Op{}, badArgs("put command needs only 1 argument when 'ignore-value' is set")
+		return clientv3.Op{}, reworded(badArgs("put command needs only 1 argument when 'ignore-value' is set"),
+			"--ignore-value accepts a key, and no value")
 	}
 	if err := t.tooMany(args, 2); err != nil {
 		return clientv3.Op{}, err
@@ -117,7 +118,8 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 	}
 	id, err := strconv.ParseInt(o.lease, 16, 64)
 	if err != nil {
-		return clientv3.Op{}, badArgs("bad lease ID (%w), expecting ID in Hex", err)
+		return clientv3.Op{}, reworded(badArgs("bad lease ID (%w), expecting ID in Hex", err),
+			"invalid --lease %q: want up to 16 hexadecimal digits", o.lease)
 	}
 	var opts []clientv3.OpOption
 	if id != 0 {

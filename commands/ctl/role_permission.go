@@ -41,7 +41,7 @@ func runRoleGrant(ctx context.Context, t *tree, args []string, keys permissionRa
 	}
 	perm, err := clientv3.StrToPermissionType(args[1])
 	if err != nil {
-		return badArgs("%w", err)
+		return reworded(badArgs("%w", err), "invalid permission type %q: want read, write or readwrite", args[1])
 	}
 	if err := t.tooMany(args, 4); err != nil {
 		return err

@@ -38,8 +38,11 @@ func (t *tree) run(fn func(ctx context.Context, args []string) error) func(*cobr
 func (t *tree) runIn(cmd *cobra.Command, args []string, fn func(context.Context, []string) error) error {
 	if !t.upstream() {
 		err := t.Run(fn)(cmd, args)
+		if both, ok := errors.AsType[*rewordedError](err); ok {
+			return both.native
+		}
 		if bad, ok := errors.AsType[*app.CodeError](err); ok && bad.Code == exitBadArgs {
-			err = cmp.Or(cli.Usage(app.MissingArgument(cmd, args)), err)
+			err = cmp.Or(cli.Usage(app.MissingArgument(cmd, args)), cli.Usage(app.SurplusArguments(cmd, args)), err)
 		}
 		return err
 	}
@@ -97,7 +100,7 @@ func (t *tree) tooMany(args []string, n int) error {
 	if t.Dialect.IgnoresExtraArguments() || len(args) <= n {
 		return nil
 	}
-	return cli.Usagef("%s accepts at most %s, got %d", t.cmd.CommandPath(), output.Count(n, "argument"), len(args))
+	return cli.Usage(app.TooManyArguments(t.cmd, n, len(args)))
 }
 
 // Exit codes of etcdctl. Natively they are usage errors or plain failures.
@@ -123,6 +126,27 @@ func code(code int, format string, args ...any) error {
 
 // badArgs returns an error for invalid arguments.
 func badArgs(format string, args ...any) error { return code(exitBadArgs, format, args...) }
+
+// rewordedError is a usage error of upstream, with the one that etcdkit reports in its place.
+type rewordedError struct {
+	error
+	native error
+}
+
+func (e *rewordedError) Unwrap() error { return e.error }
+
+// reworded adds etcdkit's message to a usage error of upstream that does not say what is valid.
+func reworded(upstream error, format string, args ...any) error {
+	return &rewordedError{upstream, cli.Usagef(format, args...)}
+}
+
+// inDialect returns the error to print for a line that a person can type again.
+func (t *tree) inDialect(err error) error {
+	if both, ok := errors.AsType[*rewordedError](err); ok && !t.upstream() {
+		return both.native
+	}
+	return err
+}
 
 // errTold is returned for errors that are already printed.
 var errTold = errors.New("already printed")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // txnParser reads a transaction line by line.
@@ -23,7 +25,7 @@ type txnParser struct {
 // forgive reports whether a mistake was shown to the person who can correct it.
 func (p *txnParser) forgive(err error) bool {
 	if p.typed && err != nil {
-		fmt.Fprintf(p.t.Err, "%v; type the line again\n", err)
+		fmt.Fprintf(p.t.Err, "%v; type the line again\n", p.t.inDialect(err))
 	}
 	return p.typed && err != nil
 }
@@ -43,10 +45,10 @@ func (p *txnParser) line(open func(string) bool) (string, error) {
 	switch {
 	case err == nil:
 		return strings.TrimSpace(line), nil
-	case open(line):
-		err = fmt.Errorf("missing closing quote: %w", err)
+	case open(line) && errors.Is(err, io.EOF):
+		err = errors.New("missing closing quote")
 	case !p.t.upstream() && errors.Is(err, io.EOF):
-		err = fmt.Errorf("missing empty line at the end of a list: %w", err)
+		err = errors.New("missing empty line at the end of a list")
 	}
 	return "", errInput(err)
 }
@@ -63,7 +65,7 @@ func (p *txnParser) compares() ([]clientv3.Cmp, error) {
 			continue
 		}
 		if err != nil {
-			return nil, errInput(err)
+			return nil, hint.With(errInput(err), `a comparison looks like value("KEY") = "TEXT"; the other targets are version, create, mod and lease`)
 		}
 		all = append(all, cmp)
 	}
@@ -94,7 +96,8 @@ func parseOp(ctx context.Context, t *tree, line string) (clientv3.Op, error) {
 		return clientv3.Op{}, errInput(err)
 	}
 	if len(args) < 2 {
-		return clientv3.Op{}, errInput(fmt.Errorf("invalid txn compare request: %s", line))
+		return clientv3.Op{}, reworded(errInput(fmt.Errorf("invalid txn compare request: %s", line)),
+			"invalid request %q: want get, put or del, and a key", line)
 	}
 	var (
 		op    clientv3.Op
@@ -159,7 +162,7 @@ func parseCompare(line string, upstream bool) (clientv3.Cmp, error) {
 	case errors.Is(err, errTarget):
 		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s (unknown target %s)", line, target)
 	case err != nil:
-		return clientv3.Cmp{}, fmt.Errorf("invalid txn compare request: %s", line)
+		return clientv3.Cmp{}, reworded(fmt.Errorf("invalid txn compare request: %s", line), "invalid comparison of %s(%q): want a number", target, key)
 	}
 	switch op {
 	case "=", "!=", "<", ">":

@@ -11,8 +11,8 @@ import (
 var (
 	errWatchArgs      = errors.New("bad number of arguments")
 	errWatchEnv       = errors.New("bad number of arguments (found conflicting environment key)")
-	errWatchSeparator = errors.New("bad number of arguments (found separator --, but no commands)")
-	errWatchPrefix    = errors.New("`range_end` and `--prefix` are mutually exclusive")
+	errWatchSeparator = reworded(errors.New("bad number of arguments (found separator --, but no commands)"), "missing command after --")
+	errWatchPrefix    = reworded(errors.New("`range_end` and `--prefix` are mutually exclusive"), "--prefix accepts one key, and no end of a range")
 )
 
 type watchOptions struct {
@@ -117,7 +117,7 @@ func (o *watchOptions) options(t *tree, keys []string) (string, []clientv3.OpOpt
 	case len(keys) == 2:
 		opts = append(opts, clientv3.WithRange(keys[1]))
 	case len(keys) > 2 && !t.Dialect.IgnoresExtraArguments():
-		return "", nil, errWatchArgs
+		return "", nil, errors.New("too many arguments: want a key and at most the end of a range; write -- before a command")
 	}
 	if o.prefix {
 		opts = append(opts, clientv3.WithPrefix())

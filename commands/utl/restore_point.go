@@ -56,7 +56,7 @@ func (r *revisionFlag) Set(s string) error {
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || n < 1 || n == archive.End {
-		return fmt.Errorf("invalid revision %q: want a number, which is at least 1, or end", s)
+		return errors.New("want a revision of at least 1, or end")
 	}
 	*r = revisionFlag(n)
 	return nil

@@ -149,8 +149,8 @@ func set(flag *pflag.Flag, value FileSetting) error {
 		return errors.New("want one value, got a list")
 	}
 	err := flag.Value.Set(value.Values[0])
-	if err != nil && flag.Value.Type() == "bool" {
-		err = fmt.Errorf("invalid value %q: want true or false", value.Values[0])
+	if err != nil {
+		err = fmt.Errorf("invalid value %q: %w", value.Values[0], ExplainValue(flag, err))
 	}
 	return redact(flag, err)
 }

@@ -14,7 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -103,52 +102,6 @@ func (e *UnreachableError) Error() string { return e.Cause.Error() }
 
 // Unwrap returns the cause.
 func (e *UnreachableError) Unwrap() error { return e.Cause }
-
-// hintFor returns the next step for an error that a server returned, or "".
-func hintFor(err error) string {
-	switch {
-	case errors.Is(err, rpctypes.ErrAuthFailed), Is(err, rpctypes.ErrAuthFailed):
-		return "check --user and --password"
-	case Is(err, rpctypes.ErrUserEmpty):
-		return "authentication is enabled: set --user and a password, or use a client certificate whose common name is a user"
-	case Is(err, rpctypes.ErrPermissionDenied):
-		return "the user has no role that permits this key or request; as root, list its permissions:\n  etcdkit user get USER --detail"
-	case Is(err, rpctypes.ErrInvalidAuthToken):
-		return "the token is invalid or has expired: set a new one with --auth-jwt-token, or use --user and --password"
-	case Is(err, rpctypes.ErrAuthNotEnabled):
-		return "authentication is disabled in this cluster: omit --user and --password"
-	case Is(err, rpctypes.ErrNoSpace):
-		return "alarm NOSPACE is armed; free space and disarm it:\n  etcdkit alarm recover --dry-run"
-	case Is(err, rpctypes.ErrCorrupt):
-		return "alarm CORRUPT is armed; find the member and the next step:\n  etcdkit health"
-	case Is(err, rpctypes.ErrNoLeader):
-		return "the cluster has no leader, so it has lost quorum; find out which members to start:\n  etcdkit health"
-	}
-	return memberHint(err)
-}
-
-// memberHint returns the next step if the server refuses a membership change.
-func memberHint(err error) string {
-	switch {
-	case Is(err, rpctypes.ErrMemberExist), Is(err, rpctypes.ErrPeerURLExist):
-		return "find the member with this peer URL; if it was never started, remove it:\n  etcdkit member list\n  etcdkit member remove URL"
-	case Is(err, rpctypes.ErrMemberLearnerNotReady):
-		return "add --wait, which waits until the learner has started and caught up"
-	case Is(err, rpctypes.ErrTooManyLearners):
-		return "promote or remove the existing learner first:\n  etcdkit member list"
-	}
-	return ""
-}
-
-// Is reports whether err is one of the errors in rpctypes. It may have lost its type on the way.
-func Is(err, want error) bool {
-	return errors.Is(err, want) || rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(want)
-}
-
-// RefusesWrites reports whether err means that etcd refuses writes because of an alarm.
-func RefusesWrites(err error) bool {
-	return Is(err, rpctypes.ErrNoSpace) || Is(err, rpctypes.ErrCorrupt)
-}
 
 // couldBeConnection reports whether a failing connection may have caused err.
 func couldBeConnection(err error) bool {
@@ -373,7 +326,7 @@ func (c Config) explainFiles(err error) error {
 		return err
 	}
 	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
-		return hint.With(err, "--cert and --key must be set together")
+		return hint.With(errors.New("the client certificate is incomplete"), "--cert and --key must be set together")
 	}
 	return hint.With(fmt.Errorf("load TLS files: %w", err), "check that --cacert, --cert and --key are PEM files and that the key matches the certificate")
 }

@@ -65,7 +65,7 @@ func FuzzWindow(f *testing.F) {
 	f.Add([]byte("x/xy/xyz"), []byte(""), 1)
 	f.Fuzz(func(t *testing.T, text, from []byte, limit int) {
 		if len(text) > 200 || len(from) > 20 {
-			t.Skip()
+			t.Skip("longer keys only take more time")
 		}
 		var keys, want [][]byte
 		for part := range bytes.SplitSeq(text, []byte("/")) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -31,7 +32,7 @@ func (p Policy) IsZero() bool { return p == Policy{} || p == Policy{ByMember: tr
 func (p Policy) Validate() error {
 	for _, n := range []int64{int64(p.Last), int64(p.Hourly), int64(p.Daily), int64(p.Weekly), int64(p.Monthly), int64(p.Yearly), int64(p.Within), int64(p.Log), p.MaxSize} {
 		if n < 0 {
-			return errors.New("a retention rule is negative")
+			return hint.With(errors.New("a retention rule is negative"), "set each --keep-* flag to 0 or more")
 		}
 	}
 	if p.IsZero() {

@@ -1,0 +1,124 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Print writes a result to standard output in the format of --write-out.
+func (a *App) Print(r output.Result) error { return a.PrintTo(a.Out, r) }
+
+// PrintTo is Print to w, which must lead to standard output.
+func (a *App) PrintTo(w io.Writer, r output.Result) error {
+	if r.Routine && a.Global.Quiet && a.Format == output.Simple {
+		return nil
+	}
+	if a.Dialect.GuardsTerminals() {
+		r = r.ForPeople()
+	}
+	return Unread(a.Format.Print(a.Screen(w), r))
+}
+
+// Screen returns w, which must lead to standard output, as a writer that knows the width
+// and the colours of the terminal, if the dialect uses them.
+func (a *App) Screen(w io.Writer) io.Writer {
+	if !a.Dialect.FitsTables() {
+		return w
+	}
+	if a.OutTTY || a.Width > 0 {
+		w = output.Screen(w, a.Width)
+	}
+	if a.kubectl {
+		w = output.LikeKubectl(w)
+	}
+	if a.allColumns {
+		w = output.AllColumns(w)
+	}
+	if a.Color() {
+		w = output.Colored(w)
+	}
+	return w
+}
+
+// Stream returns standard output for a result that is written while it is read. On a terminal, JSON and YAML have colours.
+func (a *App) Stream() io.Writer { return a.Format.Document(a.Screen(a.Out)) }
+
+// PrintHelp writes a help page, which has a limited width in a pipe, too.
+func (a *App) PrintHelp(page string) error {
+	screen := output.Screen(a.Out, cmp.Or(a.Width, HelpWidth))
+	if a.Color() {
+		screen = output.Colored(screen)
+	}
+	return output.HelpPage(screen, page)
+}
+
+// Wide reports whether --write-out is wide.
+func (a *App) Wide() bool { return a.allColumns }
+
+// Color reports whether text on standard output may be coloured.
+func (a *App) Color() bool {
+	switch a.colorMode() {
+	case config.ColorAlways:
+		return true
+	case config.ColorNever:
+		return false
+	}
+	return a.Env.Color()
+}
+
+// colorMode returns the value of --color. Help pages and usage errors come before variables have set the flags.
+func (a *App) colorMode() string {
+	if !a.ran && a.Global.Color == "auto" {
+		return a.Getenv("ETCDKIT_COLOR")
+	}
+	return a.Global.Color
+}
+
+// Note prints information on standard error. --quiet hides it.
+func (a *App) Note(format string, args ...any) {
+	if !a.Global.Quiet {
+		a.tell("", a.NextStep(fmt.Sprintf(format, args...)))
+	}
+}
+
+// Remind is Warn for permanent risks, such as an unsafe setting. --quiet hides it, so
+// that a nightly job stays silent.
+func (a *App) Remind(format string, args ...any) {
+	if !a.Global.Quiet {
+		a.Warn(format, args...)
+	}
+}
+
+// Warn prints a warning on standard error. --quiet does not hide it.
+func (a *App) Warn(format string, args ...any) {
+	a.tell("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
+}
+
+// tell prints a message on standard error, at once, because another goroutine may print one.
+func (a *App) tell(kind, text string) {
+	label := a.Name + ": " + kind
+	if a.Dialect != cli.Native {
+		fmt.Fprintf(a.Err, "%s%s\n", label, text)
+		return
+	}
+	var message strings.Builder
+	screen := output.Screen(&message, a.ErrWidth)
+	if a.errColor() {
+		screen = output.Colored(screen)
+	}
+	tone := map[string]output.Tone{"error: ": output.Bad, "warning: ": output.Warning, "hint: ": output.Advised}[kind]
+	output.Message(screen, tone, label, text)
+	output.Raw(a.Err, message.String()) // Message has made the text printable
+}
+
+// errColor reports whether messages on standard error may be coloured: only on a terminal.
+func (a *App) errColor() bool {
+	color := a.colorMode()
+	return a.Live && color != config.ColorNever && (color == config.ColorAlways || a.Getenv("NO_COLOR") == "")
+}

@@ -1,0 +1,34 @@
+package config
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+// ExplainValue says what a flag accepts. cause is the error with which the flag refused a value: those of pflag's
+// types name Go functions instead. A type of etcdkit explains itself with an error that begins with "want".
+func ExplainValue(flag *pflag.Flag, cause error) error {
+	kind := flag.Value.Type()
+	switch {
+	case strings.HasPrefix(cause.Error(), "want "):
+		return cause
+	case errors.Is(cause, strconv.ErrRange):
+		return errors.New("the number is too large")
+	case kind == "bool":
+		return errors.New("want true or false")
+	case kind == "duration":
+		return errors.New("want a number with the unit ms, s, m or h, such as 30s")
+	case kind == "float64":
+		return errors.New("want a number between 0 and 1, such as 0.5")
+	case strings.HasPrefix(kind, "int"):
+		return errors.New("want a whole number")
+	case strings.HasPrefix(kind, "uint"):
+		return errors.New("want a whole number that is not negative")
+	case kind == "stringSlice":
+		return errors.New("want a list with commas; double quotes must enclose a whole item")
+	}
+	return cause
+}

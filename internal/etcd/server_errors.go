@@ -1,0 +1,69 @@
+package etcd
+
+import (
+	"cmp"
+	"errors"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// hintFor returns the next step for an error that a server returned, or "".
+func hintFor(err error) string {
+	switch {
+	case errors.Is(err, rpctypes.ErrAuthFailed), Is(err, rpctypes.ErrAuthFailed):
+		return "check --user and --password"
+	case Is(err, rpctypes.ErrUserEmpty):
+		return "authentication is enabled: set --user and a password, or use a client certificate whose common name is a user"
+	case Is(err, rpctypes.ErrPermissionDenied):
+		return "the user has no role that permits this key or request; as root, list its permissions:\n  etcdkit user get USER --detail"
+	case Is(err, rpctypes.ErrInvalidAuthToken):
+		return "the token is invalid or has expired: set a new one with --auth-jwt-token, or use --user and --password"
+	case Is(err, rpctypes.ErrAuthNotEnabled):
+		return "authentication is disabled in this cluster: omit --user and --password"
+	case Is(err, rpctypes.ErrNoSpace):
+		return "alarm NOSPACE is armed; free space and disarm it:\n  etcdkit alarm recover --dry-run"
+	case Is(err, rpctypes.ErrCorrupt):
+		return "alarm CORRUPT is armed; find the member and the next step:\n  etcdkit health"
+	case Is(err, rpctypes.ErrNoLeader):
+		return "the cluster has no leader, so it has lost quorum; find out which members to start:\n  etcdkit health"
+	}
+	return cmp.Or(memberHint(err), argumentHint(err))
+}
+
+// argumentHint returns the next step if the server refuses an argument.
+func argumentHint(err error) string {
+	switch {
+	case Is(err, rpctypes.ErrEmptyKey), Is(err, rpctypes.ErrRoleEmpty):
+		return "an argument is empty: check that the shell variable is set"
+	case Is(err, rpctypes.ErrUserNotFound):
+		return "list the users:\n  etcdkit user list"
+	case Is(err, rpctypes.ErrRoleNotFound):
+		return "list the roles:\n  etcdkit role list"
+	case Is(err, rpctypes.ErrWrongDowngradeVersionFormat), Is(err, rpctypes.ErrInvalidDowngradeTargetVersion):
+		return "name the minor version before the one that the cluster runs, such as 3.6 for 3.7"
+	}
+	return ""
+}
+
+// memberHint returns the next step if the server refuses a membership change.
+func memberHint(err error) string {
+	switch {
+	case Is(err, rpctypes.ErrMemberExist), Is(err, rpctypes.ErrPeerURLExist):
+		return "find the member with this peer URL; if it was never started, remove it:\n  etcdkit member list\n  etcdkit member remove URL"
+	case Is(err, rpctypes.ErrMemberLearnerNotReady):
+		return "add --wait, which waits until the learner has started and caught up"
+	case Is(err, rpctypes.ErrTooManyLearners):
+		return "promote or remove the existing learner first:\n  etcdkit member list"
+	}
+	return ""
+}
+
+// Is reports whether err is one of the errors in rpctypes. It may have lost its type on the way.
+func Is(err, want error) bool {
+	return errors.Is(err, want) || rpctypes.ErrorDesc(err) == rpctypes.ErrorDesc(want)
+}
+
+// RefusesWrites reports whether err means that etcd refuses writes because of an alarm.
+func RefusesWrites(err error) bool {
+	return Is(err, rpctypes.ErrNoSpace) || Is(err, rpctypes.ErrCorrupt)
+}
