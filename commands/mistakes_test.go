@@ -95,7 +95,7 @@ func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 		"make-mirror host":                         `destination: invalid endpoint "host"`,
 		"make-mirror 127.0.0.1:1 --dest-cacert no": "--dest-cacert: open no",
 
-		// etcd would refuse these URLs only after the old member has been removed.
+		// etcd would refuse these URLs only in the middle of a replacement.
 		"member replace a --name b --peer-urls htps://b:2380":    "invalid --peer-urls",
 		"member replace a --name b --peer-urls https://b:2380/x": "invalid --peer-urls",
 		"member add b --peer-urls 10.0.0.1:2380":                 "invalid --peer-urls",

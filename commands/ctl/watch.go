@@ -214,7 +214,7 @@ func (s *session) watch(ctx context.Context, line string, words []string) error 
 	}
 	key, watchOpts, err := opts.options(s.t, target.keys)
 	if err != nil {
-		fmt.Fprintf(s.t.Err, "Invalid command %s (%v)\n", line, err)
+		fmt.Fprintf(s.t.Err, "Invalid command %s (%v)\n", line, s.t.inDialect(err))
 		return nil
 	}
 	s.watches++

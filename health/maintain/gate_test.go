@@ -97,6 +97,10 @@ func TestHowLongTheGateWaits(t *testing.T) {
 		"an alarm":            {func(g *gateRun) { g.w.members[1].alarms = []pb.AlarmType{pb.AlarmType_CORRUPT} }, errArmed, 0},
 		"the lock is lost":    {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
 		"a signal":            {func(g *gateRun) { g.cancel() }, context.Canceled, 0},
+		"an alarm after a pause": {func(g *gateRun) {
+			g.opts.Pause, g.w.members[1].alarms = time.Minute, []pb.AlarmType{pb.AlarmType_CORRUPT}
+		}, errArmed, time.Minute},
+		"a member lags":       {func(g *gateRun) { g.w.members[1].lags, g.w.commit, g.opts.GateTimeout = true, 10000, time.Second }, health.ErrUnhealthy, time.Second + gateInterval},
 		"a signal in a pause": {func(g *gateRun) { g.opts.Pause = time.Minute; time.AfterFunc(time.Second, g.cancel) }, context.Canceled, time.Second},
 	})
 }
@@ -167,8 +171,45 @@ func TestACompactionComesBeforeTheFinalPlan(t *testing.T) {
 		"all 100 revisions are kept": {failing(rpctypes.ErrPermissionDenied, 100), nil, time.Second},
 		"the lock is lost":           {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
 		"no member answers":          {func(g *gateRun) { clear(g.w.urls) }, errNoConnection, 0},
+		"a signal before":            {func(g *gateRun) { failing(rpctypes.ErrPermissionDenied, 0)(g); g.cancel() }, context.Canceled, 0},
+		"a member has no status":     {func(g *gateRun) { g.facts.Members[2].Status = nil }, nil, time.Second},
 		"a signal meanwhile":         {func(g *gateRun) { g.onCompaction(func(int64) error { g.cancel(); return nil }) }, context.Canceled, 0},
 		"all members fail meanwhile": {func(g *gateRun) { g.onCompaction(func(int64) error { clear(g.w.urls); return nil }) }, health.ErrUnknown, time.Second},
 		"another tool has begun":     {func(g *gateRun) { g.showMetrics(defragmentingPage, time.Hour) }, ErrRefused, time.Second},
 	})
+}
+
+func TestACompactionReportsItsRevision(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, endpoints := soundWorld(3)
+		out, err := Defrag(t.Context(), w.tools(), endpoints, DefragOptions{Compact: true, Keep: 30})
+		if err != nil || out.Steps[0].Detail != "at revision 70" {
+			t.Errorf("got %+v, %v", out.Steps, err)
+		}
+	})
+}
+
+// One or two members tolerate no failure even when they are healthy, and five tolerate another one.
+func TestTheGateRefusesOnlyIfAFailureHasUsedUpTheReserve(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		voters, dead int
+		want         error
+	}{{1, 0, nil}, {2, 0, nil}, {3, 1, ErrRefused}, {5, 1, nil}, {5, 2, ErrRefused}} {
+		synctest.Test(t, func(t *testing.T) {
+			w, endpoints := soundWorld(tc.voters)
+			for _, m := range w.members[:tc.dead] {
+				m.dead = true
+			}
+			r := newMaintenance(w.tools(), endpoints, DefragOptions{GateTimeout: time.Second})
+			facts, err := r.gather(t.Context())
+			if err == nil {
+				_, err = r.waitUntilHealthy(t.Context(), facts, true)
+			}
+			if !errors.Is(err, tc.want) || errors.Is(err, health.ErrUnhealthy) { // which has another exit code
+				t.Errorf("%d of %d are dead: got %v, want %v", tc.dead, tc.voters, err, tc.want)
+			}
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
@@ -94,7 +95,9 @@ func openHandle(path string) (*File, error) {
 	if info.IsDir() {
 		f.DataDir, f.Path = path, PathIn(path)
 	}
-	if info, err = os.Stat(f.Path); err != nil {
+	if info, err = os.Stat(f.Path); errors.Is(err, fs.ErrNotExist) {
+		return nil, hint.With(err, "name the data directory of a member, as in etcd's --data-dir flag, or a snapshot file")
+	} else if err != nil {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() { // opening a pipe could block forever
