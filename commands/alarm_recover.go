@@ -17,19 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-func newAlarmRecoverCmd(a *app.App) *cobra.Command {
-	var (
-		opts     maintain.RecoverOptions
-		diskFree []string
-		dataDirs []string
-		metrics  []string
-	)
-	var cmd *cobra.Command
-	cmd = &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0)).FlagTakes("data-dir", app.ArgMemberFolder),
-		Use:         "recover",
-		Short:       "Free space and disarm the NOSPACE alarm",
-		Long: `Recovers a cluster that refuses writes because its quota is used up, or that
+const alarmRecoverHelp = `Recovers a cluster that refuses writes because its quota is used up, or that
 uses at least 80% of its quota. It shows what fills the database, deletes old
 revisions, and defragments one member at a time, like defrag-all. It disarms
 NOSPACE on members that have room again, then writes and deletes a test key to
@@ -45,9 +33,23 @@ Exit codes: 0 recovered, or nothing to do; 1 failed, or live data alone
 fills the quota; 2 wrong usage; 3 the cluster is not healthy enough to continue;
 4 no endpoint answered, or required evidence is missing; 5 refused: CORRUPT, no
 quorum, a disk is too small, or another maintenance command is running; 129,
-130, 131, 143 ended by a signal.`,
-		Example: "  etcdkit alarm recover --dry-run\n  etcdkit alarm recover --keep 0",
-		Args:    cobra.NoArgs,
+130, 131, 143 ended by a signal.`
+
+func newAlarmRecoverCmd(a *app.App) *cobra.Command {
+	var (
+		opts     maintain.RecoverOptions
+		diskFree []string
+		dataDirs []string
+		metrics  []string
+	)
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(0)).FlagTakes("data-dir", app.ArgMemberFolder),
+		Use:         "recover",
+		Short:       "Free space and disarm the NOSPACE alarm",
+		Long:        alarmRecoverHelp,
+		Example:     "  etcdkit alarm recover --dry-run\n  etcdkit alarm recover --keep 0",
+		Args:        cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, _ []string) error {
 			free, err := freeSpace(diskFree, dataDirs)
 			if err != nil {

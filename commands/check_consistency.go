@@ -103,9 +103,13 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 	for _, g := range c.Gaps {
 		output.Text(w, 2, "not compared: "+strings.TrimPrefix(g.Member+": "+g.Reason, ": "))
 	}
-	if c.Result != health.HashesDiffer {
-		return
+	if c.Result == health.HashesDiffer {
+		printDifferingKeys(w, c)
 	}
+}
+
+// printDifferingKeys lists what each member has of these keys, and the members that disagree with the majority.
+func printDifferingKeys(w io.Writer, c content.Consistency) {
 	if len(c.Differences) == 0 {
 		output.Text(w, 2, fmt.Sprintf("no difference in %s: only old revisions or deleted keys differ", output.Count(int(c.Keys), "live key")))
 	}

@@ -59,7 +59,7 @@ func (t transfer) order() []int {
 
 // bandwidth writes a new file and reads it back past the page cache.
 func bandwidth(ctx context.Context, dir *dirfd.Dir, fs Filesystem, t transfer) (_ Bandwidth, err error) {
-	s, err := folders().NewIn(dir)
+	s, err := scratchFolders().NewIn(dir)
 	if err != nil {
 		return Bandwidth{}, err
 	}

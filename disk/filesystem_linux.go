@@ -134,7 +134,7 @@ func (fs *Filesystem) readQueue(m mount) {
 		rotational := r == "1"
 		fs.Rotational = &rotational
 	}
-	fs.Scheduler = chosen(read("queue/scheduler"))
+	fs.Scheduler = selectedOption(read("queue/scheduler"))
 	fs.WriteCache = read("queue/write_cache")
 	fs.Model = read("device/model")
 	fs.Virtual = isVirtual(dir, fs.Model)
@@ -162,8 +162,8 @@ func isVirtual(path, model string) bool {
 	return strings.Contains(model, "virtual") || strings.Contains(model, "qemu")
 }
 
-// chosen returns the word in brackets: "none [mq-deadline]" is mq-deadline.
-func chosen(list string) string {
+// selectedOption returns the word in brackets: "none [mq-deadline]" is mq-deadline.
+func selectedOption(list string) string {
 	if _, rest, ok := strings.Cut(list, "["); ok {
 		word, _, _ := strings.Cut(rest, "]")
 		return word

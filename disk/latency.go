@@ -43,10 +43,10 @@ func latencyOf(h *hdrhistogram.Histogram) Latency {
 	if h.TotalCount() == 0 {
 		return Latency{}
 	}
-	at := func(percentile float64) float64 { return seconds(h.ValueAtPercentile(percentile)) }
+	at := func(percentile float64) float64 { return toSeconds(h.ValueAtPercentile(percentile)) }
 	return Latency{
 		Count:         h.TotalCount(),
-		MinSeconds:    seconds(h.Min()),
+		MinSeconds:    toSeconds(h.Min()),
 		MeanSeconds:   h.Mean() / 1e9,
 		StddevSeconds: h.StdDev() / 1e9,
 		P50Seconds:    at(50),
@@ -54,7 +54,7 @@ func latencyOf(h *hdrhistogram.Histogram) Latency {
 		P95Seconds:    at(95),
 		P99Seconds:    at(99),
 		P999Seconds:   at(99.9),
-		MaxSeconds:    seconds(h.Max()),
+		MaxSeconds:    toSeconds(h.Max()),
 	}
 }
 
@@ -65,7 +65,7 @@ func bucketsOf(h *hdrhistogram.Histogram) []Bucket {
 	shown.Merge(h)
 	for _, bar := range shown.Distribution() {
 		if bar.Count > 0 {
-			buckets = append(buckets, Bucket{FromSeconds: seconds(bar.From), ToSeconds: seconds(bar.To + 1), Count: bar.Count})
+			buckets = append(buckets, Bucket{FromSeconds: toSeconds(bar.From), ToSeconds: toSeconds(bar.To + 1), Count: bar.Count})
 		}
 	}
 	return buckets
@@ -103,8 +103,8 @@ func edges() func() float64 {
 		if n++; n%3 == 0 {
 			unit *= 10
 		}
-		return seconds(edge)
+		return toSeconds(edge)
 	}
 }
 
-func seconds(nanoseconds int64) float64 { return float64(nanoseconds) / 1e9 }
+func toSeconds(nanoseconds int64) float64 { return float64(nanoseconds) / 1e9 }

@@ -59,7 +59,7 @@ type member struct {
 // itself, for what a sync takes depends on what goes on beside it: on the disk,
 // and on the processors, which the kernel's part of a sync needs, too.
 func beginMember(ctx context.Context, opts Options, _ Filesystem) (_ round, err error) {
-	s, err := folders().NewIn(opts.at)
+	s, err := scratchFolders().NewIn(opts.at)
 	if err != nil {
 		return round{}, err
 	}

@@ -61,12 +61,12 @@ func durationsOf(family *dto.MetricFamily) *Durations {
 	}
 	d := &Durations{Count: h.GetSampleCount()}
 	if d.Count > 0 {
-		d.MeanSeconds = finite(h.GetSampleSum() / float64(d.Count))
+		d.MeanSeconds = finiteValue(h.GetSampleSum() / float64(d.Count))
 	}
 	var below uint64
 	found := false
 	for _, b := range h.GetBucket() {
-		to := finite(b.GetUpperBound())
+		to := finiteValue(b.GetUpperBound())
 		count := b.GetCumulativeCount()
 		d.Buckets = append(d.Buckets, DurationsBucket{ToSeconds: to, Count: max(count, below) - below})
 		if !found && float64(count) >= 0.99*float64(d.Count) {
@@ -79,8 +79,8 @@ func durationsOf(family *dto.MetricFamily) *Durations {
 	return d
 }
 
-// finite returns 0 for what JSON cannot hold.
-func finite(v float64) float64 {
+// finiteValue returns 0 for what JSON cannot hold.
+func finiteValue(v float64) float64 {
 	if math.IsInf(v, 0) || math.IsNaN(v) {
 		return 0
 	}

@@ -168,7 +168,7 @@ func (o Options) roundBytes() int64 {
 func (o Options) space() int64 {
 	need := o.roundBytes()
 	if o.Pattern.keepsLog() {
-		need += segments()
+		need += walSegmentBytes()
 	}
 	if o.Pattern == Etcd {
 		need += 2 * (o.Size + filled) // the same data again in the database, whose pages are not full

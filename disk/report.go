@@ -94,7 +94,7 @@ func newReport(opts Options, fs Filesystem) *Report {
 
 // measure runs all that opts ask for.
 func (r *Report) measure(ctx context.Context, opts Options) error {
-	left, err := folders().SweepIn(opts.at)
+	left, err := scratchFolders().SweepIn(opts.at)
 	if err != nil {
 		return fmt.Errorf("remove files of an earlier run: %w", err)
 	}
@@ -132,7 +132,7 @@ func (r *Report) measureSyncs(ctx context.Context, opts Options) error {
 		if err != nil {
 			return err
 		}
-		settle(ctx, opts.at)
+		flushRemovals(ctx, opts.at)
 		if i == 0 && !r.stopped {
 			continue
 		}

@@ -21,8 +21,10 @@ import (
 // scratchPrefix begins the name of every folder that a measurement makes.
 const scratchPrefix = ".etcdkit-disk-"
 
-// folders are the folders of rounds, inside the folder to be measured.
-func folders() scratch.Kind { return scratch.Kind{Prefix: scratchPrefix, Marker: "etcdkit-disk-check"} }
+// scratchFolders are the folders of rounds, inside the folder to be measured.
+func scratchFolders() scratch.Kind {
+	return scratch.Kind{Prefix: scratchPrefix, Marker: "etcdkit-disk-check"}
+}
 
 // A file is what a writer writes to: a file on the disk, or in tests a fake.
 type file interface {
@@ -79,7 +81,7 @@ func create(s *scratch.Folder, n int, size int64, odsync, alone bool) (_ file, e
 // beginFiles prepares a round of the single-file patterns: a new file for each
 // writer, nameless at once where that changes nothing for the filesystem.
 func beginFiles(_ context.Context, opts Options, fs Filesystem) (_ round, err error) {
-	s, err := folders().NewIn(opts.at)
+	s, err := scratchFolders().NewIn(opts.at)
 	if err != nil {
 		return round{}, err
 	}
@@ -131,9 +133,9 @@ func writeAndSync(f file, next func() []byte, odsync bool) operation {
 // settleTime is enough for a disk to take in that some 100 MB are free again.
 const settleTime = 200 * time.Millisecond
 
-// settle makes the filesystem free what a round has removed, so that the next
+// flushRemovals makes the filesystem free what a round has removed, so that the next
 // one does not pay for it: freeing may mean to discard the blocks on the disk.
-func settle(ctx context.Context, dir *dirfd.Dir) {
+func flushRemovals(ctx context.Context, dir *dirfd.Dir) {
 	_ = dir.Sync() // some systems cannot sync a folder
 	_ = sleep.For(ctx, settleTime)
 }

@@ -62,11 +62,11 @@ func TestAnInterruptedRoundDoesNotWaitForADiskThatHangs(t *testing.T) {
 
 func TestARunningMeasurementIsNotSwept(t *testing.T) {
 	dir := t.TempDir()
-	s, err := folders().New(dir)
+	s, err := scratchFolders().New(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if left, err := folders().Sweep(dir); err != nil || len(left) > 0 {
+	if left, err := scratchFolders().Sweep(dir); err != nil || len(left) > 0 {
 		t.Fatal(left, err)
 	}
 	if _, err := create(s, 0, 4096, false, false); err != nil {

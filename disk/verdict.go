@@ -70,9 +70,9 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("%s %s, must be %s", o.Metric, o.Metric.Format(o.Got), o.Requirement.wording())
 }
 
-// documented is etcd's minimum: https://etcd.io/docs/v3.6/op-guide/hardware/
+// documentedMinimum is etcd's minimum: https://etcd.io/docs/v3.6/op-guide/hardware/
 // and the FAQ's limit for the sync of the log.
-func documented() Requirements {
+func documentedMinimum() Requirements {
 	return Requirements{{P99, 0.010}, {IOPS, 50}, {WriteRate, 10e6}}
 }
 
@@ -102,7 +102,7 @@ func (r *Report) judge(required Requirements) error {
 	if r.Pattern.syncs() && r.Fsync.Count < minSyncs {
 		return fmt.Errorf("%w: %d syncs are too few to judge the disk; at least %d are needed", ErrCannotMeasure, r.Fsync.Count, minSyncs)
 	}
-	minimum := r.checkLimits(documented(), Documented)
+	minimum := r.checkLimits(documentedMinimum(), Documented)
 	r.Checks, r.Class = minimum, Unknown
 	if r.Pattern.syncs() {
 		r.classify(minimum)

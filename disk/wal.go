@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// segments is what etcd allocates ahead: the log's segment and the next one.
-func segments() int64 { return 2 * wal.SegmentSizeBytes }
+// walSegmentBytes is what etcd allocates ahead: the log's segment and the next one.
+func walSegmentBytes() int64 { return 2 * wal.SegmentSizeBytes }
 
 // journal writes etcd's own write-ahead log.
 type journal struct {
@@ -46,7 +46,7 @@ func (j *journal) save() error {
 // beginWAL prepares a round of pattern wal. The log needs names, so its folder
 // stays until the round ends.
 func beginWAL(_ context.Context, opts Options, _ Filesystem) (round, error) {
-	s, err := folders().NewIn(opts.at)
+	s, err := scratchFolders().NewIn(opts.at)
 	if err != nil {
 		return round{}, err
 	}

@@ -116,14 +116,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 		return facts, slices.Concat(given, probes)[i].final
 	}
 	awaitSameLeader(ctx, probes, opts)
-	asked := endpointsOf(given) // read before probes move to other endpoints
-	each(probes, func(p *probe) {
-		p.examine(ctx, doors, opts)
-		shared := p.Listed && !opts.Only && p.Reads != nil && p.Reads.byOther
-		if shared && p.moveToOwnURL(ctx, doors, list.Header.GetClusterId(), asked, opts) {
-			p.examine(ctx, doors, opts)
-		}
-	})
+	examineAll(ctx, doors, given, probes, list, opts)
 	followElection(ctx, probes, opts)
 	replicate(ctx, probes, opts)
 	if list == nil {
@@ -147,6 +140,18 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 		return facts, context.Cause(ctx) // members may be missing only because of the cancellation
 	}
 	return facts, nil
+}
+
+// examineAll examines each member, and again at its own URL if another member has answered for it.
+func examineAll(ctx context.Context, doors Doors, given, probes []*probe, list *clientv3.MemberListResponse, opts Options) {
+	asked := endpointsOf(given) // read before probes move to other endpoints
+	each(probes, func(p *probe) {
+		p.examine(ctx, doors, opts)
+		shared := p.Listed && !opts.Only && p.Reads != nil && p.Reads.byOther
+		if shared && p.moveToOwnURL(ctx, doors, list.Header.GetClusterId(), asked, opts) {
+			p.examine(ctx, doors, opts)
+		}
+	})
 }
 
 // membersOf returns the facts of all probes.

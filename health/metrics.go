@@ -252,7 +252,7 @@ func (s Samples) Value(name string) (sum float64) {
 	return sum
 }
 
-func label(m *dto.Metric, name string) string {
+func metricLabel(m *dto.Metric, name string) string {
 	for _, l := range m.GetLabel() {
 		if l.GetName() == name {
 			return l.GetValue()
@@ -264,7 +264,7 @@ func label(m *dto.Metric, name string) string {
 // histogram returns the histogram with this name, for one peer if peer is set.
 func (s Samples) histogram(name, peer string) *dto.Histogram {
 	for _, m := range s[name].GetMetric() {
-		if peer == "" || label(m, "To") == peer {
+		if peer == "" || metricLabel(m, "To") == peer {
 			return m.GetHistogram()
 		}
 	}
@@ -274,7 +274,7 @@ func (s Samples) histogram(name, peer string) *dto.Histogram {
 func (s Samples) peers() []string {
 	peers := map[string]bool{}
 	for _, m := range s[metricPeerRTT].GetMetric() {
-		if to := label(m, "To"); to != "" {
+		if to := metricLabel(m, "To"); to != "" {
 			peers[to] = true
 		}
 	}
@@ -286,7 +286,7 @@ func (s Samples) Snapshots() int {
 	open := 0.0
 	for name, sign := range map[string]float64{metricStarted: 1, metricHandled: -1} {
 		for _, m := range s[name].GetMetric() {
-			if label(m, "grpc_method") == "Snapshot" && strings.HasSuffix(label(m, "grpc_service"), "Maintenance") {
+			if metricLabel(m, "grpc_method") == "Snapshot" && strings.HasSuffix(metricLabel(m, "grpc_service"), "Maintenance") {
 				open += sign * m.GetCounter().GetValue()
 			}
 		}

@@ -11,7 +11,7 @@ import (
 func (s Samples) ByLabel(name, by string) map[string]float64 {
 	sums := map[string]float64{}
 	for _, m := range s[name].GetMetric() {
-		sums[label(m, by)] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
+		sums[metricLabel(m, by)] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
 	}
 	return sums
 }
@@ -44,7 +44,7 @@ func (s Samples) Slower(name, by string, seconds float64) map[string]uint64 {
 func (s Samples) histograms(name, by string) map[string]*dto.Histogram {
 	all := map[string]*dto.Histogram{}
 	for _, m := range s[name].GetMetric() {
-		value := label(m, by)
+		value := metricLabel(m, by)
 		all[value] = sum(all[value], m.GetHistogram())
 	}
 	return all

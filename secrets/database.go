@@ -181,9 +181,9 @@ func notKubernetes(prefixes, found []string) error {
 	case prefixes == nil:
 		return fmt.Errorf("scan database: %w", ErrNotKubernetes)
 	case len(found) > 0:
-		return fmt.Errorf("scan database: %w under %s; found some under %s", ErrNotKubernetes, join(prefixes), join(found))
+		return fmt.Errorf("scan database: %w under %s; found some under %s", ErrNotKubernetes, joinWithCommas(prefixes), joinWithCommas(found))
 	}
-	return fmt.Errorf("scan database: %w under %s", ErrNotKubernetes, join(prefixes))
+	return fmt.Errorf("scan database: %w under %s", ErrNotKubernetes, joinWithCommas(prefixes))
 }
 
 // errStop ends a scan early.
@@ -285,7 +285,7 @@ func (s *databaseScan) addPlaces(changed bool) {
 	case s.report.DamageCount > 0:
 		reason = "some pages are damaged"
 	case len(s.missing) > 0 && !s.opts.mayBeEmpty:
-		reason = fmt.Sprintf("%v under %s", ErrNotKubernetes, join(s.missing))
+		reason = fmt.Sprintf("%v under %s", ErrNotKubernetes, joinWithCommas(s.missing))
 	case s.opts.Prefixes == nil:
 		reason = s.finder.Unjudged()
 	}

@@ -41,9 +41,9 @@ func detectedBy(d veles.Detector) func([]byte) bool {
 	}
 }
 
-// matching returns a function that matches a regular expression, which is
+// patternMatcher returns a function that matches a regular expression, which is
 // compiled at the first call.
-func matching(expr string) func([]byte) bool {
+func patternMatcher(expr string) func([]byte) bool {
 	compiled := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 	return func(value []byte) bool { return compiled().Match(value) }
 }
@@ -54,7 +54,7 @@ func detect(rules []rule, objectName string, value []byte) string {
 	found := make(map[string]bool)
 	applyRules(rules, value, found)
 	if strings.HasPrefix(objectName, helmRelease) {
-		applyRules(rules, unpack(value), found)
+		applyRules(rules, decompressValue(value), found)
 	}
 	if len(found) == 0 {
 		return ""
@@ -86,10 +86,10 @@ func (r rule) mayFind(value []byte) bool {
 	return r.needs == nil
 }
 
-// unpack returns the readable part of the content of a Helm release: JSON that is
+// decompressValue returns the readable part of the content of a Helm release: JSON that is
 // compressed with gzip and encoded in base64. Objects stored as JSON have a
 // second base64 encoding.
-func unpack(value []byte) []byte {
+func decompressValue(value []byte) []byte {
 	at := bytes.Index(value, []byte(gzipBase64))
 	if at < 0 {
 		twice := base64.StdEncoding.EncodeToString([]byte(gzipBase64))[:5] // the next character depends on what follows

@@ -90,7 +90,7 @@ func TestDetect(t *testing.T) {
 // gzip compresses up to a thousand to one, so the unpacked size is limited.
 func TestUnpackedReleasesAreLimited(t *testing.T) {
 	bomb := release(t, strings.Repeat("\x00", 4*maxRelease))
-	if got := len(unpack([]byte(bomb))); got != maxRelease {
+	if got := len(decompressValue([]byte(bomb))); got != maxRelease {
 		t.Errorf("unpacked to %d bytes, want %d", got, maxRelease)
 	}
 }
@@ -119,7 +119,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Add([]byte("k8s\x00H4sIAAAAAAAA"))
 	f.Add([]byte("SDRzSUFBQUFBQUFB"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if got := len(unpack(data)); got > maxRelease {
+		if got := len(decompressValue(data)); got > maxRelease {
 			t.Errorf("unpacked to %d bytes", got)
 		}
 	})

@@ -38,17 +38,17 @@ func Conditions() []State { return append(States(), Credentials) }
 // ParseFailOn parses conditions such as "plain" or "stale@live".
 func ParseFailOn(conditions []string) (FailOn, error) {
 	if len(conditions) == 0 {
-		return nil, fmt.Errorf("no state given; known: %s", join(Conditions()))
+		return nil, fmt.Errorf("no state given; known: %s", joinWithCommas(Conditions()))
 	}
 	var all FailOn
 	for _, text := range conditions {
 		state, place, at := strings.Cut(strings.TrimSpace(text), "@")
 		c := Condition{State: State(state), Place: Place(place)}
 		if !slices.Contains(Conditions(), c.State) {
-			return nil, fmt.Errorf("unknown state %q; known: %s", state, join(Conditions()))
+			return nil, fmt.Errorf("unknown state %q; known: %s", state, joinWithCommas(Conditions()))
 		}
 		if at && !slices.Contains(Places(), c.Place) {
-			return nil, fmt.Errorf("unknown place %q; known: %s", place, join(Places()))
+			return nil, fmt.Errorf("unknown place %q; known: %s", place, joinWithCommas(Places()))
 		}
 		all = append(all, c)
 	}
@@ -61,14 +61,14 @@ func ParsePlaces(names []string) ([]Place, error) {
 	for _, name := range names {
 		p := Place(strings.TrimSpace(name))
 		if !slices.Contains(Places(), p) {
-			return nil, fmt.Errorf("unknown place %q; known: %s", name, join(Places()))
+			return nil, fmt.Errorf("unknown place %q; known: %s", name, joinWithCommas(Places()))
 		}
 		all = append(all, p)
 	}
 	return all, nil
 }
 
-func join[T ~string](list []T) string {
+func joinWithCommas[T ~string](list []T) string {
 	texts := make([]string, len(list))
 	for i, v := range list {
 		texts[i] = string(v)

@@ -78,9 +78,9 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	if len(plain) == 0 {
 		return nil
 	}
-	first := Step{Why: join(plain) + " are not encrypted yet: write an encryption configuration with an encrypting provider first, and keep a copy of its key outside etcd"}
+	first := Step{Why: joinWithCommas(plain) + " are not encrypted yet: write an encryption configuration with an encrypting provider first, and keep a copy of its key outside etcd"}
 	if config != nil {
-		first.Why = "in the encryption configuration, put an encrypting provider first for " + join(plain) + ", and keep the existing providers after it"
+		first.Why = "in the encryption configuration, put an encrypting provider first for " + joinWithCommas(plain) + ", and keep the existing providers after it"
 	} else if slices.ContainsFunc(plain, isResourceName) {
 		first.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
 	}

@@ -70,8 +70,8 @@ func (o *otherScan) relative(path string) string {
 	return path
 }
 
-// cause returns an error without its path, which messages show separately.
-func cause(err error) string {
+// causeText returns an error without its path, which messages show separately.
+func causeText(err error) string {
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return pathErr.Err.Error()
 	}
@@ -256,7 +256,7 @@ func (o *otherScan) fileError(ctx context.Context, path string, err error) error
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		o.skip(path, cause(err))
+		o.skip(path, causeText(err))
 	}
 	return nil
 }

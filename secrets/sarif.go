@@ -85,7 +85,7 @@ func (r *Report) SARIF(failOn FailOn) SARIFLog {
 	for _, d := range r.Detected {
 		f := Finding{EtcdKey: d.EtcdKey, Resource: d.Resource, Namespace: d.Namespace, Name: d.Name, Place: d.Place, State: Credentials, Revision: d.Revision}
 		result := r.sarifResult(f, failOn)
-		result.Message.Text += ": " + join(d.Rules)
+		result.Message.Text += ": " + joinWithCommas(d.Rules)
 		run.Results = append(run.Results, result)
 	}
 	done := sarifInvocation{ExecutionSuccessful: true}

@@ -89,7 +89,7 @@ func (w *walker) folder(ctx context.Context, dir string, depth int) error {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		w.skip(dir, cause(err))
+		w.skip(dir, causeText(err))
 	}
 	for _, e := range entries {
 		if ctx.Err() != nil {
@@ -102,7 +102,7 @@ func (w *walker) folder(ctx context.Context, dir string, depth int) error {
 		case errors.Is(err, fs.ErrNotExist):
 			w.note(path, "a broken link")
 		case err != nil:
-			w.skip(path, cause(err))
+			w.skip(path, causeText(err))
 		case isOneOf(info, w.scanned):
 		case info.IsDir() && link && !isOneOf(info, w.linked):
 			w.skip(path, "a link to another folder")

@@ -86,3 +86,14 @@ func (d *download) explain(err error) error {
 	}
 	return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "the member or the connection to it failed; check the cluster, then save again:\n  etcdkit health")
 }
+
+// startDownload opens the snapshot of the member. cancel ends ctx if the member stalls.
+func (c *candidate) startDownload(ctx context.Context, cancel context.CancelCauseFunc, opts SaveOptions) (*download, error) {
+	opening := time.AfterFunc(opts.StallTimeout, func() { cancel(ErrStalled) })
+	recv, err := c.openStream(ctx)
+	opening.Stop()
+	if err != nil {
+		return nil, &MemberError{c.endpoint, fmt.Errorf("open snapshot: %w", err)}
+	}
+	return &download{recv: recv, ctx: ctx, cancel: cancel, stall: opts.StallTimeout, update: opts.Progress}, nil
+}

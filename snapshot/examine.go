@@ -29,7 +29,7 @@ func examine(ctx context.Context, m *repository.Manifest, name string) error {
 	if err != nil {
 		return fmt.Errorf("check the snapshot: %w", err)
 	}
-	if err := refuse(m, report.Revision, report.Damage, &report.State); err != nil {
+	if err := checkContent(m, report.Revision, report.Damage, &report.State); err != nil {
 		return err
 	}
 	m.Examined = true
@@ -52,7 +52,7 @@ func (e *examination) accept(found *mvccdb.Streamed) error {
 	if found.Unexamined != "" {
 		return nil
 	}
-	return refuse(&e.expected, found.Revision, found.Damage, &found.State)
+	return checkContent(&e.expected, found.Revision, found.Damage, &found.State)
 }
 
 // record sets the manifest's details, after the stream has ended. It returns why the content was not
@@ -79,9 +79,9 @@ func recordHistory(m *repository.Manifest, oldest mvccdb.Origins, state *mvccdb.
 	m.Fingerprint = fingerprintOf(m.ClusterID, oldest, state)
 }
 
-// refuse returns an error if the content of a snapshot means that it must not become a
+// checkContent returns an error if the content of a snapshot means that it must not become a
 // backup.
-func refuse(m *repository.Manifest, revision int64, damage []*mvccdb.Damage, state *mvccdb.State) error {
+func checkContent(m *repository.Manifest, revision int64, damage []*mvccdb.Damage, state *mvccdb.State) error {
 	switch {
 	case len(damage) > 0:
 		return fmt.Errorf("%w: the database of member %s is damaged: %w", stream.ErrIncomplete, m.Endpoint, damage[0])

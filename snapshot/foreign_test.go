@@ -23,7 +23,7 @@ func TestASnapshotOfAnotherClusterIsRefused(t *testing.T) {
 		for _, n := range tc.members {
 			state.Members = append(state.Members, mvccdb.Member{ID: n})
 		}
-		if err := refuse(m, 5, nil, state); errors.Is(err, stream.ErrIncomplete) != tc.refused {
+		if err := checkContent(m, 5, nil, state); errors.Is(err, stream.ErrIncomplete) != tc.refused {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

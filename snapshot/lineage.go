@@ -152,15 +152,15 @@ func (k *keeper) named(ctx context.Context, cluster, name string) *repository.Ba
 	}
 	l := repository.NewListing(k.repo, nil)
 	all, err := l.Read(ctx, []repository.Object{o})
-	if err != nil || len(all) != 1 || !describes(all[0]) {
+	if err != nil || len(all) != 1 || !namesItsCluster(all[0]) {
 		return nil
 	}
 	return all[0]
 }
 
-// describes reports whether the manifest tells which cluster the backup is of. It
+// namesItsCluster reports whether the manifest tells which cluster the backup is of. It
 // does so even if the data is gone, as after a lifecycle rule of the bucket.
-func describes(b *repository.Backup) bool {
+func namesItsCluster(b *repository.Backup) bool {
 	data := *b
 	data.Problem = ""
 	return b.Schema != 0 && data.Good()
@@ -172,7 +172,7 @@ func heads(all []*repository.Backup) (newest []*repository.Backup) {
 	for _, lineage := range repository.Lineages(all) {
 		var head *repository.Backup
 		for _, b := range all {
-			if b.Lineage != lineage || !describes(b) || head != nil && head.Good() && !b.Good() {
+			if b.Lineage != lineage || !namesItsCluster(b) || head != nil && head.Good() && !b.Good() {
 				continue
 			}
 			if head == nil || b.Good() && !head.Good() || b.EarliestRevision() >= head.EarliestRevision() {
@@ -232,7 +232,7 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 	}
 	m.Lineage, m.Joined, m.Apart, m.Unproven = head.Lineage, slices.Clone(head.Joined), slices.Clone(head.Apart), head.Unproven
 	for _, b := range proven {
-		join(m, b)
+		joinLineage(m, b)
 	}
 	return true
 }
@@ -253,8 +253,8 @@ func entriesAhead(b *repository.Backup) int64 { return int64(b.AppliedIndex) - b
 // history.
 const maxApart = 32
 
-// join records that the lineage of b has the same history.
-func join(m *repository.Manifest, b *repository.Backup) {
+// joinLineage records that the lineage of b has the same history.
+func joinLineage(m *repository.Manifest, b *repository.Backup) {
 	if areApart(m, b) {
 		return
 	}
@@ -276,7 +276,7 @@ func (s *Saved) joinBefore(e earlier) {
 		return
 	}
 	if found, _ := s.relationTo(b, e.answers); found == same && !areApart(m, b) {
-		join(m, b)
+		joinLineage(m, b)
 		m.Unproven = b.Unproven
 		s.Notes = append(s.Notes, fmt.Sprintf("this lineage is now proven to continue the lineage of backup %s", b.Name))
 	}

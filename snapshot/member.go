@@ -99,14 +99,14 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		clusters[output.ID(c.status.Header.GetClusterId())] = c.endpoint
 	}
 	if len(clusters) > 1 {
-		err := fmt.Errorf("save snapshot: the endpoints belong to different clusters: %s", describe(clusters))
+		err := fmt.Errorf("save snapshot: the endpoints belong to different clusters: %s", describeClusters(clusters))
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
 	slices.SortStableFunc(usable, compareCandidates)
 	return usable, failed, nil
 }
 
-func describe(clusters map[string]string) string {
+func describeClusters(clusters map[string]string) string {
 	var parts []string
 	for cluster, endpoint := range clusters {
 		parts = append(parts, endpoint+" belongs to "+cluster)

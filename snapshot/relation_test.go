@@ -113,7 +113,7 @@ func TestLineagesOfAnotherHistoryAreNotJoined(t *testing.T) {
 		{Lineage: "x"},
 		{Lineage: "d", Apart: []string{"a"}},
 	} {
-		join(m, &repository.Backup{Manifest: b})
+		joinLineage(m, &repository.Backup{Manifest: b})
 	}
 	if !slices.Equal(m.Joined, []string{"b", "c"}) {
 		t.Errorf("joined %v, want b and c", m.Joined)

@@ -311,13 +311,10 @@ func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.
 			cancelPut(ErrTooLong)
 		}
 	}).Stop()
-	opening := time.AfterFunc(opts.StallTimeout, func() { cancel(ErrStalled) })
-	recv, err := c.openStream(streamCtx)
-	opening.Stop()
+	source, err := c.startDownload(streamCtx, cancel, opts)
 	if err != nil {
-		return nil, &MemberError{c.endpoint, fmt.Errorf("open snapshot: %w", err)}
+		return nil, err
 	}
-	source := &download{recv: recv, ctx: streamCtx, cancel: cancel, stall: opts.StallTimeout, update: opts.Progress}
 	plain := stream.NewChecked(opts.copied(source, c.status.DbSize))
 	content := &examination{expected: *m}
 	if !opts.examineFile {
@@ -335,9 +332,8 @@ func (c *candidate) stream(ctx context.Context, opts SaveOptions, m *repository.
 	err = opts.staged(putCtx, stored, func(ctx context.Context, src io.Reader) error {
 		return put.put(ctx, m, src, c.status.DbSize)
 	})
-	cancel(nil) // stops a pending read
-	// Close also waits for the encoder.
-	err = errors.Join(err, encoded.Close())
+	cancel(nil)                             // stops a pending read
+	err = errors.Join(err, encoded.Close()) // waits for the encoder
 	if err == nil {
 		c.unexamined = content.record(m)
 	}

@@ -19,7 +19,7 @@ type Branch struct {
 // that the line begins with, or all if it begins with something else, such as a flag,
 // an abbreviation or a request for help.
 func Grow(root *cobra.Command, all []Branch, line []string) {
-	for _, b := range needed(all, line) {
+	for _, b := range neededBranches(all, line) {
 		cmd := b.Build()
 		if b.Group != "" {
 			cmd.GroupID = b.Group
@@ -28,7 +28,7 @@ func Grow(root *cobra.Command, all []Branch, line []string) {
 	}
 }
 
-func needed(all []Branch, line []string) []Branch {
+func neededBranches(all []Branch, line []string) []Branch {
 	if len(line) == 0 {
 		return all
 	}

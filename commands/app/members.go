@@ -91,13 +91,13 @@ func (a *App) visitAt(ctx context.Context, c etcd.Config, m *pb.Member, members 
 	for _, given := range c.Endpoints {
 		if strangers[given] == m.GetID() {
 			v.Endpoint, v.Seen = given, true
-			v.note = fmt.Sprintf("member %s: using endpoint %s, because its own URL %s is unreachable from here", label(m), given, own[0])
+			v.note = fmt.Sprintf("member %s: using endpoint %s, because its own URL %s is unreachable from here", memberLabel(m), given, own[0])
 			return v
 		}
 	}
 	if len(strangers) > 0 {
 		v.note = fmt.Sprintf("member %s: its own URL %s is unreachable from here; if the member is behind a tunnel, add --resolve %s=ADDRESS:PORT",
-			label(m), own[0], etcd.HostPort(own[0]))
+			memberLabel(m), own[0], etcd.HostPort(own[0]))
 	}
 	return v
 }
@@ -181,7 +181,7 @@ func advertises(m *pb.Member, endpoint string) bool {
 	return false
 }
 
-func label(m *pb.Member) string {
+func memberLabel(m *pb.Member) string {
 	return strings.TrimSpace(fmt.Sprintf("%s (%s)", m.GetName(), output.ID(m.GetID())))
 }
 

@@ -83,7 +83,7 @@ func (a *App) colorMode() string {
 // Note prints information on standard error. --quiet hides it.
 func (a *App) Note(format string, args ...any) {
 	if !a.Global.Quiet {
-		a.tell("", a.NextStep(fmt.Sprintf(format, args...)))
+		a.printMessage("", a.NextStep(fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -97,11 +97,11 @@ func (a *App) Remind(format string, args ...any) {
 
 // Warn prints a warning on standard error. --quiet does not hide it.
 func (a *App) Warn(format string, args ...any) {
-	a.tell("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
+	a.printMessage("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
 }
 
-// tell prints a message on standard error, at once, because another goroutine may print one.
-func (a *App) tell(kind, text string) {
+// printMessage prints a message on standard error, at once, because another goroutine may print one.
+func (a *App) printMessage(kind, text string) {
 	label := a.Name + ": " + kind
 	if a.Dialect != cli.Native {
 		fmt.Fprintf(a.Err, "%s%s\n", label, text)

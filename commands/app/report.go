@@ -66,9 +66,9 @@ func (a *App) printError(err error, next string, code int) {
 		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, ExitCode: code})
 		return
 	}
-	a.tell("error: ", errorText(err))
+	a.printMessage("error: ", errorText(err))
 	if next != "" {
-		a.tell("hint: ", next)
+		a.printMessage("hint: ", next)
 	}
 }
 

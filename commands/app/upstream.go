@@ -30,7 +30,7 @@ func (e *CodeError) Unwrap() []error {
 
 // ReportUpstream prints an error like upstream's programs, unless it has been printed
 // already, and returns the exit code.
-func (a *App) ReportUpstream(err error, told bool) int {
+func (a *App) ReportUpstream(err error, printed bool) int {
 	if err == nil {
 		return ExitOK
 	}
@@ -40,7 +40,7 @@ func (a *App) ReportUpstream(err error, told bool) int {
 	if s := cli.Signal(err); s != 0 {
 		return exitSignal + int(s)
 	}
-	if !told {
+	if !printed {
 		fmt.Fprintln(a.Err, "Error:", err)
 	}
 	if coded, ok := errors.AsType[*CodeError](err); ok {

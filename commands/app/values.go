@@ -27,9 +27,9 @@ func checkValues(fs *pflag.FlagSet) (err error) {
 	return err
 }
 
-// decides reports whether a flag is a guard or a requirement, limits what is
+// mustNotBeEmpty reports whether a flag is a guard or a requirement, limits what is
 // changed, or selects the cluster. Without a value it must not vanish.
-func decides(flag string) bool {
+func mustNotBeEmpty(flag string) bool {
 	return slices.Contains([]string{
 		"expect-cluster-id", "members", "require", "upgrade-to", "snapshot", "repository",
 		"config", "context", "discovery-srv", "resolve",
@@ -38,7 +38,7 @@ func decides(flag string) bool {
 
 func checkValue(f *pflag.Flag) error {
 	text := f.Value.String()
-	if f.Changed && strings.Trim(text, "[]") == "" && decides(f.Name) {
+	if f.Changed && strings.Trim(text, "[]") == "" && mustNotBeEmpty(f.Name) {
 		return cli.Usage(hint.With(fmt.Errorf("--%s is empty", f.Name), "check that the shell variable is set, or omit the flag"))
 	}
 	if f.Name == "color" && !slices.Contains([]string{"auto", config.ColorAlways, config.ColorNever}, text) {

@@ -58,7 +58,7 @@ func (o *checkOptions) workload() (string, error) {
 	case "xl", "xLarge":
 		return "xl", nil
 	}
-	return "", reworded(code(exitBadFeature, "unknown load option %v", o.load), "invalid --load %q: want s, m, l or xl", o.load)
+	return "", reworded(codedf(exitBadFeature, "unknown load option %v", o.load), "invalid --load %q: want s, m, l or xl", o.load)
 }
 
 // checking is a check that is ready to write.
@@ -125,11 +125,11 @@ func (t *tree) checkEmpty(ctx context.Context, client *clientv3.Client, prefix, 
 	}
 	err := load.Check(ctx, client, prefix)
 	if errors.Is(err, load.ErrNotEmpty) && !t.upstream() {
-		return hint.With(code(exitInvalidInput, "prefix %q has keys", prefix), "another check may be running; if one was interrupted, delete its keys:%s",
+		return hint.With(codedf(exitInvalidInput, "prefix %q has keys", prefix), "another check may be running; if one was interrupted, delete its keys:%s",
 			hint.Command("etcdkit", "del", "--prefix", prefix))
 	}
 	if errors.Is(err, load.ErrNotEmpty) {
-		return code(exitInvalidInput, "prefix %q has keys. Delete with %s first", prefix, advice)
+		return codedf(exitInvalidInput, "prefix %q has keys. Delete with %s first", prefix, advice)
 	}
 	return err
 }
@@ -210,8 +210,8 @@ func (t *tree) showProgress(progressed func() string) (stop func()) {
 	return func() { close(ended); <-done; meter.Done() }
 }
 
-// tellErrors prints the errors of failed writes, with their counts.
-func tellErrors(w io.Writer, errs map[string]int) {
+// printErrorCounts prints the errors of failed writes, with their counts.
+func printErrorCounts(w io.Writer, errs map[string]int) {
 	if len(errs) == 0 {
 		return
 	}

@@ -146,8 +146,8 @@ func (t *tree) upstreamScale(ctx context.Context, client *clientv3.Client, opts 
 		return err
 	}
 	if len(r.Errors) > 0 {
-		tellErrors(t.Out, r.Errors)
-		return errTold
+		printErrorCounts(t.Out, r.Errors)
+		return errPrinted
 	}
 	_, err = fmt.Fprintf(t.Out, "PASS: Approximate system memory used : %.2f MB.\n", float64(r.UsedBytes)/mebibyte)
 	return err
@@ -162,7 +162,7 @@ func (t *tree) residentMemory(ctx context.Context, c etcd.Config, when string) (
 	}
 	fmt.Fprintln(t.Out, err)
 	fmt.Fprintf(t.Out, "FAIL: Could not read process_resident_memory_bytes %s the put operations.\n", when)
-	return 0, errTold
+	return 0, errPrinted
 }
 
 func residentMemory(ctx context.Context, c etcd.Config) (float64, error) {

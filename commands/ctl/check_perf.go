@@ -164,15 +164,15 @@ type perfResult struct {
 
 func newPerfResult(s report.Stats, writes int, c cleaning) perfResult {
 	p := perfResult{
-		WritesPerSecond: number(s.RPS), WantedPerSecond: writes, SlowestSeconds: number(s.Slowest), DeviationSeconds: number(s.Stddev),
-		RMSSeconds: number(math.Hypot(s.Average, s.Stddev)), Errors: s.ErrorDist, Cleaning: c,
+		WritesPerSecond: finiteOrZero(s.RPS), WantedPerSecond: writes, SlowestSeconds: finiteOrZero(s.Slowest), DeviationSeconds: finiteOrZero(s.Stddev),
+		RMSSeconds: finiteOrZero(math.Hypot(s.Average, s.Stddev)), Errors: s.ErrorDist, Cleaning: c,
 	}
 	p.Pass = len(p.Errors) == 0 && p.fast() && p.SlowestSeconds <= perfSlowest
 	return p
 }
 
-// number replaces NaN and infinity with 0, for a run without successful writes.
-func number(f float64) float64 {
+// finiteOrZero replaces NaN and infinity with 0, for a run without successful writes.
+func finiteOrZero(f float64) float64 {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return 0
 	}
@@ -192,7 +192,7 @@ func (p perfResult) fast() bool { return p.WritesPerSecond/float64(p.WantedPerSe
 func (p perfResult) result() result {
 	return result{native: p, simple: func(w io.Writer) {
 		p.write(w, func() {
-			tell(w, p.quick(), fmt.Sprintf("PASS: Root mean square of the writes is %fs", p.RMSSeconds), fmt.Sprintf("Root mean square of the writes too high: %fs", p.RMSSeconds))
+			printCriterion(w, p.quick(), fmt.Sprintf("PASS: Root mean square of the writes is %fs", p.RMSSeconds), fmt.Sprintf("Root mean square of the writes too high: %fs", p.RMSSeconds))
 		})
 		fmt.Fprintf(w, "database size %s before, %s after\n", output.Bytes(p.Cleaning.SizeBefore), output.Bytes(p.Cleaning.SizeAfter))
 	}}
@@ -200,15 +200,15 @@ func (p perfResult) result() result {
 
 // write prints the result like etcdctl. Only the line about the spread differs.
 func (p perfResult) write(w io.Writer, spread func()) {
-	tellErrors(w, p.Errors)
+	printErrorCounts(w, p.Errors)
 	perSecond := int(p.WritesPerSecond) + 1
-	tell(w, p.fast(), fmt.Sprintf("PASS: Throughput is %d writes/s", perSecond), fmt.Sprintf("FAIL: Throughput too low: %d writes/s", perSecond))
-	tell(w, p.SlowestSeconds <= perfSlowest, fmt.Sprintf("PASS: Slowest request took %fs", p.SlowestSeconds), fmt.Sprintf("Slowest request took too long: %fs", p.SlowestSeconds))
+	printCriterion(w, p.fast(), fmt.Sprintf("PASS: Throughput is %d writes/s", perSecond), fmt.Sprintf("FAIL: Throughput too low: %d writes/s", perSecond))
+	printCriterion(w, p.SlowestSeconds <= perfSlowest, fmt.Sprintf("PASS: Slowest request took %fs", p.SlowestSeconds), fmt.Sprintf("Slowest request took too long: %fs", p.SlowestSeconds))
 	spread()
-	tell(w, p.Pass, "PASS", "FAIL")
+	printCriterion(w, p.Pass, "PASS", "FAIL")
 }
 
-func tell(w io.Writer, ok bool, good, bad string) {
+func printCriterion(w io.Writer, ok bool, good, bad string) {
 	if ok {
 		fmt.Fprintln(w, good)
 	} else {
@@ -228,10 +228,10 @@ func (t *tree) upstreamPerf(ctx context.Context, client *clientv3.Client, opts c
 	p := newPerfResult(stats, writes, cleaning{})
 	p.Pass = p.Pass && p.even()
 	p.write(t.Out, func() {
-		tell(t.Out, p.even(), fmt.Sprintf("PASS: Stddev is %fs", p.DeviationSeconds), fmt.Sprintf("Stddev too high: %fs", p.DeviationSeconds))
+		printCriterion(t.Out, p.even(), fmt.Sprintf("PASS: Stddev is %fs", p.DeviationSeconds), fmt.Sprintf("Stddev too high: %fs", p.DeviationSeconds))
 	})
 	if !p.Pass {
-		return errTold
+		return errPrinted
 	}
 	return nil
 }

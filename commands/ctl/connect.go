@@ -27,7 +27,7 @@ func (t *tree) connection() (etcd.Config, error) {
 	}
 	log := t.upstreamLog()
 	if err := config.FillUpstream(t.inheritedFlags(), t.Env, log); err != nil {
-		return etcd.Config{}, coded(exitError, errors.Join(err, errTold))
+		return etcd.Config{}, coded(exitError, errors.Join(err, errPrinted))
 	}
 	t.setGRPCLog()
 	c, err := t.Global.UpstreamConnection(func(flag string) bool { return t.cmd.Flags().Changed(flag) }, t.Env)
@@ -38,7 +38,7 @@ func (t *tree) connection() (etcd.Config, error) {
 		return c, err
 	}
 	if !slices.Contains(app.UpstreamFormats(), t.Global.WriteOut) {
-		return c, code(exitBadFeature, "unsupported output format")
+		return c, codedf(exitBadFeature, "unsupported output format")
 	}
 	t.Format = output.Format(t.Global.WriteOut)
 	c.Log = log.Named("etcd-client")

@@ -95,7 +95,7 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 			return dialed
 		}
 		d.Skipped = opts.cluster && !t.upstream() && isLearnerRefusal(err)
-		all = append(all, t.tellDefrag(d, time.Since(start), err))
+		all = append(all, t.reportDefrag(d, time.Since(start), err))
 		if d.Skipped {
 			continue
 		}
@@ -172,9 +172,9 @@ func (t *tree) sizeOf(ctx context.Context, client *clientv3.Client, endpoint str
 	return status.DbSize, t.rightMember(endpoint, status.Header)
 }
 
-// tellDefrag records the outcome of one member. Under upstream's name, it also
+// reportDefrag records the outcome of one member. Under upstream's name, it also
 // prints it.
-func (t *tree) tellDefrag(d defragged, took time.Duration, err error) defragged {
+func (t *tree) reportDefrag(d defragged, took time.Duration, err error) defragged {
 	d.OK, d.TookSeconds, d.took = err == nil, took.Seconds(), took
 	if err != nil {
 		d.Error = err.Error()
@@ -231,7 +231,7 @@ func (t *tree) defragFailed(targets []string, visited int, errs []error) error {
 	case err == nil:
 		return nil
 	case t.upstream():
-		return errTold
+		return errPrinted
 	case visited == len(targets):
 		return err
 	}

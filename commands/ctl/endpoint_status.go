@@ -109,7 +109,7 @@ func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *boo
 	}
 	err = t.failed(targets, errs)
 	if err != nil && t.upstream() {
-		return errTold
+		return errPrinted
 	}
 	return err
 }

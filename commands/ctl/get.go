@@ -217,14 +217,14 @@ func (o *getOptions) sort() (sort clientv3.SortOption, err error) {
 		"": clientv3.SortNone, "ASCEND": clientv3.SortAscend, "DESCEND": clientv3.SortDescend,
 	}[strings.ToUpper(o.order)]
 	if !ok {
-		return sort, reworded(code(exitBadFeature, "bad sort order %v", o.order), "invalid --order %q: want ASCEND or DESCEND", o.order)
+		return sort, reworded(codedf(exitBadFeature, "bad sort order %v", o.order), "invalid --order %q: want ASCEND or DESCEND", o.order)
 	}
 	sort.Target, ok = map[string]clientv3.SortTarget{
 		"": clientv3.SortByKey, "KEY": clientv3.SortByKey, "CREATE": clientv3.SortByCreateRevision,
 		"MODIFY": clientv3.SortByModRevision, "VALUE": clientv3.SortByValue, "VERSION": clientv3.SortByVersion,
 	}[strings.ToUpper(o.sortBy)]
 	if !ok {
-		return sort, reworded(code(exitBadFeature, "bad sort target %v", o.sortBy),
+		return sort, reworded(codedf(exitBadFeature, "bad sort target %v", o.sortBy),
 			"invalid --sort-by %q: want CREATE, KEY, MODIFY, VALUE or VERSION", o.sortBy)
 	}
 	if sort.Target == clientv3.SortByKey && sort.Order == clientv3.SortAscend {
@@ -247,7 +247,7 @@ func (o *getOptions) filters() ([]clientv3.OpOption, error) {
 	}
 	if o.maxCreate > 0 {
 		if o.minCreate > o.maxCreate {
-			return nil, reworded(code(exitBadFeature, "getMinCreateRev(=%v) > getMaxCreateRev(=%v)", o.minCreate, o.maxCreate),
+			return nil, reworded(codedf(exitBadFeature, "getMinCreateRev(=%v) > getMaxCreateRev(=%v)", o.minCreate, o.maxCreate),
 				"--min-create-rev %d is greater than --max-create-rev %d", o.minCreate, o.maxCreate)
 		}
 		opts = append(opts, clientv3.WithMaxCreateRev(o.maxCreate))
@@ -257,7 +257,7 @@ func (o *getOptions) filters() ([]clientv3.OpOption, error) {
 	}
 	if o.maxMod > 0 {
 		if o.minMod > o.maxMod {
-			return nil, reworded(code(exitBadFeature, "getMinModRev(=%v) > getMaxModRev(=%v)", o.minMod, o.maxMod),
+			return nil, reworded(codedf(exitBadFeature, "getMinModRev(=%v) > getMaxModRev(=%v)", o.minMod, o.maxMod),
 				"--min-mod-rev %d is greater than --max-mod-rev %d", o.minMod, o.maxMod)
 		}
 		opts = append(opts, clientv3.WithMaxModRev(o.maxMod))

@@ -81,7 +81,7 @@ func rangeForm(t *tree, opts getOptions, w *bufio.Writer) (rangeWriter, error) {
 		case opts.valueOnly && t.Format != output.Simple:
 			return nil, badArgs("print-value-only is only for `--write-out=simple`")
 		case t.Format == output.Table:
-			return nil, code(exitBadFeature, "table not supported as output format")
+			return nil, codedf(exitBadFeature, "table not supported as output format")
 		}
 	}
 	v := t.kvView()

@@ -39,5 +39,5 @@ func isSerializable(consistency string) (bool, error) {
 	case "l":
 		return false, nil
 	}
-	return false, reworded(code(exitBadFeature, "unknown consistency flag %q", consistency), invalidConsistency, consistency)
+	return false, reworded(codedf(exitBadFeature, "unknown consistency flag %q", consistency), invalidConsistency, consistency)
 }

@@ -62,7 +62,7 @@ func runMemberAdd(ctx context.Context, t *tree, args []string, opts memberAddOpt
 		if err != nil {
 			return err
 		}
-		t.tellStart(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
+		t.printStartCommand(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp))
 		return t.print(t.memberAddResult(args[0], opts.peerURLs, (*pb.MemberAddResponse)(resp)))
 	}
 	if t.upstream() {
@@ -123,9 +123,9 @@ func (t *tree) memberAddResult(name, peerURLs string, r *pb.MemberAddResponse) r
 	}, r.GetHeader(), r.GetMember(), r.GetMembers())
 }
 
-// tellStart prints the command that starts the new member to standard error, because
+// printStartCommand prints the command that starts the new member to standard error, because
 // scripts parse the result on standard output.
-func (t *tree) tellStart(name, peerURLs string, r *pb.MemberAddResponse) {
+func (t *tree) printStartCommand(name, peerURLs string, r *pb.MemberAddResponse) {
 	if t.upstream() || t.Global.Quiet {
 		return
 	}

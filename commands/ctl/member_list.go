@@ -43,7 +43,7 @@ func runMemberList(ctx context.Context, t *tree, args []string, consistency stri
 	case "s":
 		opts = append(opts, clientv3.WithSerializable())
 	default:
-		return reworded(code(exitBadFeature, "unknown consistency flag %q", t.consistencyInError(consistency)),
+		return reworded(codedf(exitBadFeature, "unknown consistency flag %q", t.consistencyInError(consistency)),
 			invalidConsistency, consistency)
 	}
 	if err := t.tooMany(args, 0); err != nil {

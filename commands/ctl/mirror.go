@@ -88,7 +88,7 @@ func runMakeMirror(ctx context.Context, t *tree, args []string, opts mirrorOptio
 	m := &upstreamMirror{mirrorOptions: opts, from: from, to: to}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go m.tell(ctx, t)
+	go m.reportProgress(ctx, t)
 	return m.copyAndFollow(ctx)
 }
 
@@ -119,8 +119,8 @@ type upstreamMirror struct {
 	total    atomic.Int64
 }
 
-// tell prints the number of copied keys every 30 seconds.
-func (m *upstreamMirror) tell(ctx context.Context, t *tree) {
+// reportProgress prints the number of copied keys every 30 seconds.
+func (m *upstreamMirror) reportProgress(ctx context.Context, t *tree) {
 	for sleep.For(ctx, 30*time.Second) == nil {
 		fmt.Fprintln(t.Out, m.total.Load())
 	}

@@ -20,7 +20,7 @@ func newOptionsCmd(t *tree) *cobra.Command {
 			if err := t.tooMany(args, 0); err != nil {
 				return err
 			}
-			global := shown(t.cmd.Root().PersistentFlags())
+			global := unhiddenFlags(t.cmd.Root().PersistentFlags())
 			if t.upstream() {
 				_, err := fmt.Fprintf(t.Out, "The following options can be passed to any command:\n\n%s", global.FlagUsagesWrapped(t.Width))
 				return err
@@ -43,8 +43,8 @@ Exit codes: 0 shown, 2 wrong usage.`
 	return t.offer(cmd)
 }
 
-// shown returns a copy of the flags in which none is hidden.
-func shown(hidden *pflag.FlagSet) *pflag.FlagSet {
+// unhiddenFlags returns a copy of the flags in which none is hidden.
+func unhiddenFlags(hidden *pflag.FlagSet) *pflag.FlagSet {
 	all := pflag.NewFlagSet("global", pflag.ContinueOnError)
 	hidden.VisitAll(func(f *pflag.Flag) {
 		visible := *f

@@ -87,7 +87,7 @@ func (t *tree) printUpstream(w io.Writer, r result) error {
 	}
 	err := t.Format.Print(w, form)
 	if missing, ok := errors.AsType[*output.MissingError](err); ok {
-		return code(exitBadFeature, "%s not supported as output format", missing.Format)
+		return codedf(exitBadFeature, "%s not supported as output format", missing.Format)
 	}
 	return err
 }

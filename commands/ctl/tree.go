@@ -119,13 +119,13 @@ func coded(code int, err error) error {
 	return &app.CodeError{Code: code, Err: err, Usage: usage}
 }
 
-// code returns an error with a formatted message and upstream's exit code.
-func code(code int, format string, args ...any) error {
+// codedf returns an error with a formatted message and upstream's exit code.
+func codedf(code int, format string, args ...any) error {
 	return coded(code, fmt.Errorf(format, args...))
 }
 
 // badArgs returns an error for invalid arguments.
-func badArgs(format string, args ...any) error { return code(exitBadArgs, format, args...) }
+func badArgs(format string, args ...any) error { return codedf(exitBadArgs, format, args...) }
 
 // rewordedError is a usage error of upstream, with the one that etcdkit reports in its place.
 type rewordedError struct {
@@ -148,13 +148,13 @@ func (t *tree) inDialect(err error) error {
 	return err
 }
 
-// errTold is returned for errors that are already printed.
-var errTold = errors.New("already printed")
+// errPrinted is returned for errors that are already printed.
+var errPrinted = errors.New("already printed")
 
 // report prints err like etcdctl, unless it is already printed, and returns the exit
 // code.
 func (t *tree) report(err error) int {
-	return t.ReportUpstream(err, t.cmd == nil || errors.Is(err, errTold))
+	return t.ReportUpstream(err, t.cmd == nil || errors.Is(err, errPrinted))
 }
 
 // long picks the long help text of the dialect.

@@ -93,7 +93,7 @@ func runWatch(ctx context.Context, t *tree, args []string, opts watchOptions) er
 	if !t.upstream() && view.cancelled != nil {
 		return view.cancelled
 	}
-	return code(exitInterrupted, "watch is canceled by the server")
+	return codedf(exitInterrupted, "watch is canceled by the server")
 }
 
 // variable returns a setting that has no flag. Natively, ETCDKIT_NAME overrides
@@ -185,7 +185,7 @@ func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 		if errors.Is(in.err, io.EOF) && !s.t.upstream() && s.watches > 0 {
 			return true, nil
 		}
-		return true, code(exitInvalidInput, "error reading watch request line: %w", in.err)
+		return true, codedf(exitInvalidInput, "error reading watch request line: %w", in.err)
 	}
 	line := strings.TrimSuffix(in.line, "\n")
 	words, err := splitWords(line, s.t.upstream())

@@ -100,7 +100,7 @@ func (v *watchView) runChild(ctx context.Context, rev int64, event *clientv3.Eve
 	}
 	if v.t.upstream() {
 		fmt.Fprintf(v.t.Err, "command %q error (%v)\n", v.exec, err)
-		return coded(exitError, errTold)
+		return coded(exitError, errPrinted)
 	}
 	return childError(err, v.exec)
 }

@@ -73,7 +73,7 @@ func deletes(ctx context.Context, client *clientv3.Client, known []string, op cl
 	if err != nil {
 		return "", err
 	}
-	if whole, err := everything(ctx, client, op, count); err != nil {
+	if whole, err := coversAllKeys(ctx, client, op, count); err != nil {
 		return "", err
 	} else if whole {
 		what = "the whole keyspace"
@@ -122,9 +122,9 @@ func countKeys(ctx context.Context, client *clientv3.Client, op clientv3.Op) (co
 	return resp.Count, resp.Header.ClusterId, nil
 }
 
-// everything reports whether op's range, which has count keys, holds all keys. A user
+// coversAllKeys reports whether op's range, which has count keys, holds all keys. A user
 // who may not count all keys may not delete them either.
-func everything(ctx context.Context, client *clientv3.Client, op clientv3.Op, count int64) (bool, error) {
+func coversAllKeys(ctx context.Context, client *clientv3.Client, op clientv3.Op, count int64) (bool, error) {
 	if wholeKeyspace(op) || len(op.RangeBytes()) == 0 || count <= 0 {
 		return wholeKeyspace(op), nil
 	}
@@ -237,7 +237,7 @@ func kubePrefixIn(ctx context.Context, client *clientv3.Client, known []string, 
 				return dir, err
 			}
 		}
-		next = beyond(string(kv.Key))
+		next = firstKeyAfterFolder(string(kv.Key))
 		if !bytes.Equal(end, []byte{0}) && bytes.Compare(next, end) >= 0 {
 			break
 		}
@@ -265,9 +265,9 @@ func overlaps(from, end []byte, dir string) bool {
 	return bytes.Compare(from, []byte(dir+"0")) < 0 && (toEnd || bytes.Compare(end, []byte(dir+"/")) > 0)
 }
 
-// beyond returns the first key that is not in the same directory, of two parts
+// firstKeyAfterFolder returns the first key that is not in the same directory, of two parts
 // at most, as key.
-func beyond(key string) []byte {
+func firstKeyAfterFolder(key string) []byte {
 	dirs := ancestors(key)
 	if len(dirs) == 0 {
 		return append([]byte(key), 0)

@@ -93,7 +93,7 @@ func (r *maintenance) compact(ctx context.Context, facts health.Facts) (string, 
 		return "", err
 	}
 	defer func() { _ = client.Close() }()
-	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound(member.Status.SizeBytes))
+	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), defragTimeout(member.Status.SizeBytes))
 	defer cancel()
 	err = Attended(running, client, r.opts.StallTimeout, func(ctx context.Context) error {
 		_, err := client.Compact(ctx, rev, clientv3.WithCompactPhysical())

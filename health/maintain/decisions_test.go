@@ -83,7 +83,7 @@ func TestWhatIsWorthADefragmentation(t *testing.T) {
 		"below the caller's share":    {100, 89, 0, DefragOptions{MinFragmentation: 0.2, MinFree: 11}, false},
 		"by the caller's quota limit": {500, 400, 1000, DefragOptions{MinQuotaUsed: 0.5}, true},
 	} {
-		if _, got := worth(health.Status{SizeBytes: tc.size, InUseBytes: tc.inUse, QuotaBytes: tc.quota}, tc.opts); got != tc.want {
+		if _, got := worthDefragmenting(health.Status{SizeBytes: tc.size, InUseBytes: tc.inUse, QuotaBytes: tc.quota}, tc.opts); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

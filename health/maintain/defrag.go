@@ -267,7 +267,7 @@ func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Acti
 	}
 	defer func() { _ = client.Close() }()
 	before := member.Status
-	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), bound(before.SizeBytes))
+	running, cancel := context.WithTimeout(context.WithoutCancel(ctx), defragTimeout(before.SizeBytes))
 	defer cancel()
 	err = Attended(running, client, r.opts.StallTimeout, func(ctx context.Context) error {
 		_, err := client.Defragment(ctx, member.Endpoint)
@@ -286,5 +286,5 @@ func (r *maintenance) defragment(ctx context.Context, facts health.Facts, a Acti
 	return output.SizeChange(before.SizeBytes, after.DbSize), nil
 }
 
-// bound returns the timeout of a defragmentation: ten minutes plus a hundred times the forecast.
-func bound(size int64) time.Duration { return 10*time.Minute + 100*forecast(size) }
+// defragTimeout returns the timeout of a defragmentation: ten minutes plus a hundred times the forecast.
+func defragTimeout(size int64) time.Duration { return 10*time.Minute + 100*forecast(size) }

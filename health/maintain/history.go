@@ -41,7 +41,7 @@ func (r *recovery) keepFewer(ctx context.Context, facts health.Facts) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	newest := newestRevision(facts)
-	keep, err := fitting(ctx, client, newest, r.request.Keep, room)
+	keep, err := revisionsThatFit(ctx, client, newest, r.request.Keep, room)
 	switch {
 	case err != nil:
 		r.fitted = "; their space is unknown: " + err.Error()
@@ -59,10 +59,10 @@ func (r *recovery) liveBytes() int64 {
 	return r.result.Content.LiveBytes + r.result.Content.Keys*versionOverhead
 }
 
-// fitting returns how many revisions a compaction can keep, at most most, if the versions that
+// revisionsThatFit returns how many revisions a compaction can keep, at most most, if the versions that
 // it keeps in addition to the live keys may use room bytes. It looks at the newest ones first, so
 // that it does not read much more than fits.
-func fitting(ctx context.Context, client Operator, newest, most, room int64) (keep int64, err error) {
+func revisionsThatFit(ctx context.Context, client Operator, newest, most, room int64) (keep int64, err error) {
 	most = min(most, newest)
 	for look := int64(firstLook); keep < most; look *= 2 {
 		from := newest - min(keep+look, most) + 1

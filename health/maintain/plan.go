@@ -198,7 +198,7 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 	case leads && opts.SkipLeader:
 		a.Detail = "the leader, skipped on request"
 	default:
-		why, worth := worth(*m.Status, opts)
+		why, worth := worthDefragmenting(*m.Status, opts)
 		a.Detail = why
 		if !worth && !opts.All && !choice.members[m.ID] {
 			if opts.Compact {
@@ -216,9 +216,9 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 	return a, false
 }
 
-// worth describes the unused space of a member, and reports whether it is enough for a
+// worthDefragmenting describes the unused space of a member, and reports whether it is enough for a
 // defragmentation.
-func worth(s health.Status, opts DefragOptions) (string, bool) {
+func worthDefragmenting(s health.Status, opts DefragOptions) (string, bool) {
 	minFragmentation := cmp.Or(opts.MinFragmentation, DefaultMinFragmentation)
 	minFree := cmp.Or(opts.MinFree, DefaultMinFree)
 	minQuota := cmp.Or(opts.MinQuotaUsed, DefaultMinQuotaUsed)

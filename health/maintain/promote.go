@@ -75,7 +75,7 @@ func (r *maintenance) promoteOnce(ctx context.Context, id uint64, progress func(
 		return nil
 	}
 	if progress != nil {
-		progress(Promotion{Started: len(learner.ClientURLs) > 0, Behind: behind(facts, learner)})
+		progress(Promotion{Started: len(learner.ClientURLs) > 0, Behind: entriesBehind(facts, learner)})
 	}
 	if len(learner.ClientURLs) == 0 {
 		return fmt.Errorf("%w: it has not been started", errNotYet)
@@ -97,13 +97,13 @@ func (r *maintenance) promoteOnce(ctx context.Context, id uint64, progress func(
 		return err
 	})
 	if etcd.Is(err, rpctypes.ErrMemberLearnerNotReady) {
-		return fmt.Errorf("%w: %s behind", errNotYet, output.Count(int(behind(facts, learner)), "entry"))
+		return fmt.Errorf("%w: %s behind", errNotYet, output.Count(int(entriesBehind(facts, learner)), "entry"))
 	}
 	return err
 }
 
-// behind returns the number of entries that other members have and the member has not applied.
-func behind(facts health.Facts, m health.Member) uint64 {
+// entriesBehind returns the number of entries that other members have and the member has not applied.
+func entriesBehind(facts health.Facts, m health.Member) uint64 {
 	var highest uint64
 	for _, o := range facts.Members {
 		if o.Status != nil {

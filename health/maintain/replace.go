@@ -226,7 +226,7 @@ func (r *replacement) planned(facts health.Facts) ([]Action, error) {
 	first := r.old != nil && (!r.old.Life().Alive || health.SharesURL(r.old.PeerURLs, r.request.PeerURLs))
 	if first {
 		c, _ := GuardRemove(facts, r.old.ID)
-		plan = append(plan, r.leaving(facts, why(*r.old)+"; "+c.String())...)
+		plan = append(plan, r.leaving(facts, whyRemovedFirst(*r.old)+"; "+c.String())...)
 	}
 	if r.new == nil {
 		plan = append(plan, Action{
@@ -290,8 +290,8 @@ func (r *replacement) checkSteps(facts health.Facts, plan []Action) error {
 	return nil
 }
 
-// why returns the reason for which the old member is removed first.
-func why(old health.Member) string {
+// whyRemovedFirst returns the reason for which the old member is removed first.
+func whyRemovedFirst(old health.Member) string {
 	if life := old.Life(); !life.Alive {
 		return "it is not alive: " + life.Evidence
 	}

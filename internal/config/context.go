@@ -37,14 +37,14 @@ func (f *File) checkContext(name string, settings Context) error {
 		if flag == nil {
 			var names []string
 			flags.VisitAll(func(flag *pflag.Flag) { names = append(names, flag.Name) })
-			return hint.With(at(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", Suggestion(key, names,
+			return hint.With(withLine(value.Line, fmt.Errorf("context %s: unknown setting %q", name, key)), "%s", Suggestion(key, names,
 				"settings have the names of the connection flags: endpoints, cacert, cert, key, user, password-file"))
 		}
 		if isReferable(key) && refersElsewhere(value) {
 			continue // read when the context is used
 		}
-		if err := set(flag, value); err != nil {
-			return at(value.Line, fmt.Errorf("context %s: %s: %w", name, key, err))
+		if err := setFlag(flag, value); err != nil {
+			return withLine(value.Line, fmt.Errorf("context %s: %s: %w", name, key, err))
 		}
 		if holdsPassword(key, value) {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("configuration file %s: line %d: context %s: %s contains a password in plain text; use file:PATH or env:NAME instead",

@@ -35,7 +35,7 @@ func (d strictDecoder) Decode(raw []byte, _ map[string]any) error {
 	}
 	var second yaml.Node
 	if err := decoder.Decode(&second); err == nil {
-		return at(second.Line, errors.New("the file contains a second YAML document; only one is allowed"))
+		return withLine(second.Line, errors.New("the file contains a second YAML document; only one is allowed"))
 	} else if !errors.Is(err, io.EOF) {
 		return yamlError(err)
 	}
@@ -50,14 +50,14 @@ func (f *File) decode(document *yaml.Node) error {
 	for _, field := range fields {
 		switch field.name {
 		case "context":
-			f.Current, err = text(field.value, "context")
+			f.Current, err = nonEmptyScalar(field.value, "context")
 		case "contexts":
 			err = f.decodeContexts(field.value)
 		case "repositories":
 			err = f.decodeRepositories(field.value)
 		default:
 			keys := []string{"context", "contexts", "repositories"}
-			err = hint.With(at(field.line(), fmt.Errorf("unknown key %q", field.name)), "%s",
+			err = hint.With(withLine(field.line(), fmt.Errorf("unknown key %q", field.name)), "%s",
 				Suggestion(field.name, keys, "known keys: context, contexts, repositories"))
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func (f *File) decodeContexts(node *yaml.Node) error {
 	}
 	for _, c := range contexts {
 		if strings.TrimSpace(c.name) == "" {
-			return at(c.line(), errors.New("a context has an empty name"))
+			return withLine(c.line(), errors.New("a context has an empty name"))
 		}
 		settings, err := mapping(c.value, "context "+c.name)
 		if err != nil {
@@ -93,7 +93,7 @@ func (f *File) decodeContexts(node *yaml.Node) error {
 			return err
 		}
 		if !context.namesCluster() {
-			return hint.With(at(c.line(), fmt.Errorf("context %s has no endpoints", c.name)), "add a line such as: endpoints: [https://10.0.0.1:2379]")
+			return hint.With(withLine(c.line(), fmt.Errorf("context %s has no endpoints", c.name)), "add a line such as: endpoints: [https://10.0.0.1:2379]")
 		}
 		f.Contexts[c.name] = context
 	}
@@ -117,7 +117,7 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 		repository := Repository{Settings: map[string]FileSetting{}, Line: r.line()}
 		for _, s := range settings {
 			if s.name == "url" {
-				if repository.URL, err = text(s.value, name+": url"); err != nil {
+				if repository.URL, err = nonEmptyScalar(s.value, name+": url"); err != nil {
 					return err
 				}
 				continue
@@ -131,7 +131,7 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 			}
 		}
 		if repository.URL == "" {
-			return at(repository.Line, fmt.Errorf("%s has no url", name))
+			return withLine(repository.Line, fmt.Errorf("%s has no url", name))
 		}
 		f.Repositories[r.name] = repository
 	}
@@ -152,7 +152,7 @@ func mapping(node *yaml.Node, what string) ([]field, error) {
 		node = node.Alias
 	}
 	if node.Kind != yaml.MappingNode {
-		return nil, at(node.Line, fmt.Errorf("%s: want a mapping of names to values, got %s", what, kindOf(node)))
+		return nil, withLine(node.Line, fmt.Errorf("%s: want a mapping of names to values, got %s", what, kindOf(node)))
 	}
 	entries := map[string]yaml.Node{}
 	if err := node.Decode(&entries); err != nil { // merges << and refuses duplicates
@@ -174,33 +174,33 @@ func mapping(node *yaml.Node, what string) ([]field, error) {
 // setting returns a value, or a list of values.
 func setting(node *yaml.Node, what string) (FileSetting, error) {
 	if node.Kind != yaml.SequenceNode {
-		value, err := text(node, what)
+		value, err := nonEmptyScalar(node, what)
 		return FileSetting{Values: []string{value}, Line: node.Line}, err
 	}
 	s := FileSetting{List: true, Line: node.Line}
 	for _, item := range node.Content {
-		value, err := text(item, what)
+		value, err := nonEmptyScalar(item, what)
 		if err != nil {
 			return s, err
 		}
 		s.Values = append(s.Values, value)
 	}
 	if len(s.Values) == 0 {
-		return s, at(node.Line, fmt.Errorf("%s is an empty list", what))
+		return s, withLine(node.Line, fmt.Errorf("%s is an empty list", what))
 	}
 	return s, nil
 }
 
-// text returns a value that is not empty.
-func text(node *yaml.Node, what string) (string, error) {
+// nonEmptyScalar returns a value that is not empty.
+func nonEmptyScalar(node *yaml.Node, what string) (string, error) {
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
 	switch {
 	case node.Kind != yaml.ScalarNode:
-		return "", at(node.Line, fmt.Errorf("%s: want one value, got %s", what, kindOf(node)))
+		return "", withLine(node.Line, fmt.Errorf("%s: want one value, got %s", what, kindOf(node)))
 	case isNull(node), strings.TrimSpace(node.Value) == "":
-		return "", at(node.Line, fmt.Errorf("%s has no value", what))
+		return "", withLine(node.Line, fmt.Errorf("%s has no value", what))
 	}
 	return node.Value, nil
 }
@@ -219,8 +219,8 @@ func kindOf(node *yaml.Node) string {
 	return "a single value"
 }
 
-// at adds the line of the file to an error.
-func at(line int, err error) error {
+// withLine adds the line of the file to an error.
+func withLine(line int, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -83,7 +83,7 @@ func (d *document) insert(at, indent, step int, path []string, value *yaml.Node)
 	}
 	var lines []string
 	for i, name := range path {
-		lines = append(lines, strings.Repeat(" ", indent+i*step)+inline(scalar(name))+":")
+		lines = append(lines, strings.Repeat(" ", indent+i*step)+inline(scalarNode(name))+":")
 	}
 	lines[len(lines)-1] += " " + inline(value)
 	d.lines = slices.Insert(d.lines, at, lines...)
@@ -94,7 +94,7 @@ func (d *document) changeEntry(c change, key, value *yaml.Node) {
 	switch {
 	case c.name != "":
 		name := regexp.MustCompile(`^ *["']?` + regexp.QuoteMeta(key.Value) + `["']?`)
-		d.lines[at] = name.ReplaceAllLiteralString(d.lines[at], indented(key)+inline(scalar(c.name)))
+		d.lines[at] = name.ReplaceAllLiteralString(d.lines[at], indented(key)+inline(scalarNode(c.name)))
 	case c.withComments:
 		d.lines = slices.Delete(d.lines, d.commentsAbove(at), d.end(key, true))
 	case c.value == nil:
@@ -167,13 +167,13 @@ func changeNode(c change, node *yaml.Node, path []string) {
 	i := indexOf(node, path[0])
 	if i < 0 {
 		i = len(node.Content)
-		node.Content = append(node.Content, scalar(path[0]), &yaml.Node{Kind: yaml.MappingNode})
+		node.Content = append(node.Content, scalarNode(path[0]), &yaml.Node{Kind: yaml.MappingNode})
 	}
 	switch {
 	case len(path) > 1:
 		changeNode(c, node.Content[i+1], path[1:])
 	case c.name != "":
-		node.Content[i] = scalar(c.name)
+		node.Content[i] = scalarNode(c.name)
 	case c.value != nil:
 		node.Content[i+1] = c.value
 	default:
@@ -222,7 +222,7 @@ func commentOf(line string) string {
 	return ""
 }
 
-func scalar(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: value} }
+func scalarNode(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: value} }
 
 func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
 

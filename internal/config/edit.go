@@ -34,7 +34,7 @@ func (e *Edit) Use(name string) error {
 		return err
 	}
 	e.File.Current = name
-	e.doc.change(change{value: scalar(name)}, "context")
+	e.doc.change(change{value: scalarNode(name)}, "context")
 	return nil
 }
 
@@ -137,11 +137,11 @@ func checkContextName(name string) error {
 
 func (s FileSetting) node() *yaml.Node {
 	if !s.List {
-		return scalar(s.Values[0])
+		return scalarNode(s.Values[0])
 	}
 	list := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, value := range s.Values {
-		list.Content = append(list.Content, scalar(value))
+		list.Content = append(list.Content, scalarNode(value))
 	}
 	return list
 }

@@ -105,7 +105,7 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	}
 	if name, value := variableOf(flag.Name, env); name != "" && !choice.overrides(flag.Name) {
 		f.sources[flag.Name] = sourcePrefix + name
-		if err := set(flag, FileSetting{Values: []string{value}}); err != nil {
+		if err := setFlag(flag, FileSetting{Values: []string{value}}); err != nil {
 			return hint.With(fmt.Errorf("variable %s: %w", name, err), "valid values are those of --%s", flag.Name)
 		}
 		return nil
@@ -132,9 +132,9 @@ func variableOf(flag string, env *cli.Env) (name, value string) {
 	return "", ""
 }
 
-// set sets a flag to a value or to the items of a list. Its error never contains a
+// setFlag sets a flag to a value or to the items of a list. Its error never contains a
 // value that may be a secret.
-func set(flag *pflag.Flag, value FileSetting) error {
+func setFlag(flag *pflag.Flag, value FileSetting) error {
 	list, takesList := flag.Value.(pflag.SliceValue)
 	switch {
 	case takesList && value.List:
@@ -158,13 +158,13 @@ func set(flag *pflag.Flag, value FileSetting) error {
 // setFromFile is set for a value that may be a reference to a secret.
 func setFromFile(flag *pflag.Flag, value FileSetting, env *cli.Env) error {
 	if !isReferable(flag.Name) || value.List {
-		return set(flag, value)
+		return setFlag(flag, value)
 	}
 	secret, err := Reference(value.Values[0], env)
 	if err != nil {
 		return err
 	}
-	return set(flag, FileSetting{Values: []string{secret}, Line: value.Line})
+	return setFlag(flag, FileSetting{Values: []string{secret}, Line: value.Line})
 }
 
 // FillFrom sets the flag called name to a setting of a repository, unless the flag
@@ -175,7 +175,7 @@ func FillFrom(fs *pflag.FlagSet, name string, value FileSetting) error {
 	if flag == nil || flag.Changed || flag.Value.String() != flag.DefValue {
 		return nil
 	}
-	return set(flag, value)
+	return setFlag(flag, value)
 }
 
 // isReferable reports whether a setting of a context may be file:PATH or

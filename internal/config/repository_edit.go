@@ -81,7 +81,7 @@ func (e *Edit) SetRepository(name string, changes Repository) error {
 	}
 	if r.URL != changes.URL {
 		r.URL = changes.URL
-		e.doc.change(change{value: scalar(r.URL)}, "repositories", name, "url")
+		e.doc.change(change{value: scalarNode(r.URL)}, "repositories", name, "url")
 	}
 	for _, flag := range RepositorySettings() {
 		if s, ok := changes.Settings[flag]; ok {

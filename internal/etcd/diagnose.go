@@ -55,7 +55,7 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 		}
 		if cause == nil {
 			// This endpoint is reachable, so it is the cluster that does not respond.
-			return hint.With(&silentError{c.Endpoints[i], shorten(err)},
+			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)},
 				"the server accepts connections but does not respond: raise --command-timeout, or check whether the cluster has a leader:\n  etcdkit health")
 		}
 	}
@@ -118,8 +118,8 @@ func couldBeConnection(err error) bool {
 	return false
 }
 
-// shorten strips what grpc wraps around a message.
-func shorten(err error) error {
+// withoutGRPCWrapping strips what grpc wraps around a message.
+func withoutGRPCWrapping(err error) error {
 	if s, ok := status.FromError(err); ok {
 		return errors.New(s.Message())
 	}

@@ -34,7 +34,7 @@ func checkOverlap(n *yaml.Node, resources []GroupResource) error {
 		for _, b := range resources[:i] {
 			sameGroup := a.Group == b.Group
 			if a == b || a == all || b == all || sameGroup && (a.Resource == "*" || b.Resource == "*") {
-				return problem(n, "resources %s and %s overlap", shown(b.String()), shown(a.String()))
+				return problem(n, "resources %s and %s overlap", shownKeyName(b.String()), shownKeyName(a.String()))
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func (c *EncryptionConfig) check() error {
 			if by, hidden := hides(wild, gr, rule.Line); hidden {
 				return &ConfigError{
 					Line:    rule.Line,
-					Problem: "resource " + shown(gr.String()) + " is hidden by the earlier rule for " + shown(by.String()),
+					Problem: "resource " + shownKeyName(gr.String()) + " is hidden by the earlier rule for " + shownKeyName(by.String()),
 				}
 			}
 			if gr.Resource == "*" {
@@ -83,7 +83,7 @@ func (c *EncryptionConfig) checkPlugins() error {
 				continue
 			}
 			if other := names[p.KMS.Name]; other != nil && (p.KMS.APIVersion != "v1" || *other != *p.KMS) {
-				return &ConfigError{Line: rule.Line, Problem: "two kms providers are named " + shown(p.KMS.Name)}
+				return &ConfigError{Line: rule.Line, Problem: "two kms providers are named " + shownKeyName(p.KMS.Name)}
 			}
 			names[p.KMS.Name] = p.KMS
 		}

@@ -30,9 +30,9 @@ func ParseEncryptionConfig(data []byte) (*EncryptionConfig, error) {
 	var c EncryptionConfig
 	var version, kind string
 	err = fields(root, "the file", map[string]func(*yaml.Node) error{
-		"apiVersion": text(&version),
-		"kind":       text(&kind),
-		"resources": items(func(n *yaml.Node) error {
+		"apiVersion": intoString(&version),
+		"kind":       intoString(&kind),
+		"resources": forEachItem(func(n *yaml.Node) error {
 			rule, err := parseRule(n)
 			c.Rules = append(c.Rules, rule)
 			return err
@@ -84,16 +84,16 @@ func lineOf(err error) int {
 func parseRule(n *yaml.Node) (Rule, error) {
 	rule := Rule{Line: n.Line}
 	err := fields(n, "an entry of resources", map[string]func(*yaml.Node) error{
-		"resources": items(func(n *yaml.Node) error {
+		"resources": forEachItem(func(n *yaml.Node) error {
 			var name string
-			if err := text(&name)(n); err != nil {
+			if err := intoString(&name)(n); err != nil {
 				return err
 			}
 			gr := ParseGroupResource(name)
 			rule.Resources = append(rule.Resources, gr)
 			return checkResource(n, name, gr)
 		}),
-		"providers": items(func(n *yaml.Node) error {
+		"providers": forEachItem(func(n *yaml.Node) error {
 			p, err := parseProvider(n)
 			rule.Providers = append(rule.Providers, p)
 			return err
@@ -142,7 +142,7 @@ func parseProvider(n *yaml.Node) (Provider, error) {
 func parseKeys(n *yaml.Node, sizes []int) ([]NamedKey, error) {
 	var keys []NamedKey
 	err := fields(n, "the provider", map[string]func(*yaml.Node) error{
-		"keys": items(func(n *yaml.Node) error {
+		"keys": forEachItem(func(n *yaml.Node) error {
 			key, err := parseKey(n, sizes)
 			keys = append(keys, key)
 			return err
@@ -157,7 +157,7 @@ func parseKeys(n *yaml.Node, sizes []int) ([]NamedKey, error) {
 func parseKey(n *yaml.Node, sizes []int) (NamedKey, error) {
 	var key NamedKey
 	var encoded string
-	err := fields(n, "a key", map[string]func(*yaml.Node) error{"name": text(&key.Name), "secret": text(&encoded)})
+	err := fields(n, "a key", map[string]func(*yaml.Node) error{"name": intoString(&key.Name), "secret": intoString(&encoded)})
 	if err != nil {
 		return key, err
 	}
@@ -166,10 +166,10 @@ func parseKey(n *yaml.Node, sizes []int) (NamedKey, error) {
 	}
 	decoded, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
-		return key, problem(n, "the secret of key %s is not base64", shown(key.Name))
+		return key, problem(n, "the secret of key %s is not base64", shownKeyName(key.Name))
 	}
 	if !slices.Contains(sizes, len(decoded)) {
-		return key, problem(n, "the secret of key %s has %d bytes, expected one of %v", shown(key.Name), len(decoded), sizes)
+		return key, problem(n, "the secret of key %s has %d bytes, expected one of %v", shownKeyName(key.Name), len(decoded), sizes)
 	}
 	key.secret = func() []byte { return decoded }
 	return key, nil
@@ -179,8 +179,8 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 	k := KMSConfig{APIVersion: "v1", Timeout: defaultKMSTimeout}
 	var timeout, cache string
 	err := fields(n, "kms", map[string]func(*yaml.Node) error{
-		"apiVersion": text(&k.APIVersion), "name": text(&k.Name), "endpoint": text(&k.Endpoint),
-		"timeout": text(&timeout), "cachesize": text(&cache),
+		"apiVersion": intoString(&k.APIVersion), "name": intoString(&k.Name), "endpoint": intoString(&k.Endpoint),
+		"timeout": intoString(&timeout), "cachesize": intoString(&cache),
 	})
 	if err != nil {
 		return nil, err
@@ -219,9 +219,9 @@ func fields(n *yaml.Node, what string, readers map[string]func(*yaml.Node) error
 		read, ok := readers[name.Value]
 		switch {
 		case !ok:
-			return problem(name, "unknown field %s in %s", shown(name.Value), what)
+			return problem(name, "unknown field %s in %s", shownKeyName(name.Value), what)
 		case seen[name.Value]:
-			return problem(name, "duplicate field %s", shown(name.Value))
+			return problem(name, "duplicate field %s", shownKeyName(name.Value))
 		}
 		seen[name.Value] = true
 		if err := read(value); err != nil {
@@ -231,8 +231,8 @@ func fields(n *yaml.Node, what string, readers map[string]func(*yaml.Node) error
 	return nil
 }
 
-// items returns a reader that calls read for each item of a list.
-func items(read func(*yaml.Node) error) func(*yaml.Node) error {
+// forEachItem returns a reader that calls read for each item of a list.
+func forEachItem(read func(*yaml.Node) error) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		n = resolve(n)
 		if n.Kind != yaml.SequenceNode {
@@ -247,7 +247,7 @@ func items(read func(*yaml.Node) error) func(*yaml.Node) error {
 	}
 }
 
-func text(to *string) func(*yaml.Node) error {
+func intoString(to *string) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		n = resolve(n)
 		if n.Kind != yaml.ScalarNode || n.Tag == "!!null" {
@@ -269,9 +269,9 @@ func problem(n *yaml.Node, format string, args ...any) error {
 	return &ConfigError{Line: n.Line, Problem: fmt.Sprintf(format, args...)}
 }
 
-// shown quotes a name from the file, unless it may be a misplaced key.
-func shown(name string) string {
-	if len(name) > 32 || !printable([]byte(name)) || strings.ContainsAny(name, "=+/") {
+// shownKeyName quotes a name from the file, unless it may be a misplaced key.
+func shownKeyName(name string) string {
+	if len(name) > 32 || !isPrintable([]byte(name)) || strings.ContainsAny(name, "=+/") {
 		return "(not shown)"
 	}
 	return strconv.Quote(name)

@@ -51,14 +51,14 @@ func (c *EncryptionConfig) split(value []byte, complete bool) (Storage, []byte) 
 	default:
 		return Storage{}, nil
 	}
-	if complete && !fits(provider+":"+version, sealed) {
+	if complete && !fitsProvider(provider+":"+version, sealed) {
 		return Storage{}, nil
 	}
 	return s, sealed
 }
 
-// fits reports whether the length and the structure of sealed match the provider.
-func fits(provider string, sealed []byte) bool {
+// fitsProvider reports whether the length and the structure of sealed match the provider.
+func fitsProvider(provider string, sealed []byte) bool {
 	switch provider {
 	case "aescbc:v1":
 		return len(sealed) >= 2*aes.BlockSize && len(sealed)%aes.BlockSize == 0
@@ -102,8 +102,8 @@ func (c *EncryptionConfig) cutKeyName(provider string, b []byte) (name string, r
 	if second < 1 || !isPlainText(rest[:second]) {
 		return name, rest, true
 	}
-	if longer := rest[second+1:]; provider == AESCBC && fits("aescbc:v1", rest) != fits("aescbc:v1", longer) {
-		if fits("aescbc:v1", rest) {
+	if longer := rest[second+1:]; provider == AESCBC && fitsProvider("aescbc:v1", rest) != fitsProvider("aescbc:v1", longer) {
+		if fitsProvider("aescbc:v1", rest) {
 			return name, rest, true
 		}
 		return name + ":" + string(rest[:second]), longer, true

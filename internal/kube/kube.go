@@ -114,9 +114,9 @@ func StoragePrefixes(prefix string, gr GroupResource) []string {
 	return []string{withGroup}
 }
 
-// printable reports whether b consists of printable ASCII characters without
+// isPrintable reports whether b consists of printable ASCII characters without
 // spaces. Other names are not shown, because they may be part of an object's
 // content.
-func printable(b []byte) bool {
+func isPrintable(b []byte) bool {
 	return bytes.IndexFunc(b, func(r rune) bool { return r <= ' ' || r > '~' }) < 0
 }

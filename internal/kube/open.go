@@ -67,7 +67,7 @@ func (o *Opener) Open(ctx context.Context, key Key, etcdKey, value []byte) ([]by
 		}
 	}
 	if known {
-		return nil, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shown(s.Key), ErrNoKey)
+		return nil, fmt.Errorf("decrypt value with %s key %s: %w", s.Provider, shownKeyName(s.Key), ErrNoKey)
 	}
 	return nil, fmt.Errorf("decrypt value with %s: %w", s.Provider, ErrNoKey)
 }

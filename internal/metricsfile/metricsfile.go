@@ -50,7 +50,7 @@ func Write(path string, gauges []Gauge, keep ...string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("write metrics file: %w", err)
 	}
-	families := carried(old, gauges, keep)
+	families := keptGauges(old, gauges, keep)
 	for _, g := range gauges {
 		families = append(families, g.family())
 	}
@@ -67,9 +67,9 @@ func Write(path string, gauges []Gauge, keep ...string) error {
 	return nil
 }
 
-// carried returns the gauges to keep from the old file. It returns nil if the old
+// keptGauges returns the gauges to keep from the old file. It returns nil if the old
 // file cannot be parsed.
-func carried(old []byte, gauges []Gauge, keep []string) []*dto.MetricFamily {
+func keptGauges(old []byte, gauges []Gauge, keep []string) []*dto.MetricFamily {
 	families, err := Parse(bytes.NewReader(old))
 	if err != nil {
 		return nil

@@ -33,7 +33,7 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 		}
 	}
 	f.omitted = makeRoom(header, widths(header, rows), kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
-	f.header, f.rows = chosen(header, kept), chosenCells(rows, kept)
+	f.header, f.rows = onlyKept(header, kept), chosenCells(rows, kept)
 	return f
 }
 
@@ -42,14 +42,14 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 func makeRoom(header []string, columns []int, kept []bool, optional []string, fits func(columns []int) bool) (omitted []string) {
 	var dropped []int
 	for _, title := range optional {
-		if i := slices.Index(header, title); i >= 0 && kept[i] && !fits(chosen(columns, kept)) {
+		if i := slices.Index(header, title); i >= 0 && kept[i] && !fits(onlyKept(columns, kept)) {
 			kept[i] = false
 			dropped = append(dropped, i)
 		}
 	}
 	for _, i := range slices.Backward(dropped) { // a narrow column may fit after all
 		kept[i] = true
-		if !fits(chosen(columns, kept)) {
+		if !fits(onlyKept(columns, kept)) {
 			kept[i] = false
 			omitted = append(omitted, strings.ToLower(header[i]))
 		}
@@ -86,8 +86,8 @@ func commonValue(rows [][]string, column int) (value string, same bool) {
 	return value, len(rows) > 1 && !slices.ContainsFunc(rows, func(row []string) bool { return row[column] != value })
 }
 
-// chosen returns the elements that are kept.
-func chosen[T any](all []T, kept []bool) []T {
+// onlyKept returns the elements that are kept.
+func onlyKept[T any](all []T, kept []bool) []T {
 	var some []T
 	for i, v := range all {
 		if kept[i] {
@@ -101,7 +101,7 @@ func chosen[T any](all []T, kept []bool) []T {
 func chosenCells(rows [][]string, kept []bool) [][]string {
 	some := make([][]string, len(rows))
 	for i, row := range rows {
-		some[i] = chosen(row, kept)
+		some[i] = onlyKept(row, kept)
 	}
 	return some
 }

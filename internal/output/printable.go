@@ -61,7 +61,7 @@ func (g *guard) Write(p []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	text := string(append(g.tail, p...))
-	end := len(text) - incomplete(text)
+	end := len(text) - incompleteRuneLength(text)
 	g.tail = []byte(text[end:])
 	g.buf = appendPrintable(g.buf[:0], text[:end], "\n\t")
 	if _, err := g.w.Write(g.buf); err != nil {
@@ -78,9 +78,9 @@ func (g *guard) end() {
 	g.tail = nil
 }
 
-// incomplete returns how many bytes at the end of text may be the beginning of a
+// incompleteRuneLength returns how many bytes at the end of text may be the beginning of a
 // character.
-func incomplete(text string) int {
+func incompleteRuneLength(text string) int {
 	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {
 		last := text[len(text)-n:]
 		if utf8.RuneStart(last[0]) {
@@ -144,7 +144,7 @@ func guarded(form func(io.Writer)) func(io.Writer) {
 	}
 	return func(w io.Writer) {
 		g := &guard{w: w}
-		form(behind(w, g))
+		form(withGuard(w, g))
 		g.end()
 	}
 }

@@ -85,7 +85,7 @@ func (r *Rows) layOut(rows [][]string, room int) {
 	if room > 0 {
 		r.Omitted = makeRoom(r.header, columns, r.kept, printableRow(r.Optional), func(columns []int) bool { return columnsWidth(columns) <= room })
 	}
-	r.header, r.columns = chosen(r.header, r.kept), chosen(columns, r.kept)
+	r.header, r.columns = onlyKept(r.header, r.kept), onlyKept(columns, r.kept)
 	r.needed = slices.Clone(r.columns)
 	last := len(r.columns) - 1
 	if excess := columnsWidth(r.columns) - room; r.MayTighten && excess > 0 && excess <= last {

@@ -62,8 +62,8 @@ func screenOf(w io.Writer) screen {
 // writes to none.
 func roomOf(w io.Writer) int { return screenOf(w).columns }
 
-// behind returns g, which writes to w, with what w knows of its reader.
-func behind(w io.Writer, g *guard) io.Writer {
+// withGuard returns g, which writes to w, with what w knows of its reader.
+func withGuard(w io.Writer, g *guard) io.Writer {
 	s := screenOf(w)
 	if s == (screen{}) {
 		return g

@@ -62,7 +62,7 @@ func (m *Meter) Update(done, total int64) {
 		return
 	}
 	m.last = t
-	line := m.job + ": " + describe(done, total, t.Sub(m.start))
+	line := m.job + ": " + describeTransfer(done, total, t.Sub(m.start))
 	if m.live {
 		m.drawn = true
 		output.Raw(m.w, eraseLine)
@@ -97,9 +97,9 @@ func (m *Meter) Done() {
 	}
 }
 
-// describe returns the bytes, percentage, rate and remaining time of a transfer, as far
+// describeTransfer returns the bytes, percentage, rate and remaining time of a transfer, as far
 // as they are known.
-func describe(done, total int64, took time.Duration) string {
+func describeTransfer(done, total int64, took time.Duration) string {
 	s := humanize.IBytes(uint64(max(done, 0)))
 	if total > 0 {
 		s += fmt.Sprintf(" of %s (%d%%)", humanize.IBytes(uint64(total)), min(done*100/total, 100))

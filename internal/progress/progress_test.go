@@ -19,7 +19,7 @@ func TestDescribe(t *testing.T) {
 		"more than announced is 100 %": {5 << 20, 4 << 20, 0, "5.0 MiB of 4.0 MiB (100%)"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := describe(tc.done, tc.total, tc.took); got != tc.want {
+			if got := describeTransfer(tc.done, tc.total, tc.took); got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

@@ -19,8 +19,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// cause returns the S3 error response in err, or err itself.
-func cause(err error) error {
+// s3Cause returns the S3 error response in err, or err itself.
+func s3Cause(err error) error {
 	if resp, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return resp
 	}
@@ -103,9 +103,9 @@ func withoutLock(err error) bool {
 	return resp.StatusCode == http.StatusNotImplemented
 }
 
-// unreadable reports whether a response was neither an error of the store nor
+// isUnreadableAnswer reports whether a response was neither an error of the store nor
 // the expected document.
-func unreadable(err error) bool {
+func isUnreadableAnswer(err error) bool {
 	_, ok := errors.AsType[xml.UnmarshalError](err)
 	return ok
 }

@@ -35,8 +35,8 @@ func (e *LogDamage) Error() string {
 	return fmt.Sprintf("the write-ahead log is damaged at byte %d of %s: %s", e.Offset, e.File, e.What)
 }
 
-// segments returns the paths of the files of a write-ahead log, oldest first.
-func segments(dir string) ([]string, error) {
+// segmentFiles returns the paths of the files of a write-ahead log, oldest first.
+func segmentFiles(dir string) ([]string, error) {
 	names, err := regular.WithEnding(dir, ".wal")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -50,7 +50,7 @@ func segments(dir string) ([]string, error) {
 // refusePipes returns an error if a segment is not a regular file. etcd's
 // packages open the segments by their paths, and would wait forever at a pipe.
 func refusePipes(dir string) error {
-	names, _ := segments(dir) // the caller reads the log next, and returns the error
+	names, _ := segmentFiles(dir) // the caller reads the log next, and returns the error
 	for _, name := range names {
 		f, err := regular.Open(name)
 		if errors.Is(err, regular.ErrNotRegular) {
@@ -71,7 +71,7 @@ type walker struct {
 }
 
 func openWalker(dir string) (w *walker, err error) {
-	names, err := segments(dir)
+	names, err := segmentFiles(dir)
 	if err != nil {
 		return nil, err
 	}

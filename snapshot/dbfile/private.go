@@ -20,9 +20,9 @@ import (
 
 const databaseName = "db"
 
-// folders are the folders of private databases. Their names must not begin with
+// privateFolders are the folders of private databases. Their names must not begin with
 // db.tmp: etcd deletes such files when it starts, and fails if it cannot.
-func folders() scratch.Kind { return scratch.Kind{Prefix: ".etcdkit-db-", Marker: "in-use"} }
+func privateFolders() scratch.Kind { return scratch.Kind{Prefix: ".etcdkit-db-", Marker: "in-use"} }
 
 // private is a database with a second name, in a folder that only this process can
 // change. etcd's packages open, create and rename files by path, and in the folder of
@@ -44,10 +44,10 @@ func openPrivate(dataDir string) (_ *private, err error) {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	if _, err := folders().SweepIn(p.home); err != nil { // what is not ours does not matter here
+	if _, err := privateFolders().SweepIn(p.home); err != nil { // what is not ours does not matter here
 		return nil, err
 	}
-	if p.folder, err = folders().NewIn(p.home); err != nil {
+	if p.folder, err = privateFolders().NewIn(p.home); err != nil {
 		return nil, fmt.Errorf("create a folder beside the database: %w", err)
 	}
 	if err := p.home.Link(databaseName, p.folder.Dir(), databaseName); err != nil {

@@ -73,7 +73,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	}
 	newest, _ := NewestGood(all, false) // judgeAge reports that there is none
 	newer := unusable(all, newest)
-	unread := unreadable(newer)
+	unread := unreadableBackups(newer)
 	var good, proven []dated
 	f := &Freshness{MaxSeconds: limit.Seconds(), VerifiedMaxSeconds: verifiedLimit.Seconds()}
 	if newest != nil {
@@ -99,13 +99,13 @@ func (l *Listing) stampsOf(ctx context.Context, all []*Backup, newest *Backup, v
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	good, proven = stamps(all, newest.Lineage, seen)
+	good, proven = datedBackups(all, newest.Lineage, seen)
 	if len(proven) == 0 {
 		older, err := l.newestProven(ctx, all, newest.Lineage, now.Add(-verifiedLimit))
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		_, proven = stamps(older, newest.Lineage, seen)
+		_, proven = datedBackups(older, newest.Lineage, seen)
 		unread = append(unread, unreadRecords(older)...)
 	}
 	return good, proven, append(unread, unreadRecords(all)...), nil
@@ -175,7 +175,7 @@ func (l *Listing) newestProven(ctx context.Context, read []*Backup, lineage stri
 		}
 	}
 	all, err := verified.Newest(ctx, FirstBatch, func(all []*Backup) bool {
-		_, proven := stamps(all, lineage, nil)
+		_, proven := datedBackups(all, lineage, nil)
 		return len(proven) > 0 || len(all) >= provenTries && all[0].CreatedAt.Before(limit)
 	})
 	if errors.Is(err, store.ErrDenied) { // the backups in read were readable
@@ -216,9 +216,9 @@ type dated struct {
 	at   time.Time
 }
 
-// stamps returns the good backups of a lineage with their times, and the proven ones among
+// datedBackups returns the good backups of a lineage with their times, and the proven ones among
 // them.
-func stamps(all []*Backup, lineage string, seen *Seen) (good, proven []dated) {
+func datedBackups(all []*Backup, lineage string, seen *Seen) (good, proven []dated) {
 	for _, b := range all {
 		if b.Lineage != lineage || !b.Good() || b.unreadRecord != nil { // the unread record may report damage
 			continue

@@ -188,7 +188,7 @@ func NewestGood(all []*Backup, anyQuorum bool) (*Backup, error) {
 		return nil, fmt.Errorf("find the latest backup: %w: the repository has no backups", ErrNoBackup)
 	}
 	err := fmt.Errorf("find the latest backup: %w: the repository has %s, but none is good", ErrNoBackup, output.Count(len(all), "backup"))
-	if n := len(unreadable(all)); n > 0 {
+	if n := len(unreadableBackups(all)); n > 0 {
 		err = fmt.Errorf("find the latest backup: %d of %s cannot be read, and no other backup is good", n, output.Count(len(all), "backup"))
 	}
 	if anyQuorum {
@@ -291,7 +291,7 @@ func Find(all []*Backup, name string, anyQuorum bool) (*Backup, error) {
 	return findNamed(all, name)
 }
 
-func unreadable(all []*Backup) (some []*Backup) {
+func unreadableBackups(all []*Backup) (some []*Backup) {
 	for _, b := range all {
 		if b.Unreadable {
 			some = append(some, b)
@@ -307,7 +307,9 @@ func (b *Backup) Attached() []string {
 }
 
 // NewerUnread returns the backups that cannot be read and may be newer than latest, the newest first.
-func NewerUnread(all []*Backup, latest *Backup) []*Backup { return unreadable(unusable(all, latest)) }
+func NewerUnread(all []*Backup, latest *Backup) []*Backup {
+	return unreadableBackups(unusable(all, latest))
+}
 
 // Described returns the keys of the objects that describe the data, in the order in which they are
 // stored: the manifest last.

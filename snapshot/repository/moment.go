@@ -211,11 +211,11 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		r.revision, r.at = h.Last, lastTime(h)
 		note := fmt.Sprintf("the log ends at revision %d", h.Last)
 		if !r.at.IsZero() {
-			note += fmt.Sprintf(" (%s)", stamp(r.at))
+			note += fmt.Sprintf(" (%s)", formatMillisecond(r.at))
 		}
 		r.notes = append(r.notes, note)
 		if idle != nil && idle.Revision > h.Last {
-			r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, stamp(idle.To)))
+			r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To)))
 		}
 		return nil
 	}
@@ -234,9 +234,9 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		return f.refuse(ctx, err)
 	}
 	r.revision, r.at = found.Revision, found.To
-	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, stamp(found.To))
+	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, formatMillisecond(found.To))
 	if next != nil && next.Revision > found.Revision {
-		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, stamp(next.To))
+		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, formatMillisecond(next.To))
 	}
 	r.notes = append(r.notes, note)
 	return nil
@@ -252,8 +252,8 @@ func lastTime(h *archive.History) time.Time {
 	return time.Time{}
 }
 
-// stamp formats a time so that two marks within a second differ.
-func stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
+// formatMillisecond formats a time so that two marks within a second differ.
+func formatMillisecond(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
 // chooseBase sets the backup from which the log leads to the revision. A backup that was still being stored when the
 // revision was written is only chosen if no older one fits. Otherwise, a member that is restored later could get
@@ -331,7 +331,7 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	}
 	text := "the repository can restore:"
 	for _, w := range windows {
-		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, second(w.FirstSecond()), second(w.To))
+		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, formatSecond(w.FirstSecond()), formatSecond(w.To))
 		if w.Lineage != windows[len(windows)-1].Lineage {
 			text += fmt.Sprintf("\n%[1]s%[1]s(an earlier history: select a time, or the backup %[2]s)", hint.Indent, w.Bases[0])
 		}
@@ -339,11 +339,11 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
 		text += "\nfor the newest state, use REPO/@end"
 	}
-	return hint.With(cmp.Or(outside(windows, f.Time), cause), "%s", text)
+	return hint.With(cmp.Or(explainOutside(windows, f.Time), cause), "%s", text)
 }
 
-// outside says where a time is if it is before, between or after intact windows. Otherwise it returns nil.
-func outside(windows []archive.Window, at time.Time) error {
+// explainOutside says where a time is if it is before, between or after intact windows. Otherwise it returns nil.
+func explainOutside(windows []archive.Window, at time.Time) error {
 	span := func(from, to time.Time) string {
 		return output.Duration(max(time.Second, to.Sub(from).Round(time.Second)))
 	}
@@ -351,18 +351,18 @@ func outside(windows []archive.Window, at time.Time) error {
 	case at.IsZero():
 		return nil
 	case at.Before(first.From):
-		return fmt.Errorf("%w: %s is %s before its beginning", ErrMoment, second(at), span(at, first.From))
+		return fmt.Errorf("%w: %s is %s before its beginning", ErrMoment, formatSecond(at), span(at, first.From))
 	case at.After(last.To) && last.BrokenUpTo == 0:
-		return fmt.Errorf("%w: %s is %s after its end", archive.ErrTime, second(at), span(last.To, at))
+		return fmt.Errorf("%w: %s is %s after its end", archive.ErrTime, formatSecond(at), span(last.To, at))
 	}
 	for i, w := range windows[1:] {
 		if before := windows[i]; at.After(before.To) && at.Before(w.From) {
-			return fmt.Errorf("%w: %s is in a gap of %s, between revision %d of %s and revision %d of %s", ErrMoment, second(at),
-				span(before.To, w.From), before.Last, stamp(before.To), w.First, stamp(w.From))
+			return fmt.Errorf("%w: %s is in a gap of %s, between revision %d of %s and revision %d of %s", ErrMoment, formatSecond(at),
+				span(before.To, w.From), before.Last, formatMillisecond(before.To), w.First, formatMillisecond(w.From))
 		}
 	}
 	return nil
 }
 
-// second formats a time so that it can be used as a moment.
-func second(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// formatSecond formats a time so that it can be used as a moment.
+func formatSecond(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -197,9 +197,9 @@ func protect(decisions []*Decision, reason string, is func(*repository.Backup) b
 	}
 }
 
-// worth returns the rank of a backup: 2 if it was examined, 1 if it is good, else 0. A
+// proofRank returns the rank of a backup: 2 if it was examined, 1 if it is good, else 0. A
 // backup never displaces one of a higher rank.
-func worth(b *repository.Backup) int {
+func proofRank(b *repository.Backup) int {
 	switch {
 	case b.Proven():
 		return 2
@@ -225,7 +225,7 @@ func (p Policy) limitSize(decisions []*Decision) {
 		if !d.Keep {
 			continue
 		}
-		rank := worth(d.Backup)
+		rank := proofRank(d.Backup)
 		if total[rank]+d.Backup.StoredBytes > p.MaxSize && !protected && !d.future && !d.newest {
 			d.drop("exceeds --max-size together with the newer backups")
 		} else {

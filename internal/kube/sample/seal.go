@@ -24,7 +24,7 @@ func Keys(seed uint64) []Key {
 	r := rand.New(rand.NewPCG(seed, 1))
 	keys := []Key{{Provider: "aescbc", Name: "key1"}, {Provider: "aesgcm", Name: "gcm-prod"}, {Provider: "secretbox", Name: "sb-2026"}}
 	for i := range keys {
-		fill(r, keys[i].Secret[:])
+		fillRandom(r, keys[i].Secret[:])
 	}
 	return keys
 }
@@ -58,12 +58,12 @@ func (k Key) Seal(etcdKey, value []byte, r *rand.Rand) ([]byte, error) {
 			return nil, fmt.Errorf("seal: %w", err)
 		}
 		nonce := make([]byte, gcm.NonceSize())
-		fill(r, nonce)
+		fillRandom(r, nonce)
 		sealed = append(sealed, nonce...)
 		return gcm.Seal(sealed, nonce, value, etcdKey), nil
 	case "secretbox":
 		var nonce [24]byte
-		fill(r, nonce[:])
+		fillRandom(r, nonce[:])
 		return secretbox.Seal(append(sealed, nonce[:]...), value, &nonce, &k.Secret), nil
 	}
 	return nil, fmt.Errorf("seal: unknown provider %s", k.Provider)
@@ -74,14 +74,14 @@ func sealCBC(block cipher.Block, value []byte, r *rand.Rand) []byte {
 	size := block.BlockSize()
 	pad := size - len(value)%size
 	out := make([]byte, size+len(value)+pad)
-	fill(r, out[:size])
+	fillRandom(r, out[:size])
 	copy(out[size:], value)
 	copy(out[size+len(value):], bytes.Repeat([]byte{byte(pad)}, pad))
 	cipher.NewCBCEncrypter(block, out[:size]).CryptBlocks(out[size:], out[size:])
 	return out
 }
 
-func fill(r *rand.Rand, b []byte) {
+func fillRandom(r *rand.Rand, b []byte) {
 	for i := range b {
 		b[i] = byte(r.Uint32())
 	}

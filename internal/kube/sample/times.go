@@ -25,13 +25,13 @@ func withTimes(value []byte, started, now time.Time) []byte {
 	for i := range value {
 		rest := value[i:]
 		if seconds, size := binary.Uvarint(rest[1:]); rest[0] == timeTag && size > 0 {
-			if t, ok := meant(int64(seconds), started, now); ok {
+			if t, ok := placeholderTime(int64(seconds), started, now); ok {
 				binary.PutUvarint(rest[1:], uint64(t.Unix()))
 			}
 		}
 		if size := len("2100-01-01T00:00:00Z"); rest[0] == '2' && len(rest) > size {
 			placeholder, err := time.Parse(time.RFC3339, string(rest[:size]))
-			if t, ok := meant(placeholder.Unix(), started, now); ok && err == nil {
+			if t, ok := placeholderTime(placeholder.Unix(), started, now); ok && err == nil {
 				copy(rest, t.UTC().Format(time.RFC3339))
 			}
 		}
@@ -39,8 +39,8 @@ func withTimes(value []byte, started, now time.Time) []byte {
 	return value
 }
 
-// meant returns the time that a placeholder stands for. ok is false if it is none.
-func meant(placeholder int64, started, now time.Time) (t time.Time, ok bool) {
+// placeholderTime returns the time that a placeholder stands for. ok is false if it is none.
+func placeholderTime(placeholder int64, started, now time.Time) (t time.Time, ok bool) {
 	switch {
 	case placeholder == nowMark:
 		return now, true

@@ -76,7 +76,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		}
 		return errors.Join(printTable(out, mutants[:tried]), err)
 	}
-	tests, err := r.survey(ctx, *pattern)
+	return r.tryEach(ctx, out, mutants, *pattern)
+}
+
+// tryEach runs the tests for each change in processes of their own, and prints the results.
+func (r runner) tryEach(ctx context.Context, out io.Writer, mutants []*mutant, pattern string) error {
+	tests, err := r.survey(ctx, pattern)
 	if err != nil {
 		return err
 	}
