@@ -28,7 +28,7 @@ func newCheckConsistencyCmd(a *app.App) *cobra.Command {
 		Long: `Compares the hashes of the members' data at one revision and one compact
 revision. If the hashes differ twice, it reads the live keys of every member at
 that revision, lists the keys that differ, and names the members that disagree
-with the majority. Of values, it prints only the size and a hash.
+with the majority. Values are shown only as a size and a hash.
 
 Exit codes: 0 all members hold the same data; 2 wrong usage; 3 the members
 differ; 4 not all members could be compared.`,

@@ -187,7 +187,7 @@ func (b *byteSize) String() string {
 	if *b == 0 {
 		return ""
 	}
-	return humanize.IBytes(uint64(*b))
+	return output.Bytes(int64(*b))
 }
 
 func (b *byteSize) Set(s string) error {

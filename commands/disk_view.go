@@ -25,7 +25,7 @@ func printDisk(w io.Writer, r *disk.Report) {
 		printSyncs(w, r)
 	}
 	if b := r.Bandwidth; b != nil {
-		fmt.Fprintf(w, "bandwidth in blocks of %s: write %s/s", humanize.IBytes(uint64(b.BlockBytes)), humanize.Bytes(uint64(b.WriteBytesPerSecond)))
+		fmt.Fprintf(w, "bandwidth in blocks of %s: write %s/s", output.Bytes(int64(b.BlockBytes)), humanize.Bytes(uint64(b.WriteBytesPerSecond)))
 		if b.ReadBytesPerSecond > 0 {
 			fmt.Fprintf(w, ", read %s/s", humanize.Bytes(uint64(b.ReadBytesPerSecond)))
 		}
@@ -93,7 +93,7 @@ func placeWords(fs disk.Filesystem) string {
 		words = append(words, "mounted "+strings.Join(fs.MountOptions, ","))
 	}
 	if fs.TotalBytes > 0 {
-		words = append(words, humanize.Bytes(uint64(fs.FreeBytes))+" free")
+		words = append(words, output.Bytes(fs.FreeBytes)+" free")
 	}
 	return strings.Join(words, ", ")
 }

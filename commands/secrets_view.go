@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -166,7 +164,7 @@ func printPlaces(w io.Writer, r *secrets.Report) {
 	for _, p := range r.Places {
 		words := fmt.Sprintf("%-8s %s", p.Place, output.Count(p.Objects, "object version"))
 		if p.Bytes > 0 {
-			words += " in " + humanize.IBytes(uint64(p.Bytes))
+			words += " in " + output.Bytes(p.Bytes)
 		}
 		if !p.Read {
 			words = fmt.Sprintf("%-8s not read completely", p.Place)

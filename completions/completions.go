@@ -96,7 +96,7 @@ func Leases(ctx context.Context, c Cluster) (ids []string, err error) {
 		return nil, err
 	}
 	for _, lease := range resp.Leases {
-		ids = append(ids, fmt.Sprintf("%016x", lease.ID))
+		ids = append(ids, output.ID(uint64(lease.ID)))
 	}
 	return ids, nil
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Filesystem describes the filesystem and the device of a folder. Unknown fields
@@ -136,7 +137,7 @@ func (r *Report) warn() {
 		}
 	}
 	if fs.TotalBytes > 0 && fs.FreeBytes < minFree {
-		add("space", "only %s free; etcd's database and WAL need space to grow", bytesOf(fs.FreeBytes))
+		add("space", "only %s free; etcd's database and WAL need space to grow", output.Bytes(fs.FreeBytes))
 	}
 	for _, o := range []string{"nobarrier", "barrier=0"} {
 		if slices.Contains(fs.MountOptions, o) {

@@ -8,6 +8,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Report is the result of a measurement. Its JSON form is stable
@@ -102,7 +103,7 @@ func (r *Report) measure(ctx context.Context, opts Options) error {
 		r.addWarning("leftover", "%s", l)
 	}
 	if need := opts.space(); r.Filesystem.TotalBytes > 0 && need > r.Filesystem.FreeBytes {
-		err := fmt.Errorf("not enough space in %s: need %s, only %s free", opts.Dir, bytesOf(need), bytesOf(r.Filesystem.FreeBytes))
+		err := fmt.Errorf("not enough space in %s: need %s, only %s free", opts.Dir, output.Bytes(need), output.Bytes(r.Filesystem.FreeBytes))
 		return hint.With(err, "free some space, or reduce --size")
 	}
 	if !opts.Pattern.syncs() {
@@ -211,7 +212,7 @@ func (r *Report) probeBandwidth(ctx context.Context, opts Options) error {
 		return nil
 	}
 	if fs := r.Filesystem; fs.TotalBytes > 0 && fs.FreeBytes < 4*probeSize {
-		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free; the class is based on latency and IOPS only", bytesOf(fs.FreeBytes))
+		r.addWarning("bandwidth", "bandwidth was not measured because only %s are free; the class is based on latency and IOPS only", output.Bytes(fs.FreeBytes))
 		return nil
 	}
 	b, err := bandwidth(ctx, opts.at, r.Filesystem, transfer{size: probeSize, block: probeBlock, longest: probeTime, progress: func(int64) {}})

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -70,7 +71,7 @@ func create(s *scratch.Folder, n int, size int64, odsync, alone bool) (_ file, e
 		return nil, err
 	}
 	if err := fileutil.Preallocate(f, size, true); err != nil {
-		return nil, errors.Join(fmt.Errorf("allocate %s in %s: %w", bytesOf(size), filepath.Dir(s.Path()), err), f.Close())
+		return nil, errors.Join(fmt.Errorf("allocate %s in %s: %w", output.Bytes(size), filepath.Dir(s.Path()), err), f.Close())
 	}
 	if odsync {
 		return dsynced{f}, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/dirfd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // ErrEtcdUnseen means that a running etcd may be using the disk, and that the
@@ -100,7 +101,7 @@ func (s sight) words() []string {
 	case s.unseen == 1:
 		all = append(all, "1 process could not be inspected")
 	case s.unseen > 1:
-		all = append(all, fmt.Sprintf("%d processes could not be inspected", s.unseen))
+		all = append(all, output.Count(s.unseen, "process")+" could not be inspected")
 	}
 	return append(all, s.blind...)
 }

@@ -121,6 +121,9 @@ func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
 		}
 	}
 	title := "Other"
+	if !ordered.HasFlags() { // the groups of "options" are those of the global flags, not of its own
+		title = ""
+	}
 	flags.VisitAll(func(f *pflag.Flag) { title = add(title, f) })
 
 	var text strings.Builder

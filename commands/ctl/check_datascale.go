@@ -31,7 +31,7 @@ const (
 
 const checkDatascaleHelp = `Writes keys of 1 KiB each, and shows how much memory the server at the first
 endpoint needs for them, according to its metrics. Workloads: s(mall) writes
-10,000 keys, m(edium) 100,000, l(arge) 1,000,000, xl(arge) 3,000,000.
+10,000 keys, m(edium) 100,000, l(arge) 1,000,000, xl 3,000,000.
 
 At the end, also after a signal, it deletes the keys, compacts, and defragments
 the members, followers first. The database is then as large as before.

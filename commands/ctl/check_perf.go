@@ -36,7 +36,7 @@ const checkPerfHelp = `Writes to the cluster for one minute, at the rate of a wo
   s(mall)       150 writes/s by   50 clients
   m(edium)    1,000 writes/s by  200 clients
   l(arge)     8,000 writes/s by  500 clients
-  xl(arge)   15,000 writes/s by 1000 clients
+  xl         15,000 writes/s by 1,000 clients
 
 The cluster passes if it reaches more than 90% of that rate, no write fails, the
 slowest write takes at most 0.5 s, and the root mean square of all write times
@@ -44,8 +44,8 @@ is at most 0.1 s. This check puts load on the cluster. To measure only a disk,
 use "etcdkit disk check".
 
 At the end, also after a signal, it deletes the keys, compacts, and defragments
-the members, followers first. The database is then as large as before. The
-leader changes for a moment during this, and then leads again.
+the members, followers first. The database is then as large as before.
+Leadership moves to another member for a moment, and then moves back.
 
   etcdkit check perf --load m
 

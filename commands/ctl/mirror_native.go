@@ -53,7 +53,7 @@ type nativeMirror struct {
 func (n *nativeMirror) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&n.checkpoint, "checkpoint", "", "file that stores the progress, so that the next run can resume")
 	fs.BoolVar(&n.deleteExtra, "delete-extra", false, "delete keys that exist only at the destination, after a confirmation that shows their number")
-	fs.DurationVar(&n.giveUp, "give-up-after", 5*time.Minute, "fail if a cluster has not answered for this long (0: never)")
+	fs.DurationVar(&n.giveUp, "give-up-after", 5*time.Minute, "fail if a cluster has not answered for this long; 0 to wait forever")
 }
 
 func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOptions) error {

@@ -205,7 +205,7 @@ func (n nativeState) simple(w io.Writer) {
 		{"hashkv", strconv.FormatUint(uint64(n.HashKV), 10)},
 		{"hash", strconv.FormatUint(uint64(n.Hash), 16)},
 		{"version", orNone(n.Version)},
-		{"free", fmt.Sprintf("%d pages of %d bytes", n.FreePages, n.PageSize)},
+		{"free", fmt.Sprintf("%s of %d bytes", output.Count(int(n.FreePages), "page"), n.PageSize)},
 	}
 	for _, r := range rows {
 		fmt.Fprintf(w, "%-10s %s\n", r[0], r[1])

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // The sizes of the drawings, in SVG units.
@@ -112,7 +113,7 @@ func newHistogramChart(r *disk.Report) *histogramChart {
 		x, height := s.at(from), max(1, chartHeight*0.85*float64(count)/float64(largest))
 		c.Bars = append(c.Bars, bar{
 			X: x, Y: chartHeight - height, W: max(s.at(to)-x-1, 0.5), H: height, Harmful: from >= harmful,
-			Title: fmt.Sprintf("%s to %s: %d syncs, %.2f %%", disk.FormatSeconds(from), disk.FormatSeconds(to), count, 100*float64(count)/float64(total)),
+			Title: fmt.Sprintf("%s to %s: %s, %.2f%%", disk.FormatSeconds(from), disk.FormatSeconds(to), output.Count(int(count), "sync"), 100*float64(count)/float64(total)),
 		})
 	}
 	f := r.Fsync
@@ -152,7 +153,7 @@ func newSeriesChart(r *disk.Report) *seriesChart {
 			line = append(line, fmt.Sprintf("%.1f,%.1f", x(p.AtSeconds), chartHeight-s.at(p.MeanSeconds)))
 			c.Max = append(c.Max, dot{
 				X: x(p.AtSeconds), Y: chartHeight - s.at(p.MaxSeconds), Harmful: p.MaxSeconds >= harmful,
-				Title: fmt.Sprintf("round %d, %.1f s: %d syncs, mean %s, slowest %s", i+1, p.AtSeconds, p.Count, disk.FormatSeconds(p.MeanSeconds), disk.FormatSeconds(p.MaxSeconds)),
+				Title: fmt.Sprintf("round %d, %.1f s: %s, mean %s, slowest %s", i+1, p.AtSeconds, output.Count(int(p.Count), "sync"), disk.FormatSeconds(p.MeanSeconds), disk.FormatSeconds(p.MaxSeconds)),
 			})
 		}
 		c.Means = append(c.Means, strings.Join(line, " "))

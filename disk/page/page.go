@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 //go:embed page.html
@@ -64,7 +65,7 @@ func placeFacts(r *disk.Report) []fact {
 	if fs.TotalBytes > 0 {
 		add("Free", fmt.Sprintf("%.1f of %.1f GB", float64(fs.FreeBytes)/1e9, float64(fs.TotalBytes)/1e9))
 	}
-	add("Pattern", fmt.Sprintf("%s, %d bytes, %s, %d rounds", r.Pattern, r.Block, r.Method, len(r.Rounds)))
+	add("Pattern", fmt.Sprintf("%s, %d bytes, %s, %s", r.Pattern, r.Block, r.Method, output.Count(len(r.Rounds), "round")))
 	add("Host", r.Host)
 	add("Version of etcdkit", r.Tool)
 	add("Measured", r.MeasuredAt.Format("2006-01-02 15:04:05 UTC"))

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // LockKey is the prefix of the maintenance lock in etcd. It is outside the prefix of Kubernetes.
@@ -57,7 +58,7 @@ func AcquireLock(ctx context.Context, client *clientv3.Client, ttl time.Duration
 func lockedFor(ctx context.Context, client *clientv3.Client) error {
 	err := fmt.Errorf("%w, under the key %s/", ErrLocked, LockKey)
 	if _, left, holderErr := etcdlock.Holder(ctx, client, LockKey); holderErr == nil && left > 0 {
-		return hint.With(err, "wait until it finishes; if its client was killed, the lock expires within %d s", int(left.Seconds()))
+		return hint.With(err, "wait until it finishes; if its client was killed, the lock expires within %s", output.Duration(left))
 	}
 	return err
 }

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -100,15 +98,15 @@ func (m *Meter) Done() {
 // describeTransfer returns the bytes, percentage, rate and remaining time of a transfer, as far
 // as they are known.
 func describeTransfer(done, total int64, took time.Duration) string {
-	s := humanize.IBytes(uint64(max(done, 0)))
+	s := output.Bytes(done)
 	if total > 0 {
-		s += fmt.Sprintf(" of %s (%d%%)", humanize.IBytes(uint64(total)), min(done*100/total, 100))
+		s += fmt.Sprintf(" of %s (%d%%)", output.Bytes(total), min(done*100/total, 100))
 	}
 	if took < settle || done <= 0 {
 		return s
 	}
 	rate := float64(done) / took.Seconds()
-	s += fmt.Sprintf(", %s/s", humanize.IBytes(uint64(rate)))
+	s += fmt.Sprintf(", %s/s", output.Bytes(int64(rate)))
 	if total > done {
 		left := time.Duration(float64(total-done) / rate * float64(time.Second))
 		s += fmt.Sprintf(", %s left", output.Duration(left.Round(time.Second)))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/regular"
 )
 
@@ -58,7 +59,7 @@ func (s *FileStatus) judge() (Integrity, string) {
 	case known:
 		return Proven, "the SHA-256 in the manifest matches"
 	case s.FileSize%mvccdb.TrailerUnit != 0:
-		return Broken, fmt.Sprintf("the file has %d extra bytes at its end: its SHA-256 is incomplete, or data was appended", s.FileSize%mvccdb.TrailerUnit)
+		return Broken, fmt.Sprintf("the file has %s at its end: its SHA-256 is incomplete, or data was appended", output.Count(int(s.FileSize%mvccdb.TrailerUnit), "extra byte"))
 	}
 	return Unknown, "there is no SHA-256 at the end of the file or in a manifest"
 }

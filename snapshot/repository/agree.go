@@ -47,5 +47,5 @@ func (m *Manifest) ForeignMember(state *mvccdb.State) string {
 	if len(state.Members) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the manifest names member %s, which is not one of the %d members in the snapshot", m.MemberID, len(state.Members))
+	return fmt.Sprintf("the manifest names member %s, which is not in the snapshot (%s)", m.MemberID, output.Count(len(state.Members), "member"))
 }
