@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Comparison is a report beside an older one.
+// Comparison compares a report with an older one.
 type Comparison struct {
 	Path       string    `json:"path"`
 	MeasuredAt time.Time `json:"measuredAt"`
@@ -23,12 +23,11 @@ type Change struct {
 	Old           float64 `json:"old"`
 	New           float64 `json:"new"`
 	ChangePercent float64 `json:"changePercent"`
-	// Noise is set where the change is within what the rounds of either report
-	// differ by anyway.
+	// Noise is set if the change is within the variation between the rounds of either report.
 	Noise bool `json:"noise"`
 }
 
-// MaxReport bounds what is read of an older report, in bytes.
+// MaxReport is the maximum size of an older report, in bytes.
 const MaxReport = 256 << 20
 
 // ReadReport reads a report that was written as JSON.
@@ -43,7 +42,7 @@ func ReadReport(from io.Reader) (*Report, error) {
 	return r, nil
 }
 
-// CompareWith sets the report beside an older one.
+// CompareWith compares the report with an older one.
 func (r *Report) CompareWith(old *Report) {
 	c := &Comparison{Path: old.Path, MeasuredAt: old.MeasuredAt, Changes: []Change{}}
 	for _, m := range []Metric{P50, P90, P95, P99, P999, Max, Mean, IOPS, WriteRate, ReadRate} {

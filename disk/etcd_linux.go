@@ -15,9 +15,8 @@ import (
 // firstPIDNamespace is the kernel's number of the PID namespace that sees all.
 const firstPIDNamespace = "pid:[4026531836]"
 
-// lookAtProcesses finds the running etcds whose data is on fs: etcd itself, and
-// whatever has one built in. Processes that this user may not look into are
-// judged by their command line, and counted.
+// lookAtProcesses finds the running etcds whose data is on fs, including programs that embed one.
+// Processes that this user cannot inspect are counted, and judged by their command line.
 func lookAtProcesses(fs Filesystem) sight {
 	var s sight
 	processes, err := os.ReadDir("/proc")
@@ -94,7 +93,7 @@ func openData(fs Filesystem, pid string) (string, error) {
 	return "", denied
 }
 
-// isData tells etcd's database and its log by their names.
+// isData reports whether a file name is that of etcd's database or log.
 func isData(path string) bool {
 	return strings.HasSuffix(path, "/member/snap/db") ||
 		strings.HasSuffix(path, ".wal") && filepath.Base(filepath.Dir(path)) == "wal" && !strings.Contains(path, "/"+scratchPrefix)
@@ -107,8 +106,8 @@ func onFilesystem(fs Filesystem, pid string, fd int) bool {
 	return deviceOf(filepath.Join("/proc", pid, "fd", strconv.Itoa(fd))) == fs.id
 }
 
-// deviceOf returns the device number of a file's filesystem, as mountinfo
-// writes it; "" when there is none to be had.
+// deviceOf returns the device number of a file's filesystem in the format of mountinfo, or "" if it is
+// unknown.
 func deviceOf(path string) string {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {

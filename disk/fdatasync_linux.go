@@ -6,10 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bareFdatasync is fdatasync without telling Go's scheduler, which takes the
-// processor away from a call that blocks and has to give it back: some 10 µs,
-// and on a loaded machine much more, that fio does not have and that are not
-// the disk's.
+// bareFdatasync calls fdatasync without notifying Go's scheduler. The scheduler would add about 10 µs
+// to each call, and much more on a loaded machine. fio does not have this delay.
 func bareFdatasync(f *os.File) error {
 	fd := f.Fd()
 	for {

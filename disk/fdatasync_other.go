@@ -8,5 +8,5 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 )
 
-// bareFdatasync is what this system has in the place of fdatasync.
+// bareFdatasync calls this system's equivalent of fdatasync.
 func bareFdatasync(f *os.File) error { return fileutil.Fdatasync(f) }

@@ -25,7 +25,7 @@ type Filesystem struct {
 	WriteCache string `json:"writeCache,omitempty"` // "write back" or "write through"
 	FreeBytes  int64  `json:"freeBytes"`
 	TotalBytes int64  `json:"totalBytes"`
-	// Underneath is what an overlay's files or a loop device's blocks are in.
+	// Underneath is the storage that holds the files of an overlay, or the blocks of a loop device.
 	Underneath []Layer `json:"underneath,omitempty"`
 
 	id string // equal for folders on the same filesystem
@@ -50,7 +50,7 @@ type Warning struct {
 	Text string `json:"text"`
 }
 
-// minFree is what etcd can grow by before its disk is full; less is a warning.
+// minFree is the free space below which the check warns, because etcd needs room to grow.
 const minFree = 1 << 30
 
 // Kind returns the kind of disk, "" if it is unknown.

@@ -22,7 +22,7 @@ type mount struct {
 	options             []string
 }
 
-// StatFilesystem tells on which filesystem a folder is.
+// StatFilesystem describes the filesystem of a folder.
 func StatFilesystem(dir string) (Filesystem, error) {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -117,7 +117,7 @@ func unescape(s string) string {
 	return b.String()
 }
 
-// readQueue reads what the kernel knows of the block device behind a mount.
+// readQueue reads the kernel's settings for the block device of a mount.
 func (fs *Filesystem) readQueue(m mount) {
 	dir, err := filepath.EvalSymlinks("/sys/dev/block/" + blockDevice(m))
 	if err != nil {
@@ -151,7 +151,7 @@ func blockDevice(m mount) string {
 	return m.device
 }
 
-// isVirtual tells a hypervisor's disk by its bus or its name.
+// isVirtual recognizes a hypervisor's disk by its bus or its name.
 func isVirtual(path, model string) bool {
 	for _, bus := range []string{"/virtio", "/vmbus", "/VMBUS", "/vbd-", "/xen"} {
 		if strings.Contains(path, bus) {

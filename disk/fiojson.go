@@ -38,7 +38,7 @@ func fioLatencyOf(h *hdrhistogram.Histogram) fioLatency {
 	return l
 }
 
-// fioDirection is what fio tells of reading or writing.
+// fioDirection is fio's result for reading or for writing.
 type fioDirection struct {
 	Bytes    int64      `json:"io_bytes"`
 	KBytes   int64      `json:"io_kbytes"`
@@ -80,8 +80,8 @@ type fioReport struct {
 	Jobs      []fioJob `json:"jobs"`
 }
 
-// WriteFio writes the quoted round in the form of fio --output-format=json, so
-// that whatever reads fio's answers reads these.
+// WriteFio writes the reported round in the format of fio --output-format=json, for programs that read
+// fio's output.
 func (r *Report) WriteFio(w io.Writer) error {
 	q := r.quoted
 	millis := int64(q.TookSeconds * 1e3)

@@ -15,9 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// An operation is one write that is on disk when it returns. It says when the
-// write had ended and the sync began, or returns errOver where the round has
-// written all already.
+// An operation is one write that is on disk when it returns. It returns the moment between the write and
+// the sync, or errOver if the round is complete.
 type operation func() (syncing time.Time, err error)
 
 var errOver = errors.New("all is written")
@@ -27,8 +26,8 @@ var errOver = errors.New("all is written")
 type round struct {
 	ops     []operation
 	end     func() error
-	commits *hdrhistogram.Histogram // of a database beside, complete after end; nil without one
-	bytes   func() int64            // written, where not each sync has as many; else nil
+	commits *hdrhistogram.Histogram // of the database, complete after end; nil without a database
+	bytes   func() int64            // bytes written if syncs differ in size, else nil
 }
 
 const (
@@ -36,8 +35,7 @@ const (
 	slot = 100 * time.Millisecond
 	// maxSlots bounds the series of a long round, whose slots are longer.
 	maxSlots = 600
-	// grace is how long an interrupted run waits for a disk that does not answer:
-	// for the sync that is under way, and for what was written to be removed.
+	// grace is how long an interrupted run waits for the current sync, and for the removal of its files.
 	grace = 20 * time.Second
 )
 
@@ -51,7 +49,7 @@ type recorder struct {
 	stopped     time.Duration // the sync that a gentle measurement stopped at
 }
 
-// pace says how long and how hard to work.
+// pace limits the duration and the load of a round.
 type pace struct {
 	writes   int64
 	longest  time.Duration

@@ -26,15 +26,15 @@ import (
 const (
 	// memberTime bounds how long a member may take to start and to be filled.
 	memberTime = time.Minute
-	// filled is how much a round's member holds before it is measured, so that
-	// its commits and snapshots are those of a cluster in use.
+	// filled is the amount of data that a member gets before it is measured. Its commits and snapshots
+	// then resemble those of a cluster in use.
 	filled = 32 << 20
 	// fillBlock and fillTxn fill it fast, within etcd's limits for a request.
 	fillBlock, fillTxn = 10 << 10, 100
 	// snapshotRate is how fast snapshots are read, in bytes a second, as over a
 	// network that others use, too; snapshotChunk how much at once.
 	snapshotRate, snapshotChunk = 16 << 20, 256 << 10
-	// framing is what a key and etcd's encoding add to a value in the log.
+	// framing is the number of bytes that a key and etcd's encoding add to a value in the log.
 	framing = 100
 	// maxPut is the largest block of pattern etcd: a request may have 1.5 MiB.
 	maxPut = 1 << 20
@@ -54,10 +54,9 @@ type member struct {
 	bytes   atomic.Int64  // put and acknowledged
 }
 
-// beginMember prepares a round of pattern etcd: a member of its own serves puts
-// while a snapshot is read, and the syncs of its log are measured. It is etcd
-// itself, for what a sync takes depends on what goes on beside it: on the disk,
-// and on the processors, which the kernel's part of a sync needs, too.
+// beginMember prepares a round of pattern etcd: a temporary member serves puts while a snapshot is
+// read, and the syncs of its log are measured. It uses a real etcd, because the time of a sync depends
+// on the other work of the disk and the processors.
 func beginMember(ctx context.Context, opts Options, _ Filesystem) (_ round, err error) {
 	s, err := scratchFolders().NewIn(opts.at)
 	if err != nil {
@@ -138,8 +137,8 @@ func (m *member) start(ctx context.Context, dir string) (err error) {
 	return nil
 }
 
-// rootCause returns why the member failed, or the run was ended, instead of what
-// its clients saw of that.
+// rootCause returns why the member failed or the run ended, instead of the resulting error of a
+// client.
 func (m *member) rootCause(ctx context.Context, err error) error {
 	return cmp.Or(m.cluster.Err(), context.Cause(ctx), err)
 }

@@ -31,7 +31,7 @@ type Durations struct {
 
 // DurationsBucket counts the times up to a bound, as Prometheus does.
 type DurationsBucket struct {
-	ToSeconds float64 `json:"toSeconds"` // 0 where there is no bound
+	ToSeconds float64 `json:"toSeconds"` // 0 for no limit
 	Count     uint64  `json:"count"`
 }
 

@@ -33,7 +33,7 @@ type Report struct {
 	IOPS           float64  `json:"iops"`
 	BytesPerSecond float64  `json:"bytesPerSecond"`
 	Rounds         []Round  `json:"rounds"`
-	// Bandwidth is that of bulk data, nil where it was not measured.
+	// Bandwidth is measured with large blocks. It is nil if it was not measured.
 	Bandwidth *Bandwidth `json:"bandwidth,omitempty"`
 	// Histogram counts the syncs of all rounds, in buckets 1 % wide.
 	Histogram []Bucket `json:"histogram"`
@@ -45,7 +45,7 @@ type Report struct {
 	// UnseenProcesses is how many processes could not be inspected.
 	UnseenProcesses int `json:"unseenProcesses,omitempty"`
 
-	// Compared sets an older report beside this one.
+	// Compared is the comparison with an older report.
 	Compared *Comparison `json:"compared,omitempty"`
 
 	quoted  Round

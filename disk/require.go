@@ -159,7 +159,7 @@ func (r Requirement) wording() string {
 	return "at least " + r.Metric.Format(r.Limit)
 }
 
-// value returns what was measured of a metric.
+// value returns the measured value of a metric.
 func (r *Report) value(m Metric) (float64, bool) {
 	synced := r.Fsync.Count > 0
 	switch m {

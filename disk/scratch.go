@@ -134,8 +134,8 @@ func writeAndSync(f file, next func() []byte, odsync bool) operation {
 // settleTime is enough for a disk to take in that some 100 MB are free again.
 const settleTime = 200 * time.Millisecond
 
-// flushRemovals makes the filesystem free what a round has removed, so that the next
-// one does not pay for it: freeing may mean to discard the blocks on the disk.
+// flushRemovals makes the filesystem free the blocks of removed files now. Discarding them later would
+// slow down the next round.
 func flushRemovals(ctx context.Context, dir *dirfd.Dir) {
 	_ = dir.Sync() // some systems cannot sync a folder
 	_ = sleep.For(ctx, settleTime)

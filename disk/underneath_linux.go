@@ -11,8 +11,8 @@ import (
 // maxLayers bounds how far down filesystems and devices are followed.
 const maxLayers = 8
 
-// lookUnderneath finds what an overlay's files, or the blocks of the device
-// behind a mount, are in.
+// lookUnderneath finds the storage that holds the files of an overlay, or the blocks of a mounted
+// device.
 func (fs *Filesystem) lookUnderneath(m mount) { fs.Underneath = layersBelow(m, maxLayers) }
 
 func layersBelow(m mount, left int) []Layer {

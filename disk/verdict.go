@@ -21,7 +21,7 @@ type Class string
 // The classes, from none to the largest.
 const (
 	None    Class = "none"    // below etcd's minimum
-	Minimum Class = "minimum" // etcd's documented minimum, and no more
+	Minimum Class = "minimum" // meets only etcd's documented minimum
 	Small   Class = "small"
 	Medium  Class = "medium"
 	Large   Class = "large"
@@ -40,7 +40,7 @@ const (
 	Required   Source = "required"   // set by the caller
 )
 
-// Judgement is what the numbers of a measurement mean.
+// Judgement is the interpretation of a measurement.
 type Judgement struct {
 	Verdict Verdict `json:"verdict"`
 	Class   Class   `json:"class"`
@@ -57,7 +57,7 @@ type Judgement struct {
 	LeastElectionTimeout float64 `json:"leastElectionTimeoutSeconds,omitempty"`
 }
 
-// Outcome is one limit and what was measured against it.
+// Outcome is one limit with its measured value.
 type Outcome struct {
 	Requirement
 	Got    float64 `json:"got"`
@@ -144,7 +144,7 @@ func (r *Report) classify(minimum []Outcome) {
 	}
 }
 
-// checkLimits compares what was measured with limits; what was not measured is left out.
+// checkLimits compares the measured values with limits. It skips metrics that were not measured.
 func (r *Report) checkLimits(limits Requirements, source Source) []Outcome {
 	outcomes := []Outcome{}
 	for _, want := range limits {

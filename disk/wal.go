@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// walSegmentBytes is what etcd allocates ahead: the log's segment and the next one.
+// walSegmentBytes is the space that etcd allocates in advance: the current segment and the next one.
 func walSegmentBytes() int64 { return 2 * wal.SegmentSizeBytes }
 
 // journal writes etcd's own write-ahead log.

@@ -158,7 +158,7 @@ func (k *keeper) named(ctx context.Context, cluster, name string) *repository.Ba
 	return all[0]
 }
 
-// namesItsCluster reports whether the manifest tells which cluster the backup is of. It
+// namesItsCluster reports whether the manifest names the cluster of the backup. It
 // does so even if the data is gone, as after a lifecycle rule of the bucket.
 func namesItsCluster(b *repository.Backup) bool {
 	data := *b

@@ -87,7 +87,7 @@ func sameTerminal(a, b *os.File) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// widthOf returns the columns of a terminal, or 0 if f is none.
+// widthOf returns the columns of a terminal, or 0 if f is not a terminal.
 func widthOf(f *os.File) int {
 	width, _, err := term.GetSize(int(f.Fd()))
 	if err != nil {

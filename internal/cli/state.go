@@ -27,7 +27,7 @@ func (e *Env) StateDir() string {
 	}
 	info, err := os.Stat(home)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
-		return systemState // a home is made by whoever makes the user
+		return systemState // etcdkit never creates a home directory
 	}
 	return filepath.Join(home, ".local", "state", "etcdkit")
 }

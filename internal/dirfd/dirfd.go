@@ -104,8 +104,8 @@ func (d *Dir) Follow(name string) (*Dir, error) {
 	return next, nil
 }
 
-// RemoveFolder removes an empty folder by its path: nothing else that may have
-// that path by now.
+// RemoveFolder removes an empty folder by its path. It never removes a file that has replaced the
+// folder.
 func RemoveFolder(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {

@@ -96,7 +96,7 @@ func (d *Dir) openDir(name string, sameMount bool) (*Dir, error) {
 	return newDir(fd, d.join(name)), nil
 }
 
-// explain names what the system's answer means here.
+// explain translates an error of the system into one of this package.
 func (d *Dir) explain(name string, err error) error {
 	switch {
 	case errors.Is(err, unix.ELOOP), errors.Is(err, unix.EMLINK): // the latter on FreeBSD

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// Dir is a folder. Windows has no sticky folders for temporary files and lets
-// few users make links, so that here a folder is its absolute path: links are
-// looked for, but not held off.
+// Dir is a folder. On Windows, it is only an absolute path: links are detected, but a race with their
+// creation is possible. Windows has no sticky folders for temporary files, and few users may create
+// links.
 type Dir struct{ path string }
 
 // Open opens a folder. Links in its path are followed.
@@ -56,7 +56,7 @@ func (d *Dir) OpenDir(name string) (*Dir, error) {
 	return &Dir{path: d.join(name)}, nil
 }
 
-// Enter is OpenDir: what is mounted at a folder is a link on Windows.
+// Enter is the same as OpenDir, because a mount point is a link on Windows.
 func (d *Dir) Enter(name string) (*Dir, error) { return d.OpenDir(name) }
 
 // Mkdir makes a folder in d.
@@ -109,8 +109,8 @@ func Describe(f *os.File) (Info, error) {
 	return infoOf(info), nil
 }
 
-// infoOf leaves out what Windows does not tell: the owner, other links, and
-// which file it is.
+// infoOf omits the owner, the number of links and the identity of the file, which Windows does not
+// report.
 func infoOf(info fs.FileInfo) Info {
 	mode := info.Mode()
 	if !mode.IsDir() {
@@ -142,8 +142,7 @@ func (d *Dir) Unlink(name string) error {
 // Rmdir removes an empty folder.
 func (d *Dir) Rmdir(name string) error { return d.Unlink(name) }
 
-// Rename gives an entry of d another name in to, in the place of whatever file
-// has that.
+// Rename moves an entry of d to a name in to. It replaces a file with that name.
 func (d *Dir) Rename(name string, to *Dir, newName string) error {
 	if err := errors.Join(checkName(name), checkName(newName)); err != nil {
 		return d.fail("rename", name, err)

@@ -9,7 +9,7 @@ import (
 // openSearch opens a folder that may be entered, but not read.
 const openSearch = unix.O_PATH
 
-// openTries bounds the retries of an open beside somebody who renames folders.
+// openTries limits how often an open is retried while another process renames folders.
 const openTries = 32
 
 // openBelow opens an entry of a folder without following a link, and on demand

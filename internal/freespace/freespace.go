@@ -14,8 +14,8 @@ import (
 // ErrTooLittle means that a filesystem has less free space than is needed.
 var ErrTooLittle = errors.New("not enough free space")
 
-// Lacks reports whether a folder has less free space than is needed, and how much it
-// has. If that cannot be found out, Lacks returns false and the write will tell.
+// Lacks reports whether a folder has less free space than is needed, and how much it has. If the free
+// space is unknown, Lacks returns false.
 func Lacks(dir string, need uint64) (free uint64, lacks bool) {
 	free, err := Of(dir)
 	return free, err == nil && free < need

@@ -1,6 +1,5 @@
-// gen writes what is generated from the commands: the reference pages in
-// docs/reference, the man pages in docs/man and the shell completions in
-// completions. With -check it writes nothing and fails where a file differs.
+// gen generates the reference pages in docs/reference, the man pages in docs/man and the shell
+// completions in completions. With -check, it writes nothing and fails if a file differs.
 package main
 
 import (
@@ -35,7 +34,7 @@ func main() {
 // folders contain only generated files. Files in them that are no longer generated are removed.
 func folders() []string { return []string{"docs/reference", "docs/man"} }
 
-// completionFiles stand beside code.
+// completionFiles share their folder with Go code.
 func completionFiles() []string {
 	return []string{"completions/etcdkit.bash", "completions/_etcdkit", "completions/etcdkit.fish", "completions/etcdkit.ps1"}
 }

@@ -112,8 +112,8 @@ func (o Options) feed(ctx context.Context, requests chan<- clientv3.Op) {
 	}
 }
 
-// Remove deletes what was written under the prefix, even when ctx has ended,
-// and returns the revision of that.
+// Remove deletes the keys under the prefix, even after ctx is done, and returns the revision of the
+// deletion.
 func Remove(ctx context.Context, client *clientv3.Client, prefix string) (int64, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
@@ -132,8 +132,7 @@ func Compact(ctx context.Context, client *clientv3.Client, revision int64) error
 	return err
 }
 
-// Purge removes what was written under the prefix with its history, even when
-// ctx has ended.
+// Purge removes the keys under the prefix and their history, even after ctx is done.
 func Purge(ctx context.Context, client *clientv3.Client, prefix string) error {
 	if _, err := Remove(ctx, client, prefix); err != nil {
 		return err

@@ -25,8 +25,7 @@ var (
 // newSuffix is the suffix of a locked file that does not have its final name yet.
 const newSuffix = ".new"
 
-// renamesOpenFiles tells whether the system renames and removes files that are
-// openLock.
+// renamesOpenFiles reports whether the system can rename and remove open files.
 const renamesOpenFiles = runtime.GOOS != "windows"
 
 // Lock is a locked file.

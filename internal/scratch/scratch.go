@@ -180,7 +180,7 @@ func (f *Folder) Remove() error {
 	if f.lock == nil {
 		return nil
 	}
-	// The marker goes last: what is left when this is cut short is still marked.
+	// The marker is removed last, so the folder is still marked after an interruption.
 	if err := f.dir.RemoveContents(f.lock.name); err != nil {
 		return err
 	}

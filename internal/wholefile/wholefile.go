@@ -17,7 +17,7 @@ import (
 // File is an unfinished file. Call Keep or Discard to finish it.
 type File struct {
 	*os.File
-	dir        *dirfd.Dir // which the name is in, whatever happens to its path
+	dir        *dirfd.Dir // contains the name, even if the folder is renamed
 	temp, name string
 }
 

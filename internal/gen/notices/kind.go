@@ -8,9 +8,8 @@ const unknown = "unknown"
 // program that is given away as a binary.
 func permitted() []string { return []string{"Apache-2.0", "MIT", "BSD", "ISC", "MPL-2.0"} }
 
-// kindOf tells a licence from its text. One that asks for more than the others
-// decides where there are several; the words of a title are in capitals, for
-// other licences name those too.
+// kindOf recognizes a licence by its text. If the text contains several, the strictest one wins.
+// Titles are matched in capitals, because other licences mention them too.
 func kindOf(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	for _, k := range []struct{ name, words string }{

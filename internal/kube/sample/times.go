@@ -39,7 +39,7 @@ func withTimes(value []byte, started, now time.Time) []byte {
 	return value
 }
 
-// placeholderTime returns the time that a placeholder stands for. ok is false if it is none.
+// placeholderTime returns the time that a placeholder stands for. ok is false for other numbers.
 func placeholderTime(placeholder int64, started, now time.Time) (t time.Time, ok bool) {
 	switch {
 	case placeholder == nowMark:

@@ -27,8 +27,8 @@ type Disk struct {
 	image  *os.File
 }
 
-// New mounts a new filesystem of some megabytes, of which only what is written
-// takes memory. It skips the test where the kernel or the user does not allow it.
+// New mounts a new filesystem of a few megabytes. Only written blocks use memory. It skips the test if
+// the kernel or the user's permissions do not allow this.
 func New(t *testing.T, megabytes int64) *Disk {
 	t.Helper()
 	fd, err := unix.MemfdCreate("disk", unix.MFD_CLOEXEC|unix.MFD_ALLOW_SEALING)

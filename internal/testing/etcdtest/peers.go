@@ -83,7 +83,7 @@ func (p *peerProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.relay.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// begin reports whether the request may pass.
+// begin reports whether the request is allowed.
 func (n *peerNetwork) begin(c *peerCall, header http.Header) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -122,7 +122,7 @@ func (m *Server) CutPeers() { m.cluster.peers.setCut(m.proxy, true) }
 // MendPeers ends what CutPeers did.
 func (m *Server) MendPeers() { m.cluster.peers.setCut(m.proxy, false) }
 
-// Use makes another version the one that the next start runs.
+// Use selects the version for the next start.
 func (m *Server) Use(p reference.Program) {
 	m.t.Helper()
 	m.path = reference.Path(m.t, p)

@@ -168,8 +168,7 @@ func (m *Server) Start() {
 	m.await("/version")
 }
 
-// Launch starts the member and waits for nothing: one that its cluster refuses
-// never answers.
+// Launch starts the member without waiting, because a member that its cluster refuses never answers.
 func (m *Server) Launch() {
 	m.t.Helper()
 	m.startProcess()
@@ -196,7 +195,7 @@ func (m *Server) Pause() {
 	m.running().Pause()
 }
 
-// Resume lets a paused process go on.
+// Resume resumes a paused process.
 func (m *Server) Resume() {
 	m.t.Helper()
 	m.running().Resume()

@@ -45,8 +45,8 @@ type Request struct {
 	Status int // of the answer, 0 if it was cut or stalled
 }
 
-// HTTP is a proxy in front of an S3 server that ends with the test. The
-// request's Host header is passed on, for it is part of S3's signature.
+// HTTP is a proxy in front of an S3 server. It stops with the test. It forwards the Host header, which
+// is part of S3's signature.
 type HTTP struct {
 	URL string
 
@@ -133,8 +133,8 @@ func (p *HTTP) Requests() []Request {
 	return append([]Request(nil), p.requests...)
 }
 
-// record keeps the request and returns the rule for it, and how to tell the
-// answer's status later.
+// record stores the request. It returns the matching rule, and a function that records the status of
+// the response.
 func (p *HTTP) record(r *http.Request) (rule Rule, answered func(status int)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -211,7 +211,7 @@ func (p *HTTP) wait(r *http.Request, rule Rule) {
 	}
 }
 
-// refuse answers as an S3 server that does not do what was asked.
+// refuse responds with an S3 error.
 func refuse(w http.ResponseWriter, rule Rule) {
 	code := rule.Code
 	if code == "" {
@@ -237,7 +237,7 @@ func refuse(w http.ResponseWriter, rule Rule) {
 	fmt.Fprintf(w, `<?xml version="1.0" encoding="UTF-8"?><Error><Code>%s</Code><Message>fault of a test</Message></Error>`, code)
 }
 
-// recorder tells the answer's status, and cuts the answer where asked to.
+// recorder records the status of a response, and truncates the response if a rule requires it.
 type recorder struct {
 	http.ResponseWriter
 	answered func(int)

@@ -17,7 +17,7 @@ import (
 // AtOnce is a number of bytes after which a fault strikes: none at all.
 const AtOnce = -1
 
-// Faults says what goes wrong with connections. The zero value is nothing.
+// Faults are the faults of connections. The zero value has no faults.
 type Faults struct {
 	Refuse   bool // new connections are closed at once
 	Swallow  bool // the server is never reached: what clients send is lost, nothing is answered
@@ -191,7 +191,7 @@ func (p *TCP) pass(dst, src net.Conn, direction func(Faults) Flow) {
 	}
 }
 
-// send writes as much of b as may pass, at the pace at which it may.
+// send writes as much of b as the faults allow, at the rate that they allow.
 func (g *gate) send(dst net.Conn, b []byte) error {
 	for len(b) > 0 {
 		allowed, gateErr := g.next(len(b))
@@ -208,16 +208,15 @@ func (g *gate) send(dst net.Conn, b []byte) error {
 	return nil
 }
 
-// gate decides how much of one direction may pass now.
+// gate limits the bytes that are forwarded in one direction.
 type gate struct {
 	proxy     *TCP
 	direction func(Faults) Flow
-	since     <-chan struct{} // tells a Set apart from the last one
+	since     <-chan struct{} // changes with each Set
 	passed    int64
 }
 
-// next returns how many of the n bytes at hand may pass, after waiting as the
-// faults want it.
+// next waits as long as the faults require, and returns how many of n bytes can be forwarded.
 func (g *gate) next(n int) (int, error) {
 	faults, changed := g.proxy.now()
 	if changed != g.since {
@@ -261,7 +260,7 @@ func (g *gate) wait(timeUp <-chan time.Time) error {
 	return nil
 }
 
-// left returns how many bytes may pass before the fault strikes.
+// left returns how many bytes can be forwarded before the fault occurs.
 func left(after, passed int64) (room int, limited bool) {
 	switch after {
 	case 0:

@@ -59,8 +59,8 @@ func Put(t *testing.T, c *clientv3.Client, key, value string) {
 	})
 }
 
-// Healthy checks until the cluster is found healthy, for a loaded machine may
-// have an election meanwhile, and returns the report.
+// Healthy repeats the check until the cluster is healthy, and returns the report. A loaded machine can
+// cause an election at any time.
 func Healthy(t *testing.T, d health.Doors, endpoints []string, opts health.Options) health.Report {
 	t.Helper()
 	var got health.Report
@@ -83,7 +83,7 @@ func Consistency(t *testing.T, endpoints []string) (got content.Consistency, err
 	return got, err
 }
 
-// Poll waits until what is true, and shows the last that was seen if it never is.
+// Poll waits for a condition. After a timeout, it shows the last result.
 func Poll(t *testing.T, what string, check func() (bool, any)) {
 	t.Helper()
 	deadline := time.Now().Add(90 * time.Second) // as long as etcdtest.Until

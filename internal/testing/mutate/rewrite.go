@@ -238,7 +238,7 @@ func (r *rewriter) decides(e ast.Expr, tv types.TypeAndValue, parent ast.Node) b
 	switch p := parent.(type) {
 	case *ast.CompositeLit, *ast.CaseClause:
 		return true
-	case *ast.ReturnStmt: // nobody looks at what is returned beside an error or false
+	case *ast.ReturnStmt: // callers ignore the values that come with an error or false
 		last := p.Results[len(p.Results)-1]
 		known := r.info.Types[last]
 		return e == last || r.text(last) != "false" && (known.IsNil() || known.Type.String() != "error")

@@ -64,8 +64,8 @@ func New(t testing.TB, hosts int) *Net {
 func (n *Net) hub() string       { return n.name + "-hub" }
 func (n *Net) host(i int) string { return fmt.Sprint(n.name, "-", i) }
 
-// watch takes the namespaces down when the test ends, or this process does in
-// whatever way: then the pipe that a child of its own group waits for closes.
+// watch removes the namespaces when the test ends or this process dies. A child in its own process
+// group does this when a pipe closes.
 func (n *Net) watch() {
 	n.t.Helper()
 	script := "cat >/dev/null; ip netns del " + n.hub()
@@ -83,7 +83,7 @@ func (n *Net) watch() {
 	}
 	n.t.Cleanup(func() {
 		_ = alive.Close()
-		_ = janitor.Wait() // it complains of what was never made
+		_ = janitor.Wait() // it fails for parts that were never created
 	})
 }
 
@@ -141,7 +141,7 @@ func (n *Net) Dial(ctx context.Context, address string) (conn net.Conn, err erro
 		return nil, err
 	}
 	conn, err = (&net.Dialer{}).DialContext(ctx, "tcp", address)
-	// The thread must live on: what it has started ends with it.
+	// The thread must keep running, because its child processes end with it.
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
 		return conn, errors.Join(err, back) // still locked, so that nobody else uses it
 	}

@@ -73,8 +73,7 @@ func startCluster(t testing.TB, etcd, dir string, sc Scenario) *cluster {
 	return c
 }
 
-// transport returns how clients reach the servers: the scheme, what the servers
-// have to know, and what this process needs.
+// transport returns the scheme for clients, and the TLS settings of the servers and of this process.
 func transport(t testing.TB, sc Scenario) (scheme string, flags []string, ours *tls.Config) {
 	t.Helper()
 	if sc.CA == nil {

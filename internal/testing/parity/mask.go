@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// mask replaces, in what one side printed, what can only differ by chance.
+// mask replaces the parts of an output that differ by chance.
 type mask struct {
 	ids   map[uint64]string // ids that are known, by name
 	words [][2]string       // ports and folders, and what to write for them: long ones first
@@ -23,8 +23,8 @@ type rule struct {
 	with string
 }
 
-// rules returns what is masked whatever the side. A table whose cells were
-// masked loses its widths, which followed from them.
+// rules returns the masks for both sides. A table with masked cells also loses its column widths,
+// which depend on the cells.
 func rules() []rule {
 	texts := []struct{ find, with string }{
 		{`(\d+h)?(\d+m)?\d+\.\d+(ns|µs|ms|s)\b`, "<duration>"},
@@ -43,7 +43,8 @@ func rules() []rule {
 		{`\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)?`, "<time>"},
 		{`etcd-endpoints://0x[0-9a-f]+`, "etcd-endpoints://<pointer>"},
 		{`(memberID:\S+) +(alarm:)`, "$1 $2"}, // protobuf's debug text, on purpose unlike from build to build
-		// A server that refuses a client's certificate, or does not get one, says so and hangs up: what the client sees of that is chance.
+		// A server closes the connection if the client's certificate is missing or refused. The client's error
+		// then depends on timing.
 		{
 			`code = (?:DeadlineExceeded|Unavailable) desc = (?:latest balancer error: )?(?:connection error: desc = \\"error reading server preface: )?` +
 				`(?:remote error: tls: (?:certificate required|unknown certificate authority)|EOF|(?:(?:write|read) tcp [^"]*?)?(?:broken pipe|connection reset by peer))(?:\\")?`,

@@ -9,14 +9,13 @@ import (
 // runsOn is the exit code of a line that was still running at its bound.
 const runsOn = -1000
 
-// outcome is what can be seen of a line that ran.
+// outcome is the observable result of a line.
 type outcome struct {
 	stdout, stderr string
 	code           int
 }
 
-// unjudged returns the outcome without what a judging command found: the lines
-// say what was judged, not how it came out.
+// unjudged returns the outcome without the verdicts of a judging command.
 func (o outcome) unjudged() outcome {
 	for _, r := range [][2]string{
 		{`(?m)^(PASS: Throughput is|FAIL: Throughput too low:) \d+ writes/s$`, "<throughput>"},

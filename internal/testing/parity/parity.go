@@ -2,9 +2,8 @@
 // through ours under the same names, each against a real etcd of its own, and
 // compares exit code, standard output and standard error.
 //
-// What chance decides is made the same on both sides: the clusters' ids are
-// known beforehand and written as names, and durations, sizes and the like are
-// masked. Nothing else is forgiven, log lines included.
+// Random values are made equal on both sides: IDs are replaced by names, and durations and sizes are
+// masked. Everything else must match, including log lines.
 package parity
 
 import (
@@ -35,15 +34,15 @@ type Line struct {
 	// Until sends Signal to a line that runs on, when its output contains this.
 	Until  string
 	Signal syscall.Signal // SIGINT if it is 0
-	// StdinUntil keeps standard input open until the output contains this,
-	// where its end would race with what is printed.
+	// StdinUntil keeps standard input open until the output contains this text. Otherwise EOF would race
+	// with the output.
 	StdinUntil string
 
-	// Capture is the name that from here on, in braces, stands for the first id
-	// printed, or for what the group of CaptureBy finds.
+	// Capture names the first printed ID, or the match of the group in CaptureBy. Later lines use the name
+	// in braces.
 	Capture, CaptureBy string
 
-	Judges bool          // what it judges is up to the machine: PASS and FAIL count as the same, and the bar on standard error is left out
+	Judges bool          // the verdict depends on the machine: PASS equals FAIL, and the progress bar is ignored
 	Sorted bool          // upstream leaves the order of the output to chance: its parts are compared as a bag
 	Bound  time.Duration // after which the line counts as running on; 0 means a minute
 }
@@ -66,8 +65,8 @@ func (l Line) With(change func(*Line)) Line {
 	return l
 }
 
-// changesNothing tells a line that may run twice and say the same, though
-// others follow it: a hurried one may be the busy machine's fault.
+// changesNothing reports whether a line can be repeated with the same result, for example after a
+// timeout on a busy machine.
 func (l Line) changesNothing() bool {
 	if len(l.Args) < 3 || l.Args[0] != "etcdctl" {
 		return false
@@ -152,8 +151,7 @@ type Scenario struct {
 	Leftovers bool
 }
 
-// A Difference is one that is wanted, by one of the deviations that
-// docs/differences.md lists for upstream's names.
+// A Difference is intended: docs/differences.md lists it for upstream's names.
 type Difference struct {
 	Line   string // as Line.String shows it
 	Reason string
@@ -248,8 +246,8 @@ func bothUnhurried(ctx context.Context, sides [2]*side, line Line) [2]outcome {
 	return got
 }
 
-// A timeout that strikes soon is lengthened in an unhurried line, up to what a
-// server needs on the busiest machine. One that is to strike at once stays.
+// An unhurried line extends a short timeout to what a server needs on a busy machine. A timeout that
+// must expire at once is unchanged.
 const (
 	atOnceTimeout    = 100 * time.Millisecond
 	unhurriedTimeout = 10 * time.Second

@@ -22,8 +22,8 @@ import (
 // what runs on is ended by Until or Meanwhile.
 const defaultBound = time.Minute
 
-// drainBound is how long what a line printed may take to be read after its end:
-// longer than on the busiest machine, as the rest of it is lost then.
+// drainBound limits the time for reading the output after a line has ended. It is generous, because
+// later output is lost.
 const drainBound = 15 * time.Second
 
 // side is one of the two programs with its cluster and working directory.
@@ -144,7 +144,7 @@ func interrupt(p *os.Process, sig syscall.Signal, seen, done <-chan struct{}) {
 	}
 }
 
-// signal is what ends a line that runs on.
+// signal returns the signal that ends a line that does not end by itself.
 func (l Line) signal() syscall.Signal {
 	if l.Signal == 0 {
 		return syscall.SIGINT
@@ -152,8 +152,8 @@ func (l Line) signal() syscall.Signal {
 	return l.Signal
 }
 
-// exitCode is that of the process, or the signal that killed it as a negative
-// number: a shell tells both alike, but breaks its loop for an interrupt only.
+// exitCode returns the exit code of the process, or the negative number of the signal that killed it.
+// A shell shows both in the same way, but only an interrupt ends its loop.
 func exitCode(ctx context.Context, cmd *exec.Cmd, err error) int {
 	if ctx.Err() != nil {
 		return runsOn
@@ -195,7 +195,7 @@ func (s *side) fill(text string) string {
 	return text
 }
 
-// capture keeps what the line is to be remembered for.
+// capture stores the value that later lines refer to.
 func (s *side) capture(line Line, stdout string) {
 	if line.Capture == "" {
 		return
@@ -236,7 +236,7 @@ func (s *side) mask() mask {
 
 func host(url string) string { return url[strings.Index(url, "://")+len("://"):] }
 
-// watched keeps what is written and tells when a text has come.
+// watched records output, and signals when it contains a text.
 type watched struct {
 	until string
 	seen  chan struct{}

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A Command is what upstream's help tells about one of its commands.
+// A Command is a command as upstream's help describes it.
 type Command struct {
 	Path  []string // the program's name first
 	Subs  []Command

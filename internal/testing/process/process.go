@@ -15,16 +15,15 @@ import (
 	"time"
 )
 
-// wait bounds what a healthy machine does within seconds.
+// wait is the time limit for steps that usually take seconds.
 const wait = 90 * time.Second
 
-// HeedSignals has the processes that are started from here on take the signals
-// that this one was told to ignore, by nohup(1) or in a script's background.
-// Tests that send them call it first.
+// HeedSignals makes new child processes receive the signals that this process ignores, for example
+// under nohup(1). Tests that send such signals call it first.
 func HeedSignals() {
 	for _, s := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		if signal.Ignored(s) {
-			signal.Notify(make(chan os.Signal, 1), s) // what is caught has its default effect in a new program
+			signal.Notify(make(chan os.Signal, 1), s) // a caught signal has its default effect in a new program
 		}
 	}
 }
@@ -118,7 +117,7 @@ func (p *Process) Pause() {
 	})
 }
 
-// Resume lets a paused process go on.
+// Resume resumes a paused process.
 func (p *Process) Resume() {
 	p.t.Helper()
 	if err := resume(p.cmd.Process); err != nil {

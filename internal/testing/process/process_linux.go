@@ -13,8 +13,8 @@ import (
 // the parent's death is the child's, however the parent died
 func attr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
-// halted tells whether every thread has stopped: a signal that was sent is only
-// on its way, and one running thread can still answer.
+// halted reports whether every thread has stopped. A signal takes time to arrive, and one running
+// thread can still answer.
 func halted(p *os.Process) (bool, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", p.Pid))
 	if err != nil {

@@ -9,4 +9,4 @@ import (
 
 func attr() *syscall.SysProcAttr { return nil }
 
-func halted(*os.Process) (bool, error) { return true, nil } // not told here
+func halted(*os.Process) (bool, error) { return true, nil } // unknown on this system

@@ -156,8 +156,7 @@ func filesOf(p Program) (moduleFiles, error) {
 	return moduleFiles{mod: mod, sum: sum}, err
 }
 
-// key tells builds apart that would differ: by a moved dependency, another
-// toolchain, another platform.
+// key identifies a build by its dependencies, toolchain and platform.
 func (f moduleFiles) key() string {
 	h := sha256.New()
 	h.Write(f.mod)
@@ -177,8 +176,8 @@ func (f moduleFiles) tool(p Program) (string, error) {
 	return "", errors.New("the module file has no tool line for it")
 }
 
-// build compiles the program beside dir and moves it there when it is whole.
-// The caller holds the lock, so whatever stands beside dir is a dead build's.
+// build compiles the program next to dir, and moves it there when it is complete. The caller holds the
+// lock, so other files next to dir are leftovers of a killed build.
 func (f moduleFiles) build(ctx context.Context, p Program, dir string, step func(string)) error {
 	pkg, err := f.tool(p)
 	if err != nil {

@@ -22,7 +22,7 @@ var kubernetesDB []byte
 // Kubernetes returns a snapshot of a real Kubernetes keyspace, taken from etcd 3.7.
 func Kubernetes() []byte { return bytes.Clone(kubernetesDB) }
 
-// LockWait is short: nobody lets go of a lock in these tests.
+// LockWait is short, because these tests never release a lock.
 const LockWait = 100 * time.Millisecond
 
 // Open opens a database file for the time of a test.

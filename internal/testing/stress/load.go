@@ -7,7 +7,7 @@ import (
 	"os/exec"
 )
 
-// loadVariable tells a process that it is a load, and which.
+// loadVariable makes a process generate load, and selects the kind.
 const loadVariable = "ETCDKIT_STRESS_LOAD"
 
 const (
@@ -24,8 +24,8 @@ const (
 // loads are the processes that load the machine.
 type loads []*exec.Cmd
 
-// startLoads starts so many processes that keep a processor busy, and one that
-// keeps the disk busy. What it started is returned with an error, too.
+// startLoads starts processes that keep the processors busy, and one that keeps the disk busy. It
+// returns the started processes even with an error.
 func startLoads(busy int) (loads, error) {
 	self, err := os.Executable()
 	if err != nil {

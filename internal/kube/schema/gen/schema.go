@@ -121,7 +121,7 @@ func (s schema) mergeTypes(now, before *message, older schema) {
 	}
 }
 
-// message returns the message of a field's type, or nil if the type is none.
+// message returns the message of a field's type, or nil for other types.
 func (s schema) message(typ string) *message {
 	typ = typ[strings.LastIndex(typ, "]")+1:]
 	dot := strings.LastIndex(typ, ".")
