@@ -121,7 +121,7 @@ func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
 		}
 	}
 	title := "Other"
-	if !ordered.HasFlags() { // the groups of "options" are those of the global flags, not of its own
+	if !ordered.HasFlags() { // "options" has groups only for the global flags
 		title = ""
 	}
 	flags.VisitAll(func(f *pflag.Flag) { title = add(title, f) })

@@ -27,8 +27,8 @@ func checkValues(fs *pflag.FlagSet) (err error) {
 	return err
 }
 
-// mustNotBeEmpty reports whether a flag is a guard or a requirement, limits what is
-// changed, or selects the cluster. Without a value it must not vanish.
+// mustNotBeEmpty reports whether a flag is a guard or a requirement, limits what is changed, or
+// selects the cluster. An empty value must not turn such a flag off.
 func mustNotBeEmpty(flag string) bool {
 	return slices.Contains([]string{
 		"expect-cluster-id", "members", "require", "upgrade-to", "snapshot", "repository",

@@ -38,7 +38,7 @@ func (o *checkOptions) bind(t *tree, cmd *cobra.Command, prefix string) {
 	cmd.Flags().BoolVar(&o.autoDefrag, "auto-defrag", full, "Defragment storage after test is finished.")
 }
 
-// checkName is what the check is called in words.
+// checkName returns the name of the check for messages.
 func checkName(cmd *cobra.Command) string {
 	if cmd.Name() == "perf" {
 		return "performance"

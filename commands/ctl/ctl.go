@@ -38,8 +38,8 @@ func Groups() []*cobra.Group {
 	}
 }
 
-// New returns the etcdctl tree, as far as a command line needs it, and what
-// reports its errors.
+// New returns the part of the etcdctl tree that a command line needs, and the function that reports
+// its errors.
 func New(env *cli.Env, line []string) (*cobra.Command, func(error) int) {
 	t := &tree{App: app.New("etcdctl", cli.Upstream, env)}
 	root := &cobra.Command{

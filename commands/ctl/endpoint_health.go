@@ -153,8 +153,8 @@ func (h *endpointHealth) judgeAlarms(t *tree, list func() (*clientv3.AlarmRespon
 // errNotJudged means that the health of an endpoint is unknown.
 var errNotJudged = errors.New("its health is unknown")
 
-// judgeLearners judges natively the learners among the endpoints, which refuse
-// the read, by what shows a learner to be alive everywhere else.
+// judgeLearners judges the learners among the endpoints, which refuse the read. It uses the same rule
+// as all other native commands.
 func (t *tree) judgeLearners(ctx context.Context, all []endpointHealth) error {
 	if t.upstream() || !slices.ContainsFunc(all, func(h endpointHealth) bool { return isLearnerRefusal(h.err) }) {
 		return nil

@@ -195,8 +195,8 @@ func appendBytes(b []byte, name string, value []byte, text bool) []byte {
 	return append(appendName(b, name+"_text"), quoted...)
 }
 
-// nativeJSONRange writes hex ids beside the numbers, and fields that are zero of
-// the response: one line, or for a person a pair a line.
+// nativeJSONRange also writes IDs in hexadecimal, and the fields that are zero. It writes one line, or
+// on a terminal one line for each pair.
 type nativeJSONRange struct {
 	w        *bufio.Writer
 	text     bool
@@ -205,7 +205,7 @@ type nativeJSONRange struct {
 	pairs    int
 }
 
-// broken returns text with line breaks and indents for a person, else without.
+// broken returns text with line breaks and indents on a terminal, and without them elsewhere.
 func (j *nativeJSONRange) broken(text string) string {
 	if j.indented {
 		return text

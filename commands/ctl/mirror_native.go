@@ -43,7 +43,7 @@ Exit codes: 1 failed; 2 wrong usage; 5 refused: wrong checkpoint, restored
 source, or not confirmed; 129, 130, 131, 143 ended by a signal, checkpoint
 written.`
 
-// nativeMirror is what etcdkit's make-mirror can do beyond upstream's.
+// nativeMirror contains the options that upstream's make-mirror lacks.
 type nativeMirror struct {
 	checkpoint  string
 	deleteExtra bool

@@ -28,8 +28,8 @@ type Env struct {
 	ErrWidth int  // columns of the terminal behind Err, 0 when there is none
 	Environ  []string
 	Now      func() time.Time
-	// TTY opens the user's terminal for a question, whatever the standard
-	// streams are. It fails where there is none, as under cron.
+	// TTY opens the user's terminal for a question, even if the standard streams are redirected. It fails
+	// without a terminal, as under cron.
 	TTY func() (Terminal, error)
 	// Editor reads lines that a person types. It is nil if that is not possible.
 	Editor func(prompt string) (Editor, error)

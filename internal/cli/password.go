@@ -39,8 +39,8 @@ func (e *Env) PromptPassword(prompt string) (string, error) {
 	return strings.TrimSpace(password), nil
 }
 
-// hide has what is typed not shown until show is called. It lets the system's
-// stty say that there is no terminal, in the words that upstream's users see.
+// hide turns off the echo until show is called. Without a terminal, the system's stty prints the same
+// error as it does for upstream.
 func (e *Env) hide(in *os.File) (show func()) {
 	switch {
 	case in == nil:

@@ -31,7 +31,7 @@ func openTerminal() (Terminal, error) {
 	return terminal{f, before}, nil
 }
 
-// Close also shows again what is typed, should a password be waited for still.
+// Close also turns the echo back on if a password prompt is still open.
 func (t terminal) Close() error {
 	if t.before != nil {
 		_ = term.Restore(int(t.Fd()), t.before)

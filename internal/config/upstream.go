@@ -148,8 +148,8 @@ func (f *Flags) upstreamEndpoints(notes io.Writer) ([]string, error) {
 	return eps, nil
 }
 
-// UpstreamAuth completes what the flags say about a user: the token wins, the
-// password may follow the name after a colon, else it is asked for.
+// UpstreamAuth completes the credentials from the flags. A token takes precedence. The password may
+// follow the name after a colon; otherwise the user is asked for it.
 func UpstreamAuth(a etcd.Auth, prompt string, env *cli.Env) (etcd.Auth, error) {
 	switch {
 	case a.Token != "":

@@ -18,9 +18,8 @@ type window struct {
 	most  []int64 // keys that a window was seen to hold, by depth
 }
 
-// newWindow returns windows over a range of which the first keys are known.
-// Those that share what the first keys share are not all, so they are a narrow
-// window: to widen it costs little, to count too much does.
+// newWindow returns windows over a range whose first keys are known. It begins with their common
+// prefix, which is narrow: widening a window is cheap, but counting too many keys is expensive.
 func newWindow(end, first, last []byte) *window {
 	n := 0
 	for n < min(len(first), len(last)) && first[n] == last[n] {

@@ -45,7 +45,7 @@ func readCheckpoint(path string) (*checkpoint, error) {
 	return &c, nil
 }
 
-// fits compares what the checkpoint belongs to with the mirror at hand.
+// fits checks that the checkpoint belongs to this mirror.
 func (c *checkpoint) fits(now checkpoint) error {
 	for _, part := range []struct{ name, was, is string }{
 		{"source cluster", c.Source, now.Source},

@@ -55,9 +55,8 @@ func (m *Mirror) streamPairs(ctx context.Context, client *clientv3.Client, prefi
 	return s
 }
 
-// compare makes the destination hold what the source holds at one revision:
-// keys that are missing or differ are written. What is only there is deleted, or
-// counted.
+// compare makes the destination equal to the source at one revision. It writes keys that are missing
+// or differ. Keys that exist only at the destination are deleted or counted.
 func (m *Mirror) compare(ctx context.Context) error {
 	from := m.streamPairs(ctx, m.From, m.Prefix)
 	defer from.stop()

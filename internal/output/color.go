@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Tone is what the colour of a word says.
+// Tone is the meaning of a colour.
 type Tone int
 
 // The tones, with their colours. A neutral word has the colour of other text.

@@ -70,7 +70,7 @@ func (g *guard) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// end writes what a last, incomplete character left.
+// end writes the bytes of an incomplete last character.
 func (g *guard) end() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 
 const (
 	gap           = 2  // between columns
-	narrowest     = 12 // what a column can be narrowed to
-	narrowestText = 24 // what the last column can be narrowed to, whose cells are broken between words
+	narrowest     = 12 // minimum width of a column
+	narrowestText = 24 // minimum width of the last column, whose cells are broken between words
 )
 
 // tableRoom returns the columns that a table on w may have, 0 for any number.

@@ -174,7 +174,7 @@ func (o S3Options) sse() (encrypt.ServerSide, error) {
 var errKeyInClear = hint.With(fmt.Errorf("%w: server-side encryption with your own key sends the key with every request, but the endpoint uses plain HTTP", ErrConfig),
 	"use an https:// endpoint, or encrypt before the upload with --encrypt-to")
 
-// maxKeyFile and maxCAFile bound what is read as a key and as authorities.
+// maxKeyFile and maxCAFile limit the sizes of key files and CA files.
 const (
 	maxKeyFile = 4 << 10
 	maxCAFile  = 16 << 20

@@ -211,7 +211,7 @@ func (s *S3) explainNetwork(what string, err error) error {
 		return hint.With(fmt.Errorf("%s: %w", what, err), "check --s3-endpoint and --s3-proxy: a proxy or load balancer responded instead of the store")
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // the URL repeats what is in what, and may be signed
+		err = u.Err // the message already names the object, and the URL may be signed
 	}
 	wrapped := fmt.Errorf("%s: %w: %w", what, ErrUnreachable, err)
 	if next := certificateHint(err); next != "" {
