@@ -53,7 +53,7 @@ differ; 4 not all members could be compared.`,
 			return errors.Join(a.Print(consistencyView(found)), app.Judged(err))
 		}),
 	}
-	cmd.Flags().IntVar(&opts.MaxDifferences, "max-differences", 100, "maximum number of differing keys to list")
+	cmd.Flags().IntVar(&opts.MaxDifferences, "max-differences", content.DefaultMaxDifferences, "maximum number of differing keys to list")
 	cmd.Flags().BoolVar(&opts.Only, "only-endpoints", false, "compare only the given endpoints, not the other members")
 	return cmd
 }
@@ -94,11 +94,7 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 			output.Text(w, 4, fmt.Sprintf("  %s: %s", m.Member, m.Error))
 			continue
 		}
-		compacted := "never compacted"
-		if m.CompactRevision > 0 {
-			compacted = fmt.Sprintf("compacted at %d", m.CompactRevision)
-		}
-		fmt.Fprintf(w, "  %s: hash %08x, %s\n", m.Member, m.Hash, compacted)
+		fmt.Fprintf(w, "  %s: hash %08x, %s\n", m.Member, m.Hash, output.Compacted(m.CompactRevision))
 	}
 	for _, g := range c.Gaps {
 		output.Text(w, 2, "not compared: "+strings.TrimPrefix(g.Member+": "+g.Reason, ": "))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -177,7 +176,7 @@ func (v dbInfo) simple(w io.Writer) {
 	row("file", "%s, %s", v.File, output.Bytes(v.FileSize))
 	row("integrity", "%s: %s", v.Integrity, v.Reason)
 	row("pages", "%d (%d bytes each), %d unreachable", v.Pages, v.PageSize, v.UnreachablePages)
-	row("revision", "%d; stored %d to %d; compacted %s", v.Revision, v.OldestRevision, v.NewestRevision, compactedAt(v.CompactRevision))
+	row("revision", "%d; stored %d to %d; %s", v.Revision, v.OldestRevision, v.NewestRevision, output.Compacted(v.CompactRevision))
 	row("keys", "%d live; %s, including %s; hashkv %d", v.Keys, output.Count(v.Revisions, "revision"), output.Count(v.Tombstones, "deletion"), v.HashKV)
 	row("versions", "storage %s, cluster %s", dash(v.StorageVersion), dash(v.ClusterVersion))
 	row("raft", "term %d, index %d", v.Term, v.ConsistentIndex)
@@ -189,18 +188,11 @@ func (v dbInfo) simple(w io.Writer) {
 		row("alarm", "%s", alarm)
 	}
 	for _, b := range v.Buckets {
-		row("bucket", "%-16s %9d records %12d bytes %8d pages", b.Name, b.Records, b.Bytes, b.Pages)
+		row("bucket", "%-16s %17s %10s %14s", b.Name, output.Count(int(b.Records), "record"), output.Bytes(b.Bytes), output.Count(int(b.Pages), "page"))
 	}
 	for _, d := range v.Damage {
 		row("damage", "%s", d)
 	}
-}
-
-func compactedAt(rev int64) string {
-	if rev == mvccdb.NeverCompacted {
-		return "never"
-	}
-	return fmt.Sprintf("at %d", rev)
 }
 
 func dash(s string) string {

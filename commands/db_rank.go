@@ -189,5 +189,5 @@ func (v comparison) simple(w io.Writer) {
 		fmt.Fprintln(w, "no data directory is usable for recovery")
 		return
 	}
-	fmt.Fprintf(w, "recover from %s: %s\n", v.Best, v.Restore)
+	output.Advice(w, "", "recover from "+v.Best+":\n"+hint.Indent+v.Restore)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/metricsfile"
 )
 
 // metricsTimeout bounds one attempt to read a local etcd's /metrics.
@@ -86,19 +87,12 @@ func getMetrics(ctx context.Context, client *http.Client, endpoint string) (*dis
 		u.Host = net.JoinHostPort("127.0.0.1", u.Port())
 	}
 	page := (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/metrics"}).String()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, http.NoBody)
+	body, err := metricsfile.Fetch(ctx, client, page)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", page, resp.Status)
-	}
-	m, err := disk.ReadMetrics(resp.Body)
+	defer body.Close()
+	m, err := disk.ReadMetrics(body)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", page, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,7 +53,7 @@ running; 129, 130, 131, 143 ended by a signal.`,
 	f := cmd.Flags()
 	f.StringVar(&opts.Name, "name", "", "name of the new member")
 	f.StringSliceVar(&opts.PeerURLs, "peer-urls", nil, "peer URLs of the new member")
-	f.DurationVar(&opts.Deadline, "deadline", 30*time.Minute, "how long to wait for the new member to start and catch up")
+	f.DurationVar(&opts.Deadline, "deadline", maintain.DefaultReplaceDeadline, "how long to wait for the new member to start and catch up")
 	f.StringVar(&abort, "abort", "", "cancel the unfinished replacement of the member with this ID")
 	f.BoolVar(&opts.DryRun, "dry-run", false, "show the plan and change nothing")
 	return cmd

@@ -54,19 +54,12 @@ func Scraper(client *http.Client, pages []string) func(context.Context, string) 
 		if err != nil {
 			return nil, err
 		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, http.NoBody)
+		body, err := metricsfile.Fetch(ctx, client, page)
 		if err != nil {
 			return nil, fmt.Errorf("scrape metrics: %w", err)
 		}
-		resp, err := client.Do(req)
-		if err != nil {
-			return nil, fmt.Errorf("scrape metrics: %w", err)
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return nil, fmt.Errorf("scrape metrics: %s: %s", req.URL.Redacted(), resp.Status)
-		}
-		return ParseMetrics(resp.Body)
+		defer body.Close()
+		return ParseMetrics(body)
 	}
 }
 

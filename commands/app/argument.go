@@ -28,7 +28,9 @@ func MissingArgument(cmd *cobra.Command, args []string) error {
 	case "leaseID":
 		next = "etcdkit lease list"
 	case "NAME":
-		next = "etcdkit config contexts"
+		if strings.HasSuffix(cmd.Name(), "-context") {
+			next = "etcdkit config contexts"
+		}
 	case "user name":
 		next = "etcdkit user list"
 	case "role name":

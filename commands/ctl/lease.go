@@ -311,7 +311,7 @@ func leaseID(arg string) (clientv3.LeaseID, error) {
 	id, err := strconv.ParseInt(arg, 16, 64)
 	if err != nil {
 		return 0, reworded(badArgs("bad lease ID arg (%w), expecting ID in Hex", err),
-			"invalid lease ID %q: want up to 16 hexadecimal digits", arg)
+			"invalid lease ID %q: want hexadecimal digits, as lease list prints them", arg)
 	}
 	return clientv3.LeaseID(id), nil
 }

@@ -144,7 +144,7 @@ alive (--force overrides).`),
 	}
 	if !t.upstream() {
 		cmd.Flags().BoolVar(&opts.wait, "wait", false, "wait until the learner has started and caught up")
-		cmd.Flags().DurationVar(&opts.deadline, "deadline", 10*time.Minute, "maximum time that --wait waits")
+		cmd.Flags().DurationVar(&opts.deadline, "deadline", maintain.DefaultPromoteDeadline, "maximum time that --wait waits")
 	}
 	return t.offer(cmd, output.Protobuf)
 }

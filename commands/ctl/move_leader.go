@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -115,8 +116,8 @@ func (t *tree) upstreamMoveLeader(ctx context.Context, c etcd.Config, target uin
 
 // moveToAny moves leadership to the best of the other voters.
 func (t *tree) moveToAny(ctx context.Context, args []string) error {
-	if err := t.tooMany(args, 0); err != nil {
-		return err
+	if len(args) > 0 {
+		return cli.Usagef("--to-any selects the member: omit the flag or the argument")
 	}
 	tools, endpoints, err := t.Tools(ctx, nil)
 	if err != nil {

@@ -119,7 +119,7 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 	id, err := strconv.ParseInt(o.lease, 16, 64)
 	if err != nil {
 		return clientv3.Op{}, reworded(badArgs("bad lease ID (%w), expecting ID in Hex", err),
-			"invalid --lease %q: want up to 16 hexadecimal digits", o.lease)
+			"invalid --lease %q: want hexadecimal digits, as lease list prints them", o.lease)
 	}
 	var opts []clientv3.OpOption
 	if id != 0 {

@@ -57,7 +57,7 @@ func runMigrate(ctx context.Context, t *tree, o migrateOptions) error {
 		if t.upstream() {
 			return coded(exitBadArgs, err)
 		}
-		return cli.Usage(err)
+		return cli.Usagef("invalid --target-version %q: want a minor version of etcd from 3.5 on, such as 3.6", o.target)
 	}
 	m, err := dbfile.Migrate(ctx, dbfile.MigrateOptions{
 		DataDir: o.dataDir, WALDir: o.walDir, Target: target, Bootable: !t.upstream(), Force: o.force || t.Global.Force, Wait: t.lockWait, Log: t.log(),

@@ -200,7 +200,7 @@ func (n nativeState) simple(w io.Writer) {
 	rows := [][2]string{
 		{"file", fmt.Sprintf("%s, %s", n.File, output.Bytes(n.FileSize))},
 		{"integrity", n.Integrity + ": " + n.Reason},
-		{"revision", fmt.Sprintf("%d, compacted %s", n.CurrentRevision, compacted(n.CompactRevision))},
+		{"revision", fmt.Sprintf("%d, %s", n.CurrentRevision, output.Compacted(n.CompactRevision))},
 		{"keys", fmt.Sprintf("%d live; %s, including %s; %s", n.Keys, output.Count(n.Revisions, "revision"), output.Count(n.Tombstones, "deletion"), output.Count(n.InternalRecords, "internal record"))},
 		{"hashkv", strconv.FormatUint(uint64(n.HashKV), 10)},
 		{"hash", strconv.FormatUint(uint64(n.Hash), 16)},
@@ -216,13 +216,6 @@ func (n nativeState) simple(w io.Writer) {
 	if n.Integrity != string(dbfile.Proven) {
 		fmt.Fprintf(w, "%-10s %s\n", "note", limits)
 	}
-}
-
-func compacted(rev int64) string {
-	if rev == mvccdb.NeverCompacted {
-		return "never"
-	}
-	return "at " + strconv.FormatInt(rev, 10)
 }
 
 func orNone(s string) string {

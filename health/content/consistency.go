@@ -81,7 +81,8 @@ type ConsistencyOptions struct {
 	MaxDifferences int // maximum length of Consistency.Differences; 0 means 100
 }
 
-const defaultMaxDifferences = 100
+// DefaultMaxDifferences is the number of differing keys that are listed.
+const DefaultMaxDifferences = 100
 
 // Compare compares the hashes of all voters' data at one revision. It returns ErrDiffers,
 // ErrNotCompared or the error that ended the gathering.
@@ -165,7 +166,7 @@ func CheckConsistency(ctx context.Context, doors health.Doors, endpoints []strin
 // revision instead. The reads are serializable, so each member returns its own data.
 func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts ConsistencyOptions) error {
 	if opts.MaxDifferences <= 0 {
-		opts.MaxDifferences = defaultMaxDifferences
+		opts.MaxDifferences = DefaultMaxDifferences
 	}
 	var walkers []*walker
 	for _, m := range c.Members {

@@ -56,14 +56,23 @@ func GuardAdd(facts health.Facts, learner bool) (Change, error) {
 func GuardRemove(facts health.Facts, id uint64) (Change, error) {
 	c := Change{Before: health.VotingOf(facts.Members)}
 	c.After = c.Before
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
-	if i < 0 {
-		return c, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id)))
+	m, err := listedMember(facts, id)
+	if err != nil {
+		return c, err
 	}
-	if m := facts.Members[i]; !m.Learner {
+	if !m.Learner {
 		c.After = c.Before.Without(m.Life())
 	}
-	return c, c.guard(facts, "remove "+facts.Members[i].Named(), health.AliveFirst(facts))
+	return c, c.guard(facts, "remove "+m.Named(), health.AliveFirst(facts))
+}
+
+// listedMember returns the member of the cluster that has an ID.
+func listedMember(facts health.Facts, id uint64) (health.Member, error) {
+	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
+	if i < 0 {
+		return health.Member{}, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id)))
+	}
+	return facts.Members[i], nil
 }
 
 // GuardPromote returns the effect of promoting the learner on quorum. The error is ErrRefused if
@@ -71,11 +80,10 @@ func GuardRemove(facts health.Facts, id uint64) (Change, error) {
 func GuardPromote(facts health.Facts, id uint64) (Change, error) {
 	c := Change{Before: health.VotingOf(facts.Members)}
 	c.After = c.Before
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
-	if i < 0 {
-		return c, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id)))
+	m, err := listedMember(facts, id)
+	if err != nil {
+		return c, err
 	}
-	m := facts.Members[i]
 	if !m.Learner {
 		return c, nil // etcd returns an error for this
 	}
@@ -98,11 +106,10 @@ func GuardPromote(facts health.Facts, id uint64) (Change, error) {
 func GuardUpdate(facts health.Facts, id uint64, peerURLs []string) (Change, error) {
 	c := Change{Before: health.VotingOf(facts.Members)}
 	c.After = c.Before
-	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.Listed })
-	if i < 0 {
-		return c, cmp.Or(membersKnown(facts), fmt.Errorf("%w with the ID %s in the cluster", health.ErrNoMember, output.ID(id)))
+	m, err := listedMember(facts, id)
+	if err != nil {
+		return c, err
 	}
-	m := facts.Members[i]
 	keeps := slices.ContainsFunc(peerURLs, func(u string) bool { return health.HasURL(m.PeerURLs, u) })
 	if m.Learner || keeps || c.Before.Voters == 1 { // the only voter has no peers
 		return c, nil

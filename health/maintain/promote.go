@@ -29,7 +29,8 @@ type Promotion struct {
 }
 
 const (
-	defaultPromoteDeadline = 10 * time.Minute
+	// DefaultPromoteDeadline is how long a promotion waits for the learner.
+	DefaultPromoteDeadline = 10 * time.Minute
 	promoteInterval        = time.Second
 )
 
@@ -38,7 +39,7 @@ const (
 // or has no quorum.
 func Promote(ctx context.Context, tools Tools, endpoints []string, id uint64, opts PromoteOptions) error {
 	if opts.Deadline <= 0 {
-		opts.Deadline = defaultPromoteDeadline
+		opts.Deadline = DefaultPromoteDeadline
 	}
 	deadline := time.Now().Add(opts.Deadline)
 	r := newMaintenance(tools, endpoints, DefragOptions{})

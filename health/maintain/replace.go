@@ -37,7 +37,8 @@ const (
 	actionAdd     = "add"
 	actionPromote = "promote"
 
-	defaultReplaceDeadline = 30 * time.Minute
+	// DefaultReplaceDeadline is how long a replacement waits for the new member.
+	DefaultReplaceDeadline = 30 * time.Minute
 )
 
 // replacement is a replacement in progress.
@@ -60,7 +61,7 @@ func Replace(ctx context.Context, tools Tools, endpoints []string, opts ReplaceO
 		return newMaintenance(tools, endpoints, DefragOptions{}).out, errors.New("replace member: an old member, a new name and new peer URLs are required")
 	}
 	if opts.Deadline <= 0 {
-		opts.Deadline = defaultReplaceDeadline
+		opts.Deadline = DefaultReplaceDeadline
 	}
 	r := &replacement{maintenance: newMaintenance(tools, endpoints, DefragOptions{Force: opts.Force}), request: opts}
 	err := r.execute(ctx)

@@ -35,6 +35,8 @@ func argumentHint(err error) string {
 	switch {
 	case Is(err, rpctypes.ErrEmptyKey), Is(err, rpctypes.ErrRoleEmpty):
 		return "an argument is empty: check that the shell variable is set"
+	case Is(err, rpctypes.ErrLeaseNotFound):
+		return "the lease may have expired; list the leases:\n  etcdkit lease list"
 	case Is(err, rpctypes.ErrUserNotFound):
 		return "list the users:\n  etcdkit user list"
 	case Is(err, rpctypes.ErrRoleNotFound):

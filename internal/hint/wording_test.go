@@ -34,6 +34,7 @@ func unclear() []struct{ expression, example, better string } {
 		{`\btakes? no more\b`, "the terminal takes no more text", "the terminal no longer accepts output"},
 		{`\b(start|use|add|find|show) none\b`, "start none there", "do not start any there"},
 		{`\b(give|gives|gave) [a-z ]{2,20} back\b`, "give a namespace back", "recover a deleted namespace"},
+		{`%-?[0-9]+d [a-z]+s\b`, "%9d records", "output.Count"},
 		{`%d [a-z]+\(s\)`, "%d key(s)", "output.Count"},
 		{`(^|[^f] )%d (days|keys|files|backups|revisions)\b`, "expires in %d days", "output.Count"}, // but "1 of 1 keys"
 	}

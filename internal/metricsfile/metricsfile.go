@@ -6,10 +6,12 @@ package metricsfile
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"unicode/utf8"
@@ -82,6 +84,23 @@ func keptGauges(old []byte, gauges []Gauge, keep []string) []*dto.MetricFamily {
 		}
 	}
 	return kept
+}
+
+// Fetch requests the page of a server. The caller must close it.
+func Fetch(ctx context.Context, client *http.Client, page string) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, page, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	if resp.StatusCode != http.StatusOK {
+		_ = resp.Body.Close()
+		return nil, fmt.Errorf("%s: %s", req.URL.Redacted(), resp.Status)
+	}
+	return resp.Body, nil
 }
 
 // Parse reads metrics in the text format of Prometheus, from a file or from the page of a server.

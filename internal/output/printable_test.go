@@ -115,7 +115,7 @@ func TestCount(t *testing.T) {
 	for want, tc := range map[string]struct {
 		n    int
 		noun string
-	}{"1 key": {1, "key"}, "0 keys": {0, "key"}, "2 repositories": {2, "repository"}, "1 repository": {1, "repository"}, "14 days": {14, "day"}} {
+	}{"1 key": {1, "key"}, "0 keys": {0, "key"}, "2 repositories": {2, "repository"}, "1 repository": {1, "repository"}, "14 days": {14, "day"}, "2 processes": {2, "process"}} {
 		if got := output.Count(tc.n, tc.noun); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

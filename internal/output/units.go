@@ -26,6 +26,14 @@ func SizeChange(before, after int64) string {
 	return fmt.Sprintf("%s to %s, %s freed", Bytes(before), Bytes(after), Bytes(before-after))
 }
 
+// Compacted describes the compact revision of a database.
+func Compacted(revision int64) string {
+	if revision <= 0 {
+		return "never compacted"
+	}
+	return fmt.Sprintf("compacted at %d", revision)
+}
+
 // Duration formats a duration for people: "48.5 ms", "26.3 s", "2 min 5 s", "3 h".
 // The unit is that of the rounded value, so that 59.96 s is "1 min" and not "60 s".
 func Duration(d time.Duration) string {

@@ -261,7 +261,6 @@ func formatMillisecond(t time.Time) string { return t.UTC().Format("2006-01-02T1
 func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 	f.Revision = r.revision
 	bases := f.bases()
-	r.base, r.log = nil, nil
 	var broken error
 	tries := 0
 	for _, b := range bases {
