@@ -171,6 +171,7 @@ func TestACompactionComesBeforeTheFinalPlan(t *testing.T) {
 		"all 100 revisions are kept": {failing(rpctypes.ErrPermissionDenied, 100), nil, time.Second},
 		"the lock is lost":           {func(g *gateRun) { g.lock = expiredLock{} }, ErrLocked, 0},
 		"no member answers":          {func(g *gateRun) { clear(g.w.urls) }, errNoConnection, 0},
+		"no member is known":         {func(g *gateRun) { g.facts.Members = []health.Member{{Status: g.facts.Members[0].Status}} }, health.ErrUnknown, 0},
 		"a signal before":            {func(g *gateRun) { failing(rpctypes.ErrPermissionDenied, 0)(g); g.cancel() }, context.Canceled, 0},
 		"a member has no status":     {func(g *gateRun) { g.facts.Members[2].Status = nil }, nil, time.Second},
 		"a signal meanwhile":         {func(g *gateRun) { g.onCompaction(func(int64) error { g.cancel(); return nil }) }, context.Canceled, 0},
