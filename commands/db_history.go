@@ -112,7 +112,7 @@ func keyHistoryResult(key string, events []objects.Event) output.Result {
 	for _, e := range events {
 		view.Events = append(view.Events, keyEvent{
 			Action: string(e.Action), Revision: e.Revision, After: e.After, Before: e.Before, LogIndex: e.LogIndex, Source: e.Source,
-			Earliest: known(e.Earliest), Latest: known(e.Latest), ValueBytes: e.Size, Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss,
+			Earliest: timeOrNil(e.Earliest), Latest: timeOrNil(e.Latest), ValueBytes: e.Size, Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss,
 		})
 		h := historyEvent{
 			Revision: e.Revision, After: e.After, Before: e.Before, LogIndex: e.LogIndex, Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss,

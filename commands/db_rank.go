@@ -165,7 +165,7 @@ func (v comparison) table() (header []string, rows [][]string) {
 			state += "; log: " + d.LogProblem
 		}
 		rows = append(rows, []string{
-			d.DataDir, d.Member, number(d.Term), number(d.CommitIndex), number(d.AppliedIndex), number(d.LastIndex),
+			d.DataDir, d.Member, formatUint(d.Term), formatUint(d.CommitIndex), formatUint(d.AppliedIndex), formatUint(d.LastIndex),
 			strconv.FormatInt(d.Revision, 10), strconv.Itoa(d.Keys), state,
 		})
 	}
@@ -177,7 +177,7 @@ func optionalInRank() []string {
 	return []string{"keys", "applied", "commit", "member", "term", "revision"}
 }
 
-func number(n uint64) string { return strconv.FormatUint(n, 10) }
+func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
 func (v comparison) simple(w io.Writer) {
 	header, rows := v.table()

@@ -86,6 +86,7 @@ func TestNextStepsLeadToPagesThatExist(t *testing.T) {
 func TestPagesNameCodeThatExists(t *testing.T) {
 	t.Parallel()
 	known := identifiersBelow(t, "..")
+	file := regexp.MustCompile("`([\\w/]+/\\w+\\.go)`")
 	name := regexp.MustCompile("`((?:\\w+\\.)*\\w*[a-z.][A-Z]\\w*)`")
 	link := regexp.MustCompile("\\[`(?:\\w+\\.)?(\\w+)`]\\((\\.\\./[^)]+\\.go)\\)")
 	for _, page := range []string{"architecture.md", "rules.md", "get-path.md", "snapshot-path.md", "../CONTRIBUTING.md"} {
@@ -96,6 +97,11 @@ func TestPagesNameCodeThatExists(t *testing.T) {
 		for _, found := range name.FindAllStringSubmatch(string(raw), -1) {
 			if slices.ContainsFunc(strings.Split(found[1], "."), func(part string) bool { return !known[part] }) {
 				t.Errorf("%s names %s, which is not in the code", page, found[1])
+			}
+		}
+		for _, found := range file.FindAllStringSubmatch(string(raw), -1) {
+			if _, err := os.Stat("../" + found[1]); err != nil {
+				t.Errorf("%s names a missing file: %v", page, err)
 			}
 		}
 		for _, found := range link.FindAllStringSubmatch(string(raw), -1) {

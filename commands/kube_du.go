@@ -66,7 +66,7 @@ func newKubeDuCmd(a *app.App) *cobra.Command {
 	fs.IntVar(&f.top, "top", 20, "number of groups and objects to list; a terminal shows fewer by default")
 	fs.StringVar(&f.quota, "quota", "", "quota of the database, such as 8GiB (default that of the live members)")
 	fs.StringVar(&f.from, "from", "", "read this SOURCE instead of the live cluster: a file, a data directory, or a backup")
-	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
+	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default found from the keys)")
 	bindEncryptionConfig(cmd, &f.config)
 	return cmd
 }
@@ -128,7 +128,7 @@ func groupsOf(by string, u *usage.Usage) []usage.Use {
 	return append([]usage.Use{}, groups...)
 }
 
-// nameOfKey returns the name of an object for people, or the key if it is none.
+// nameOfKey returns the name of an object for people, or the key if it does not belong to an object.
 func nameOfKey(prefixes []string, key string) string {
 	if k, ok := kube.Locate(prefixes, []byte(key)); ok {
 		return objects.ObjectName(k)

@@ -71,7 +71,7 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 	}
 	f.bind(cmd, true)
 	fs := cmd.Flags()
-	fs.StringSliceVarP(&f.Namespaces, "namespace", "n", nil, "write only objects in these namespaces (default: all objects)")
+	fs.StringSliceVarP(&f.Namespaces, "namespace", "n", nil, "write only objects in these namespaces (default all objects)")
 	fs.StringVarP(&f.labels, "selector", "l", "", "write only objects whose labels match, such as app=web,tier!=cache")
 	fs.BoolVar(&f.Clean, "clean", false, "write objects that can be applied to a cluster")
 	fs.BoolVar(&f.IncludeSecrets, "include-secrets", false, "write Secrets with their values, in files that only you can read")

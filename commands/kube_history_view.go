@@ -55,11 +55,11 @@ func historyOf(events []objects.Event, diff bool) *historyView {
 	for _, e := range events {
 		h := historyEvent{
 			Action: string(e.Action), Revision: e.Revision, After: e.After, LogIndex: e.LogIndex, Source: e.Source,
-			Time: known(e.Time), ValueBytes: e.Size, Fields: append([]string{}, e.Fields...), Before: e.Before,
+			Time: timeOrNil(e.Time), ValueBytes: e.Size, Fields: append([]string{}, e.Fields...), Before: e.Before,
 			Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss,
 		}
 		if e.Action == objects.Deleted {
-			h.Earliest, h.Latest = known(e.Earliest), known(e.Latest)
+			h.Earliest, h.Latest = timeOrNil(e.Earliest), timeOrNil(e.Latest)
 		}
 		if e.Writer != nil {
 			h.Manager, h.Operation, h.Subresource = e.Writer.Name, e.Writer.Operation, e.Writer.Subresource
@@ -76,8 +76,8 @@ func historyOf(events []objects.Event, diff bool) *historyView {
 	return v
 }
 
-// known returns nil for the zero time.
-func known(t time.Time) *time.Time {
+// timeOrNil returns nil for the zero time.
+func timeOrNil(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}

@@ -50,7 +50,7 @@ func (f *kubeFlags) bind(cmd *cobra.Command, from bool) {
 		config.Filled(fs, "from")
 	}
 	fs.Int64Var(&f.revision, "rev", 0, "read the objects at this revision (default the latest revision)")
-	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
+	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default found from the keys)")
 	bindEncryptionConfig(cmd, &f.config)
 }
 

@@ -51,7 +51,7 @@ func newKubeWritersCmd(a *app.App) *cobra.Command {
 	fs.DurationVar(&f.period, "for", 30*time.Second, "how long to count writes")
 	fs.BoolVar(&f.watch, "watch", false, "continue until Ctrl-C, and show new lists after each period")
 	fs.IntVar(&f.top, "top", 10, "length of each list")
-	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
+	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default found from the keys)")
 	bindEncryptionConfig(cmd, &f.config)
 	return cmd
 }

@@ -51,10 +51,10 @@ func programFor(argv0 string, env *cli.Env, line []string) program {
 	switch strings.TrimSuffix(filepath.Base(argv0), ".exe") {
 	case "etcdctl":
 		root, report := ctl.New(env, line)
-		return program{root, anywhere(report), true}
+		return program{root, ignoreCommandName(report), true}
 	case "etcdutl":
 		root, report := utl.New(env)
-		return program{root, anywhere(report), false}
+		return program{root, ignoreCommandName(report), false}
 	}
 	a := app.New("etcdkit", cli.Native, env)
 	a.Line = line
@@ -64,8 +64,8 @@ func programFor(argv0 string, env *cli.Env, line []string) program {
 	return program{newRoot(a, line), a.Report, false}
 }
 
-// anywhere adapts a report that does not need the name of the failed command.
-func anywhere(report func(error) int) func(string, error) int {
+// ignoreCommandName adapts a report that does not need the name of the failed command.
+func ignoreCommandName(report func(error) int) func(string, error) int {
 	return func(_ string, err error) int { return report(err) }
 }
 
@@ -147,4 +147,18 @@ func branches(a *app.App) []app.Branch {
 		all = append(all, app.Branch{Name: c.name, Group: c.group, Build: func() *cobra.Command { return c.build(a) }})
 	}
 	return all
+}
+
+// findCommand returns the command with this path below the root, or nil. It does not use
+// root.Find, which also parses flags and took half of the time to build the tree.
+func findCommand(root *cobra.Command, names ...string) *cobra.Command {
+	cmd := root
+	for _, name := range names {
+		i := slices.IndexFunc(cmd.Commands(), func(c *cobra.Command) bool { return c.Name() == name })
+		if i < 0 {
+			return nil
+		}
+		cmd = cmd.Commands()[i]
+	}
+	return cmd
 }

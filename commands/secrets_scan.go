@@ -95,7 +95,7 @@ func (f *secretsFlags) bind(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	f.changed = fs.Changed
 	fs.StringVar(&f.config, "encryption-config", "", "EncryptionConfiguration file of the API server")
-	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default detected)")
+	fs.StringSliceVar(&f.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default found from the keys)")
 	fs.StringSliceVar(&f.places, "place", nil, "places to scan: live, history, free, wal, other (default all that the source has; live for a cluster)")
 	fs.StringSliceVar(&f.failOn, "fail-on", defaultFailOn(), "findings that cause exit code 3, each as STATE or STATE@PLACE; credentials is a STATE, too")
 	fs.StringVar(&f.metrics, "metrics-file", "", "write the counts to this file, for the Prometheus textfile collector")

@@ -44,7 +44,7 @@ func verifyChain(ctx context.Context, a *app.App, repo store.Store, cluster stri
 func chainResult(links []*verify.Link) output.Result {
 	to := func(l *verify.Link) string {
 		if l.To == "" {
-			return "end of the log"
+			return "the end of the log"
 		}
 		return l.To
 	}
@@ -62,7 +62,7 @@ func chainResult(links []*verify.Link) output.Result {
 					output.Text(w, 2, fmt.Sprintf("GAP: %s %s", l.Detail, where))
 					continue
 				}
-				output.Text(w, 2, fmt.Sprintf("%s: from %s to %s, revision %d: %s (%s)", strings.ToUpper(string(l.Result)), l.From, to(l), l.Revision, l.Detail, output.Seconds(l.TookSeconds)))
+				output.Text(w, 2, fmt.Sprintf("%s: from %s to %s, revision %d: %s%s", strings.ToUpper(string(l.Result)), l.From, to(l), l.Revision, l.Detail, output.Took(l.TookSeconds)))
 			}
 		},
 		Table: func() ([]string, [][]string) {

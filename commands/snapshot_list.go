@@ -226,7 +226,7 @@ func listTable(all []*repository.Backup, now time.Time) ([]string, [][]string) {
 	for i, b := range all {
 		rows[i] = []string{
 			b.Name, b.ClusterID, output.Time(b.CreatedAt), output.Age(now.Sub(b.CreatedAt)), revisions(&b.Manifest),
-			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), state(b), verifiedAgo(b, now),
+			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), backupState(b), verifiedAgo(b, now),
 		}
 	}
 	return []string{"name", "cluster", "created", "age", "revision", "size", "stored", "state", "verified"}, rows
@@ -251,7 +251,7 @@ func revisionOf(m *repository.Manifest) string {
 	return s
 }
 
-func state(b *repository.Backup) string {
+func backupState(b *repository.Backup) string {
 	switch {
 	case b.Problem != "":
 		return b.Problem

@@ -69,7 +69,7 @@ func noteLineages(a *app.App, all []*repository.Backup) {
 func showResult(b *repository.Backup) output.Result {
 	table := func() ([]string, [][]string) {
 		header, rows := manifestTable(&b.Manifest)
-		return header, append(rows, []string{"state", state(b)}, []string{"verified", verified(b)})
+		return header, append(rows, []string{"state", backupState(b)}, []string{"verified", verified(b)})
 	}
 	return output.Result{JSON: listedBackup{b, b.Good()}, Table: table, Simple: func(w io.Writer) {
 		_, rows := table()

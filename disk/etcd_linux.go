@@ -15,9 +15,9 @@ import (
 // firstPIDNamespace is the kernel's number of the PID namespace that sees all.
 const firstPIDNamespace = "pid:[4026531836]"
 
-// lookAtProcesses finds the running etcds whose data is on fs, including programs that embed one.
+// inspectProcesses finds the running etcds whose data is on fs, including programs that embed one.
 // Processes that this user cannot inspect are counted, and judged by their command line.
-func lookAtProcesses(fs Filesystem) sight {
+func inspectProcesses(fs Filesystem) sight {
 	var s sight
 	processes, err := os.ReadDir("/proc")
 	if err != nil {
@@ -31,14 +31,14 @@ func lookAtProcesses(fs Filesystem) sight {
 	}
 	for _, p := range processes {
 		if pid, err := strconv.Atoi(p.Name()); err == nil {
-			s.lookInto(fs, pid)
+			s.inspectProcess(fs, pid)
 		}
 	}
 	return s
 }
 
-// lookInto looks for etcd's data in one process.
-func (s *sight) lookInto(fs Filesystem, pid int) {
+// inspectProcess looks for etcd's data in one process.
+func (s *sight) inspectProcess(fs Filesystem, pid int) {
 	name := strconv.Itoa(pid)
 	raw, cmdErr := os.ReadFile(filepath.Join("/proc", name, "cmdline"))
 	args := strings.Split(string(bytes.TrimRight(raw, "\x00")), "\x00")

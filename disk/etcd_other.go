@@ -2,8 +2,8 @@
 
 package disk
 
-// lookAtProcesses sees nothing: this operating system does not show which files a process
+// inspectProcesses sees nothing: this operating system does not show which files a process
 // has open.
-func lookAtProcesses(Filesystem) sight {
+func inspectProcesses(Filesystem) sight {
 	return sight{blind: []string{"this operating system does not show which files a process has open"}}
 }

@@ -29,7 +29,7 @@ type sight struct {
 // lookAround looks for running etcds on the filesystem of a folder: in all
 // processes, and at the lock of the database in the folder itself.
 func lookAround(on Filesystem, at *dirfd.Dir, dir string) sight {
-	s := lookAtProcesses(on)
+	s := inspectProcesses(on)
 	s.lookAtLock(at, dir)
 	return s
 }

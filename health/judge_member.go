@@ -38,7 +38,7 @@ func (j *judge) reads(m Member) {
 	case m.Reads.MedianSeconds > j.limits.Latency.Seconds():
 		j.find(Warning, m.Label(), KindReads, j.slowNext(),
 			"linearizable reads take %s (median of %d), above the limit of %s",
-			seconds(m.Reads.MedianSeconds), m.Reads.Count, output.Duration(j.limits.Latency))
+			output.Seconds(m.Reads.MedianSeconds), m.Reads.Count, output.Duration(j.limits.Latency))
 	}
 }
 
@@ -143,14 +143,14 @@ func (j *judge) metrics(m Member) {
 	j.timing(m, "backend commit", m.Metrics.BackendCommit, j.limits.Commit, diskNext)
 	if n := m.Metrics.LeaderChanges.Sample; n > 0 {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
-			"the leader changed %s within %s", output.Count(int(n), "time"), seconds(m.Metrics.SampleSeconds))
+			"the leader changed %s within %s", output.Count(int(n), "time"), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	if n := m.Metrics.FailedProposals.Sample; n > 0 {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
-			"%s failed within %s", output.Count(int(n), "proposal"), seconds(m.Metrics.SampleSeconds))
+			"%s failed within %s", output.Count(int(n), "proposal"), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	if n := m.Metrics.SlowApplies.Sample; n > 0 && n*slowApply.Seconds() >= slowShare*m.Metrics.SampleSeconds {
-		j.find(Info, m.Label(), KindMetrics, diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), seconds(m.Metrics.SampleSeconds))
+		j.find(Info, m.Label(), KindMetrics, diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
 	}
 }
 
@@ -162,7 +162,7 @@ func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, ne
 		// Too few events for a meaningful percentile.
 	case *t.SampleP99Seconds > limit.Seconds():
 		j.find(Warning, m.Label(), KindMetrics, next, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
-			what, seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), seconds(*t.TotalP99Seconds), t.TotalCount)
+			what, output.Seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), output.Seconds(*t.TotalP99Seconds), t.TotalCount)
 	}
 }
 
@@ -242,5 +242,3 @@ func knownBad(v *semver.Version) (why, fixed string) {
 		return "", ""
 	}
 }
-
-func seconds(s float64) string { return output.Duration(time.Duration(s * float64(time.Second))) }

@@ -138,11 +138,11 @@ func cborSimple(info byte, n uint64) (any, error) {
 	case 22, 23:
 		return nil, nil
 	case 25:
-		return finite(halfFloat(uint16(n))), nil
+		return jsonFloat(halfFloat(uint16(n))), nil
 	case 26:
-		return finite(float64(math.Float32frombits(uint32(n)))), nil
+		return jsonFloat(float64(math.Float32frombits(uint32(n)))), nil
 	case 27:
-		return finite(math.Float64frombits(n)), nil
+		return jsonFloat(math.Float64frombits(n)), nil
 	}
 	return nil, errCBOR
 }

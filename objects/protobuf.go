@@ -67,7 +67,7 @@ func scan(m *schema.Message, b []byte) (slots []slot, unknown []wireField, err e
 	slots = make([]slot, len(fields))
 	err = eachField(b, func(w wireField) {
 		for i := range fields {
-			if f := &fields[i]; f.Number == int32(w.number) && fits(f, w.typ) {
+			if f := &fields[i]; f.Number == int32(w.number) && hasWireType(f, w.typ) {
 				slots[i].add(f, w)
 				return
 			}
@@ -77,8 +77,8 @@ func scan(m *schema.Message, b []byte) (slots []slot, unknown []wireField, err e
 	return slots, unknown, err
 }
 
-// fits reports whether a field can be stored as typ.
-func fits(f *schema.Field, typ protowire.Type) bool {
+// hasWireType reports whether a field can be stored as typ.
+func hasWireType(f *schema.Field, typ protowire.Type) bool {
 	switch {
 	case f.Message != nil || f.Map || f.Scalar == "string" || f.Scalar == "bytes":
 		return typ == protowire.BytesType
@@ -195,15 +195,15 @@ func scalar(typ string, num uint64, b []byte) any {
 	case "uint64":
 		return num
 	case "double":
-		return finite(math.Float64frombits(num))
+		return jsonFloat(math.Float64frombits(num))
 	case "float":
-		return finite(float64(math.Float32frombits(uint32(num))))
+		return jsonFloat(float64(math.Float32frombits(uint32(num))))
 	}
 	return int64(num)
 }
 
-// finite returns a number, or its name if JSON has no such number.
-func finite(f float64) any {
+// jsonFloat returns a number, or its name if JSON has no such number.
+func jsonFloat(f float64) any {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return strconv.FormatFloat(f, 'g', -1, 64)
 	}

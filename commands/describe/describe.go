@@ -161,7 +161,7 @@ func storedFields(i *objects.Item, meta *objects.Meta) objects.Fields {
 	p.add("Revision", fmt.Sprintf("%d (created at %d, %s)", i.ModRevision, i.CreateRevision, output.Count(int(i.Version), "write")))
 	p.add("Last Writer", meta.LastWriter())
 	if i.Lease != 0 {
-		p.add("Lease", fmt.Sprintf("%016x", i.Lease))
+		p.add("Lease", output.ID(uint64(i.Lease)))
 	}
 	return p.shown
 }

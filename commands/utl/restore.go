@@ -264,6 +264,9 @@ func restoreError(err error) error {
 
 // native converts the flags of etcdkit's restore to options.
 func (o *restoreOptions) native(t *tree) (restore.Options, error) {
+	if _, err := types.NewURLs(strings.Split(o.peers, ",")); err != nil && o.peers != "" {
+		return restore.Options{}, cli.Usagef("invalid --initial-advertise-peer-urls %q: want https://HOST:2380", o.peers)
+	}
 	if o.cluster == "" {
 		if o.peers == "" {
 			o.peers = defaultPeerURL

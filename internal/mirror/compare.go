@@ -126,7 +126,7 @@ func (m *Mirror) dropExtra(ctx context.Context, extra [][]byte) error {
 	case len(extra) == 0:
 		return nil
 	case !m.DeleteExtra:
-		m.Note("the destination has %s that the source does not have; use --delete-extra to delete them", output.Count(len(extra), "key"))
+		m.Note("the destination has %s that the source does not have; --delete-extra deletes such keys", output.Count(len(extra), "key"))
 		return nil
 	}
 	if err := m.ConfirmDelete(len(extra)); err != nil {

@@ -40,9 +40,9 @@ func explainFile(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, cause)
 }
 
-// Passing reports whether reading a file again may succeed. Requests to a
+// IsTransientRead reports whether reading a file again may succeed. Requests to a
 // bucket have been retried already.
-func Passing(err error) bool {
+func IsTransientRead(err error) bool {
 	for _, passing := range []error{syscall.EIO, syscall.ESTALE, syscall.EAGAIN, syscall.EINTR, syscall.ETIMEDOUT} {
 		if errors.Is(err, passing) {
 			return true

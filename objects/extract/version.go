@@ -30,7 +30,7 @@ func serve(d *objects.Decoder, o *objects.Object, r objects.Resource, resource s
 		return "it cannot be applied: version " + version + " is not served, and only a webhook can convert it"
 	}
 	for _, served := range r.Served {
-		if r.Custom || fits(d, o, apiVersion(r.Group, served)) {
+		if r.Custom || fitsVersion(d, o, apiVersion(r.Group, served)) {
 			rename(o, r.Group, served)
 			return ""
 		}
@@ -58,8 +58,8 @@ func rename(o *objects.Object, group, version string) {
 	set(&o.Fields, "apiVersion", o.APIVersion)
 }
 
-// fits reports whether an API version has all fields of an object.
-func fits(d *objects.Decoder, o *objects.Object, apiVersion string) bool {
+// fitsVersion reports whether an API version has all fields of an object.
+func fitsVersion(d *objects.Decoder, o *objects.Object, apiVersion string) bool {
 	renamed := slices.Clone(o.Fields)
 	set(&renamed, "apiVersion", apiVersion)
 	remove(&renamed, "status")

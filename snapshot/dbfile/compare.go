@@ -233,7 +233,7 @@ func candidateOf(ctx context.Context, p Place, wait time.Duration) (c *Candidate
 	c.Log = d.Log
 	if err != nil { // a restore refuses this log
 		c.LogError, c.NoLog = err.Error(), errors.Is(err, fs.ErrNotExist)
-		c.Unread = c.NoLog || store.Passing(err) || errors.Is(err, fs.ErrPermission)
+		c.Unread = c.NoLog || store.IsTransientRead(err) || errors.Is(err, fs.ErrPermission)
 		if c.Problem == "" {
 			c.Problem = c.LogError
 		}

@@ -97,7 +97,7 @@ func (c *storeCheck) step(name string, do func() error) {
 	start := c.now()
 	err := do()
 	check := Check{Name: name, Result: ResultOK, TookSeconds: c.now().Sub(start).Seconds()}
-	if errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNoBucket) || store.Passing(err) || c.ctx.Err() != nil {
+	if errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNoBucket) || store.IsTransientRead(err) || c.ctx.Err() != nil {
 		c.err = err
 		return
 	}
