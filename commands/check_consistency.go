@@ -97,7 +97,7 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 		fmt.Fprintf(w, "  %s: hash %08x, %s\n", m.Member, m.Hash, output.Compacted(m.CompactRevision))
 	}
 	for _, g := range c.Gaps {
-		output.Text(w, 2, "not compared: "+strings.TrimPrefix(g.Member+": "+g.Reason, ": "))
+		output.Text(w, 2, "not compared: "+g.Describe())
 	}
 	if c.Result == health.HashesDiffer {
 		printDifferingKeys(w, c)

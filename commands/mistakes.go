@@ -195,17 +195,9 @@ func explainFlag(cmd *cobra.Command, err error) error {
 
 // explainFlagValue replaces pflag's errors about a missing or invalid value.
 func explainFlagValue(cmd *cobra.Command, err error) error {
-	if invalid, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
-		flag := invalid.GetFlag()
-		cause := config.ExplainValue(flag, invalid.Unwrap())
-		if _, isList := flag.Value.(pflag.SliceValue); isList { // it may contain a key, or a URL with a password
-			return fmt.Errorf("invalid --%s: %w", flag.Name, cause)
-		}
-		return fmt.Errorf("invalid --%s %q: %w", flag.Name, invalid.GetValue(), cause)
-	}
 	missing, ok := errors.AsType[*pflag.ValueRequiredError](err)
 	if !ok {
-		return err
+		return config.ExplainInvalid(err)
 	}
 	flag := missing.GetFlag()
 	err = fmt.Errorf("--%s requires a value", flag.Name)

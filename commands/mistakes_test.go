@@ -11,6 +11,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
 func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
@@ -176,5 +178,16 @@ func TestEveryHelpPageFits80Columns(t *testing.T) {
 				t.Errorf("%v: a line of %d characters: %s", path, n, line)
 			}
 		}
+	}
+}
+
+// etcd ends a watch with only the text of a gRPC error.
+func TestARefusedWatchHasANextStep(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	etcdtest.EnableAuth(t, etcdtest.Client(t, endpoint), "secret")
+	code, _, stderr := run(t, "etcdkit", "--endpoints", endpoint, "watch", "a")
+	if code != 1 || strings.Contains(stderr, "rpc error") || !strings.Contains(stderr, "set --user") {
+		t.Errorf("exit code %d\n%s", code, stderr)
 	}
 }

@@ -88,6 +88,9 @@ type Gap struct {
 	Required bool   `json:"required"`
 }
 
+// Describe returns the reason, after the name of the member if the gap belongs to one.
+func (g Gap) Describe() string { return strings.TrimPrefix(g.Member+": "+g.Reason, ": ") }
+
 // Report is the judged cluster.
 type Report struct {
 	Verdict  Verdict   `json:"verdict"`

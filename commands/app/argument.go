@@ -161,6 +161,8 @@ func meaning(placeholder string) string {
 		return "a name that all participants use"
 	case "memberName":
 		return "the --name of the new etcd"
+	case "FILE":
+		return "the name of a file"
 	case "URL":
 		return "a folder or s3://BUCKET/PREFIX/"
 	case "DIR":

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -77,7 +78,8 @@ func (t *tree) observe(ctx context.Context, e *concurrency.Election) error {
 		}
 	}
 	if ctx.Err() == nil {
-		return errors.New("elect: observer lost")
+		return hint.With(errors.New(t.long("elect: observer lost", "the election can no longer be observed")),
+			"check that the user may read the keys of the election, and that the cluster is healthy")
 	}
 	return t.ended(ctx)
 }

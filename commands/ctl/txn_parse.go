@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -104,40 +105,50 @@ func parseOp(ctx context.Context, t *tree, line string) (clientv3.Op, error) {
 		found bool
 		opErr error
 	)
-	take := func(build func(args []string) (clientv3.Op, error)) func(*cobra.Command, []string) error {
-		return func(_ *cobra.Command, args []string) error {
-			op, opErr = build(args)
+	requestOf := func(build func(args []string) (clientv3.Op, error)) func(*cobra.Command, []string) error {
+		return func(cmd *cobra.Command, args []string) error {
 			found = true
+			if len(args) > 2 && !t.upstream() {
+				opErr = cli.Usagef("%s accepts at most 2 arguments, got %d; quote an argument that contains spaces", cmd.Name(), len(args))
+				return nil
+			}
+			op, opErr = build(args)
 			return nil
 		}
 	}
 	put, putOpts := putCmd(t)
-	put.RunE = take(func(args []string) (clientv3.Op, error) {
+	put.RunE = requestOf(func(args []string) (clientv3.Op, error) {
 		if !t.upstream() && len(args) == 1 && !putOpts.ignoreValue {
 			return clientv3.Op{}, badArgs("missing value: %s", line) // standard input is the transaction
 		}
 		return putOpts.op(t, args)
 	})
 	get, getOpts := getCmd(t)
-	get.RunE = take(func(args []string) (clientv3.Op, error) {
+	get.RunE = requestOf(func(args []string) (clientv3.Op, error) {
 		op, _, err := getOpts.op(t, args)
 		return op, err
 	})
 	del, delOpts := delCmd(t)
-	del.RunE = take(func(args []string) (clientv3.Op, error) { return delOpts.op(ctx, t, args) })
-	root := &cobra.Command{SilenceErrors: true, SilenceUsage: !t.upstream()}
-	root.CompletionOptions.DisableDefaultCmd = true
-	root.SetOut(t.Err) // upstream prints the usage there
-	root.SetErr(t.Err)
-	for _, cmd := range []*cobra.Command{put, get, del} {
-		cmd.GroupID = ""
-		root.AddCommand(cmd)
-	}
+	del.RunE = requestOf(func(args []string) (clientv3.Op, error) { return delOpts.op(ctx, t, args) })
+	root := requestsRoot(t, put, get, del)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil || !found {
 		return op, errInput(fmt.Errorf("invalid txn request: %s", line))
 	}
 	return op, opErr
+}
+
+// requestsRoot returns a command tree with only the requests of a transaction.
+func requestsRoot(t *tree, requests ...*cobra.Command) *cobra.Command {
+	root := &cobra.Command{SilenceErrors: true, SilenceUsage: !t.upstream()}
+	root.CompletionOptions.DisableDefaultCmd = true
+	root.SetOut(t.Err) // upstream prints the usage there
+	root.SetErr(t.Err)
+	for _, cmd := range requests {
+		cmd.GroupID = ""
+		root.AddCommand(cmd)
+	}
+	return root
 }
 
 // parseCompare reads a condition: TARGET("KEY") OP "VALUE".

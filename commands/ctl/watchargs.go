@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/pflag"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/config"
 )
 
 var (
@@ -91,7 +93,7 @@ func parseWatchLine(words []string, envKey, envRange string, upstream bool) (wat
 		if errors.Is(err, pflag.ErrHelp) {
 			err = errors.New(err.Error()) // cobra would show the help of the whole command
 		}
-		return watchTarget{}, opts, err
+		return watchTarget{}, opts, reworded(err, "%v", config.ExplainInvalid(err))
 	}
 	line.before = fs.Args()
 	if dash := fs.ArgsLenAtDash(); dash >= 0 {

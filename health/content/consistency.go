@@ -129,14 +129,14 @@ func (c Consistency) err(facts health.Facts) error {
 	case c.Result == health.HashesEqual && len(c.Gaps) == 0:
 		return nil
 	case c.Result == health.HashesEqual:
-		return hint.With(fmt.Errorf("%w: %s: %s", ErrNotCompared, c.Gaps[0].Member, c.Gaps[0].Reason),
+		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Gaps[0].Describe()),
 			"the compared members agree; check the others:\n  etcdkit health")
 	case c.Result == health.HashesSingle:
 		return nil
 	case !slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable }):
 		return hint.With(fmt.Errorf("%w: no endpoint answered", ErrNotCompared), "%s", facts.Members[0].Next())
 	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m health.MemberHash) bool { return m.Error == "" }):
-		return hint.With(fmt.Errorf("%w: %s: %s", ErrNotCompared, c.Gaps[0].Member, c.Gaps[0].Reason),
+		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Gaps[0].Describe()),
 			"if authentication is enabled, a hash requires a user with the role root; find other causes:\n  etcdkit health")
 	case c.Behind != "":
 		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Behind), "check that member:\n  etcdkit health")

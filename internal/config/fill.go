@@ -150,7 +150,7 @@ func setFlag(flag *pflag.Flag, value FileSetting) error {
 	}
 	err := flag.Value.Set(value.Values[0])
 	if err != nil {
-		err = fmt.Errorf("invalid value %q: %w", value.Values[0], ExplainValue(flag, err))
+		err = fmt.Errorf("invalid value %q: %w", value.Values[0], explainValue(flag, err))
 	}
 	return redact(flag, err)
 }

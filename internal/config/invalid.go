@@ -2,15 +2,30 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 )
 
-// ExplainValue says what a flag accepts. cause is the error with which the flag refused a value: those of pflag's
+// ExplainInvalid replaces pflag's error for the invalid value of a flag. It returns other errors unchanged.
+func ExplainInvalid(err error) error {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
+		return err
+	}
+	flag := invalid.GetFlag()
+	cause := explainValue(flag, invalid.Unwrap())
+	if _, isList := flag.Value.(pflag.SliceValue); isList { // it may contain a key, or a URL with a password
+		return fmt.Errorf("invalid --%s: %w", flag.Name, cause)
+	}
+	return fmt.Errorf("invalid --%s %q: %w", flag.Name, invalid.GetValue(), cause)
+}
+
+// explainValue says what a flag accepts. cause is the error with which the flag refused a value: those of pflag's
 // types name Go functions instead. A type of etcdkit explains itself with an error that begins with "want".
-func ExplainValue(flag *pflag.Flag, cause error) error {
+func explainValue(flag *pflag.Flag, cause error) error {
 	kind := flag.Value.Type()
 	switch {
 	case strings.HasPrefix(cause.Error(), "want "):

@@ -3,6 +3,7 @@ package etcd
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -27,7 +28,11 @@ func hintFor(err error) string {
 	case Is(err, rpctypes.ErrNoLeader):
 		return "the cluster has no leader, so it has lost quorum; find out which members to start:\n  etcdkit health"
 	}
-	return cmp.Or(memberHint(err), argumentHint(err))
+	next := cmp.Or(memberHint(err), argumentHint(err))
+	if _, reason, found := strings.Cut(err.Error(), " desc = "); found && next == "" { // a watch ends with only the text of an error
+		return hintFor(errors.New(reason))
+	}
+	return next
 }
 
 // argumentHint returns the next step if the server refuses an argument.
