@@ -66,7 +66,7 @@ func newTopCmd(a *app.App) *cobra.Command {
 func bindTopCluster(f *pflag.FlagSet, o *topOptions) {
 	f.StringSliceVar(&o.metricsURLs, "metrics-urls", nil, "URLs of the members' metrics, matched by host, or HOST:PORT=URL for one client URL (default /metrics at each client URL)")
 	f.Int64Var(&o.quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
-	f.StringSliceVar(&o.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default: detected)")
+	f.StringSliceVar(&o.prefixes, "etcd-prefix", nil, "etcd prefix of the Kubernetes objects, such as /registry (default found from the keys)")
 	config.Env(f, "metrics-urls")
 }
 

@@ -50,7 +50,7 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 	case key == "enter":
 		m.failed = s.switchTo(ctx, m.names[m.at])
 	default:
-		m.at, m.failed = max(0, min(m.at+steps(key), len(m.names)-1)), nil
+		m.at, m.failed = max(0, min(m.at+stepsOfKey(key), len(m.names)-1)), nil
 	}
 	return true
 }

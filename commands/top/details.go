@@ -49,7 +49,7 @@ func (d Data) memberDetail(i int) detail {
 		if load.Measured {
 			r, w := load.Requests, load.Watches
 			facts = append(facts,
-				fact{"fsync p99", latest(load.Fsync)}, fact{"commit p99", latest(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
+				fact{"fsync p99", lastValueText(load.Fsync)}, fact{"commit p99", lastValueText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
 				fact{"requests/s", fmt.Sprintf("%s range, %s txn, %s put, %s delete, %s watch, %s lease, %s other",
 					perSecond(r.Range), perSecond(r.Txn), perSecond(r.Put), perSecond(r.Delete), perSecond(r.Watch), perSecond(r.Lease), perSecond(r.Other))},
 				fact{"watchers", fmt.Sprintf("%d in %s, %d slow, %s events/s", w.Watchers, output.Count(w.Streams, "stream"), w.Slow, perSecond(w.Events))})
@@ -57,7 +57,7 @@ func (d Data) memberDetail(i int) detail {
 				if o.Rate == 0 && o.Slow == 0 {
 					continue
 				}
-				facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), seconds(o.P99), o.Slow)})
+				facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
 			}
 		}
 		all := factLines(facts, width)
@@ -97,17 +97,17 @@ func writerDetail(r *objects.Rates, by group, w objects.Rate) detail {
 	}
 }
 
-// latest returns the last value of a series, "" if there is none.
-func latest(series []float64) string {
-	if at := newest(series); at >= 0 {
-		return seconds(&series[at])
+// lastValueText returns the last value of a series, "" if there is none.
+func lastValueText(series []float64) string {
+	if at := lastValueIndex(series); at >= 0 {
+		return secondsOrDash(&series[at])
 	}
 	return ""
 }
 
-// newest returns the index of the last value of a series, -1 if there is none. An update without events has no
+// lastValueIndex returns the index of the last value of a series, -1 if there is none. An update without events has no
 // value.
-func newest(series []float64) int {
+func lastValueIndex(series []float64) int {
 	at := len(series) - 1
 	for at >= 0 && math.IsNaN(series[at]) {
 		at--

@@ -26,10 +26,10 @@ func (d Data) memberRows(by int, s Screen) (titles line, members []item) {
 
 func memberColumns() []column {
 	return []column{
-		words("MEMBER", 0), words("STATE", 0), number("LAG", 1),
+		words("MEMBER", 0), words("STATE", 0), numberColumn("LAG", 1),
 		{title: "FSYNC P99", rank: 2},
 		{title: "COMMIT P99", rank: 3},
-		number("READS/S", 4), number("WRITES/S", 5), number("ROUND TRIP", 7), number("DB SIZE", 6), number("IN USE", 8),
+		numberColumn("READS/S", 4), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7), numberColumn("DB SIZE", 6), numberColumn("IN USE", 8),
 		{title: "VERSION", rank: 9},
 	}
 }
@@ -49,7 +49,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 		if load.Measured {
 			r, longest := load.Requests, longestTrip(m)
 			reads, writes = numberCell(perSecond(r.Range), r.Range), numberCell(perSecond(r.Writes()), r.Writes())
-			trip = numberCell(seconds(longest), orZero(longest))
+			trip = numberCell(secondsOrDash(longest), orZero(longest))
 		}
 		state := cell{line: line{d.state(m, load)}}
 		if since := d.silentSince(load); since != "" {
@@ -59,7 +59,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 			textCell(m.Label()),
 			state,
 			lag,
-			timing(load.Fsync, bars, fullFsync, s), timing(load.Commit, bars, fullCommit, s),
+			timingCell(load.Fsync, bars, fullFsync, s), timingCell(load.Commit, bars, fullCommit, s),
 			reads, writes, trip, size, inUse, version,
 		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i)})
 	}
@@ -101,11 +101,11 @@ func lookOfSeverity(s health.Severity) look {
 	return map[health.Severity]look{health.Critical: bad, health.Warning: warning}[s]
 }
 
-// timing shows the newest value of a series and its course. A value from before the last update is dimmed.
-func timing(series []float64, bars int, full float64, s Screen) cell {
+// timingCell shows the newest value of a series and its course. A value from before the last update is dimmed.
+func timingCell(series []float64, bars int, full float64, s Screen) cell {
 	now, l, value := "-", plain, 0.0
-	if at := newest(series); at >= 0 {
-		now, value = seconds(&series[at]), series[at]
+	if at := lastValueIndex(series); at >= 0 {
+		now, value = secondsOrDash(&series[at]), series[at]
 		switch {
 		case at < len(series)-1:
 			l = faint

@@ -30,20 +30,20 @@ func columnsOf(p Panel) []column {
 	switch p {
 	case Requests:
 		return []column{
-			words("MEMBER", 0), number("RANGE/S", 0), number("TXN/S", 0), number("PUT/S", 0), number("DELETE/S", 3),
-			number("WATCH/S", 2), number("LEASE/S", 1), number("OTHER/S", 4), words("ROUND TRIPS P99", 16),
+			words("MEMBER", 0), numberColumn("RANGE/S", 0), numberColumn("TXN/S", 0), numberColumn("PUT/S", 0), numberColumn("DELETE/S", 3),
+			numberColumn("WATCH/S", 2), numberColumn("LEASE/S", 1), numberColumn("OTHER/S", 4), words("ROUND TRIPS P99", 16),
 		}
 	case Writers:
-		return []column{number("WRITES/S", 0), number("BYTES/S", 1), number("CREATED", 2), number("DELETED", 3), words("NAME", 48)}
+		return []column{numberColumn("WRITES/S", 0), numberColumn("BYTES/S", 1), numberColumn("CREATED", 2), numberColumn("DELETED", 3), words("NAME", 48)}
 	case Leases:
-		return []column{words("LEASE", 0), number("EXPIRES IN", 0), number("TTL", 1), number("KEYS", 0), words("FIRST KEY", 32)}
+		return []column{words("LEASE", 0), numberColumn("EXPIRES IN", 0), numberColumn("TTL", 1), numberColumn("KEYS", 0), words("FIRST KEY", 32)}
 	case Watchers:
 		return []column{
-			words("MEMBER", 0), number("WATCHERS", 0), number("STREAMS", 0), number("SLOW", 0),
-			number("PENDING EVENTS", 0), number("EVENTS/S", 0),
+			words("MEMBER", 0), numberColumn("WATCHERS", 0), numberColumn("STREAMS", 0), numberColumn("SLOW", 0),
+			numberColumn("PENDING EVENTS", 0), numberColumn("EVENTS/S", 0),
 		}
 	case Slow:
-		return []column{words("MEMBER", 0), words("OPERATION", 0), number("SLOW", 0), number("P99", 0), number("RATE/S", 0)}
+		return []column{words("MEMBER", 0), words("OPERATION", 0), numberColumn("SLOW", 0), numberColumn("P99", 0), numberColumn("RATE/S", 0)}
 	}
 	return nil
 }
@@ -314,7 +314,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 func operation(member cell, o live.Operation) []cell {
 	return []cell{
 		member, textCell(o.Name), numberCell(fmt.Sprint(o.Slow), float64(o.Slow)),
-		numberCell(seconds(o.P99), orZero(o.P99)), numberCell(perSecond(o.Rate), o.Rate),
+		numberCell(secondsOrDash(o.P99), orZero(o.P99)), numberCell(perSecond(o.Rate), o.Rate),
 	}
 }
 
@@ -324,7 +324,7 @@ func (d Data) trips(m health.Member) (all []string) {
 	for _, t := range peerTrips(m) {
 		for _, peer := range d.Tick.Members {
 			if peer.ID != 0 && peer.Name != "" && peerID(peer) == t.To {
-				all = append(all, peer.Label()+" "+seconds(p99(t)))
+				all = append(all, peer.Label()+" "+secondsOrDash(p99(t)))
 			}
 		}
 	}

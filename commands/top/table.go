@@ -27,8 +27,10 @@ type column struct {
 // words returns a column of text, which always stays.
 func words(title string, room int) column { return column{title: title, room: room} }
 
-// number returns a column of numbers.
-func number(title string, rank int) column { return column{title: title, right: true, rank: rank} }
+// numberColumn returns a column of numbers.
+func numberColumn(title string, rank int) column {
+	return column{title: title, right: true, rank: rank}
+}
 
 // cell is one cell. Numbers are sorted by value, the largest first, and other cells by their text.
 type cell struct {

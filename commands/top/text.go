@@ -190,8 +190,8 @@ func perSecond(rate float64) string {
 	return fmt.Sprintf("%.1f", rate)
 }
 
-// seconds formats a duration, or "-" if there is none.
-func seconds(s *float64) string {
+// secondsOrDash formats a duration, or "-" if there is none.
+func secondsOrDash(s *float64) string {
 	if s == nil {
 		return "-"
 	}

@@ -132,7 +132,7 @@ func (v View) sortedNext(step int) View {
 
 // read scrolls the help or the details. Other keys close them.
 func (v View) read(key string) View {
-	if by := steps(key); by != 0 {
+	if by := stepsOfKey(key); by != 0 {
 		v.offset = max(0, v.offset+by)
 		return v
 	}
@@ -140,8 +140,8 @@ func (v View) read(key string) View {
 	return v
 }
 
-// steps returns by how many lines or rows a key moves.
-func steps(key string) int {
+// stepsOfKey returns by how many lines or rows a key moves.
+func stepsOfKey(key string) int {
 	const page, all = 10, 1 << 20
 	return map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "home": -all, "end": all, "G": all}[key]
 }
@@ -179,7 +179,7 @@ func (v View) moved(key string) View {
 		v = v.chosenAgain()
 		v.Panel = panel
 	}
-	v.cursor.moves += steps(key)
+	v.cursor.moves += stepsOfKey(key)
 	return v
 }
 

@@ -3,6 +3,7 @@ package output_test
 import (
 	"encoding/json"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -119,5 +120,13 @@ func TestCount(t *testing.T) {
 		if got := output.Count(tc.n, tc.noun); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestShortStepsAndMissingCompactionsHaveNoNumber(t *testing.T) {
+	t.Parallel()
+	got := []string{output.Took(0.099), output.Took(0.1), output.Compacted(-1), output.Compacted(0), output.Compacted(1)}
+	if want := []string{"", " (100 ms)", "never compacted", "never compacted", "compacted at 1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
