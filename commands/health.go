@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
@@ -81,8 +82,7 @@ missing, or no endpoint answered.`,
 		Args:    watchInterval,
 		RunE:    a.Run(func(ctx context.Context, _ []string) error { return runHealth(ctx, a, opts) }),
 	}
-	opts.Limits = health.DefaultLimits()
-	f, l := cmd.Flags(), &opts.Limits
+	f := cmd.Flags()
 	f.BoolVar(&opts.Strict, "strict", false, "exit 3 if the cluster is degraded")
 	f.BoolVar(&opts.Hash, "hash", false, "compare the hashes of the members' data at one revision")
 	f.BoolVar(&opts.Only, "only-endpoints", false, "check only the given endpoints, not the other members")
@@ -94,20 +94,27 @@ missing, or no endpoint answered.`,
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s")
 	f.Lookup("watch").NoOptDefVal = "5s"
 	f.StringVar(&opts.metricsFile, "metrics-file", "", "write the verdict to this file, for the Prometheus textfile collector")
+	opts.bindLimits(f)
+	config.Env(f, "metrics-urls")
+	opts.upgrade.bind(cmd)
+	a.SetFleet(cmd, healthFleet())
+	return cmd
+}
+
+// bindLimits defines the flags for the limits of warnings.
+func (o *healthOptions) bindLimits(f *pflag.FlagSet) {
+	o.Limits = health.DefaultLimits()
+	l := &o.Limits
 	f.DurationVar(&l.Latency, "max-latency", l.Latency, "warn if the median read takes longer than this")
 	f.Uint64Var(&l.Lag, "max-lag", l.Lag, "warn if this many committed entries wait to be applied by a member")
 	f.Float64Var(&l.QuotaWarning, "quota-warning", l.QuotaWarning, "warn if the database uses at least this share of its quota")
 	f.Float64Var(&l.QuotaCritical, "quota-critical", l.QuotaCritical, "report a critical problem if the database uses at least this share of its quota")
 	f.Float64Var(&l.Fragmentation, "max-fragmentation", l.Fragmentation, "warn if at least this share of the database file is unused")
-	f.StringVar(&opts.minFree, "min-free", mebibytes(l.FragmentedSize), "minimum unused space before fragmentation is a warning")
+	f.StringVar(&o.minFree, "min-free", mebibytes(l.FragmentedSize), "minimum unused space before fragmentation is a warning")
 	f.Var((*longDuration)(&l.CertExpiry), "cert-expiry", "warn if a certificate expires within this time, such as 14d")
 	f.DurationVar(&l.Fsync, "max-fsync", l.Fsync, "warn if the 99th percentile of WAL fsyncs is longer than this")
 	f.DurationVar(&l.Commit, "max-commit", l.Commit, "warn if the 99th percentile of backend commits is longer than this")
 	f.Uint64Var(&l.SampleCount, "min-events", l.SampleCount, "minimum number of events for judging a 99th percentile")
-	config.Env(f, "metrics-urls")
-	opts.upgrade.bind(cmd)
-	a.SetFleet(cmd, healthFleet())
-	return cmd
 }
 
 // watchInterval accepts the interval of --watch after a space. A flag whose value is optional leaves it

@@ -253,11 +253,11 @@ func (v kubeUsage) table() (header []string, rows [][]string) {
 		if u.Note != "" {
 			name += " (" + u.Note + ")"
 		}
-		managed, quota := "-", percent(u.QuotaShare)
+		managed, quota := "-", formatShare(u.QuotaShare)
 		if u.ManagedBytes > 0 {
-			managed = percent(float64(u.ManagedBytes) / float64(u.Bytes))
+			managed = formatShare(float64(u.ManagedBytes) / float64(u.Bytes))
 		}
-		fillsQuota = fillsQuota || quota != percent(0)
+		fillsQuota = fillsQuota || quota != formatShare(0)
 		rows = append(rows, []string{
 			name, output.Bytes(u.Bytes + u.HistoryBytes), output.Bytes(u.Bytes), output.Bytes(u.HistoryBytes),
 			strconv.Itoa(u.Keys), strconv.Itoa(u.Revisions), managed, quota,
@@ -283,7 +283,7 @@ func (v kubeUsage) simple(w io.Writer) {
 	size := v.Database
 	line := "database: " + output.Bytes(size.Bytes)
 	if size.QuotaBytes > 0 {
-		line += fmt.Sprintf(", %s of the quota of %s", percent(float64(size.Bytes)/float64(size.QuotaBytes)), output.Bytes(size.QuotaBytes))
+		line += fmt.Sprintf(", %s of the quota of %s", formatShare(float64(size.Bytes)/float64(size.QuotaBytes)), output.Bytes(size.QuotaBytes))
 	}
 	if size.InUseBytes > 0 {
 		line += fmt.Sprintf("; %s in use", output.Bytes(size.InUseBytes))
@@ -307,5 +307,5 @@ func (v kubeUsage) simple(w io.Writer) {
 	}
 }
 
-// percent returns a share such as 7.5%.
-func percent(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }
+// formatShare returns a share such as 7.5%.
+func formatShare(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) }

@@ -208,15 +208,7 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		if h.Broken != nil {
 			return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
 		}
-		r.revision, r.at = h.Last, lastTime(h)
-		note := fmt.Sprintf("the log ends at revision %d", h.Last)
-		if !r.at.IsZero() {
-			note += fmt.Sprintf(" (%s)", formatMillisecond(r.at))
-		}
-		r.notes = append(r.notes, note)
-		if idle != nil && idle.Revision > h.Last {
-			r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To)))
-		}
+		r.leadToEnd(h, idle)
 		return nil
 	}
 	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
@@ -240,6 +232,19 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	}
 	r.notes = append(r.notes, note)
 	return nil
+}
+
+// leadToEnd selects the last revision of a history. idle, which can be nil, shows whether the log was once longer.
+func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
+	r.revision, r.at = h.Last, lastTime(h)
+	note := fmt.Sprintf("the log ends at revision %d", h.Last)
+	if !r.at.IsZero() {
+		note += fmt.Sprintf(" (%s)", formatMillisecond(r.at))
+	}
+	r.notes = append(r.notes, note)
+	if idle != nil && idle.Revision > h.Last {
+		r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To)))
+	}
 }
 
 // lastTime returns the time of the last mark in a history, or zero.

@@ -282,7 +282,7 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 		"two clusters, named":   {moment: atRevision(25), base: 20, change: func(l *timeline) { otherCluster(l); l.name = l.backup(20).Name }},
 		"the listing fails":     {moment: atRevision(25), err: store.ErrUnreachable, change: func(l *timeline) { l.Errs["List"] = store.ErrUnreachable }},
 		"an unread backup":      {moment: atRevision(25), err: store.ErrUnreachable, change: func(l *timeline) { l.failToRead(20) }},
-		"an unread, named one":  {moment: atRevision(25), err: store.ErrUnreachable, change: func(l *timeline) { l.failToRead(20); l.name = l.backup(20).Name }},
+		"an unread, named one":  {moment: atRevision(25), err: store.ErrUnreachable, change: func(l *timeline) { l.failToRead(10); l.name = l.backup(10).Name }},
 		"unread data":           {moment: atRevision(25), err: store.ErrDenied, change: func(l *timeline) { l.Errs["Get "+repositorytest.ClusterID+"/"+l.backup(20).Data] = store.ErrDenied }},
 		"an unread log":         {moment: atRevision(25), err: store.ErrUnreachable, change: unreadLog},
 		"an unread log, a time": {moment: during(23), err: store.ErrUnreachable, change: unreadLog},
@@ -299,7 +299,7 @@ func TestTheLogCountsForTheAge(t *testing.T) {
 	}{
 		"a complete log":             {nil, 40, ""},
 		"older backups are not read": {func(l *timeline) { l.failToRead(20) }, 40, ""},
-		"idle since its end":         {func(l *timeline) { l.idleUntil(50) }, 50, ""},
+		"idle since its end":         {func(l *timeline) { l.idleUntil(55) }, 55, ""},
 		"a gap after the backup":     {func(l *timeline) { l.loseSegments(31) }, 30, "the revisions 31 to 40 cannot be restored"},
 		"a log of another lineage":   {func(l *timeline) { l.backup(30).Lineage = "new" }, 30, ""},
 		"an unreadable end":          {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the log could not be read"},

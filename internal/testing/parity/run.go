@@ -2,6 +2,7 @@ package parity
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,11 +73,7 @@ func both(ctx context.Context, sides [2]*side, line Line) [2]outcome {
 }
 
 func (s *side) execute(ctx context.Context, line Line) outcome {
-	bound := line.Bound
-	if bound == 0 {
-		bound = defaultBound
-	}
-	ctx, cancel := context.WithTimeout(ctx, bound)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(line.Bound, defaultBound))
 	defer cancel()
 	args := make([]string, len(line.Args))
 	for i, a := range line.Args {
