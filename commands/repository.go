@@ -103,6 +103,9 @@ func checkRepositories(file *config.File) error {
 			if err := config.FillFrom(f.set, flag, settings[flag]); err != nil {
 				return badRepositorySetting(file, name, flag, err)
 			}
+			if policy := f.keep.policy(); !policy.IsZero() && policy.Validate() != nil {
+				return badRepositorySetting(file, name, flag, errors.New("want a number that is not negative"))
+			}
 		}
 		if err := f.checkCompression(); err != nil {
 			return badRepositorySetting(file, name, "compress", err)

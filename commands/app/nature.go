@@ -29,7 +29,8 @@ func Changes(arguments int) Marks {
 	return Marks{changesMark: strconv.Itoa(arguments)}
 }
 
-// ChangesNothing returns the annotations of a command that changes no cluster.
+// ChangesNothing returns the annotations of a command that changes no cluster. Holding a lock or
+// renewing a lease does not count as a change.
 func ChangesNothing() Marks { return Marks{changesMark: ""} }
 
 // ManagesContexts returns the annotations of a command that lists or edits contexts. It does not

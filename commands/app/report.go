@@ -102,7 +102,7 @@ func errorText(err error) string {
 	if s, ok := status.FromError(err); ok && s.Message() != "" {
 		text = s.Message()
 	}
-	text = regexp.MustCompile(`rpc error: code = \w+ desc = `).ReplaceAllString(text, "") // inside a wrapped error
+	text = regexp.MustCompile(`rpc error: code = \w+ desc = (\S)`).ReplaceAllString(text, "$1") // inside a wrapped error
 	return strings.Join(strings.Split(strings.TrimSpace(text), "\n"), "; ")
 }
 

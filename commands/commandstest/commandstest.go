@@ -3,7 +3,10 @@
 package commandstest
 
 import (
+	"errors"
 	"testing"
+
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -19,6 +22,7 @@ func CheckLine(t *testing.T, words []string) bool {
 		err = cmd.ParseFlags(rest)
 	}
 	switch {
+	case errors.Is(err, pflag.ErrHelp) && cmd != root: // it needs no arguments
 	case err != nil:
 		t.Errorf("%q: %v", words, err)
 		return false

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"strconv"
@@ -24,26 +25,27 @@ func ExplainInvalid(err error) error {
 }
 
 // explainValue says what a flag accepts. cause is the error with which the flag refused a value: those of pflag's
-// types name Go functions instead. A type of etcdkit explains itself with an error that begins with "want".
+// types name Go functions instead. The errors of etcdkit's own types are returned unchanged.
 func explainValue(flag *pflag.Flag, cause error) error {
 	kind := flag.Value.Type()
+	var list *csv.ParseError
 	switch {
-	case strings.HasPrefix(cause.Error(), "want "):
-		return cause
+	case errors.As(cause, &list):
+		return errors.New("want a list with commas; double quotes must enclose a whole item")
+	case strings.HasPrefix(cause.Error(), "time: "):
+		return errors.New("want a number with the unit ms, s, m or h, such as 30s")
 	case errors.Is(cause, strconv.ErrRange):
 		return errors.New("the number is too large")
+	case !errors.Is(cause, strconv.ErrSyntax):
+		return cause
 	case kind == "bool":
 		return errors.New("want true or false")
-	case kind == "duration":
-		return errors.New("want a number with the unit ms, s, m or h, such as 30s")
 	case kind == "float64":
 		return errors.New("want a number between 0 and 1, such as 0.5")
 	case strings.HasPrefix(kind, "int"):
 		return errors.New("want a whole number")
 	case strings.HasPrefix(kind, "uint"):
 		return errors.New("want a whole number that is not negative")
-	case kind == "stringSlice":
-		return errors.New("want a list with commas; double quotes must enclose a whole item")
 	}
 	return cause
 }
