@@ -81,7 +81,7 @@ func writeFile(ctx context.Context, file *os.File, src io.Reader) (total int64, 
 	defer func() { err = errors.Join(err, file.Close()) }()
 	buf := make([]byte, copyBuffer)
 	for {
-		n, ended, err := fillBuffer(src, buf)
+		n, ended, err := fill(src, buf)
 		if err != nil {
 			return total, err
 		}

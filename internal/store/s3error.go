@@ -19,8 +19,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// s3Cause returns the S3 error response in err, or err itself.
-func s3Cause(err error) error {
+// cause returns the S3 error response in err, or err itself.
+func cause(err error) error {
 	if resp, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		return resp
 	}
@@ -103,9 +103,9 @@ func withoutLock(err error) bool {
 	return resp.StatusCode == http.StatusNotImplemented
 }
 
-// isUnreadableAnswer reports whether a response was neither an error of the store nor
+// unreadable reports whether a response was neither an error of the store nor
 // the expected document.
-func isUnreadableAnswer(err error) bool {
+func unreadable(err error) bool {
 	_, ok := errors.AsType[xml.UnmarshalError](err)
 	return ok
 }
@@ -211,7 +211,7 @@ func (s *S3) explainNetwork(what string, err error) error {
 		return hint.With(fmt.Errorf("%s: %w", what, err), "check --s3-endpoint and --s3-proxy: a proxy or load balancer responded instead of the store")
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // the message already names the object, and the URL may be signed
+		err = u.Err // the URL repeats what is in what, and may be signed
 	}
 	wrapped := fmt.Errorf("%s: %w: %w", what, ErrUnreachable, err)
 	if next := certificateHint(err); next != "" {

@@ -71,7 +71,7 @@ func (s *S3) Put(ctx context.Context, key string, src io.Reader, opts PutOptions
 func readPart(src io.Reader, size int64) (part []byte, ended bool, err error) {
 	part = make([]byte, 0, min(size, smallObject))
 	for {
-		n, ended, err := fillBuffer(src, part[len(part):cap(part)])
+		n, ended, err := fill(src, part[len(part):cap(part)])
 		part = part[:len(part)+n]
 		if ended || err != nil || int64(len(part)) == size {
 			return part, ended, err
@@ -204,7 +204,7 @@ func (u *upload) rest(ctx context.Context, first []byte, src io.Reader, opts Put
 		if buf == nil {
 			buf = make([]byte, opts.PartSize)
 		}
-		n, ended, err := fillBuffer(src, buf)
+		n, ended, err := fill(src, buf)
 		total += int64(n)
 		switch {
 		case gctx.Err() != nil:

@@ -193,7 +193,7 @@ func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
 		on := minio.LegalHoldEnabled
 		return s.core.PutObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.PutObjectLegalHoldOptions{Status: &on})
 	})
-	if code := minio.ToErrorResponse(s3Cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
+	if code := minio.ToErrorResponse(cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
 		return hint.With(err, "object lock must be enabled when the bucket is created")
 	}
 	return err
@@ -204,7 +204,7 @@ func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
 	var l Lock
 	err := s.retry(ctx, request{"get lock of", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) error {
 		_, until, err := s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
-		if isUnreadableAnswer(err) {
+		if unreadable(err) {
 			until, err = s.retentionHeader(ctx, key)
 		}
 		if err != nil && !withoutLock(err) {

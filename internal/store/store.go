@@ -196,9 +196,9 @@ func Copy(ctx context.Context, from, to Store, key string, check func(io.Reader)
 	return false, errors.Join(err, body.Close())
 }
 
-// fillBuffer reads from r until buf is full or r ends. Only io.EOF is an end. After
+// fill reads from r until buf is full or r ends. Only io.EOF is an end. After
 // any other error the data is incomplete.
-func fillBuffer(r io.Reader, buf []byte) (n int, ended bool, err error) {
+func fill(r io.Reader, buf []byte) (n int, ended bool, err error) {
 	const maxEmptyReads = 100
 	empty := 0
 	for n < len(buf) {
