@@ -287,13 +287,14 @@ func TestALogIsListedWithFewRequests(t *testing.T) {
 	}
 }
 
-// A restore begins to read the log after the revision in the manifest, which can be wrong.
+// A restore begins to read the log after the revision in the manifest, which can be wrong. If the log lacks this revision,
+// OpenBackup already fails.
 func TestTheSnapshotDecidesWhereItsLogBegins(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	last, results := l.write(10), map[string]bool{}
 	l.archive()
-	for _, expected := range []int64{l.first.Revision, l.first.Revision - 1, l.first.Revision + 1, last, 0} {
+	for _, expected := range []int64{l.first.Revision, l.first.Revision + 1, last, 0} {
 		o, err := repository.OpenBackup(t.Context(), l.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: last}})
 		if err != nil {
 			t.Fatal(err)

@@ -346,3 +346,14 @@ func TestAPlanReadsTheStateIfItCan(t *testing.T) {
 		}
 	}
 }
+
+// The download of a large base takes minutes, which the user needs to restore an earlier revision.
+func TestABrokenLogEndsTheCopyOfTheSnapshot(t *testing.T) {
+	t.Parallel()
+	src, opts := snapshottest.Source(snapshottest.Kubernetes()), snapshottest.Single(filepath.Join(t.TempDir(), "d"))
+	rest := &io.LimitedReader{R: rand.NewChaCha8([32]byte{}), N: 256 << 20}
+	src.Reader, src.Revision, src.Changes, opts.ToRevision = io.MultiReader(src.Reader, rest), 294, brokenLog{}, 295
+	if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, errBroken) || rest.N == 0 {
+		t.Errorf("%v, with %d bytes unread; want the error of the log before the end of the copy", err, rest.N)
+	}
+}

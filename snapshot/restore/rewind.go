@@ -58,8 +58,10 @@ func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options
 		return checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts)
 	})
 	if early {
-		err = s.addLog(copying, src.Changes, src.Revision, t.stage)
-		close(logRead)
+		g.Go(func() error {
+			defer close(logRead)
+			return s.addLog(copying, src.Changes, src.Revision, t.stage)
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err
@@ -68,9 +70,9 @@ func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options
 		s.changes.dropCopy()
 		s = newSurvivors(opts)
 		err = withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.find(ctx, db, c.Report.Revision, src.Changes, t.stage) })
-	}
-	if err != nil {
-		return nil, fmt.Errorf("find revision %d: %w", s.at, err)
+		if err != nil {
+			return nil, fmt.Errorf("find revision %d: %w", s.at, err)
+		}
 	}
 	c.toRevision, c.changes = s.at, s.changes.digest
 	if err := opts.Accept(*c); err != nil {
