@@ -81,7 +81,7 @@ func (d *download) explain(err error) error {
 	if answer, ok := status.FromError(err); ok {
 		text = answer.Message()
 	}
-	if text == rpctypes.ErrPermissionDenied.Error() {
+	if text == rpctypes.ErrPermissionDenied.Error() || text == "auth: permission denied" { // the text of etcd 3.5
 		return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "use a user with the role root, which a snapshot requires")
 	}
 	return hint.With(fmt.Errorf("%w after %d bytes: %s", ErrCut, d.got, text), "the member or the connection to it failed; check the cluster, then save again:\n  etcdkit health")

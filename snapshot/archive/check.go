@@ -43,7 +43,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 			return 0, err
 		}
 		if stored.Size < end {
-			return 0, fmt.Errorf("%s: %w: it is missing or truncated%s", path.Base(key), ErrDamaged, lastGood(segments[:i]))
+			return 0, fmt.Errorf("%s: %w: it is missing or truncated%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
 		}
 	}
 	return size, nil
@@ -70,7 +70,7 @@ func LastTransactionOf(ctx context.Context, c Client, at Position) string {
 		return ""
 	}
 	defer w.Close()
-	changes, _ := w.next() // without changes, the fingerprint is ""
+	changes, _ := w.skipTo(at.First) // without changes, the fingerprint is ""
 	fingerprint, _ := cutTransaction(changes, at.First)
 	return fingerprint
 }

@@ -26,6 +26,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	} else if compacted == last {
 		at.LastTransaction = "" // a part of it may be missing
 	}
+	storing, cancel := withGrace(ctx)
+	defer cancel()
 	s := f.begin(at)
 	seen := newSequence(last)
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
@@ -41,7 +43,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 			if err := at.compare(seen); err != nil {
 				return err
 			}
-			return s.add(ctx, some)
+			s.silent = false
+			return s.add(storing, some)
 		})
 	if err == nil {
 		err = at.compare(seen)
@@ -55,7 +58,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		err = s.writeMarks()
 	}
 	if err == nil {
-		err = s.seal(ctx)
+		err = s.seal(storing)
 	}
 	return s.end, err
 }

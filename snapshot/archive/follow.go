@@ -11,7 +11,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // Defaults of a Follower.
@@ -19,8 +21,9 @@ const (
 	DefaultInterval = 30 * time.Second
 	DefaultMaxBytes = 16 << 20
 	markInterval    = time.Second
-	storeTimeout    = time.Minute // for a segment, after the context is done
+	storeTimeout    = time.Minute // for the received changes, after the context is done
 	leaseTimeout    = 5 * time.Second
+	maxLeases       = 100_000 // that are remembered, so they need not be read again
 )
 
 // ErrSilent means that the member has not answered for a while, or has lost its quorum.
@@ -82,50 +85,32 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	defer w.Close()
 	running, stop := context.WithCancel(ctx)
 	defer stop()
+	context.AfterFunc(running, func() { w.cancel(context.Cause(running)) })
 	changes, err := w.seek(running, f.Client, &at)
 	if err != nil {
 		return at, err
 	}
+	storing, cancel := withGrace(ctx)
+	defer cancel()
 	s := f.begin(at)
 	s.raise(w.member.offset)
-	err = s.add(running, changes)
-	if err == nil {
-		err = s.receive(running, f.receive(running, w), f.marks(running, w))
+	marks := f.marks(running, w)
+	if err = s.add(storing, changes); err == nil {
+		err = s.receive(storing, w, marks)
 	}
 	w.Close()
-	if !errors.Is(err, errStore) {
-		err = errors.Join(err, s.seal(ctx))
+	if errors.Is(err, errStore) {
+		return s.end, err
 	}
+	if ctx.Err() != nil {
+		err = nil
+	}
+	err = errors.Join(err, s.seal(storing))
 	return s.end, err
 }
 
 // errStore means that a segment could not be stored. Its changes must be read again.
 var errStore = errors.New("store a log segment")
-
-// received is what a goroutine of a Follower has received.
-type received struct {
-	changes []*mvccdb.Record
-	err     error
-}
-
-// receive returns a channel with the changes of a watch. It ends with an error.
-func (f *Follower) receive(ctx context.Context, w *Watch) <-chan received {
-	out := make(chan received)
-	go func() {
-		for {
-			changes, err := w.next()
-			select {
-			case out <- received{changes, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
-	return out
-}
 
 // segments cuts the changes of a cluster into segments.
 type segments struct {
@@ -172,40 +157,44 @@ func (s *segments) raise(offset int64) {
 	}
 }
 
-// receive adds changes and marks until ctx is done, the log is complete, or an error occurs.
-func (s *segments) receive(ctx context.Context, changes <-chan received, marks <-chan reading) error {
+// receive adds changes and marks until the log is complete or an error occurs. The error of the watch follows its last change.
+func (s *segments) receive(ctx context.Context, w *Watch, marks <-chan reading) (err error) {
 	tick := time.NewTicker(s.interval())
 	defer tick.Stop()
-	for !s.complete() {
-		var err error
+	for ticks := 0; err == nil && !s.complete(); {
 		select {
-		case <-ctx.Done():
-			return nil
-		case r := <-changes:
-			if err = r.err; err == nil {
-				err = s.add(ctx, r.changes)
-			}
+		case <-w.queue.ready:
+			err = s.addNext(ctx, w, marks)
 		case m := <-marks:
-			if err = m.err; err == nil {
-				err = s.addReading(ctx, m)
-			}
+			err = s.addReading(ctx, m)
 		case <-tick.C:
-			err = s.seal(ctx)
+			ticks++
 		}
-		switch {
-		case errors.Is(err, errStore):
-			return err
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
+		// After a slow upload, the next segment is already due. It first gets the changes that have waited.
+		if err == nil && (ticks > 1 || ticks == 1 && len(w.queue.ready) == 0) {
+			err, ticks = s.seal(ctx), 0
+		}
+	}
+	return err
+}
+
+// addNext adds the next response of a watch. Waiting marks are added first, or they could miss their segment.
+func (s *segments) addNext(ctx context.Context, w *Watch, marks <-chan reading) error {
+	for range len(marks) {
+		if err := s.addReading(ctx, <-marks); err != nil {
 			return err
 		}
 	}
-	return nil
+	changes, err := w.next()
+	if err != nil {
+		return err
+	}
+	return s.add(ctx, changes)
 }
 
 // addReading adds what was read from the cluster at one moment.
 func (s *segments) addReading(ctx context.Context, m reading) error {
+	s.silent = false
 	s.raise(m.offset)
 	if m.auth != 0 {
 		s.auth = m.auth
@@ -238,7 +227,6 @@ func (s *segments) add(ctx context.Context, changes []*mvccdb.Record) (err error
 			s.open = nil
 		}
 	}()
-	s.silent = false
 	limit := s.MaxBytes
 	if limit <= 0 {
 		limit = DefaultMaxBytes
@@ -274,18 +262,20 @@ func (s *segments) addChange(ctx context.Context, r *mvccdb.Record) (err error) 
 	return s.open.Event(r)
 }
 
-// addLease reads a lease and adds it, also after ctx is done. Its TTL is 0 if it has ended. If the
-// cluster does not answer, addLease waits only once for each response of the watch, and the next
-// change with this lease tries again.
+// addLease reads a lease and adds it. Its TTL is 0 if it has ended. If the cluster does not answer,
+// no lease is read until the next mark, and the next change with this lease tries again.
 func (s *segments) addLease(ctx context.Context, id int64) error {
 	if s.silent {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
 	found, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(id))
 	if s.silent = err != nil; s.silent {
 		return nil
+	}
+	if len(s.leases) == maxLeases {
+		clear(s.leases)
 	}
 	s.leases[id] = true
 	return s.open.Lease(Lease{ID: id, TTL: max(0, found.GrantedTTL)})
@@ -324,7 +314,8 @@ func (s *segments) writeMarks() error {
 	return nil
 }
 
-// withGrace returns a context that ends storeTimeout after ctx.
+// withGrace returns a context that ends storeTimeout after ctx. Received changes are still stored when a run
+// ends, because etcd may be lost, or compact them before they can be read again.
 func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	late, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(storeTimeout, cancel) })
@@ -334,14 +325,11 @@ func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// seal completes the open segment and stores it. It finishes after ctx is done, because etcd may
-// compact the changes before they can be read again.
+// seal completes the open segment and stores it. ctx must come from withGrace.
 func (s *segments) seal(ctx context.Context) error {
 	if s.open == nil || s.open.order.events == 0 {
 		return nil
 	}
-	ctx, cancel := withGrace(ctx)
-	defer cancel()
 	m, err := s.open.Seal()
 	if err != nil {
 		return err
@@ -349,6 +337,10 @@ func (s *segments) seal(ctx context.Context) error {
 	s.open, m.RaftOffset, m.AuthRevision, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
 	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {
+		if ctx.Err() != nil { // its error would look like a normal end of the run
+			err = hint.With(fmt.Errorf("timed out after %s; the revisions from %d are not archived", output.Duration(storeTimeout), m.First),
+				"check the repository, and archive the cluster again before etcd compacts these revisions")
+		}
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
 	mark := s.end.LastMark

@@ -111,7 +111,7 @@ func (k *linker) follow() error {
 		}
 		m := slices.MaxFunc(open, k.compare)
 		if err := k.joins(m); err != nil {
-			return fmt.Errorf("%w%s", err, lastGood(k.found))
+			return fmt.Errorf("%w%s", err, lastGood(k.after, k.found))
 		}
 		k.found = append(k.found, m)
 		next = m.Last + 1
@@ -149,16 +149,16 @@ func (k *linker) joins(m *Manifest) error {
 func (k *linker) missing(rev int64, later []*Manifest) error {
 	for _, b := range k.bad {
 		if b.first <= rev && rev <= b.last {
-			return fmt.Errorf("%w%s", b.err, lastGood(k.found))
+			return fmt.Errorf("%w%s", b.err, lastGood(k.after, k.found))
 		}
 	}
 	switch {
 	case len(later) > 0:
-		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, later[0].First-1, later[0].Name, lastGood(k.found))
+		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, later[0].First-1, later[0].Name, lastGood(k.after, k.found))
 	case k.upTo == End:
 		return nil
 	}
-	return fmt.Errorf("%w %d%s", errEnded, k.upTo, lastGood(k.found))
+	return fmt.Errorf("%w %d%s", errEnded, k.upTo, lastGood(k.after, k.found))
 }
 
 // errEnded means that a revision is after the end of the log. It also matches ErrGap.

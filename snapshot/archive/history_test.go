@@ -233,3 +233,16 @@ func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
 		t.Errorf("%d changes, %v; want an error, and changes without a time", len(all), err)
 	}
 }
+
+func TestADamagedFirstSegmentNamesTheRevisionOfTheBase(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	first := stored(t, repo, "l")[0]
+	for _, key := range []string{first.DataKey(), first.Key()} {
+		fail(t, repo.Delete(t.Context(), key))
+		_, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}, 12, 38)
+		if !strings.Contains(fmt.Sprint(err), "the backup before it has revision 12") {
+			t.Errorf("without %s: %v; want revision 12", key, err)
+		}
+	}
+}

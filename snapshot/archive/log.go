@@ -127,16 +127,16 @@ func (l *Log) readManifest(ctx context.Context, key string) ([]byte, error) {
 	return raw, nil
 }
 
-// lastGood returns the end of the undamaged log, as the end of an error.
-func lastGood(found []*Manifest) string {
+// lastGood returns the end of the undamaged log after the revision of a base, as the end of an error.
+func lastGood(base int64, found []*Manifest) string {
 	if len(found) == 0 {
-		return ""
+		return fmt.Sprintf("; the backup before it has revision %d", base)
 	}
 	last := found[len(found)-1]
-	if last.LastMark == nil {
+	if last.NewestMark() == nil {
 		return fmt.Sprintf("; the log is complete up to revision %d", last.Last)
 	}
-	return fmt.Sprintf("; the log is complete up to revision %d (%s)", last.Last, last.LastMark.To.Format(time.RFC3339))
+	return fmt.Sprintf("; the log is complete up to revision %d (%s)", last.Last, last.NewestMark().To.Format(time.RFC3339))
 }
 
 // Each calls change for each change after one revision up to another, and lease for the
@@ -168,7 +168,7 @@ func (l *Log) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.R
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		if errors.Is(err, ErrDamaged) || errors.Is(err, ErrForeign) {
-			err = fmt.Errorf("%w%s", err, lastGood(done))
+			err = fmt.Errorf("%w%s", err, lastGood(after, done))
 		}
 		return err
 	}

@@ -117,6 +117,15 @@ func (m *Manifest) Key() string { return Folder(m.ClusterID) + m.Name + manifest
 // DataKey returns the key of the data in a repository.
 func (m *Manifest) DataKey() string { return Folder(m.ClusterID) + m.Data }
 
+// NewestMark returns the last mark of the log up to the end of the segment, or nil. A segment has no mark of its own if it
+// was sealed within a second of the one before.
+func (m *Manifest) NewestMark() *Mark {
+	if m.LastMark == nil && m.Timing != nil && m.Timing.Last.Revision > 0 {
+		return &m.Timing.Last
+	}
+	return m.LastMark
+}
+
 // Parse decodes the manifest that is stored under a name.
 func Parse(name string, raw []byte) (*Manifest, error) {
 	var m Manifest

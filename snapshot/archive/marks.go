@@ -15,6 +15,8 @@ const (
 	markTimeout = 5 * time.Second
 	// silence is the time without an answer after which another member should be followed.
 	silence = 10 * time.Second
+	// waitingMarks is the number of marks that can wait for an upload.
+	waitingMarks = time.Hour / markInterval
 )
 
 // reading is what was read from the cluster at one moment.
@@ -22,14 +24,13 @@ type reading struct {
 	Mark
 	offset int64 // see Manifest.RaftOffset
 	auth   int64 // see Manifest.AuthRevision, 0 if it was not read
-	err    error // ErrSilent; nothing else is set then
 }
 
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
-// is cut off from the cluster answers none, which is an error after a while. There are no marks after
+// is cut off from the cluster answers none, which ends the watch after a while. There are no marks after
 // the end of the watch, because the cluster may then have another history than the changes that still wait.
 func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
-	out := make(chan reading)
+	out := make(chan reading, waitingMarks)
 	go func() {
 		tick := time.NewTicker(markInterval)
 		defer tick.Stop()
@@ -40,18 +41,17 @@ func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
 			if withAuth && err == nil {
 				askedAuth = time.Now()
 			}
-			if silent := time.Since(answered); err != nil && silent > silence {
-				m.err = fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err)
-			}
-			if err == nil {
-				answered = time.Now()
-			}
-			if err == nil && w.queue.cause() == nil || m.err != nil {
+			switch silent := time.Since(answered); {
+			case w.queue.cause() != nil:
+				return
+			case err != nil && silent > silence:
+				w.cancel(fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err))
+			case err == nil:
 				select {
 				case out <- m:
 				case <-ctx.Done():
 				}
-				answered = time.Now() // the receiver may have been busy
+				answered = time.Now()
 			}
 			select {
 			case <-tick.C:

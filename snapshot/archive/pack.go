@@ -115,10 +115,10 @@ func hoursOf(all []*Manifest, now time.Time) (groups [][]*Manifest) {
 	var hours []*group
 	tails := make(map[string]*group) // by the SHA-256 of the last segment
 	for i, m := range all {
-		if m.LastMark == nil || i == len(all)-1 {
+		if m.NewestMark() == nil || i == len(all)-1 {
 			continue
 		}
-		hour := m.LastMark.To.Truncate(time.Hour)
+		hour := m.NewestMark().To.Truncate(time.Hour)
 		raw, err := json.Marshal(m)
 		if err != nil || hour.Add(time.Hour).After(now) {
 			continue

@@ -30,19 +30,17 @@ const (
 type queue struct {
 	dir     string
 	maxFile int64
+	ready   chan struct{} // has a value if pop has something to return
 
-	mu      sync.Mutex
-	changed sync.Cond
-	memory  []*etcdserverpb.WatchResponse
-	bytes   int        // of memory
-	file    *queueFile // nil if all responses are in memory
-	err     error      // why no more responses are added
+	mu     sync.Mutex
+	memory []*etcdserverpb.WatchResponse
+	bytes  int        // of memory
+	file   *queueFile // nil if all responses are in memory
+	err    error      // why no more responses are added
 }
 
 func newQueue(dir string, maxFile int64) *queue {
-	q := &queue{dir: cmp.Or(dir, os.TempDir()), maxFile: maxFile}
-	q.changed.L = &q.mu
-	return q
+	return &queue{dir: cmp.Or(dir, os.TempDir()), maxFile: maxFile, ready: make(chan struct{}, 1)}
 }
 
 func memoryOf(r *etcdserverpb.WatchResponse) (size int) {
@@ -56,7 +54,7 @@ func memoryOf(r *etcdserverpb.WatchResponse) (size int) {
 func (q *queue) push(r *etcdserverpb.WatchResponse) (err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	defer q.changed.Signal()
+	defer q.signal()
 	if q.file == nil && q.bytes < queueMemory {
 		q.memory, q.bytes = append(q.memory, r), q.bytes+memoryOf(r)
 		return nil
@@ -69,29 +67,35 @@ func (q *queue) push(r *etcdserverpb.WatchResponse) (err error) {
 	return q.file.push(r)
 }
 
-// pop waits for the oldest response. After the last one, it returns the error that was passed to end.
+// signal updates q.ready, and deletes a file that was read completely. The caller holds q.mu.
+func (q *queue) signal() {
+	if q.file != nil && q.file.read == q.file.written {
+		q.closeFile()
+	}
+	if len(q.ready) == 0 && (len(q.memory) > 0 || q.file != nil || q.err != nil) {
+		q.ready <- struct{}{}
+	}
+}
+
+// pop returns the oldest response, or nil. After the last one, it returns the error that was passed to end.
 func (q *queue) pop() (*etcdserverpb.WatchResponse, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for {
-		if len(q.memory) > 0 {
-			r := q.memory[0]
-			q.memory[0] = nil
-			q.memory, q.bytes = q.memory[1:], q.bytes-memoryOf(r)
-			return r, nil
-		}
-		if q.file != nil && q.file.read < q.file.written {
-			r, err := q.file.pop()
-			if err != nil {
-				return nil, fmt.Errorf("read the changes that wait in %s: %w", q.dir, err)
-			}
-			return r, nil
-		}
-		if q.closeFile(); q.err != nil {
-			return nil, q.err
-		}
-		q.changed.Wait()
+	defer q.signal()
+	if len(q.memory) > 0 {
+		r := q.memory[0]
+		q.memory[0] = nil
+		q.memory, q.bytes = q.memory[1:], q.bytes-memoryOf(r)
+		return r, nil
 	}
+	if q.file == nil {
+		return nil, q.err
+	}
+	r, err := q.file.pop()
+	if err != nil {
+		return nil, fmt.Errorf("read the changes that wait in %s: %w", q.dir, err)
+	}
+	return r, nil
 }
 
 // end records why no more responses are added.
@@ -99,7 +103,7 @@ func (q *queue) end(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.err = err
-	q.changed.Signal()
+	q.signal()
 }
 
 // cause returns the error that was passed to end, or nil.

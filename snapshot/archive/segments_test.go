@@ -1,14 +1,22 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // leaseClient only answers questions about leases, with err if it is set.
@@ -16,7 +24,10 @@ type leaseClient struct {
 	Client
 	err   error
 	asked int
+	conn  *grpc.ClientConn
 }
+
+func (c *leaseClient) ActiveConnection() *grpc.ClientConn { return c.conn }
 
 func (c *leaseClient) TimeToLive(context.Context, clientv3.LeaseID, ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
 	c.asked++
@@ -32,15 +43,18 @@ func newSegments(f Follower) *segments {
 	}
 }
 
-// addPuts adds a transaction that creates a key for each lease. Lease 0 means none.
-func (s *segments) addPuts(t *testing.T, rev int64, leases ...int64) {
-	t.Helper()
-	var events []*mvccpb.Event
+// putsOf returns a transaction that creates a key for each lease. Lease 0 means none.
+func putsOf(rev int64, leases ...int64) (events []*mvccpb.Event) {
 	for i, lease := range leases {
 		kv := &mvccpb.KeyValue{Key: []byte{'a' + byte(i)}, CreateRevision: rev, ModRevision: rev, Version: 1, Lease: lease}
 		events = append(events, &mvccpb.Event{Kv: kv})
 	}
-	changes, err := recordsOf(events)
+	return events
+}
+
+func (s *segments) addPuts(t *testing.T, rev int64, leases ...int64) {
+	t.Helper()
+	changes, err := recordsOf(putsOf(rev, leases...))
 	if err == nil {
 		err = s.add(t.Context(), changes)
 	}
@@ -49,36 +63,104 @@ func (s *segments) addPuts(t *testing.T, rev int64, leases ...int64) {
 	}
 }
 
+// followUntilSignal follows a watch that has received revision 5, and gets a signal during the upload.
+func followUntilSignal(t *testing.T, store func(context.Context) error) (Position, error) {
+	t.Helper()
+	ctx, signal := context.WithCancel(t.Context())
+	defer signal()
+	conn, err := grpc.NewClient("passthrough:///unused", grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close() // every read fails
+	s := newSegments(Follower{Client: &leaseClient{conn: conn}, Now: time.Now, Store: func(ctx context.Context, _ *Manifest, _ []byte) error {
+		signal()
+		synctest.Wait()
+		return store(ctx)
+	}})
+	s.Interval = time.Second
+	w := &Watch{from: 5, queue: newQueue("", 0), ended: make(chan struct{})}
+	w.cancel = w.queue.end
+	close(w.ended)
+	_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5, 0)})
+	return s.FollowWatch(ctx, w, s.end)
+}
+
 // A signal while a segment is stored does not lose it.
 func TestASignalDoesNotInterruptStoring(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancel(t.Context())
-	s := newSegments(Follower{Store: func(ctx context.Context, _ *Manifest, _ []byte) error {
-		cancel()
-		return ctx.Err()
-	}})
-	s.addPuts(t, 5, 0)
-	if err := s.seal(ctx); err != nil || s.end.First != 6 {
-		t.Errorf("the log continues at revision %d, %v; want 6", s.end.First, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if end, err := followUntilSignal(t, context.Context.Err); err != nil || end.First != 6 {
+			t.Errorf("the log continues at revision %d, %v; want 6", end.First, err)
+		}
+	})
 }
 
 // If the last segment cannot be stored, Follow fails even after a signal.
 func TestAFailureAfterASignalIsReported(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithCancel(t.Context())
-	full := errors.New("the disk is full")
-	s := newSegments(Follower{Interval: time.Millisecond, Store: func(context.Context, *Manifest, []byte) error {
-		cancel()
-		return full
+	synctest.Test(t, func(t *testing.T) {
+		for want, store := range map[string]func(context.Context) error{
+			"the disk is full":                      func(context.Context) error { return errors.New("the disk is full") },
+			"the revisions from 5 are not archived": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+		} {
+			if _, err := followUntilSignal(t, store); !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, context.Canceled) {
+				t.Errorf("%v, want %q", err, want)
+			}
+		}
+	})
+}
+
+// If each upload takes longer than the interval, a segment still contains all changes that have waited for it.
+func TestSlowUploadsDoNotSplitTheWaitingChanges(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &Watch{queue: newQueue("", 0)}
+		s := newSegments(Follower{UpTo: 200, Store: func(_ context.Context, m *Manifest, _ []byte) error {
+			if m.Last%10 != 5 {
+				t.Fatalf("a segment has the revisions %d to %d, want 10 revisions", m.First, m.Last)
+			}
+			for i := range int64(10) {
+				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(m.Last+1+i, 0)})
+			}
+			time.Sleep(DefaultInterval + time.Second)
+			return nil
+		}})
+		s.addPuts(t, 5, 0)
+		if err := s.receive(t.Context(), w, nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A segment has no mark if it is sealed within a second of the one before: by its size, or at the end of a run.
+func TestASegmentWithoutAMarkHasTheTimeOfTheOneBefore(t *testing.T) {
+	t.Parallel()
+	ctx, repo, now := t.Context(), store.NewFolder(t.TempDir()), time.Now()
+	var last *Manifest
+	s := newSegments(Follower{MaxBytes: 1, Store: func(ctx context.Context, m *Manifest, data []byte) error {
+		last = m
+		return m.Store(ctx, repo, bytes.NewReader(data))
 	}})
-	s.addPuts(t, 5, 0)
-	if err := s.receive(ctx, nil, nil); !errors.Is(err, full) {
-		t.Errorf("%v, want %v", err, full)
+	s.pending = []Mark{{Revision: 5, From: now, To: now}}
+	for rev := range int64(4) {
+		s.addPuts(t, 5+rev, 0)
+	}
+	if m := last.End().LastMark; m == nil || !m.To.Equal(now) {
+		t.Errorf("the next run continues after %v, want %v", m, now)
+	}
+	objects, _ := repo.List(ctx, "")
+	windows, err := Windows(ctx, repo, last.ClusterID, objects, []Base{{Lineage: "l", Revision: 4, At: now.Add(-time.Hour)}})
+	if err != nil || len(windows) != 1 || !windows[0].To.Equal(now) {
+		t.Errorf("%+v, %v; want a window up to %v", windows, err, now)
+	}
+	log := &Log{Repository: repo, ClusterID: last.ClusterID, Lineage: "l"}
+	if merged, err := log.Merge(ctx, now.Add(2*time.Hour), "0123abcd"); err != nil || merged != 2 {
+		t.Errorf("merged %d segments, %v; want 2", merged, err)
 	}
 }
 
-// A cluster that does not answer is asked once for each response of the watch, and again later.
+// A cluster that does not answer is asked once, and again after the next mark.
 func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	t.Parallel()
 	c := &leaseClient{err: context.DeadlineExceeded}
@@ -88,6 +170,9 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked, len(s.leases))
 	}
 	c.err = nil
+	if err := s.addReading(t.Context(), reading{}); err != nil {
+		t.Fatal(err)
+	}
 	s.addPuts(t, 6, 1, 2, 1)
 	if c.asked != 3 || len(s.leases) != 2 {
 		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked, len(s.leases))

@@ -65,7 +65,7 @@ func (m *Manifest) End() Position {
 	at := m.Origin
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
-		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.LastMark, RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
+		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
 		BehindSince: m.ClockBehindSince, Timing: m.Timing,
 	}
 }
@@ -153,15 +153,19 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	return m, err
 }
 
-// ErrOtherMember means that several members answer on one connection. A check of one member proves nothing about another.
-var ErrOtherMember = errors.New("different members answer at this endpoint")
+// ErrProxy means that a connection does not lead to a single process of etcd, so a check proves nothing about the watch.
+var ErrProxy = errors.New("cannot archive through a gRPC proxy")
 
-// checkMember returns ErrOtherMember if two member IDs differ. A proxy can omit the ID.
+func refuseProxy(reason string) error {
+	return hint.With(fmt.Errorf("%w: %s", ErrProxy, reason), "pass the client URLs of the members, or of a TCP load balancer, to --endpoints")
+}
+
+// checkMember returns ErrProxy if two member IDs differ.
 func checkMember(got, want uint64) error {
-	if got == want || got == 0 || want == 0 {
+	if got == want {
 		return nil
 	}
-	return hint.With(fmt.Errorf("%w: %s and %s", ErrOtherMember, output.ID(want), output.ID(got)), "pass the client URLs of the members to --endpoints")
+	return refuseProxy(fmt.Sprintf("different members answer at this endpoint: %s and %s", output.ID(want), output.ID(got)))
 }
 
 // raftIndex returns the index of the last raft entry that a member has applied, and the ID of this member.

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -22,7 +25,7 @@ var ErrBacklog = errors.New("the log is too far behind the cluster")
 // watch of the client library, which silently continues in another history after the cluster was restored.
 type Watch struct {
 	stream     etcdserverpb.Watch_WatchClient
-	cancel     context.CancelFunc
+	cancel     context.CancelCauseFunc
 	clusterID  string // of the log
 	member     checkedMember
 	from       int64 // the first revision
@@ -52,7 +55,7 @@ func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
 	if at.LastTransaction != "" {
 		w.from--
 	}
-	ctx, w.cancel = context.WithCancel(clientv3.WithRequireLeader(ctx))
+	ctx, w.cancel = context.WithCancelCause(clientv3.WithRequireLeader(ctx))
 	// A response contains complete transactions, so it can exceed any limit.
 	w.stream, err = etcdserverpb.NewWatchClient(f.Client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	if err == nil {
@@ -60,14 +63,18 @@ func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
 		err = w.request(&etcdserverpb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: w.from})
 	}
 	if err != nil {
-		w.cancel()
+		w.cancel(nil)
 		return nil, fmt.Errorf("watch the cluster: %w", err)
 	}
 	go func() {
 		defer close(w.ended)
-		defer w.cancel()
-		w.queue.end(w.fillQueue())
+		w.cancel(w.fillQueue())
+		w.queue.end(context.Cause(ctx))
 	}()
+	if err := w.ping(); err != nil { // a proxy answers this request itself
+		w.Close()
+		return nil, err
+	}
 	return w, nil
 }
 
@@ -77,7 +84,7 @@ func (w *Watch) request(r *etcdserverpb.WatchCreateRequest) error {
 
 // Close ends the watch and drops the changes that were not read.
 func (w *Watch) Close() {
-	w.cancel()
+	w.cancel(nil)
 	<-w.ended
 	w.queue.clear()
 }
@@ -88,6 +95,9 @@ func (w *Watch) fillQueue() error {
 		r, err := w.stream.Recv()
 		if err != nil {
 			return fmt.Errorf("watch the cluster: %w", err)
+		}
+		if r.GetHeader().GetMemberId() == 0 {
+			return refuseProxy("its watch would continue unnoticed after the cluster was restored")
 		}
 		if r.GetCreated() && !first {
 			select {
@@ -111,7 +121,7 @@ func (w *Watch) fillQueue() error {
 // checkResponse returns an error if the watch must end before a response.
 func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {
 	header := r.GetHeader()
-	if id := header.GetClusterId(); id != 0 && output.ID(id) != w.clusterID { // a proxy can omit the ID
+	if id := header.GetClusterId(); output.ID(id) != w.clusterID {
 		return fmt.Errorf("watch the cluster: the answer is from member %s of cluster %s instead of cluster %s",
 			output.ID(header.GetMemberId()), output.ID(id), w.clusterID)
 	}
@@ -121,6 +131,8 @@ func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {
 	switch events := r.GetEvents(); {
 	case r.GetCompactRevision() > 0:
 		return &CompactedError{r.GetCompactRevision()}
+	case strings.HasSuffix(r.GetCancelReason(), rpctypes.ErrPermissionDenied.Error()):
+		return fmt.Errorf("watch all keys: %w", rpctypes.ErrPermissionDenied)
 	case r.GetCanceled():
 		return fmt.Errorf("watch the cluster: etcd has ended the watch: %s", r.GetCancelReason())
 	case w.maxBacklog > 0 && len(events) > 0 && header.GetRevision()-events[0].GetKv().GetModRevision() > w.maxBacklog:
@@ -129,7 +141,7 @@ func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {
 	return nil
 }
 
-// next returns the changes in the next response. A response never contains only a part of a transaction.
+// next returns the changes in the next response, if one is waiting. A response never contains only a part of a transaction.
 func (w *Watch) next() ([]*mvccdb.Record, error) {
 	r, err := w.queue.pop()
 	if err != nil {
@@ -138,9 +150,10 @@ func (w *Watch) next() ([]*mvccdb.Record, error) {
 	return recordsOf(r.GetEvents())
 }
 
-// skipTo is next without the changes before a revision.
+// skipTo waits for the first changes that are not before a revision.
 func (w *Watch) skipTo(revision int64) ([]*mvccdb.Record, error) {
 	for {
+		<-w.queue.ready
 		changes, err := w.next()
 		for len(changes) > 0 && changes[0].Rev.Main < revision {
 			changes = changes[1:]
@@ -163,19 +176,19 @@ func (f *Follower) Join(ctx context.Context, w *Watch, at Position) error {
 	if err := cmp.Or(err, checkMember(member.id, w.member.id)); err != nil {
 		return err
 	}
-	return w.ping(ctx)
+	return w.ping()
 }
 
 // ping waits for an answer on the stream of the watch. It asks for an empty range, which etcd refuses at once.
-func (w *Watch) ping(ctx context.Context) error {
+func (w *Watch) ping() error {
 	_ = w.request(&etcdserverpb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")}) // Recv returns the cause of a failure
 	select {
 	case <-w.answered:
 		return nil
 	case <-w.ended:
 		return w.queue.cause()
-	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", ErrSilent, context.Cause(ctx))
+	case <-time.After(silence):
+		return fmt.Errorf("watch the cluster: %w", ErrSilent)
 	}
 }
 

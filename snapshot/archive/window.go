@@ -282,8 +282,8 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		if m.Lineage != w.Lineage {
 			return errLineage
 		}
-		if w.timing = m.Timing; m.LastMark != nil {
-			end = m.LastMark.To
+		if w.timing = m.Timing; m.NewestMark() != nil {
+			end = m.NewestMark().To
 		}
 	}
 	w.To = latest(w.To, end)

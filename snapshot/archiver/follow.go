@@ -171,9 +171,9 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 	w, watchErr := f.WatchFrom(ctx, output.ID(now.Header.GetClusterId()), now.Header.GetRevision())
 	if watchErr == nil {
 		defer w.Close()
-	} else if errors.Is(watchErr, archive.ErrOtherMember) { // no log would ever follow the base
+	} else if errors.Is(watchErr, archive.ErrProxy) { // no log would ever follow the base
 		a.member++
-		return false, watchErr
+		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
 	}
 	if a.end == nil {
 		err = a.begin(ctx, reason)

@@ -91,10 +91,10 @@ func (o *Opened) LaterChanges(ctx context.Context) (end archive.Mark, ok bool) {
 		return end, false
 	}
 	newest, err := archive.Newest(ctx, o.latest, o.backup.ClusterID, o.backup.LatestRevision())
-	if err != nil || newest == nil || newest.Lineage != o.backup.Lineage || newest.Last <= o.backup.LatestRevision() || newest.LastMark == nil {
+	if err != nil || newest == nil || newest.Lineage != o.backup.Lineage || newest.Last <= o.backup.LatestRevision() {
 		return end, false
 	}
-	end = *newest.LastMark
+	end = *cmp.Or(newest.NewestMark(), &archive.Mark{To: o.backup.CompletedAt()})
 	end.Revision = newest.Last
 	return end, true
 }
