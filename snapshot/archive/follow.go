@@ -50,6 +50,8 @@ type Follower struct {
 	MaxTemp int64
 	// Seen, if set, is called with everything that was read from the cluster.
 	Seen func(Seen)
+	// Reached, if set, is called by another goroutine with the revision of the cluster, also during an upload.
+	Reached func(revision int64)
 }
 
 // Seen is what a Follower has read from a cluster at one moment.

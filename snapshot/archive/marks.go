@@ -78,6 +78,9 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	}
 	m.Revision, m.To = r.Header.GetRevision(), f.Now()
 	m.offset = index - m.Revision
+	if f.Reached != nil {
+		f.Reached(m.Revision)
+	}
 	if withAuth {
 		status, err := etcdserverpb.NewAuthClient(f.Client.ActiveConnection()).AuthStatus(ctx, &etcdserverpb.AuthStatusRequest{})
 		if err == nil { // it may be denied, or refused because of an alarm

@@ -102,14 +102,15 @@ type archiver struct {
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
 	// The rest is only used by the goroutine that follows the cluster.
-	writer   archive.Writer
-	end      *archive.Position // of the log, nil if a base must be saved first
-	fresh    bool              // end is the end of a base that was just saved
-	nextBase time.Time         // earliest start of a base for a backlog; zero until this goroutine has saved a base
-	unsure   bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
-	member   int               // index of the endpoint to watch
-	begun    bool              // something was archived, so every failure counts as transient
-	behind   bool              // the clock is behind the last time in the log, which was reported
+	writer    archive.Writer
+	end       *archive.Position // of the log, nil if a base must be saved first
+	fresh     bool              // end is the end of a base that was just saved
+	nextBase  time.Time         // earliest start of a base for a backlog; zero until this goroutine has saved a base
+	basePause time.Duration     // before nextBase, if the log was refused after the last base
+	unsure    bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
+	member    int               // index of the endpoint to watch
+	begun     bool              // something was archived, so every failure counts as transient
+	behind    bool              // the clock is behind the last time in the log, which was reported
 }
 
 func (a *archiver) note(format string, args ...any) {

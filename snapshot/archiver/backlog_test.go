@@ -138,3 +138,35 @@ func TestAWatchFromBeforeARestoreIsDropped(t *testing.T) {
 		t.Errorf("the log ends at revision %d, want %d and one base: %q", last, end, r.events)
 	}
 }
+
+// An alert needs the lag most if the first upload hangs.
+func TestTheLagGrowsDuringAnUpload(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	var status atomic.Pointer[archiver.Status]
+	r.Observe = func(s archiver.Status) { status.Store(&s) }
+	r.Saved = func(*snapshot.Saved) { etcdtest.Fill(t, r.client, "early/", 1, 1) }
+	during := r.holdUpload("/log/0")
+	start(t, r.Options)
+	during(func() {
+		end := r.write(5)
+		etcdtest.Until(t, "the lag", func(context.Context) bool { s := status.Load(); return s.Revision+s.Lag == end })
+		if status.Load().CompleteUntil.IsZero() {
+			t.Error("the archive has a base, but the time of its end is unknown")
+		}
+	})
+}
+
+// Each attempt reads the whole database from a member, and adds a backup.
+func TestBasesBecomeRareIfTheLogCannotBeStored(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	r.write(20)
+	r.MaxBacklog, r.Repository = 10, losingData{r.Repository}
+	stop := start(t, r.Options)
+	etcdtest.Until(t, "a longer pause", func(context.Context) bool { return r.reported("the next base follows in 2 s") || len(r.bases()) > 4 })
+	if fail(t, stop()); !r.reported("the next base follows in 2 s") {
+		t.Errorf("want a pause that doubles: %q", r.events)
+	}
+}

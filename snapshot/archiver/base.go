@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -18,6 +19,9 @@ import (
 
 // retryBase is the time between two attempts to save a base beside a running log.
 const retryBase = time.Minute
+
+// maxBasePause is the longest time between two bases for a backlog, if the repository accepts bases but refuses the log.
+const maxBasePause = 10 * time.Minute
 
 // positionAfter returns the position after a base.
 func positionAfter(base *repository.Manifest) archive.Position {
@@ -119,6 +123,12 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 		a.fresh = true
 		return nil
 	}
+	return a.fill(ctx, f, db, from, to)
+}
+
+// fill continues the log with the changes in a base that was saved between two times.
+func (a *archiver) fill(ctx context.Context, f *archive.Follower, db *mvccdb.DB, from, to time.Time) error {
+	segments := a.state.current().Segments
 	end, err := f.Fill(ctx, *a.end, db, from, to)
 	a.end = &end
 	if errors.Is(err, archive.ErrCompacted) {
@@ -127,7 +137,13 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 		a.end = &end
 	}
 	a.fresh = err == nil
-	return err
+	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {
+		a.basePause = 0
+		return err
+	}
+	a.basePause = min(max(2*a.basePause, time.Second), maxBasePause)
+	a.nextBase = time.Now().Add(a.basePause)
+	return fmt.Errorf("%w; the next base follows in %s", err, output.Duration(a.basePause))
 }
 
 // databaseCopy is a temporary copy of a base. A failure to write it does not affect the base.

@@ -101,6 +101,7 @@ func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.Ge
 		client, now, err = a.connectTo(ctx, endpoint)
 		if err == nil {
 			a.state.setWatched(endpoint)
+			a.state.setReached(now.Header.GetRevision())
 			return client, now, nil
 		}
 		if err = fmt.Errorf("%s: %w", endpoint, err); ctx.Err() != nil {
@@ -246,7 +247,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 	a.writer.Run = newRun()
 	return &archive.Follower{
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
-		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
+		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
@@ -292,19 +293,21 @@ func (a *archiver) repair(err error) bool {
 	return false
 }
 
-// skip continues the log after changes that the cluster has compacted.
+// skip continues the log after changes that the cluster has compacted. If only the proof is compacted, the log continues
+// after a new base: segments directly after its end would look like a part of its window.
 func (a *archiver) skip(err error) {
-	next, first := *a.end, a.end.First
-	if compacted, ok := errors.AsType[*archive.CompactedError](err); ok {
-		next.First = max(first, compacted.Revision+1)
-	}
+	next := *a.end
 	a.state.addGap()
 	a.state.setGapped()
-	if next.First > first {
-		a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", first, next.First-1, timeOf(a.end))
-	} else {
-		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", first-1)
+	compacted, ok := errors.AsType[*archive.CompactedError](err)
+	if !ok || compacted.Revision < next.First {
+		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", next.First-1)
+		a.end = nil
+		a.state.forget()
+		return
 	}
+	a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", next.First, compacted.Revision, timeOf(a.end))
+	next.First = compacted.Revision + 1
 	a.continueAt(next)
 }
 

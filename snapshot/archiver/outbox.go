@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -108,20 +109,29 @@ func (o *outbox) bypass(ctx context.Context, m *archive.Manifest, data []byte, c
 	return nil
 }
 
-// store stores a segment in the repository, and protects it from deletion if requested. It checks that both objects
-// are there, because etcd will soon compact the changes.
-func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
-	if err := m.Store(ctx, o.Repository, bytes.NewReader(data)); err != nil {
-		return err
+// checkedStore asks for each object after storing it, because etcd will soon compact the changes. Data that the
+// repository has lost therefore gets no manifest.
+type checkedStore struct{ store.Store }
+
+func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	size, err := s.Store.Put(ctx, key, src, opts)
+	if err != nil {
+		return size, err
 	}
-	for _, key := range []string{m.DataKey(), m.Key()} {
-		stored, err := o.Repository.Stat(ctx, key)
-		if err == nil && key == m.DataKey() && stored.Size != m.StoredBytes {
-			err = fmt.Errorf("it has %d bytes instead of %d", stored.Size, m.StoredBytes)
-		}
-		if err != nil {
-			return fmt.Errorf("check the stored log segment %s: %w", key, err)
-		}
+	stored, err := s.Stat(ctx, key)
+	if err == nil && stored.Size != opts.Size {
+		err = fmt.Errorf("it has %d bytes instead of %d", stored.Size, opts.Size)
+	}
+	if err != nil {
+		return size, fmt.Errorf("check the stored log segment: %w", err)
+	}
+	return size, nil
+}
+
+// store stores a segment in the repository, and protects it from deletion if requested.
+func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
+	if err := m.Store(ctx, checkedStore{o.Repository}, bytes.NewReader(data)); err != nil {
+		return err
 	}
 	if o.Protect == nil {
 		return nil

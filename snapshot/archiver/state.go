@@ -47,6 +47,7 @@ type state struct {
 	lineage   string
 	live      archive.Mark // the newest one, archived or not
 	since     archive.Mark // the first one of the same revision
+	reached   int64        // revision of the cluster; during an upload, it is newer than live
 	endpoint  string       // of the watched member
 	interrupt func()       // ends the watch
 	next      *repository.Manifest
@@ -220,6 +221,12 @@ func (s *state) renew(why string) {
 	s.why = why
 }
 
+func (s *state) setReached(revision int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reached = revision
+}
+
 func (s *state) addGap() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -287,7 +294,10 @@ func (s *state) current() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.status
-	now.Lag = max(0, s.live.Revision-now.Revision)
+	now.Lag = max(0, s.reached-now.Revision)
+	if now.CompleteUntil.IsZero() && s.base != nil { // the log has no segment yet
+		now.CompleteUntil = s.base.CreatedAt
+	}
 	return now
 }
 

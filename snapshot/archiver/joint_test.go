@@ -1,0 +1,64 @@
+package archiver_test
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// losingData is a repository that confirms the data of segments without storing it.
+type losingData struct{ store.Store }
+
+func (s losingData) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.Contains(key, ".log") {
+		return io.Copy(io.Discard, src)
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+// The next run continues after the last manifest, so the changes of a manifest without data would be lost.
+func TestLostDataGetsNoManifest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	end, opts := r.write(3), r.Options
+	opts.Once, opts.Repository = true, losingData{r.Repository}
+	if err := archiver.Run(t.Context(), opts); err == nil {
+		t.Error("the run has not noticed the loss")
+	}
+	r.once()
+	r.checkComplete(r.bases()[0].Revision, end)
+}
+
+// A compaction has removed a part of the last transaction. Segments directly after it would look like a part of its window.
+func TestALogEndsWhereItCannotBeProven(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect = nil
+	r.write(3)
+	r.once()
+	_, err := r.client.Txn(t.Context()).Then(clientv3.OpPut("zz", ""), clientv3.OpDelete("z", clientv3.WithFromKey())).Commit()
+	fail(t, err)
+	r.once()
+	_, err = r.client.Compact(t.Context(), r.revision(), clientv3.WithCompactPhysical())
+	fail(t, err)
+	end := r.write(5)
+	r.once()
+	r.checkEnd(end)
+	found, err := repository.ReadContents(t.Context(), r.Repository, "")
+	fail(t, err)
+	for _, w := range found.Windows {
+		log := archive.Log{Repository: r.Repository, ClusterID: w.ClusterID, Lineage: w.Lineage}
+		if _, err := log.Segments(t.Context(), w.First, w.Last); err != nil || !r.reported("cannot prove") {
+			t.Errorf("window from %d to %d: %v; %q", w.First, w.Last, err, r.events)
+		}
+	}
+}
