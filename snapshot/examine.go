@@ -64,7 +64,7 @@ func (e *examination) record(m *repository.Manifest) (unexamined string) {
 	case e.found.Unexamined != "":
 		m.Fingerprint = fingerprintOf(m.ClusterID, e.found.Origins, &e.found.State)
 	default:
-		m.Examined, m.Revision = true, e.found.Revision
+		m.Examined, m.Revision, m.CompactRevision = true, e.found.Revision, new(e.found.State.CompactRevision())
 		recordHistory(m, e.found.Origins, &e.found.State)
 	}
 	return e.found.Unexamined

@@ -9,6 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -61,4 +63,19 @@ func TestALogEndsWhereItCannotBeProven(t *testing.T) {
 			t.Errorf("window from %d to %d: %v; %q", w.First, w.Last, err, r.events)
 		}
 	}
+}
+
+// A compressed backup contains the revisions since the last compaction, also if the log lacks them.
+func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	etcdtest.Fill(t, r.client, "old/", 20, 10)
+	r.once()
+	missed := r.write(3)
+	r.write(3)
+	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	fail(t, err)
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: missed}})
+	fail(t, err)
+	fail(t, o.Close())
 }

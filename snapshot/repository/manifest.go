@@ -50,9 +50,9 @@ type Manifest struct {
 	// Manifests of earlier versions do not have it.
 	Examined bool `json:"examined"`
 
-	// Revision is the exact revision, known if the backup was examined. Otherwise it lies
-	// between RevisionBefore and RevisionAfter. Keys, HashKV, HashRevision and
-	// CompactRevision are only set if the stored file was read.
+	// Revision and CompactRevision are known if the backup was examined. Otherwise the revision
+	// lies between RevisionBefore and RevisionAfter. Keys, HashKV and HashRevision
+	// are only set if the stored file was read.
 	RevisionBefore int64 `json:"revisionBefore"`
 	RevisionAfter  int64 `json:"revisionAfter"`
 	Revision       int64 `json:"revision,omitempty"`

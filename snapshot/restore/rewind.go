@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options
 		})
 	}
 	if err := g.Wait(); err != nil {
-		return nil, err
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	if !early || src.Revision != c.Report.Revision {
 		s.changes.dropCopy()
