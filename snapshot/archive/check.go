@@ -61,18 +61,16 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 	return nil
 }
 
-// LastTransactionOf returns Position.LastTransaction for the position after a new backup, or "" if the cluster
-// does not return this transaction before ctx is done.
-func LastTransactionOf(ctx context.Context, c Client, at Position) string {
-	at.First--
-	w, err := (&Follower{Client: c}).openWatch(ctx, at)
-	if err != nil {
-		return ""
+// WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
+// returns this transaction before ctx is done.
+func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
+	before := p
+	before.First--
+	if w, err := (&Follower{Client: c}).openWatch(ctx, before); err == nil {
+		defer w.Close()
+		_, _ = w.seek(ctx, c, &p) // after an error, p is unchanged
 	}
-	defer w.Close()
-	changes, _ := w.skipTo(at.First) // without changes, the fingerprint is ""
-	fingerprint, _ := cutTransaction(changes, at.First)
-	return fingerprint
+	return p
 }
 
 // LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.

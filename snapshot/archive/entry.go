@@ -9,6 +9,8 @@ import (
 	"hash"
 	"time"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -44,13 +46,14 @@ type sequence struct {
 	first   int64
 	last    mvccdb.Revision
 	events  int64
-	marks   []Mark      // the first and the last mark
-	print   hash.Hash   // of the last transaction
-	numbers [6 * 8]byte // reused for what print gets of each change
+	marks   []Mark       // the first and the last mark
+	print   hash.Hash    // of the last transaction
+	content *xxh3.Hasher // of the keys and values of the last transaction; nil if it is not needed
+	numbers [6 * 8]byte  // reused for what print gets of each change
 }
 
 func newSequence(first int64) *sequence {
-	return &sequence{first: first, last: mvccdb.Revision{Main: first - 1}, print: sha256.New()}
+	return &sequence{first: first, last: mvccdb.Revision{Main: first - 1}, print: sha256.New(), content: xxh3.New()}
 }
 
 // event adds a change. etcd numbers transactions, and the changes of each transaction,
@@ -74,10 +77,25 @@ func (s *sequence) event(r *mvccdb.Record) error {
 		binary.BigEndian.PutUint64(s.numbers[8*i:], uint64(n))
 	}
 	s.print.Write(s.numbers[:])
+	s.addContent(r)
 	s.last = r.Rev
 	s.events++
 	return nil
 }
+
+func (s *sequence) addContent(r *mvccdb.Record) {
+	if s.content == nil {
+		return
+	}
+	if r.Rev.Sub == 0 {
+		s.content.Reset()
+	}
+	_, _ = s.content.Write(r.Key) // never fails
+	_, _ = s.content.Write(r.Value)
+}
+
+// contentHash returns a hash of the keys and values of the last transaction. They can be guessed from it.
+func (s *sequence) contentHash() string { return hex.EncodeToString(s.content.Sum(nil)) }
 
 // mark adds a mark. Neither revisions nor times of marks decrease.
 func (s *sequence) mark(m Mark) error {

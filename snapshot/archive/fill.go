@@ -77,12 +77,12 @@ func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
 			}
 			return nil
 		})
-	return err == nil && seen.events > 0 && seen.fingerprint() == p.LastTransaction
+	return err == nil && seen.events > 0 && p.follows(seen)
 }
 
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
 func (p Position) compare(seen *sequence) error {
-	if p.LastTransaction != "" && seen.fingerprint() != p.LastTransaction {
+	if p.LastTransaction != "" && !p.follows(seen) {
 		return fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, p.First-1)
 	}
 	return nil

@@ -336,6 +336,10 @@ func (s *segments) seal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	content := s.open.order.contentHash()
+	if len(s.Codec.Recipients) == 0 {
+		m.LastContent = content
+	}
 	s.open, m.RaftOffset, m.AuthRevision, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
 	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {
@@ -347,8 +351,6 @@ func (s *segments) seal(ctx context.Context) error {
 	}
 	mark := s.end.LastMark
 	s.end = m.End()
-	if s.end.LastMark == nil {
-		s.end.LastMark = mark
-	}
+	s.end.LastMark, s.end.LastContent = mark, content
 	return nil
 }

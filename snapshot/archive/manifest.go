@@ -71,6 +71,8 @@ type Manifest struct {
 	// LastTransaction is a hash of the revisions, versions and leases that the last
 	// transaction wrote. It contains neither keys nor values, which could be guessed.
 	LastTransaction string `json:"lastTransaction"`
+	// LastContent is a hash of the keys and values of the last transaction. It is "" if the segment is encrypted.
+	LastContent string `json:"lastContent,omitempty"`
 	// RaftOffset is at most the index of raft's log minus the revision, at the end of the
 	// segment. It never decreases in one history: a restored cluster begins a new log.
 	RaftOffset *int64 `json:"raftOffset,omitempty"`

@@ -89,6 +89,7 @@ func (r *segmentReader) read(stored io.Reader, identities []age.Identity) error 
 		return err
 	}
 	r.order = newSequence(r.manifest.First)
+	r.order.content = nil
 	for {
 		kind, payload, err := r.next()
 		if err != nil {

@@ -52,6 +52,7 @@ type Client interface {
 type Position struct {
 	Origin                  // of the next segment
 	LastTransaction string  // that of the revision before First, "" if it is unknown
+	LastContent     string  // as in a Manifest; a running writer also knows that of an encrypted log
 	LastMark        *Mark   // nil if there is none
 	RaftOffset      *int64  // nil if it is unknown
 	AuthRevision    int64   // 0 if it is unknown
@@ -66,7 +67,7 @@ func (m *Manifest) End() Position {
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
 		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
-		BehindSince: m.ClockBehindSince, Timing: m.Timing,
+		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent,
 	}
 }
 
@@ -183,7 +184,7 @@ const readKey = "etcdkit-archive"
 // prove returns the changes after the log if the first ones are its last transaction.
 func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record) ([]*mvccdb.Record, error) {
 	last := p.First - 1
-	if fingerprint, rest := cutTransaction(changes, last); fingerprint == p.LastTransaction {
+	if seen, rest := cutTransaction(changes, last); p.follows(seen) {
 		return rest, nil
 	}
 	// A compaction at the last revision keeps only a part of its transaction.
@@ -193,17 +194,27 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, last)
 }
 
-// cutTransaction returns the fingerprint of the first transaction and the changes after it. The fingerprint is "" if the
+// follows reports whether the last transaction of the log is the one that was seen.
+func (p Position) follows(seen *sequence) bool {
+	return seen.fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.contentHash() == p.LastContent)
+}
+
+// after returns the position with the last transaction that was seen, if there is one.
+func (p Position) after(seen *sequence) Position {
+	if seen.events > 0 {
+		p.LastTransaction, p.LastContent = seen.fingerprint(), seen.contentHash()
+	}
+	return p
+}
+
+// cutTransaction returns the first transaction and the changes after it. The transaction is empty if the
 // changes begin with another revision.
-func cutTransaction(changes []*mvccdb.Record, revision int64) (fingerprint string, rest []*mvccdb.Record) {
-	seen := newSequence(revision)
+func cutTransaction(changes []*mvccdb.Record, revision int64) (seen *sequence, rest []*mvccdb.Record) {
+	seen = newSequence(revision)
 	for len(changes) > 0 && changes[0].Rev.Main == revision && seen.event(changes[0]) == nil {
 		changes = changes[1:]
 	}
-	if seen.events == 0 {
-		return "", changes
-	}
-	return seen.fingerprint(), changes
+	return seen, changes
 }
 
 // recordsOf returns the changes of a watch as etcd stores them. Events of one revision are in

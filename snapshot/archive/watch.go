@@ -205,6 +205,7 @@ func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Rec
 	if at.LastTransaction != "" {
 		return at.prove(ctx, c, changes)
 	}
-	at.LastTransaction, changes = cutTransaction(changes, at.First-1)
+	seen, changes := cutTransaction(changes, at.First-1)
+	*at = at.after(seen)
 	return changes, nil
 }

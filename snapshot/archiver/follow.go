@@ -234,7 +234,7 @@ func (a *archiver) watch(ctx context.Context, f *archive.Follower, w *archive.Wa
 func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the first revision, and a bumped one, have no transaction
 	defer cancel()
-	a.end.LastTransaction = archive.LastTransactionOf(ctx, client, *a.end)
+	*a.end = a.end.WithLastTransaction(ctx, client)
 	a.state.begin(*a.end)
 }
 
@@ -313,7 +313,7 @@ func (a *archiver) skip(err error) {
 
 // continueAt begins a new part of the log.
 func (a *archiver) continueAt(next archive.Position) {
-	next.Previous, next.LastTransaction = "", ""
+	next.Previous, next.LastTransaction, next.LastContent = "", "", ""
 	if a.end == nil || next.First != a.end.First {
 		next.Timing = nil
 	}

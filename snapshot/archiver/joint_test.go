@@ -2,10 +2,13 @@ package archiver_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
+	"time"
 
+	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -78,4 +81,55 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: missed}})
 	fail(t, err)
 	fail(t, o.Close())
+}
+
+// Two transactions that each create a key have the same revisions and versions. Only their content differs.
+func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		encrypted, running bool
+		backlog            int64
+	}{
+		"the next run":                     {},
+		"the next run, with a backlog":     {backlog: 2},
+		"a running archiver that encrypts": {encrypted: true, running: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			r.Connect, r.Interval, r.MaxBytes, r.MaxBacklog = nil, time.Hour, 1, tc.backlog
+			if id, _ := age.GenerateX25519Identity(); tc.encrypted {
+				r.Save.Recipients = []age.Recipient{id.Recipient()}
+			}
+			r.create("first", 5)
+			r.once()
+			rollBack := r.copyDisk()
+			r.create("old", 2)
+			replace := func() { rollBack(); r.create("new", 8) }
+			if tc.running {
+				during := r.holdUpload("/log/0")
+				start(t, r.Options)
+				during(replace)
+			} else {
+				r.once()
+				replace()
+				r.once()
+			}
+			found := func() bool { return r.reported("differs from the same revision") || r.reported("another lineage") }
+			etcdtest.Until(t, "a decision", func(context.Context) bool { return found() || len(r.segments()) > 2 })
+			if !found() || tc.encrypted && r.segments()[0].LastContent != "" {
+				t.Errorf("want a new lineage, and no hash of encrypted content: %q", r.events)
+			}
+		})
+	}
+}
+
+// create creates keys, each in a revision of its own. A lease for each one makes the raft log longer.
+func (r *rig) create(prefix string, count int) {
+	for i := range count {
+		_, err := r.client.Put(r.t.Context(), fmt.Sprint(prefix, i), "")
+		fail(r.t, err)
+		_, err = r.client.Grant(r.t.Context(), 3600)
+		fail(r.t, err)
+	}
 }

@@ -24,10 +24,14 @@ func (a *archiver) resume(ctx context.Context) error {
 		return err
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
+	known := a.end
 	a.end, a.unsure, a.fresh = nil, false, false
 	a.state.forget()
 	if newest != nil {
 		end := newest.End()
+		if known != nil && known.Origin == end.Origin { // this run has lost its lock, and knows more than an encrypted log shows
+			end.LastContent = known.LastContent
+		}
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
 	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
