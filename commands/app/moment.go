@@ -32,7 +32,7 @@ func ParseTime(s string) (time.Time, error) {
 
 // ParseMoment parses a time in the past: a time with its zone, or a duration before now.
 func ParseMoment(s string, now time.Time) (time.Time, error) {
-	if t, err := ParseTime(s); err == nil {
+	if t, err := ParseTime(s); err == nil && !t.IsZero() { // the zero time would select the newest backup
 		return t, nil
 	}
 	if d, ok := parseAgo(s); ok {

@@ -27,7 +27,7 @@ func TestATimeIsAcceptedAsItIsPrinted(t *testing.T) {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"2026-12-21 18:55:27 XYZ", "2026-12-21 18:55:27", "yesterday", "-5m", "1 5m", "5 months ago", "1d-5m", ""} {
+	for _, text := range []string{"2026-12-21 18:55:27 XYZ", "2026-12-21 18:55:27", "yesterday", "-5m", "1 5m", "5 months ago", "1d-5m", "", "0001-01-01T00:00:00Z"} {
 		if got, err := ParseMoment(text, now); err == nil {
 			t.Errorf("%q is accepted as %s", text, got)
 		}

@@ -35,15 +35,16 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 		if m.pack != "" {
 			key = m.pack
 		}
-		if size += m.StoredBytes; listed[key] >= end {
+		fits := func(stored int64) bool { return stored == end || stored > end && m.pack != "" }
+		if size += m.StoredBytes; fits(listed[key]) {
 			continue
 		}
 		stored, err := l.Repository.Stat(ctx, key) // the listing may be outdated
 		if err != nil && !errors.Is(err, store.ErrNotExist) {
 			return 0, err
 		}
-		if stored.Size < end {
-			return 0, fmt.Errorf("%s: %w: it is missing or truncated%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
+		if !fits(stored.Size) {
+			return 0, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
 		}
 	}
 	return size, nil

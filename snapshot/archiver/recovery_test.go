@@ -139,6 +139,7 @@ func TestADamagedArchiveGetsANewBase(t *testing.T) {
 	for name, damage := range map[string]func(dir string, all []*archive.Manifest) error{
 		"a missing segment":       func(dir string, all []*archive.Manifest) error { return os.Remove(dir + all[0].Key()) },
 		"truncated data":          func(dir string, all []*archive.Manifest) error { return garble(dir + all[0].DataKey()) },
+		"appended data":           func(dir string, all []*archive.Manifest) error { return os.Truncate(dir+all[0].DataKey(), 1<<20) },
 		"a damaged last manifest": func(dir string, all []*archive.Manifest) error { return garble(dir + all[1].Key()) },
 	} {
 		t.Run(name, func(t *testing.T) {
