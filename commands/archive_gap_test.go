@@ -1,7 +1,10 @@
 package commands_test
 
 import (
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -50,5 +53,30 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 		if code, out, errs := kit(t, strings.Fields(command)...); code != 0 || !strings.Contains(out, missing) {
 			t.Errorf("%s: exit code %d, want %s\n%s%s", command, code, missing, out, errs)
 		}
+	}
+}
+
+// After the loss of the cluster, the spool has the only copy of its last changes.
+func TestTheSpoolOfALostClusterIsUploaded(t *testing.T) {
+	t.Parallel()
+	endpoint, repo, spool := etcdtest.Start(t, embedded.Options{}).Endpoints()[0], t.TempDir()+"/", filepath.Join(t.TempDir(), "spool")
+	archive := []string{"snapshot", "archive", repo, "--once", "--cluster", "--spool", spool, "--endpoints"}
+	for range 2 {
+		kit(t, append(archive, endpoint)...)
+	}
+	segment, _ := filepath.Glob(repo + "*/log/0*")
+	folders, _ := filepath.Glob(spool + "/*")
+	if len(segment) == 0 || len(folders) != 1 {
+		t.Fatalf("%q, %q; want a segment and a spool", segment, folders)
+	}
+	for _, path := range segment {
+		to := filepath.Join(folders[0], strings.TrimPrefix(path, filepath.Clean(repo)))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Rename(path, to)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	code, _, errs := kit(t, append(archive, etcdtest.ReservePort(t))...)
+	if _, err := os.Stat(segment[0]); code != 1 || err != nil {
+		t.Errorf("exit code %d, %v; want 1, and the segment in the repository\n%s", code, err, errs)
 	}
 }

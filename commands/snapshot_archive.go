@@ -99,9 +99,6 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	if opts.Source, err = f.source(ctx, a); err != nil {
-		return err
-	}
 	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
 		return err
 	}
@@ -122,7 +119,11 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return lock
 	}
 	done := f.report(a, &opts)
-	err = archiver.Run(ctx, opts)
+	if opts.Source, err = f.source(ctx, a); err == nil {
+		err = archiver.Run(ctx, opts)
+	} else if !errors.Is(err, cli.ErrUsage) && !errors.Is(err, cli.ErrGuard) {
+		archiver.UploadSpool(ctx, opts)
+	}
 	done()
 	return explainArchive(err)
 }

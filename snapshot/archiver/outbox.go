@@ -70,7 +70,7 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
 	if o.segments > 0 {
-		a.note("the spool contains %s from an earlier run", output.Count(o.segments, "segment"))
+		a.note("the spool contains %s from an earlier run; uploading", output.Count(o.segments, "segment"))
 		o.wake <- struct{}{}
 	}
 	return o, nil

@@ -17,6 +17,19 @@ import (
 // lastUpload limits the upload of the spool at the end of a run.
 const lastUpload = time.Minute
 
+// UploadSpool uploads what an earlier run has left in the spool, and reports failures. It needs no cluster: if that is
+// lost, the spool has the only copy of its last changes.
+func UploadSpool(ctx context.Context, o Options) {
+	a := &archiver{Options: o.withDefaults()}
+	out, err := openOutbox(ctx, a)
+	if err == nil {
+		err = out.close(ctx)
+	}
+	if err != nil {
+		a.warn("%v", err)
+	}
+}
+
 // upload uploads the spool whenever a segment was added, until ctx is done.
 func (o *outbox) upload(ctx context.Context) {
 	if o.spool == nil {
