@@ -133,3 +133,17 @@ func (r *rig) create(prefix string, count int) {
 		fail(r.t, err)
 	}
 }
+
+// A deletion of all keys also deletes the lock, but not its lease. A standby then becomes active, too.
+func TestADeletedLockIsLost(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	first := r.awaitLog()
+	_, err := r.client.Delete(t.Context(), "", clientv3.WithPrefix())
+	fail(t, err)
+	etcdtest.Until(t, "a report", func(context.Context) bool { return r.reported(archiver.ErrLost.Error()) })
+	end := r.write(3)
+	r.awaitArchived(end)
+	r.checkComplete(first, end)
+}

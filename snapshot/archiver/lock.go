@@ -84,10 +84,28 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	a.state.setLock(lock.Key())
 	h := &held{make(chan struct{}), func(ctx context.Context) error { return errors.Join(lock.Release(ctx), client.Close()) }}
 	go func() {
-		<-lock.Lost() // also closed by the release
+		awaitLoss(context.WithoutCancel(ctx), lock) // the release ends it
 		close(h.lost)
 	}()
 	return h, nil
+}
+
+// awaitLoss waits until a lock is no longer held, or ctx is done. Its lease continues if a user deletes its key.
+func awaitLoss(ctx context.Context, lock *etcdlock.Lock) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-lock.Lost():
+			return
+		case <-time.After(lockTTL / 2):
+		}
+		asking, cancel := context.WithTimeout(ctx, time.Second)
+		found, err := lock.Client().Get(asking, lock.Key(), clientv3.WithCountOnly())
+		if cancel(); err == nil && found.Count == 0 {
+			return
+		}
+	}
 }
 
 // withoutLock makes this run active although etcd refuses to grant a lease, unless another run holds the
@@ -107,11 +125,7 @@ func (a *archiver) withoutLock(ctx context.Context, client *clientv3.Client, ref
 	go func() {
 		defer close(ended)
 		if lock = a.lockLater(running, client); lock != nil {
-			select {
-			case <-lock.Lost():
-			case <-running.Done():
-				return
-			}
+			awaitLoss(running, lock)
 		}
 		close(h.lost)
 	}()
