@@ -163,7 +163,7 @@ func TestBasesBecomeRareIfTheLogCannotBeStored(t *testing.T) {
 	r := newRig(t, 1)
 	r.once()
 	r.write(20)
-	r.MaxBacklog, r.Repository = 10, losingData{r.Repository}
+	r.MaxBacklog, r.Repository = 10, losingData{r.Repository, ".log"}
 	stop := start(t, r.Options)
 	etcdtest.Until(t, "a longer pause", func(context.Context) bool { return r.reported("the next base follows in 2 s") || len(r.bases()) > 4 })
 	if fail(t, stop()); !r.reported("the next base follows in 2 s") {

@@ -17,7 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// retryBase is the time between two attempts to save a base beside a running log.
+// retryBase is the longest time between two attempts to save a base beside a running log.
 const retryBase = time.Minute
 
 // maxBasePause is the longest time between two bases for a backlog, if the repository accepts bases but refuses the log.
@@ -203,7 +203,7 @@ func (a *archiver) merge(ctx context.Context) {
 func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var failed time.Time
+	failed, wait := time.Time{}, time.Duration(0)
 	nextCheck := time.Now().Add(min(a.Interval, archive.DefaultInterval) + time.Second) // the first segment is more urgent
 	for {
 		select {
@@ -216,13 +216,14 @@ func (a *archiver) keepBases(ctx context.Context) {
 			a.checkRestorable(ctx)
 			nextCheck = time.Now().Add(time.Hour)
 		}
-		if !failed.IsZero() && time.Since(failed) < retryBase {
+		if time.Since(failed) < wait {
 			continue
 		}
-		failed = time.Time{}
 		if err := a.saveIfDue(ctx); err != nil && ctx.Err() == nil {
 			a.warn("%v", err)
-			failed = time.Now()
+			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)
+		} else {
+			wait = 0
 		}
 	}
 }

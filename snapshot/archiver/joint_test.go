@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,11 +20,14 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// losingData is a repository that confirms the data of segments without storing it.
-type losingData struct{ store.Store }
+// losingData is a repository that confirms objects with a text in their key without storing them.
+type losingData struct {
+	store.Store
+	text string
+}
 
 func (s losingData) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
-	if strings.Contains(key, ".log") {
+	if strings.Contains(key, s.text) {
 		return io.Copy(io.Discard, src)
 	}
 	return s.Store.Put(ctx, key, src, opts)
@@ -35,7 +39,7 @@ func TestLostDataGetsNoManifest(t *testing.T) {
 	r := newRig(t, 1)
 	r.once()
 	end, opts := r.write(3), r.Options
-	opts.Once, opts.Repository = true, losingData{r.Repository}
+	opts.Once, opts.Repository = true, losingData{r.Repository, ".log"}
 	if err := archiver.Run(t.Context(), opts); err == nil {
 		t.Error("the run has not noticed the loss")
 	}
@@ -146,4 +150,20 @@ func TestADeletedLockIsLost(t *testing.T) {
 	end := r.write(3)
 	r.awaitArchived(end)
 	r.checkComplete(first, end)
+}
+
+// The changes after a gap cannot be restored until they have a base.
+func TestAFailedBaseIsSoonRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	var attempts atomic.Int32
+	r.BaseEvery, r.Repository = time.Nanosecond, losingData{r.Repository, ".db"}
+	r.Report = func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "saving a base: the last base") {
+			attempts.Add(1)
+		}
+	}
+	start(t, r.Options)
+	etcdtest.Until(t, "a third attempt", func(context.Context) bool { return attempts.Load() >= 3 })
 }
