@@ -3,6 +3,7 @@ package archive_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -244,5 +245,17 @@ func TestADamagedFirstSegmentNamesTheRevisionOfTheBase(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "the backup before it has revision 12") {
 			t.Errorf("without %s: %v; want revision 12", key, err)
 		}
+	}
+}
+
+// Readers use the last mark of every segment that has a first one.
+func TestAManifestWithOnlyOneOfItsMarksIsRefused(t *testing.T) {
+	t.Parallel()
+	m := stored(t, store.NewFolder(t.TempDir()), "l")[0]
+	m.FirstMark, m.LastMark = &archive.Mark{Revision: m.First}, nil
+	raw, err := json.Marshal(m)
+	fail(t, err)
+	if _, err := archive.Parse(m.Key(), raw); !errors.Is(err, archive.ErrManifest) {
+		t.Errorf("%v, want ErrManifest", err)
 	}
 }

@@ -149,7 +149,7 @@ func Parse(name string, raw []byte) (*Manifest, error) {
 // fault returns what is wrong with the fields of a manifest, else "".
 func (m *Manifest) fault() string {
 	switch {
-	case m.Schema < 1, m.Lineage == "", m.LastTransaction == "", m.ContentBytes < 1, m.StoredBytes < 1:
+	case m.Schema < 1, m.Lineage == "", m.LastTransaction == "", m.ContentBytes < 1, m.StoredBytes < 1, (m.FirstMark == nil) != (m.LastMark == nil):
 		return "required fields are missing"
 	case !isHex(m.ClusterID, 16), !isHex(m.StoredSHA256, 64), !isHex(m.Writer.Run, 8):
 		return "an ID or a SHA-256 is not valid"
