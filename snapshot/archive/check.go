@@ -35,15 +35,16 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 		if m.pack != "" {
 			key = m.pack
 		}
-		if size += m.StoredBytes; listed[key] >= end {
+		fits := func(stored int64) bool { return stored == end || stored > end && m.pack != "" }
+		if size += m.StoredBytes; fits(listed[key]) {
 			continue
 		}
 		stored, err := l.Repository.Stat(ctx, key) // the listing may be outdated
 		if err != nil && !errors.Is(err, store.ErrNotExist) {
 			return 0, err
 		}
-		if stored.Size < end {
-			return 0, fmt.Errorf("%s: %w: it is missing or truncated%s", path.Base(key), ErrDamaged, lastGood(segments[:i]))
+		if !fits(stored.Size) {
+			return 0, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
 		}
 	}
 	return size, nil
@@ -61,18 +62,16 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 	return nil
 }
 
-// LastTransactionOf returns Position.LastTransaction for the position after a new backup, or "" if the cluster
-// does not return this transaction before ctx is done.
-func LastTransactionOf(ctx context.Context, c Client, at Position) string {
-	at.First--
-	w, err := (&Follower{Client: c}).openWatch(ctx, at)
-	if err != nil {
-		return ""
+// WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
+// returns this transaction before ctx is done.
+func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
+	before := p
+	before.First--
+	if w, err := (&Follower{Client: c}).openWatch(ctx, before); err == nil {
+		defer w.Close()
+		_, _ = w.seek(ctx, c, &p) // after an error, p is unchanged
 	}
-	defer w.Close()
-	changes, _ := w.next() // without changes, the fingerprint is ""
-	fingerprint, _ := cutTransaction(changes, at.First)
-	return fingerprint
+	return p
 }
 
 // LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.

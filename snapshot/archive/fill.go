@@ -26,6 +26,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	} else if compacted == last {
 		at.LastTransaction = "" // a part of it may be missing
 	}
+	storing, cancel := withGrace(ctx)
+	defer cancel()
 	s := f.begin(at)
 	seen := newSequence(last)
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
@@ -41,7 +43,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 			if err := at.compare(seen); err != nil {
 				return err
 			}
-			return s.add(ctx, some)
+			s.silent = false
+			return s.add(storing, some)
 		})
 	if err == nil {
 		err = at.compare(seen)
@@ -55,7 +58,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		err = s.writeMarks()
 	}
 	if err == nil {
-		err = s.seal(ctx)
+		err = s.seal(storing)
 	}
 	return s.end, err
 }
@@ -74,12 +77,12 @@ func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
 			}
 			return nil
 		})
-	return err == nil && seen.events > 0 && seen.fingerprint() == p.LastTransaction
+	return err == nil && seen.events > 0 && p.follows(seen)
 }
 
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
 func (p Position) compare(seen *sequence) error {
-	if p.LastTransaction != "" && seen.fingerprint() != p.LastTransaction {
+	if p.LastTransaction != "" && !p.follows(seen) {
 		return fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, p.First-1)
 	}
 	return nil

@@ -3,6 +3,7 @@ package archive_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -231,5 +232,30 @@ func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
 	all, err := log.Changes(t.Context(), archive.Mark{Revision: 280}, end.Revision, func([]byte) bool { return true })
 	if err == nil || len(all) == 0 || !all[0].Before.IsZero() {
 		t.Errorf("%d changes, %v; want an error, and changes without a time", len(all), err)
+	}
+}
+
+func TestADamagedFirstSegmentNamesTheRevisionOfTheBase(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	first := stored(t, repo, "l")[0]
+	for _, key := range []string{first.DataKey(), first.Key()} {
+		fail(t, repo.Delete(t.Context(), key))
+		_, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}, 12, 38)
+		if !strings.Contains(fmt.Sprint(err), "the backup before it has revision 12") {
+			t.Errorf("without %s: %v; want revision 12", key, err)
+		}
+	}
+}
+
+// Readers use the last mark of every segment that has a first one.
+func TestAManifestWithOnlyOneOfItsMarksIsRefused(t *testing.T) {
+	t.Parallel()
+	m := stored(t, store.NewFolder(t.TempDir()), "l")[0]
+	m.FirstMark, m.LastMark = &archive.Mark{Revision: m.First}, nil
+	raw, err := json.Marshal(m)
+	fail(t, err)
+	if _, err := archive.Parse(m.Key(), raw); !errors.Is(err, archive.ErrManifest) {
+		t.Errorf("%v, want ErrManifest", err)
 	}
 }

@@ -71,6 +71,8 @@ type Manifest struct {
 	// LastTransaction is a hash of the revisions, versions and leases that the last
 	// transaction wrote. It contains neither keys nor values, which could be guessed.
 	LastTransaction string `json:"lastTransaction"`
+	// LastContent is a hash of the keys and values of the last transaction. It is "" if the segment is encrypted.
+	LastContent string `json:"lastContent,omitempty"`
 	// RaftOffset is at most the index of raft's log minus the revision, at the end of the
 	// segment. It never decreases in one history: a restored cluster begins a new log.
 	RaftOffset *int64 `json:"raftOffset,omitempty"`
@@ -117,6 +119,15 @@ func (m *Manifest) Key() string { return Folder(m.ClusterID) + m.Name + manifest
 // DataKey returns the key of the data in a repository.
 func (m *Manifest) DataKey() string { return Folder(m.ClusterID) + m.Data }
 
+// NewestMark returns the last mark of the log up to the end of the segment, or nil. A segment has no mark of its own if it
+// was sealed within a second of the one before.
+func (m *Manifest) NewestMark() *Mark {
+	if m.LastMark == nil && m.Timing != nil && m.Timing.Last.Revision > 0 {
+		return &m.Timing.Last
+	}
+	return m.LastMark
+}
+
 // Parse decodes the manifest that is stored under a name.
 func Parse(name string, raw []byte) (*Manifest, error) {
 	var m Manifest
@@ -138,7 +149,7 @@ func Parse(name string, raw []byte) (*Manifest, error) {
 // fault returns what is wrong with the fields of a manifest, else "".
 func (m *Manifest) fault() string {
 	switch {
-	case m.Schema < 1, m.Lineage == "", m.LastTransaction == "", m.ContentBytes < 1, m.StoredBytes < 1:
+	case m.Schema < 1, m.Lineage == "", m.LastTransaction == "", m.ContentBytes < 1, m.StoredBytes < 1, (m.FirstMark == nil) != (m.LastMark == nil):
 		return "required fields are missing"
 	case !isHex(m.ClusterID, 16), !isHex(m.StoredSHA256, 64), !isHex(m.Writer.Run, 8):
 		return "an ID or a SHA-256 is not valid"

@@ -52,6 +52,7 @@ type Client interface {
 type Position struct {
 	Origin                  // of the next segment
 	LastTransaction string  // that of the revision before First, "" if it is unknown
+	LastContent     string  // as in a Manifest; a running writer also knows that of an encrypted log
 	LastMark        *Mark   // nil if there is none
 	RaftOffset      *int64  // nil if it is unknown
 	AuthRevision    int64   // 0 if it is unknown
@@ -65,8 +66,8 @@ func (m *Manifest) End() Position {
 	at := m.Origin
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
-		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.LastMark, RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
-		BehindSince: m.ClockBehindSince, Timing: m.Timing,
+		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
+		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent,
 	}
 }
 
@@ -153,15 +154,19 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	return m, err
 }
 
-// ErrOtherMember means that several members answer on one connection. A check of one member proves nothing about another.
-var ErrOtherMember = errors.New("different members answer at this endpoint")
+// ErrProxy means that a connection does not lead to a single process of etcd, so a check proves nothing about the watch.
+var ErrProxy = errors.New("cannot archive through a gRPC proxy")
 
-// checkMember returns ErrOtherMember if two member IDs differ. A proxy can omit the ID.
+func refuseProxy(reason string) error {
+	return hint.With(fmt.Errorf("%w: %s", ErrProxy, reason), "pass the client URLs of the members, or of a TCP load balancer, to --endpoints")
+}
+
+// checkMember returns ErrProxy if two member IDs differ.
 func checkMember(got, want uint64) error {
-	if got == want || got == 0 || want == 0 {
+	if got == want {
 		return nil
 	}
-	return hint.With(fmt.Errorf("%w: %s and %s", ErrOtherMember, output.ID(want), output.ID(got)), "pass the client URLs of the members to --endpoints")
+	return refuseProxy(fmt.Sprintf("different members answer at this endpoint: %s and %s", output.ID(want), output.ID(got)))
 }
 
 // raftIndex returns the index of the last raft entry that a member has applied, and the ID of this member.
@@ -179,7 +184,7 @@ const readKey = "etcdkit-archive"
 // prove returns the changes after the log if the first ones are its last transaction.
 func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record) ([]*mvccdb.Record, error) {
 	last := p.First - 1
-	if fingerprint, rest := cutTransaction(changes, last); fingerprint == p.LastTransaction {
+	if seen, rest := cutTransaction(changes, last); p.follows(seen) {
 		return rest, nil
 	}
 	// A compaction at the last revision keeps only a part of its transaction.
@@ -189,17 +194,27 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, last)
 }
 
-// cutTransaction returns the fingerprint of the first transaction and the changes after it. The fingerprint is "" if the
+// follows reports whether the last transaction of the log is the one that was seen.
+func (p Position) follows(seen *sequence) bool {
+	return seen.fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.contentHash() == p.LastContent)
+}
+
+// after returns the position with the last transaction that was seen, if there is one.
+func (p Position) after(seen *sequence) Position {
+	if seen.events > 0 {
+		p.LastTransaction, p.LastContent = seen.fingerprint(), seen.contentHash()
+	}
+	return p
+}
+
+// cutTransaction returns the first transaction and the changes after it. The transaction is empty if the
 // changes begin with another revision.
-func cutTransaction(changes []*mvccdb.Record, revision int64) (fingerprint string, rest []*mvccdb.Record) {
-	seen := newSequence(revision)
+func cutTransaction(changes []*mvccdb.Record, revision int64) (seen *sequence, rest []*mvccdb.Record) {
+	seen = newSequence(revision)
 	for len(changes) > 0 && changes[0].Rev.Main == revision && seen.event(changes[0]) == nil {
 		changes = changes[1:]
 	}
-	if seen.events == 0 {
-		return "", changes
-	}
-	return seen.fingerprint(), changes
+	return seen, changes
 }
 
 // recordsOf returns the changes of a watch as etcd stores them. Events of one revision are in

@@ -10,14 +10,18 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// retryBase is the time between two attempts to save a base beside a running log.
+// retryBase is the longest time between two attempts to save a base beside a running log.
 const retryBase = time.Minute
+
+// maxBasePause is the longest time between two bases for a backlog, if the repository accepts bases but refuses the log.
+const maxBasePause = 10 * time.Minute
 
 // positionAfter returns the position after a base.
 func positionAfter(base *repository.Manifest) archive.Position {
@@ -119,6 +123,12 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 		a.fresh = true
 		return nil
 	}
+	return a.fill(ctx, f, db, from, to)
+}
+
+// fill continues the log with the changes in a base that was saved between two times.
+func (a *archiver) fill(ctx context.Context, f *archive.Follower, db *mvccdb.DB, from, to time.Time) error {
+	segments := a.state.current().Segments
 	end, err := f.Fill(ctx, *a.end, db, from, to)
 	a.end = &end
 	if errors.Is(err, archive.ErrCompacted) {
@@ -127,7 +137,13 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 		a.end = &end
 	}
 	a.fresh = err == nil
-	return err
+	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {
+		a.basePause = 0
+		return err
+	}
+	a.basePause = min(max(2*a.basePause, time.Second), maxBasePause)
+	a.nextBase = time.Now().Add(a.basePause)
+	return fmt.Errorf("%w; the next base follows in %s", err, output.Duration(a.basePause))
 }
 
 // databaseCopy is a temporary copy of a base. A failure to write it does not affect the base.
@@ -187,7 +203,7 @@ func (a *archiver) merge(ctx context.Context) {
 func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var failed time.Time
+	failed, wait := time.Time{}, time.Duration(0)
 	nextCheck := time.Now().Add(min(a.Interval, archive.DefaultInterval) + time.Second) // the first segment is more urgent
 	for {
 		select {
@@ -200,13 +216,14 @@ func (a *archiver) keepBases(ctx context.Context) {
 			a.checkRestorable(ctx)
 			nextCheck = time.Now().Add(time.Hour)
 		}
-		if !failed.IsZero() && time.Since(failed) < retryBase {
+		if time.Since(failed) < wait {
 			continue
 		}
-		failed = time.Time{}
 		if err := a.saveIfDue(ctx); err != nil && ctx.Err() == nil {
 			a.warn("%v", err)
-			failed = time.Now()
+			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)
+		} else {
+			wait = 0
 		}
 	}
 }

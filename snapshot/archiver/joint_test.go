@@ -1,0 +1,169 @@
+package archiver_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// losingData is a repository that confirms objects with a text in their key without storing them.
+type losingData struct {
+	store.Store
+	text string
+}
+
+func (s losingData) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.Contains(key, s.text) {
+		return io.Copy(io.Discard, src)
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+// The next run continues after the last manifest, so the changes of a manifest without data would be lost.
+func TestLostDataGetsNoManifest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	end, opts := r.write(3), r.Options
+	opts.Once, opts.Repository = true, losingData{r.Repository, ".log"}
+	if err := archiver.Run(t.Context(), opts); err == nil {
+		t.Error("the run has not noticed the loss")
+	}
+	r.once()
+	r.checkComplete(r.bases()[0].Revision, end)
+}
+
+// A compaction has removed a part of the last transaction. Segments directly after it would look like a part of its window.
+func TestALogEndsWhereItCannotBeProven(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect = nil
+	r.write(3)
+	r.once()
+	_, err := r.client.Txn(t.Context()).Then(clientv3.OpPut("zz", ""), clientv3.OpDelete("z", clientv3.WithFromKey())).Commit()
+	fail(t, err)
+	r.once()
+	_, err = r.client.Compact(t.Context(), r.revision(), clientv3.WithCompactPhysical())
+	fail(t, err)
+	end := r.write(5)
+	r.once()
+	r.checkEnd(end)
+	found, err := repository.ReadContents(t.Context(), r.Repository, "")
+	fail(t, err)
+	for _, w := range found.Windows {
+		log := archive.Log{Repository: r.Repository, ClusterID: w.ClusterID, Lineage: w.Lineage}
+		if _, err := log.Segments(t.Context(), w.First, w.Last); err != nil || !r.reported("cannot prove") {
+			t.Errorf("window from %d to %d: %v; %q", w.First, w.Last, err, r.events)
+		}
+	}
+}
+
+// A compressed backup contains the revisions since the last compaction, also if the log lacks them.
+func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	etcdtest.Fill(t, r.client, "old/", 20, 10)
+	r.once()
+	missed := r.write(3)
+	r.write(3)
+	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	fail(t, err)
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: missed}})
+	fail(t, err)
+	fail(t, o.Close())
+}
+
+// Two transactions that each create a key have the same revisions and versions. Only their content differs.
+func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		encrypted, running bool
+		backlog            int64
+	}{
+		"the next run":                     {},
+		"the next run, with a backlog":     {backlog: 2},
+		"a running archiver that encrypts": {encrypted: true, running: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			r.Connect, r.Interval, r.MaxBytes, r.MaxBacklog = nil, time.Hour, 1, tc.backlog
+			if id, _ := age.GenerateX25519Identity(); tc.encrypted {
+				r.Save.Recipients = []age.Recipient{id.Recipient()}
+			}
+			r.create("first", 5)
+			r.once()
+			rollBack := r.copyDisk()
+			r.create("old", 2)
+			replace := func() { rollBack(); r.create("new", 8) }
+			if tc.running {
+				during := r.holdUpload("/log/0")
+				start(t, r.Options)
+				during(replace)
+			} else {
+				r.once()
+				replace()
+				r.once()
+			}
+			found := func() bool { return r.reported("differs from the same revision") || r.reported("another lineage") }
+			etcdtest.Until(t, "a decision", func(context.Context) bool { return found() || len(r.segments()) > 2 })
+			if !found() || tc.encrypted && r.segments()[0].LastContent != "" {
+				t.Errorf("want a new lineage, and no hash of encrypted content: %q", r.events)
+			}
+		})
+	}
+}
+
+// create creates keys, each in a revision of its own. A lease for each one makes the raft log longer.
+func (r *rig) create(prefix string, count int) {
+	for i := range count {
+		_, err := r.client.Put(r.t.Context(), fmt.Sprint(prefix, i), "")
+		fail(r.t, err)
+		_, err = r.client.Grant(r.t.Context(), 3600)
+		fail(r.t, err)
+	}
+}
+
+// A deletion of all keys also deletes the lock, but not its lease. A standby then becomes active, too.
+func TestADeletedLockIsLost(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	first := r.awaitLog()
+	_, err := r.client.Delete(t.Context(), "", clientv3.WithPrefix())
+	fail(t, err)
+	etcdtest.Until(t, "a report", func(context.Context) bool { return r.reported(archiver.ErrLost.Error()) })
+	end := r.write(3)
+	r.awaitArchived(end)
+	r.checkComplete(first, end)
+}
+
+// The changes after a gap cannot be restored until they have a base.
+func TestAFailedBaseIsSoonRetried(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	var attempts atomic.Int32
+	r.BaseEvery, r.Repository = time.Nanosecond, losingData{r.Repository, ".db"}
+	r.Report = func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "saving a base: the last base") {
+			attempts.Add(1)
+		}
+	}
+	start(t, r.Options)
+	etcdtest.Until(t, "a third attempt", func(context.Context) bool { return attempts.Load() >= 3 })
+}
