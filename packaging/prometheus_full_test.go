@@ -110,11 +110,47 @@ func TestTheDashboardShowsWhatTheCommandsWrite(t *testing.T) {
 			})
 		}
 	}
+	checkQueries(t, scrape(t, writeMetrics(t)), queries)
+}
+
+func checkQueries(t *testing.T, series, queries any) {
+	t.Helper()
 	tests, err := json.Marshal(map[string]any{"tests": []any{map[string]any{ // JSON is YAML
-		"interval": "1m", "input_series": scrape(t, writeMetrics(t)), "promql_expr_test": queries,
+		"interval": "1m", "input_series": series, "promql_expr_test": queries,
 	}}})
 	fail(t, err)
 	file := filepath.Join(t.TempDir(), "dashboard.yaml")
 	fail(t, os.WriteFile(file, tests, 0o600))
 	promtool(t, "test", "rules", file)
+}
+
+// The node exporter keeps serving the files of timers that have stopped, and of pods that have moved.
+func TestTheDashboardDistrustsOldFiles(t *testing.T) {
+	t.Parallel()
+	var series, queries []any
+	for name, value := range map[string]string{
+		`etcdkit_health_verdict{instance="a", verdict="healthy"}`:    "1",
+		`etcdkit_health_checked_timestamp_seconds{instance="a"}`:     "-9000",
+		`etcdkit_backup_verified_age_seconds{instance="a"}`:          "60",
+		`node_textfile_mtime_seconds{instance="a", file="age.prom"}`: "-9000",
+		`etcdkit_backup_success{instance="a"}`:                       "1",
+		`etcdkit_backup_success{instance="b"}`:                       "0",
+		`etcdkit:backup:left_behind{instance="b"}`:                   "-9000",
+	} {
+		series = append(series, map[string]string{"series": name, "values": value})
+	}
+	const unknown = 4
+	want := map[string]int{"Health": unknown, "Newest verified backup": 9060, "Last run": 1}
+	for _, p := range readDashboard(t).Panels {
+		if value, ok := want[p.Title]; ok && p.Type == "stat" {
+			queries = append(queries, map[string]any{
+				"expr":        "min(" + strings.ReplaceAll(p.Targets[0].Expr, "$instance", "a|b") + ")",
+				"exp_samples": []any{map[string]any{"labels": "{}", "value": value}},
+			})
+		}
+	}
+	if len(queries) != len(want) {
+		t.Fatalf("found %d of %d panels", len(queries), len(want))
+	}
+	checkQueries(t, series, queries)
 }

@@ -3,11 +3,24 @@
 #
 # Pods move between nodes, and leave their files (pod-*.prom) behind. Only the newest file of a
 # cluster counts. If you watch several clusters, give their machines the label cluster.
+# A file with a date in the future is never the newest one.
 groups:
+  - name: etcdkit-files
+    rules:
+      - alert: EtcdMetricsFromTheFuture
+        expr: max by (cluster, instance) ({__name__=~"etcdkit_.+_timestamp_seconds"}) - time() > 600
+        labels: {severity: warning}
+        annotations:
+          summary: The metrics of etcdkit on {{ $labels.instance }} are dated {{ $value | humanizeDuration }} ahead
+          description: |-
+            Alerts about stopped jobs do not work for this machine. Correct its clock, delete its metrics files
+            (/var/lib/etcdkit/*.prom), and check the dates of the backups:
+              etcdkit snapshot list @main
+
   - name: etcdkit-backup
     rules:
       - record: etcdkit:backup:pod_file_time
-        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-backup[.]prom"})
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-backup[.]prom"}) <= time() + 600
 
       - record: etcdkit:backup:left_behind
         expr: etcdkit:backup:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:backup:pod_file_time)
@@ -15,7 +28,7 @@ groups:
       - record: etcdkit:backup:last_success # for pods, on any node
         expr: >-
           0 * etcdkit:backup:pod_file_time + on (cluster) group_left ()
-          max by (cluster) (etcdkit_backup_last_success_timestamp_seconds and etcdkit:backup:pod_file_time)
+          max by (cluster) (etcdkit_backup_last_success_timestamp_seconds <= time() + 600 and etcdkit:backup:pod_file_time)
           or etcdkit_backup_last_success_timestamp_seconds
 
       - alert: EtcdBackupFailed
@@ -56,11 +69,13 @@ groups:
               etcdkit config validate
 
       - alert: EtcdBackupMetricsMissing
-        expr: absent(etcdkit_backup_success)
+        expr: >-
+          absent(etcdkit_backup_success)
+          or group by (cluster) (last_over_time(etcdkit_backup_success[7d])) unless on (cluster) etcdkit_backup_success
         for: 2h
         labels: {severity: warning}
         annotations:
-          summary: No machine reports backups of etcd
+          summary: No machine reports backups of etcd{{ with $labels.cluster }} of cluster {{ . }}{{ end }}
           description: |-
             Backups have stopped, or Prometheus does not receive their metrics file. Check the store:
               etcdkit snapshot age @main --max 26h
@@ -128,13 +143,24 @@ groups:
   - name: etcdkit-archive
     rules:
       - record: etcdkit:archive:pod_file_time
-        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-archive[.]prom"})
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-archive[.]prom"}) <= time() + 600
 
       - record: etcdkit:archive:left_behind
         expr: etcdkit:archive:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:archive:pod_file_time)
 
+      - record: etcdkit:archive:active
+        expr: etcdkit_archive_active == 1 unless time() - etcdkit_archive_updated_timestamp_seconds > 600
+
+      # A run that fails and is restarted is inactive in between, which must not reset an alert.
+      - record: etcdkit:archive:responsible
+        expr: >-
+          etcdkit:archive:active
+          or max_over_time(etcdkit_archive_active[10m]) == 1
+          unless time() - etcdkit_archive_updated_timestamp_seconds > 600
+          unless on (cluster) (etcdkit:archive:active and etcdkit_archive_lag_seconds <= 300)
+
       - alert: EtcdArchiveBehind
-        expr: etcdkit_archive_lag_seconds > 300 and etcdkit_archive_active == 1 unless time() - etcdkit_archive_updated_timestamp_seconds > 600
+        expr: last_over_time(etcdkit_archive_lag_seconds[10m]) > 300 and etcdkit:archive:responsible
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -144,7 +170,7 @@ groups:
               etcdkit snapshot check-store @main
 
       - alert: EtcdArchiveNotStarted
-        expr: etcdkit_archive_active == 1 unless etcdkit_archive_lag_seconds unless time() - etcdkit_archive_updated_timestamp_seconds > 600
+        expr: etcdkit:archive:responsible unless last_over_time(etcdkit_archive_lag_seconds[10m])
         for: 1h
         labels: {severity: critical}
         annotations:
@@ -194,6 +220,19 @@ groups:
             Show each problem with its next step:
               etcdkit health
 
+      - alert: EtcdUnreachable
+        # If all members are down, the verdict is UNKNOWN and not UNHEALTHY.
+        expr: >-
+          min by (cluster) (etcdkit_health_verdict{verdict="unknown"}
+          unless ignoring (verdict) time() - etcdkit_health_checked_timestamp_seconds > 1800) == 1
+        for: 6m # two checks
+        labels: {severity: critical}
+        annotations:
+          summary: No machine can check etcd{{ with $labels.cluster }} of cluster {{ . }}{{ end }}
+          description: |-
+            All members may be down, or their certificates may have expired. Show the reason:
+              etcdkit health
+
       - alert: EtcdDegraded
         expr: etcdkit_health_verdict{verdict="degraded"} == 1
         for: 15m
@@ -211,7 +250,7 @@ groups:
         annotations:
           summary: The health of the etcd cluster of {{ $labels.instance }} is unknown
           description: |-
-            Required evidence is missing. Show what is missing, and why:
+            etcd does not answer this machine, or required evidence is missing. Show the reason:
               etcdkit health
 
       - alert: EtcdToleratesNoFailure
@@ -237,7 +276,7 @@ groups:
   - name: etcdkit-secrets
     rules:
       - record: etcdkit:secrets:pod_file_time
-        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-secrets[.]prom"})
+        expr: max without (file) (node_textfile_mtime_seconds{file=~"(.*/)?pod-secrets[.]prom"}) <= time() + 600
 
       - record: etcdkit:secrets:left_behind
         expr: etcdkit:secrets:pod_file_time < on (cluster) group_left () max by (cluster) (etcdkit:secrets:pod_file_time)
@@ -245,11 +284,13 @@ groups:
       - record: etcdkit:secrets:last_success # for pods, on any node
         expr: >-
           0 * etcdkit:secrets:pod_file_time + on (cluster) group_left ()
-          max by (cluster) (etcdkit_secrets_last_success_timestamp_seconds and etcdkit:secrets:pod_file_time)
+          max by (cluster) (etcdkit_secrets_last_success_timestamp_seconds <= time() + 600 and etcdkit:secrets:pod_file_time)
           or etcdkit_secrets_last_success_timestamp_seconds
 
       - alert: EtcdSecretsInClearText
-        expr: etcdkit_secrets_hits > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
+        expr: >- # a failed scan reports no number
+          (etcdkit_secrets_hits or last_over_time(etcdkit_secrets_hits[7d]) and etcdkit_secrets_success == 0) > 0
+          unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: critical}
         annotations:
           summary: etcd of {{ $labels.instance }} stores {{ $value }} Secrets that are not encrypted as required
@@ -258,7 +299,9 @@ groups:
               etcdkit secrets scan
 
       - alert: EtcdSecretsNotDecryptable
-        expr: etcdkit_secrets_unopened > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
+        expr: >- # a failed scan reports no number
+          (etcdkit_secrets_unopened or last_over_time(etcdkit_secrets_unopened[7d]) and etcdkit_secrets_success == 0) > 0
+          unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: critical}
         annotations:
           summary: '{{ $value }} values in etcd of {{ $labels.instance }} could not be decrypted'

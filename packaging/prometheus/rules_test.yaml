@@ -214,6 +214,7 @@ tests:
         eval_time: 150m
         exp_samples:
           - {labels: '{alertname="EtcdHealthUnknown"}', value: 1}
+          - {labels: '{alertname="EtcdUnreachable"}', value: 1}
           - {labels: '{alertname="EtcdToleratesNoFailure"}', value: 1}
 
   - name: the health is no longer checked
@@ -362,3 +363,90 @@ tests:
         eval_time: 4h
         exp_samples:
           - {labels: '{alertname="EtcdBackupNotRun", instance="cp1"}', value: 1}
+
+  - name: two archives fail and are restarted again and again
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_archive_active{instance="new", cluster="a"}', values: '1 0 1 0 1 0 1 0 1 0 1 0 1 0'}
+      - {series: 'etcdkit_archive_active{instance="old", cluster="b"}', values: '1 0 1 0 1 0 1 0 1 0 1 0 1 0'}
+      - {series: 'etcdkit_archive_lag_seconds{instance="old", cluster="b"}', values: '400+300x10 stale 4000 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="EtcdArchiveNotStarted", instance="new"}', value: 1}
+          - {labels: '{alertname="EtcdArchiveBehind", instance="old"}', value: 1}
+
+  - name: another run takes over an archive that is behind
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1"}', values: '1x30'}
+      - {series: 'etcdkit_archive_active{instance="cp1"}', values: '1 0'}
+      - {series: 'etcdkit_archive_lag_seconds{instance="cp1"}', values: '400 700'}
+      - {series: 'etcdkit_archive_active{instance="cp2"}', values: '0 1'}
+      - {series: 'etcdkit_archive_lag_seconds{instance="cp2"}', values: '_ 20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: []}
+
+  - name: a node with a wrong clock does not hide the failures on other nodes
+    interval: 1h
+    input_series:
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="pod-backup.prom"}', values: '9000000'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="pod-secrets.prom"}', values: '9000000'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp1", file="pod-archive.prom"}', values: '9000000'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="cp1"}', values: '9000000'}
+      - {series: 'etcdkit_secrets_last_success_timestamp_seconds{instance="cp1"}', values: '9000000'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="pod-backup.prom"}', values: '0'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="pod-secrets.prom"}', values: '0'}
+      - {series: 'node_textfile_mtime_seconds{instance="cp2", file="pod-archive.prom"}', values: '-900'}
+      - {series: 'etcdkit_backup_success{instance="cp2"}', values: '0'}
+      - {series: 'etcdkit_backup_last_success_timestamp_seconds{instance="cp2"}', values: '-400000'}
+      - {series: 'etcdkit_secrets_last_success_timestamp_seconds{instance="cp2"}', values: '-400000'}
+      - {series: 'etcdkit_archive_updated_timestamp_seconds{instance="cp2"}', values: '-900'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 0h
+        exp_samples:
+          - {labels: '{alertname="EtcdMetricsFromTheFuture", instance="cp1"}', value: 1}
+          - {labels: '{alertname="EtcdBackupFailed", instance="cp2"}', value: 1}
+          - {labels: '{alertname="EtcdBackupTooOld", instance="cp2"}', value: 1}
+          - {labels: '{alertname="EtcdSecretsNotScanned", instance="cp2"}', value: 1}
+          - {labels: '{alertname="EtcdArchiveStopped", instance="cp2"}', value: 1}
+
+  - name: one of two clusters no longer reports backups
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_backup_success{instance="cp1", cluster="a"}', values: '1x40'}
+      - {series: 'etcdkit_backup_success{instance="cp2", cluster="b"}', values: '1 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 3h
+        exp_samples: [{labels: '{alertname="EtcdBackupMetricsMissing", cluster="b"}', value: 1}]
+
+  - name: one member stops, then all
+    interval: 5m
+    input_series:
+      - {series: 'etcdkit_health_verdict{instance="cp1", verdict="unknown"}', values: '1x10'}
+      - {series: 'etcdkit_health_verdict{instance="cp2", verdict="unknown"}', values: '0x4 1x5'}
+      - {series: 'etcdkit_health_verdict{instance="old", verdict="unknown"}', values: '0x10'}
+      - {series: 'etcdkit_health_checked_timestamp_seconds{instance="old"}', values: '-9000x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{severity="critical"}', eval_time: 20m, exp_samples: []}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing", severity="critical"})'
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="EtcdUnreachable"}', value: 1}]
+
+  - name: a failed scan does not resolve the findings of the scan before
+    interval: 1h
+    input_series:
+      - {series: 'etcdkit_secrets_success{instance="cp1"}', values: '1 0 1'}
+      - {series: 'etcdkit_secrets_hits{instance="cp1"}', values: '3 stale 0'}
+      - {series: 'etcdkit_secrets_unopened{instance="cp1"}', values: '3 stale 0'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{severity="critical"})'
+        eval_time: 1h
+        exp_samples:
+          - {labels: '{alertname="EtcdSecretsInClearText"}', value: 1}
+          - {labels: '{alertname="EtcdSecretsNotDecryptable"}', value: 1}
+      - {expr: 'ALERTS{severity="critical"}', eval_time: 2h, exp_samples: []}
