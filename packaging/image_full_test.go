@@ -132,6 +132,11 @@ func TestTheImageTakesABackup(t *testing.T) {
 	if out := run("/usr/bin/etcdutl", "snapshot", "status", "/tmp/backup.db", "-w", "json"); !strings.Contains(out, `"revision"`) {
 		t.Errorf("status: %s", out)
 	}
+	env = append(env, "TZ=Asia/Tokyo")
+	run(program, "snapshot", "save", "/tmp/backups/", "--endpoints="+endpoint)
+	if out := run(program, "snapshot", "list", "/tmp/backups/"); !strings.Contains(out, " JST") {
+		t.Errorf("TZ is ignored: %s", out)
+	}
 }
 
 func goarch(t *testing.T) string {

@@ -6,11 +6,13 @@ package main
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"bytes"
 	"encoding/pem"
 	"flag"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -31,7 +33,7 @@ import (
 const (
 	program   = "usr/bin/etcdkit"
 	roots     = "etc/ssl/certs/ca-certificates.crt"
-	timeZones = "usr/share/zoneinfo.zip"
+	timeZones = "usr/share/zoneinfo/"
 	docs      = "usr/share/doc/etcdkit/"
 	nobody    = "65532:65532" // the usual user of images without a shell
 )
@@ -144,7 +146,7 @@ func (r release) image(platform *v1.Platform, path string) (v1.Image, error) {
 	config.Created = v1.Time{Time: r.created}
 	config.Config = v1.Config{
 		Entrypoint: []string{"/" + program},
-		Env:        []string{"PATH=/usr/bin", "ZONEINFO=/" + timeZones, "HOME=/tmp"},
+		Env:        []string{"PATH=/usr/bin", "HOME=/tmp"},
 		User:       nobody, WorkingDir: "/tmp", Labels: r.labels(),
 	}
 	return mutate.ConfigFile(image, config)
@@ -152,6 +154,7 @@ func (r release) image(platform *v1.Platform, path string) (v1.Image, error) {
 
 // baseFiles adds what a static program needs from a system.
 func (r release) baseFiles(t *archive) error {
+	t.time = time.Unix(0, 0) // releases share this layer
 	for _, dir := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "usr/share/", "usr/share/doc/", docs} {
 		t.folder(dir, 0o755)
 	}
@@ -168,8 +171,31 @@ func (r release) baseFiles(t *archive) error {
 		}
 	}
 	t.text(roots, certificates.String())
-	t.file(timeZones, 0o644, filepath.Join(runtime.GOROOT(), "lib", "time", "zoneinfo.zip"))
-	return t.err
+	return t.addTimeZones()
+}
+
+// addTimeZones unpacks the time zones of Go, because TZ ignores a zip file in ZONEINFO.
+func (a *archive) addTimeZones() error {
+	zones, err := zip.OpenReader(filepath.Join(runtime.GOROOT(), "lib", "time", "zoneinfo.zip"))
+	if err != nil {
+		return err
+	}
+	defer zones.Close()
+	return fs.WalkDir(zones, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() {
+			a.folder(strings.TrimSuffix(timeZones+name+"/", "./"), 0o755)
+			return a.err
+		}
+		content, err := fs.ReadFile(zones, name)
+		if err != nil {
+			return err
+		}
+		a.text(timeZones+name, string(content))
+		return a.err
+	})
 }
 
 // layer compresses the files that fill adds.
