@@ -269,7 +269,7 @@ func checkContainer(t *testing.T, where string, spec pod) {
 	}
 	allowed := []string{}
 	if spec.HostPID {
-		allowed = []string{"SYS_PTRACE"} // shows the open files of other processes
+		allowed = []string{"DAC_OVERRIDE", "SYS_PTRACE"} // show the open files of other users
 	}
 	if !slices.Equal(security.Capabilities.Drop, []string{"ALL"}) || !slices.Equal(append([]string{}, security.Capabilities.Add...), allowed) {
 		t.Errorf("%s: capabilities %+v", where, security.Capabilities)

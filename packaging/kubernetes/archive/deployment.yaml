@@ -46,7 +46,7 @@ spec:
           env:
             - {name: XDG_STATE_HOME, value: /var/lib}
           envFrom:
-            - secretRef: {name: etcdkit-s3}
+            - secretRef: {name: etcdkit-s3, optional: true} # a role needs no keys
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

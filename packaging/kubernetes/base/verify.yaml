@@ -6,7 +6,7 @@ metadata:
 spec:
   schedule: "23 3 * * 0"
   concurrencyPolicy: Forbid
-  startingDeadlineSeconds: 600
+  startingDeadlineSeconds: 86400 # a skipped run makes etcd-backup-age fail for six days
   successfulJobsHistoryLimit: 1
   failedJobsHistoryLimit: 3
   jobTemplate:
@@ -42,7 +42,7 @@ spec:
               env:
                 - {name: XDG_STATE_HOME, value: /var/lib}
               envFrom:
-                - secretRef: {name: etcdkit-s3}
+                - secretRef: {name: etcdkit-s3, optional: true} # a role needs no keys
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

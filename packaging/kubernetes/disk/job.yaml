@@ -18,7 +18,7 @@ spec:
       tolerations:
         - {operator: Exists}
       securityContext:
-        runAsUser: 0 # the data folder of etcd belongs to root
+        runAsUser: 0 # other users do not get the capabilities
         runAsGroup: 0
         seLinuxOptions: {type: spc_t} # SELinux hides the node's files from other types
         seccompProfile: {type: RuntimeDefault}
@@ -33,7 +33,8 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-              add: [SYS_PTRACE] # to see which files other processes have open
+              # To see which files the processes of all users have open, and to write to a folder of the user etcd.
+              add: [DAC_OVERRIDE, SYS_PTRACE]
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
       volumes:
