@@ -5,6 +5,10 @@
 set -e
 if command -v update-alternatives >/dev/null 2>&1; then
 	for name in etcdctl etcdutl; do
+		case $(readlink "/usr/bin/$name") in
+		'' | /etc/alternatives/*) ;;
+		*) continue ;; # update-alternatives would replace the link of the administrator
+		esac
 		update-alternatives --install "/usr/bin/$name" "$name" /usr/bin/etcdkit 10 || true # the file belongs to another package
 	done
 fi
