@@ -21,8 +21,6 @@ build: ## build bin/etcdkit, one static binary
 
 # PREFIX is where make install puts the files. DESTDIR is for packagers.
 PREFIX ?= /usr/local
-SHARE = $(DESTDIR)$(PREFIX)/share
-UNITS = $(DESTDIR)$(PREFIX)/lib/systemd/system
 
 # The program is built only if it is missing, so that root needs no Go.
 bin/etcdkit:
@@ -30,15 +28,7 @@ bin/etcdkit:
 
 .PHONY: install
 install: bin/etcdkit ## install the program, man pages, completions and systemd units below PREFIX
-	install -d $(DESTDIR)$(PREFIX)/bin $(SHARE)/man/man1 $(SHARE)/bash-completion/completions \
-		$(SHARE)/fish/vendor_completions.d $(SHARE)/zsh/site-functions $(UNITS)/etcdkit-.service.d
-	install -m 755 bin/etcdkit $(DESTDIR)$(PREFIX)/bin/etcdkit
-	install -m 644 docs/man/*.1 $(SHARE)/man/man1/
-	install -m 644 completions/etcdkit.bash $(SHARE)/bash-completion/completions/etcdkit
-	install -m 644 completions/etcdkit.fish $(SHARE)/fish/vendor_completions.d/etcdkit.fish
-	install -m 644 completions/_etcdkit $(SHARE)/zsh/site-functions/_etcdkit
-	install -m 644 packaging/systemd/*.service packaging/systemd/*.timer $(UNITS)/
-	install -m 644 packaging/systemd/etcdkit-.service.d/* $(UNITS)/etcdkit-.service.d/
+	internal/tools/install '$(PREFIX)' '$(DESTDIR)'
 
 .PHONY: demo
 demo: build ## watch etcdkit at work on a temporary cluster that loses members and runs full
@@ -170,6 +160,4 @@ release-files: ## generate the extra files of a release
 		$(GO) run . public-key "$$PACKAGE_KEY_FILE" >$(CURDIR)/.release/etcdkit_packages.asc; fi
 	$(GO) run ./internal/gen/notices >.release/THIRD_PARTY_NOTICES.md
 	$(GO) run ./cmd/etcdkit config example >.release/config.yaml
-	mkdir .release/man
-	date=$$(git log -1 --format=%cd --date=short) && cd docs/man && for page in *.1; do \
-		sed "/^\.TH/s/Jan 1970/$$date/" $$page >../../.release/man/$$page || exit; done
+	internal/tools/man-pages .release/man

@@ -76,3 +76,19 @@ func TestRemovalDisablesEveryUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestInstallWorksWithAnyPrefix(t *testing.T) {
+	t.Parallel()
+	out, err := runScript(t, t.TempDir(), nil, `set -ex
+mkdir -p bin internal/tools docs/man "a b/opt/bin"; chmod 750 "a b/opt/bin"; touch bin/etcdkit
+cp "$SOURCE"/internal/tools/{install,man-pages} internal/tools; cp "$SOURCE/docs/man/etcdkit.1" docs/man
+ln -s "$SOURCE"/{Makefile,completions,packaging} .
+umask 077; make install PREFIX=/opt DESTDIR="$PWD/a b"
+cd "a b/opt"
+grep '^ExecStart="/opt/bin/etcdkit" ' lib/systemd/system/etcdkit-backup.service
+[ "$(grep -c 1970 share/man/man1/etcdkit.1)" = 0 ]
+[ "$(find * ! -perm -004)" = bin ]`)
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
