@@ -46,7 +46,7 @@ archives:
 checksum:
   name_template: "{{ .ProjectName }}_{{ .Version }}_SHA256SUMS"
   algorithm: sha256
-  ids: [archives, packages, modules] # not the signature, which must not change the file that it signs
+  ids: [archives, packages, modules, formula] # not the signature, which must not change the file that it signs
   extra_files:
     - glob: .release/*.asc # the public key of signed packages
 
@@ -57,6 +57,12 @@ sboms:
     documents: ["{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
     cmd: bash
     args: [../internal/tools/sbom, $artifact, "v{{ .Version }}", $document]
+  # This is the only step between the archives and the checksums, so it also makes the Homebrew formula.
+  - id: formula
+    artifacts: any
+    documents: [etcdkit.rb]
+    cmd: bash
+    args: [../internal/tools/formula, "{{ .Version }}", etcdkit.rb]
 
 # The signature of the checksums covers all files. It needs no key: it proves which workflow
 # has built the release.
@@ -104,23 +110,6 @@ nfpms:
       postinstall: packaging/postinstall.sh
       preremove: packaging/preremove.sh
 
-# Published only if HOMEBREW_TAP_TOKEN is set and the version is not a prerelease.
-homebrew_casks:
-  - name: etcdkit
-    repository: { owner: etcdkit, name: homebrew-tap, token: "{{ .Env.HOMEBREW_TAP_TOKEN }}" }
-    skip_upload: '{{ if isEnvSet "HOMEBREW_TAP_TOKEN" }}auto{{ else }}true{{ end }}'
-    homepage: https://github.com/etcdkit/etcdkit
-    description: Back up, check and repair etcd clusters
-    manpages: ["man/*.1"]
-    completions: { bash: completions/etcdkit.bash, fish: completions/etcdkit.fish, zsh: completions/_etcdkit }
-    # macOS blocks downloaded programs that Apple has not checked. Homebrew replaces {{staged_path}}.
-    custom_block: |
-      postflight_steps do
-        on_macos do
-          run "/usr/bin/xattr", args: ["-dr", "com.apple.quarantine", "{{ "{{staged_path}}" }}/etcdkit"], must_succeed: false
-        end
-      end
-
 snapshot:
   version_template: "{{ incpatch .Version }}-snapshot"
 
@@ -130,5 +119,6 @@ changelog:
 release:
   github: { owner: etcdkit, name: etcdkit }
   prerelease: auto # v1.2.3-rc.1 must not become the latest release
+  make_latest: '{{ envOrDefault "IS_LATEST" "false" }}'
   extra_files:
     - glob: .release/*.asc

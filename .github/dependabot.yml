@@ -4,6 +4,8 @@ updates:
     directory: /
     schedule:
       interval: weekly
+    cooldown:
+      default-days: 7
     groups:
       etcd:
         patterns: ["go.etcd.io/*"]
@@ -15,6 +17,8 @@ updates:
     directories: [/internal/tools/image, /internal/tools/packages]
     schedule:
       interval: monthly
+    cooldown:
+      default-days: 7
     groups:
       tools:
         patterns: ["*"]
@@ -22,6 +26,8 @@ updates:
     directory: /
     schedule:
       interval: weekly
+    cooldown:
+      default-days: 7
     groups:
       actions:
         patterns: ["*"]

@@ -1,6 +1,8 @@
 package packaging_test
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -44,5 +46,34 @@ func TestActionsArePinnedToCommits(t *testing.T) {
 				t.Errorf("%s: %s", file, line)
 			}
 		}
+	}
+}
+
+func TestTheFormulaHasTheChecksumOfEachArchive(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	const formula = `"$SOURCE/internal/tools/formula" 1.2.3 etcdkit.rb && cat etcdkit.rb`
+	if out, err := runScript(t, dir, nil, formula); err == nil {
+		t.Errorf("success without archives:\n%s", out)
+	}
+	out, err := runScript(t, dir, nil, `for p in {darwin,linux}_{amd64,arm64}; do printf $p >etcdkit_1.2.3_$p.tar.gz; done; `+formula)
+	fail(t, err)
+	macOS, linux, _ := strings.Cut(out, "on_linux")
+	for system, block := range map[string]string{"darwin_": macOS, "linux_": linux} {
+		for arch, name := range map[string]string{"amd64": "intel", "arm64": "arm"} {
+			want := fmt.Sprintf(`on_%s do\s+url ".*/v1.2.3/etcdkit_1.2.3_%s.tar.gz"\s+sha256 "%x"`, name, system+arch, sha256.Sum256([]byte(system+arch)))
+			if !regexp.MustCompile(want).MatchString(block) {
+				t.Errorf("want %s in\n%s", want, block)
+			}
+		}
+	}
+}
+
+func TestOnlyTheHighestVersionIsTheLatest(t *testing.T) {
+	t.Parallel()
+	out, err := runScript(t, t.TempDir(), nil, `git init -q -b main && git -c user.name=a -c user.email=a@example.org commit -q --allow-empty -m a
+for tag in v1.9.0-rc.1 v1.9.0 v1.10.0 v1.9.1 v1.11.0-rc.1 v1.10.1; do git tag $tag; "$SOURCE/internal/tools/is-latest" $tag; done | xargs`)
+	if want := "false true true false false true\n"; err != nil || out != want {
+		t.Errorf("got %q, %v; want %q", out, err, want)
 	}
 }

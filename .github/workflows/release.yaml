@@ -9,11 +9,14 @@ permissions:
 
 env:
   MAINTAINER_EMAIL: ${{ vars.MAINTAINER_EMAIL }}
+  GORELEASER_CURRENT_TAG: ${{ github.ref_name }} # otherwise v1.2.3-rc.1 wins if it is the same commit as v1.2.3
 
 jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    outputs:
+      latest: ${{ steps.tag.outputs.latest }}
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -24,12 +27,18 @@ jobs:
           go-version-file: go.mod
           cache: false
       - run: internal/tools/maintainer
+      - id: tag
+        run: |
+          latest=$(internal/tools/is-latest "$GITHUB_REF_NAME")
+          echo "latest=$latest" >>"$GITHUB_OUTPUT"
+      - run: make test vuln # CI does not run for tags
       # Without root, the checks that need namespaces are skipped.
       - run: sudo cp -r . /root/etcdkit
       - run: sudo -H env PATH="$PATH" make -C /root/etcdkit release-check
 
   release:
     needs: check
+    environment: release # keeps the secrets from the workflows of branches
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
@@ -55,7 +64,7 @@ jobs:
       - run: go tool -modfile=internal/tools/goreleaser.mod goreleaser release --clean
         env:
           GITHUB_TOKEN: ${{ github.token }}
-          HOMEBREW_TAP_TOKEN: ${{ secrets.HOMEBREW_TAP_TOKEN }}
+          IS_LATEST: ${{ needs.check.outputs.latest }}
           NFPM_PASSPHRASE: ${{ secrets.PACKAGE_KEY_PASSPHRASE }}
       - run: cp dist/*_SHA256SUMS "$RUNNER_TEMP/SHA256SUMS"
       - name: Record the provenance of every file
@@ -64,7 +73,7 @@ jobs:
           subject-checksums: ${{ runner.temp }}/SHA256SUMS
 
   image:
-    needs: release
+    needs: [check, release]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
@@ -88,11 +97,33 @@ jobs:
       - id: push
         run: |
           tags=("$GITHUB_REF_NAME")
-          case $GITHUB_REF_NAME in *-*) ;; *) tags+=(latest) ;; esac # no prerelease
+          if [ "$IS_LATEST" = true ]; then tags+=(latest); fi
           digest=$(internal/tools/image/push dist/image ghcr.io/etcdkit/etcdkit "${tags[@]}")
           echo "digest=$digest" >>"$GITHUB_OUTPUT"
+        env:
+          IS_LATEST: ${{ needs.check.outputs.latest }}
       - uses: actions/attest@59d89421af93a897026c735860bf21b6eb4f7b26 # v4.1.0
         with:
           subject-name: ghcr.io/etcdkit/etcdkit
           subject-digest: ${{ steps.push.outputs.digest }}
           push-to-registry: true
+
+  homebrew:
+    needs: [check, release]
+    if: needs.check.outputs.latest == 'true'
+    environment: release
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - name: Copy the formula of the release to the tap
+        run: |
+          [ -n "$GH_TOKEN" ] || exit 0 # there is no tap
+          gh auth setup-git
+          git clone https://github.com/etcdkit/homebrew-tap tap
+          cd tap
+          gh release download "$GITHUB_REF_NAME" --repo etcdkit/etcdkit --pattern etcdkit.rb --dir Formula --clobber
+          git add Formula
+          git diff --cached --quiet || git -c user.name=etcdkit -c user.email="$MAINTAINER_EMAIL" commit -m "etcdkit $GITHUB_REF_NAME"
+          git push origin HEAD
+        env:
+          GH_TOKEN: ${{ secrets.HOMEBREW_TAP_TOKEN }}
