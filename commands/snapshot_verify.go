@@ -124,21 +124,43 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 	if f.chain {
 		return verifyChain(ctx, a, repo, f.cluster, opts)
 	}
-	var chosen []*repository.Backup
-	err = f.withOneCluster(ctx, a, source, &f.cluster, func() (err error) {
-		chosen, err = f.choose(ctx, a, repo, names)
-		return err
-	})
-	if err != nil {
+	chosen, results, err := f.chooseAndVerify(ctx, a, repo, source, names, opts)
+	if len(chosen) == 0 {
 		return err
 	}
-	results, err := verifyEach(ctx, repo, chosen, opts)
 	meter.Done()
 	verdict := reportVerified(a, results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
 		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)
 	}
 	return errors.Join(err, verdict)
+}
+
+// chooseAndVerify returns the chosen backups and their results. If another machine prunes the latest backup
+// meanwhile, its result is lost, so the new latest backup is verified instead.
+func (f *verifyFlags) chooseAndVerify(ctx context.Context, a *app.App, repo store.Store, source string, names []string, opts verify.Options) ([]*repository.Backup, []*repository.Verification, error) {
+	const attempts = 5 // each member of a large cluster can save one backup in the same hour
+	latest := !f.all && (len(names) == 0 || names[0] == "latest")
+	for attempt := 1; ; attempt++ {
+		var chosen []*repository.Backup
+		err := f.withOneCluster(ctx, a, source, &f.cluster, func() (err error) {
+			chosen, err = f.choose(ctx, a, repo, names)
+			return err
+		})
+		if err != nil {
+			return nil, nil, err
+		}
+		results, err := verifyEach(ctx, repo, chosen, opts)
+		damaged := len(results) > 0 && results[0].Result == repository.ResultBad
+		if !latest || damaged || attempt == attempts || errors.Is(err, store.ErrUnreachable) {
+			return chosen, results, err
+		}
+		b := chosen[0]
+		if _, statErr := repo.Stat(ctx, b.Key(b.Name+repository.ManifestSuffix)); !errors.Is(statErr, store.ErrNotExist) {
+			return chosen, results, err
+		}
+		a.Note("%s was deleted during the verification; verifying the new latest backup", b.Name)
+	}
 }
 
 // adviseFallback adds to the verdict on one damaged backup that the others were not checked, and which one to check next.

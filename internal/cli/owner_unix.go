@@ -3,10 +3,13 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // WritableByOthers returns a description of who else can change the file at path,
@@ -27,9 +30,16 @@ func WritableByOthers(path string) string {
 		switch {
 		case ok && stat.Uid != 0 && int(stat.Uid) != os.Geteuid():
 			return fmt.Sprintf("%s belongs to user %d", what, stat.Uid)
-		case info.Mode()&0o022 != 0 && !sticky:
+		case info.Mode()&0o022 != 0 && !sticky && !isKubernetesVolume(p):
 			return fmt.Sprintf("%s can be written by other users (mode %04o)", what, info.Mode().Perm())
 		}
 	}
 	return ""
+}
+
+// isKubernetesVolume reports whether dir is a mounted ConfigMap or Secret. Its mode is 0777, but
+// only the kubelet can write to it.
+func isKubernetesVolume(dir string) bool {
+	_, err := os.Readlink(filepath.Join(dir, "..data"))
+	return err == nil && errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS)
 }
