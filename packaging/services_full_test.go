@@ -26,10 +26,12 @@ run() { systemctl start "etcdkit-$1" 2>/dev/null; echo "$1: $(systemctl show -P 
 await() { timeout 90 sh -c "until [ -e $1 ]; do sleep 0.1; done" || echo "$1 is missing"; }
 run age
 await /alerted
+mkdir -p /var/cache/etcdkit/verify/left
 for job in backup verify age health scan archive; do run $job; done
 await /var/lib/etcdkit/archive.prom
 systemctl stop etcdkit-archive
 systemctl show -P Result etcdkit-archive
+ls /var/cache/etcdkit/verify
 `
 
 const wantJobs = `age: 4
@@ -69,6 +71,7 @@ func newNode(t *testing.T, alertURL string) string {
 	fail(t, err)
 	write("usr/local/bin/etcdkit", read(t, self))
 	write("etc/etcdkit/config.yaml", "repositories: {main: {url: /var/backups/etcd/}}\n")
+	write("root/.config/etcdkit/config.yaml", "the services must not read this file")
 	write("etc/etcdkit/backup.env", "ALERT_URL="+alertURL+"\n")
 	write("etc/etcdkit/on-failure", read(t, "systemd/on-failure.example"))
 	fail(t, os.CopyFS(filepath.Join(root, units), os.DirFS("systemd")))
