@@ -125,7 +125,9 @@ func runConfigValidate(a *app.App, args []string) error {
 		return err
 	}
 	for _, warning := range file.Warnings {
-		a.Warn("%s", warning)
+		if a.Global.Quiet || !slices.Contains(a.Global.File.Warnings, warning) { // otherwise it is printed already
+			a.Warn("%s", warning)
+		}
 	}
 	return a.Print(output.Result{
 		Routine: true,

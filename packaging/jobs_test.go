@@ -47,14 +47,14 @@ func TestAConfigMapCausesNoWarning(t *testing.T) {
 	if out, err := runScript(t, t.TempDir(), nil, "unshare -rm mount --bind -o ro . ."); err != nil {
 		t.Skipf("SKIPPED: this user cannot mount folders: %s", out)
 	}
-	for setup, warns := range map[string]bool{
-		"ln -s . v/..data; mount --bind -o ro v v": false,
-		"ln -s . v/..data":                         true,
-		"mount --bind -o ro v v":                   true, // as in the sandbox of systemd
+	for setup, warnings := range map[string]int{
+		"ln -s . v/..data; mount --bind -o ro v v": 0,
+		"ln -s . v/..data":                         1,
+		"mount --bind -o ro v v":                   1, // as in the sandbox of systemd
 	} {
 		out, err := runScript(t, t.TempDir(), nil, `umask 022; mkdir -m 777 v; echo {} >v/config.yaml
 unshare -rm sh -ec '`+setup+`; etcdkit config validate --config v/config.yaml'`)
-		if err != nil || strings.Contains(out, "other users") != warns {
+		if err != nil || strings.Count(out, "other users") != warnings {
 			t.Errorf("%s: %v\n%s", setup, err, out)
 		}
 	}
