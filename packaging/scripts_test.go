@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
 // runScript runs shell commands in dir, with programs replaced by functions. $SOURCE is the root
@@ -25,26 +28,28 @@ func runScript(t *testing.T, dir string, programs map[string]string, script stri
 
 func TestTheExampleInstallsANode(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir, endpoint := t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	programs := map[string]string{
 		"ssh":       `bash -c "${2//\/etc\/etcdkit/$PWD/node}"`,
 		"dpkg":      "true",
 		"systemctl": `echo "$*"`,
-		"etcdkit":   `[ "$1" = health ] || ETCDKIT_CONFIG=$HOME/node/config.yaml command etcdkit "$@"`,
+		"etcdkit":   `[ "$1" = health ] || ETCDKIT_ENDPOINTS=` + endpoint + ` ETCDKIT_COMMAND_TIMEOUT=1m ETCDKIT_CONFIG=$HOME/node/config.yaml command etcdkit "$@"`,
 	}
 	install := func(config, nodes string) (string, error) {
-		return runScript(t, dir, programs, `touch a.deb; sha256sum a.deb >etcdkit_1_SHA256SUMS; printf KEY=1 >backup.env
+		return runScript(t, dir, programs, `touch a.deb; sha256sum a.deb >etcdkit_1_SHA256SUMS; printf 'export KEY=1' >backup.env
 printf '`+config+`' >config.yaml; "$SOURCE/packaging/install-on-nodes.example" a.deb config.yaml `+nodes)
 	}
-	const valid = "repositories: {main: {url: /var/backups/etcd/}}"
+	valid := "repositories: {main: {url: " + dir + "/backups/}}"
 	if out, err := install(valid, ""); err == nil {
 		t.Errorf("success without a node:\n%s", out)
 	}
 	if out, err := install(valid, "cp1"); err != nil || !strings.Contains(out, "start etcdkit-verify.service") {
 		t.Errorf("no backup is verified: %v\n%s", err, out)
 	}
-	if out, err := install("repositorys: {}", "cp1"); err == nil || read(t, filepath.Join(dir, "node/config.yaml")) != valid {
-		t.Errorf("an invalid configuration is installed: %v\n%s", err, out)
+	for _, config := range []string{"repositorys: {}", "repositories: {}", "repositories: {main: {url: /dev/null/}}"} {
+		if out, err := install(config, "cp1"); err == nil || read(t, filepath.Join(dir, "node/config.yaml")) != valid {
+			t.Errorf("%s is installed: %v\n%s", config, err, out)
+		}
 	}
 	if read(t, filepath.Join(dir, "node/backup.env")) != "KEY=1" {
 		t.Error("the node lacks the access keys")
