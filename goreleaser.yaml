@@ -33,7 +33,7 @@ archives:
       - goos: windows
         formats: [zip]
     # Without an owner, tar as root gives the program to the user who has the ID of the builder.
-    builds_info: { owner: root, group: root }
+    builds_info: { owner: root, group: root, mode: 0755 }
     files:
       - { src: LICENSE, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
       - { src: README.md, info: { owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}" } }
@@ -79,9 +79,10 @@ nfpms:
     vendor: etcdkit
     maintainer: 'The etcdkit authors <{{ envOrDefault "MAINTAINER_EMAIL" "etcdkit@example.org" }}>'
     description: |-
-      Looks after etcd clusters: backups that are known to be good, health,
-      defragmentation, recovery, and proof that Secrets are encrypted.
-      Every command of etcdctl and etcdutl.
+      Back up, check and repair etcd clusters
+      Verified backups, health checks, defragmentation, recovery, and proof that
+      Secrets are encrypted. Includes every command of etcdctl and etcdutl.
+    homepage: https://github.com/etcdkit/etcdkit
     license: Apache-2.0
     section: admin
     formats: [deb, rpm]
@@ -90,22 +91,26 @@ nfpms:
     # Packages are signed if PACKAGE_KEY_FILE is set. NFPM_PASSPHRASE is the passphrase of the key.
     deb: { signature: { key_file: '{{ envOrDefault "PACKAGE_KEY_FILE" "" }}' } }
     rpm: { buildhost: localhost, signature: { key_file: '{{ envOrDefault "PACKAGE_KEY_FILE" "" }}' } }
-    contents:
-      - { src: LICENSE, dst: /usr/share/doc/etcdkit/copyright }
-      - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md }
-      - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md }
-      - { src: .release/config.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml }
-      - { src: ".release/man/*.1", dst: /usr/share/man/man1/ }
-      - { src: completions/etcdkit.bash, dst: /usr/share/bash-completion/completions/etcdkit }
-      - { src: completions/etcdkit.fish, dst: /usr/share/fish/vendor_completions.d/etcdkit.fish }
-      - { src: completions/_etcdkit, dst: /usr/share/zsh/vendor-completions/_etcdkit, packager: deb }
-      - { src: completions/_etcdkit, dst: /usr/share/zsh/site-functions/_etcdkit, packager: rpm }
-      - { src: "packaging/systemd/*.service", dst: /usr/lib/systemd/system/ }
-      - { src: "packaging/systemd/*.timer", dst: /usr/lib/systemd/system/ }
-      - { src: packaging/systemd/etcdkit-.service.d/sandbox.conf, dst: /usr/lib/systemd/system/etcdkit-.service.d/sandbox.conf }
-      - { src: packaging/systemd/on-failure.example, dst: /usr/share/doc/etcdkit/examples/on-failure }
-      - { src: packaging/prometheus/rules.yaml, dst: /usr/share/doc/etcdkit/examples/prometheus-rules.yaml }
-      - { src: packaging/grafana/etcdkit.json, dst: /usr/share/doc/etcdkit/examples/grafana-dashboard.json }
+    contents: # without modes, the umask of the builder would decide
+      - { src: LICENSE, dst: /usr/share/doc/etcdkit/copyright, file_info: &readable { mode: 0644 } }
+      - { src: .release/THIRD_PARTY_NOTICES.md, dst: /usr/share/doc/etcdkit/THIRD_PARTY_NOTICES.md, file_info: *readable }
+      - { src: CHANGELOG.md, dst: /usr/share/doc/etcdkit/CHANGELOG.md, file_info: *readable }
+      - { src: .release/config.yaml, dst: /usr/share/doc/etcdkit/examples/config.yaml, file_info: *readable }
+      - { src: ".release/man/*.1", dst: /usr/share/man/man1/, file_info: *readable }
+      - { src: completions/etcdkit.bash, dst: /usr/share/bash-completion/completions/etcdkit, file_info: *readable }
+      - { src: completions/etcdkit.fish, dst: /usr/share/fish/vendor_completions.d/etcdkit.fish, file_info: *readable }
+      - { src: completions/_etcdkit, dst: /usr/share/zsh/vendor-completions/_etcdkit, packager: deb, file_info: *readable }
+      - { src: completions/_etcdkit, dst: /usr/share/zsh/site-functions/_etcdkit, packager: rpm, file_info: *readable }
+      - { src: "packaging/systemd/*.service", dst: /usr/lib/systemd/system/, file_info: *readable }
+      - { src: "packaging/systemd/*.timer", dst: /usr/lib/systemd/system/, file_info: *readable }
+      - { src: packaging/systemd/etcdkit-.service.d/sandbox.conf, dst: /usr/lib/systemd/system/etcdkit-.service.d/sandbox.conf, file_info: *readable }
+      - { src: packaging/systemd/on-failure.example, dst: /usr/share/doc/etcdkit/examples/on-failure, file_info: *readable }
+      - { src: packaging/prometheus/rules.yaml, dst: /usr/share/doc/etcdkit/examples/prometheus-rules.yaml, file_info: *readable }
+      - { src: packaging/grafana/etcdkit.json, dst: /usr/share/doc/etcdkit/examples/grafana-dashboard.json, file_info: *readable }
+      # rpm removes only the folders that a package lists.
+      - { dst: /usr/share/doc/etcdkit, type: dir, packager: rpm }
+      - { dst: /usr/share/doc/etcdkit/examples, type: dir, packager: rpm }
+      - { dst: /usr/lib/systemd/system/etcdkit-.service.d, type: dir, packager: rpm }
     scripts:
       postinstall: packaging/postinstall.sh
       preremove: packaging/preremove.sh
