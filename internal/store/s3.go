@@ -62,6 +62,7 @@ type S3 struct {
 	sse     encrypt.ServerSide
 	checker atomic.Int32 // a checksum; auto mode moves it on when the store refuses
 	clock   *clock
+	isMinIO *atomic.Bool
 }
 
 func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, error) {
@@ -92,7 +93,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, err
 	if err != nil {
 		return nil, err
 	}
-	s.clock = &transport.clock
+	s.clock, s.isMinIO = &transport.clock, &transport.isMinIO
 	if s.creds, err = findCredentials(ctx, opts, transport); err != nil {
 		return nil, err
 	}

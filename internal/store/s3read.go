@@ -134,6 +134,16 @@ func (s *S3) Delete(ctx context.Context, key string) error {
 
 // Uploads implements Store.
 func (s *S3) Uploads(ctx context.Context, prefix string) ([]Upload, error) {
+	uploads, err := s.listUploads(ctx, prefix, s.prefix+prefix)
+	if err == nil && len(uploads) == 0 && s.isMinIO.Load() {
+		// MinIO lists the uploads of one key or of the whole bucket. A policy may forbid the latter.
+		uploads, _ = s.listUploads(ctx, prefix, "")
+	}
+	return uploads, err
+}
+
+// listUploads asks for the uploads below bucketPrefix, and returns those below the store's prefix.
+func (s *S3) listUploads(ctx context.Context, prefix, bucketPrefix string) ([]Upload, error) {
 	var uploads []Upload
 	err := s.retry(ctx, request{"list uploads of", "s3:ListBucketMultipartUploads", prefix}, func(ctx context.Context) error {
 		uploads = nil
@@ -144,7 +154,7 @@ func (s *S3) Uploads(ctx context.Context, prefix string) ([]Upload, error) {
 			if err := pages.turn(key + "\n" + id); err != nil {
 				return err
 			}
-			res, err := s.core.ListMultipartUploads(ctx, s.bucket, s.prefix+prefix, key, id, "", page)
+			res, err := s.core.ListMultipartUploads(ctx, s.bucket, bucketPrefix, key, id, "", page)
 			if err != nil {
 				return err
 			}
@@ -179,7 +189,26 @@ func (s *S3) Abort(ctx context.Context, u Upload) error {
 
 // SetLock implements Store.
 func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
-	err := s.retry(ctx, request{"lock", "s3:PutObjectRetention and s3:PutObjectLegalHold", key}, func(ctx context.Context) error {
+	err := s.putLock(ctx, key, l)
+	if err != nil && !l.Until.IsZero() && !errors.Is(err, ErrUnreachable) {
+		// A bucket with a default retention has locked the object already, and can refuse changes.
+		switch has, readErr := s.Locked(ctx, key); {
+		case readErr != nil || has.Until.IsZero():
+		case has.Until.Before(l.Until.Truncate(time.Second)):
+			return hint.With(fmt.Errorf("%w; the object is locked only until %s", err, has.Until.UTC().Format(time.RFC3339)),
+				"extend the default retention of the bucket, or omit --lock-until")
+		default:
+			return s.putLock(ctx, key, Lock{LegalHold: l.LegalHold})
+		}
+	}
+	if code := minio.ToErrorResponse(cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
+		return hint.With(err, "object lock must be enabled when the bucket is created")
+	}
+	return err
+}
+
+func (s *S3) putLock(ctx context.Context, key string, l Lock) error {
+	return s.retry(ctx, request{"lock", "s3:PutObjectRetention and s3:PutObjectLegalHold", key}, func(ctx context.Context) error {
 		if !l.Until.IsZero() {
 			mode := minio.Governance
 			opts := minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &l.Until}
@@ -193,10 +222,6 @@ func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
 		on := minio.LegalHoldEnabled
 		return s.core.PutObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.PutObjectLegalHoldOptions{Status: &on})
 	})
-	if code := minio.ToErrorResponse(cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
-		return hint.With(err, "object lock must be enabled when the bucket is created")
-	}
-	return err
 }
 
 // Locked implements Store. A bucket without object lock has no locks.

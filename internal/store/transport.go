@@ -10,7 +10,9 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/regular"
@@ -32,9 +34,10 @@ const (
 // transport is an HTTP transport that ends a request when no data moves in either
 // direction for a while. The total time of a request has no limit.
 type transport struct {
-	next  *http.Transport
-	idle  time.Duration
-	clock clock
+	next    *http.Transport
+	idle    time.Duration
+	clock   clock
+	isMinIO atomic.Bool // as of the last response
 }
 
 func newTransport(opts S3Options) (*transport, error) {
@@ -147,6 +150,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	w.timer.Stop()
 	resp.Body = &receiving{ReadCloser: resp.Body, watch: w, ctx: ctx}
 	t.clock.set(resp.Header.Get("Date"))
+	t.isMinIO.Store(strings.HasPrefix(resp.Header.Get("Server"), "MinIO"))
 	if err := checkAnswer(req, resp); err != nil {
 		return nil, errors.Join(err, resp.Body.Close())
 	}
