@@ -35,6 +35,9 @@ func checkAnswer(req *http.Request, resp *http.Response) error {
 	if isPage(req, resp) {
 		return fmt.Errorf("%w: HTTP %d, %s", ErrForeign, resp.StatusCode, kindOf(resp))
 	}
+	if ignoresLockRequest(req, resp) {
+		return errIgnoresLocks
+	}
 	wanted := rootsOf(req, resp.StatusCode)
 	if wanted == nil {
 		return nil
@@ -50,6 +53,20 @@ func checkAnswer(req *http.Request, resp *http.Response) error {
 		}
 	}
 	return fmt.Errorf("%w: HTTP %d, %s", ErrForeign, resp.StatusCode, kindOf(resp))
+}
+
+// errIgnoresLocks means that the store treats a request for a lock as a request for the object.
+var errIgnoresLocks = errors.New("the store does not support object lock")
+
+// ignoresLockRequest reports whether a request for a lock is answered with the object. No object of a repository is XML.
+func ignoresLockRequest(req *http.Request, resp *http.Response) bool {
+	query := req.URL.Query()
+	if req.Method != http.MethodGet || resp.StatusCode != http.StatusOK || !query.Has("retention") && !query.Has("legal-hold") {
+		return false
+	}
+	begin, _ := beginning(resp)
+	begin = bytes.TrimLeft(begin, "\ufeff \t\r\n")
+	return len(begin) > 0 && begin[0] != '<'
 }
 
 // isPage reports whether an object is answered with a page for a browser, such as a

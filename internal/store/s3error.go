@@ -107,7 +107,7 @@ func withoutLock(err error) bool {
 // the expected document.
 func unreadable(err error) bool {
 	_, ok := errors.AsType[xml.UnmarshalError](err)
-	return ok
+	return ok || errors.Is(err, errIgnoresLocks)
 }
 
 // certificateHint returns the hint for an invalid server certificate, "" for other

@@ -155,6 +155,9 @@ func (s *S3) listUploads(ctx context.Context, prefix, bucketPrefix string) ([]Up
 				return err
 			}
 			res, err := s.core.ListMultipartUploads(ctx, s.bucket, bucketPrefix, key, id, "", page)
+			if minio.ToErrorResponse(err).Code == "NoSuchUpload" { // rclone's answer instead of an empty list
+				return nil
+			}
 			if err != nil {
 				return err
 			}
@@ -189,6 +192,9 @@ func (s *S3) Abort(ctx context.Context, u Upload) error {
 
 // SetLock implements Store.
 func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
+	if err := s.checkLockable(ctx, key, l); err != nil {
+		return err
+	}
 	err := s.putLock(ctx, key, l)
 	if err != nil && !l.Until.IsZero() && !errors.Is(err, ErrUnreachable) {
 		// A bucket with a default retention has locked the object already, and can refuse changes.
@@ -203,6 +209,34 @@ func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
 	}
 	if code := minio.ToErrorResponse(cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
 		return hint.With(err, "object lock must be enabled when the bucket is created")
+	}
+	return err
+}
+
+// checkLockable returns an error if the store would replace the object with the request for its lock.
+func (s *S3) checkLockable(ctx context.Context, key string, l Lock) error {
+	ignored := false
+	judge := func(err error) error {
+		ignored = ignored || errors.Is(err, errIgnoresLocks)
+		if unreadable(err) || withoutLock(err) {
+			return nil
+		}
+		return err
+	}
+	err := s.retry(ctx, request{"lock", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) (err error) {
+		if !l.Until.IsZero() {
+			_, _, err = s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
+		}
+		if judge(err) == nil && l.LegalHold {
+			_, err = s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
+		}
+		return judge(err)
+	})
+	switch {
+	case ignored:
+		return hint.With(fmt.Errorf("lock %s%s: %w", s.URL(), key, errIgnoresLocks), "omit --lock-until and --legal-hold, or use another store")
+	case errors.Is(err, ErrDenied): // a user may have the right to set locks, but not to read them
+		return nil
 	}
 	return err
 }
@@ -239,6 +273,11 @@ func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
 			l.Until = *until
 		}
 		status, err := s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
+		if unreadable(err) {
+			info, err := s.stat(ctx, key)
+			l.LegalHold = info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == string(minio.LegalHoldEnabled)
+			return err
+		}
 		if err != nil && !withoutLock(err) {
 			return err
 		}

@@ -1,0 +1,129 @@
+package store_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+)
+
+// intercept returns the URL of a proxy that forwards the requests for which answer returns false.
+func intercept(t *testing.T, server string, answer func(http.ResponseWriter, *http.Request) bool) string {
+	t.Helper()
+	target, err := url.Parse(server)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !answer(w, r) {
+			httputil.NewSingleHostReverseProxy(target).ServeHTTP(w, r)
+		}
+	}))
+	t.Cleanup(proxy.Close)
+	return proxy.URL
+}
+
+// rclone treats a request for a lock as one for the object, and reports an empty list of uploads as an error.
+func TestAStoreThatIgnoresRequestsForLocks(t *testing.T) {
+	server := startS3(t)
+	endpoint := intercept(t, server.URL, func(w http.ResponseWriter, r *http.Request) bool {
+		switch query := r.URL.Query(); {
+		case query.Has("retention") || query.Has("legal-hold"):
+			if r.Method == http.MethodPut {
+				t.Errorf("%s overwrites the object", r.URL)
+			}
+			fmt.Fprint(w, "{}")
+		case query.Has("uploads"):
+			http.Error(w, "<Error><Code>NoSuchUpload</Code></Error>", http.StatusNotFound)
+		default:
+			return false
+		}
+		return true
+	})
+	place := "s3://" + server.LockedBucket(t) + "/p/"
+	direct, err := store.Open(t.Context(), place, store.S3Options{Endpoint: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := store.Open(t.Context(), place, store.S3Options{Endpoint: endpoint, RetryFor: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, want := range map[string]store.Lock{"free": {}, "held": {LegalHold: true}, "locked": {Until: time.Now().Add(time.Hour).Truncate(time.Second)}} {
+		put(t, s, key, []byte("{}"))
+		if err := s.SetLock(t.Context(), key, want); (err == nil) != (key == "free") {
+			t.Errorf("lock %s: %v", key, err)
+		}
+		if err := direct.SetLock(t.Context(), key, want); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Locked(t.Context(), key); err != nil || got.LegalHold != want.LegalHold || !got.Until.Equal(want.Until) {
+			t.Errorf("%s: got %+v, %v", key, got, err)
+		}
+	}
+	if uploads, err := s.Uploads(t.Context(), ""); err != nil || len(uploads) > 0 {
+		t.Errorf("got %v, %v", uploads, err)
+	}
+}
+
+// MinIO lists the uploads of one key or of the whole bucket, but not those below a prefix.
+func TestUnfinishedUploadsAreFoundInMinIO(t *testing.T) {
+	server := startS3(t)
+	endpoint := intercept(t, server.URL, func(w http.ResponseWriter, r *http.Request) bool {
+		w.Header().Set("Server", "MinIO")
+		if query := r.URL.Query(); !query.Has("uploads") || query.Get("prefix") == "" {
+			return false
+		}
+		fmt.Fprint(w, `<?xml version="1.0"?><ListMultipartUploadsResult></ListMultipartUploadsResult>`)
+		return true
+	})
+	bucket, core := server.Bucket(t), minio.Core{Client: server.Client(t)}
+	for _, key := range []string{"p/ours", "q/theirs"} {
+		if _, err := core.NewMultipartUpload(t.Context(), bucket, key, minio.PutObjectOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := store.Open(t.Context(), "s3://"+bucket+"/p/", store.S3Options{Endpoint: endpoint})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if uploads, err := s.Uploads(t.Context(), ""); err != nil || len(uploads) != 1 || uploads[0].Key != "ours" {
+		t.Errorf("got %v, %v", uploads, err)
+	}
+}
+
+// A bucket with a default retention locks each new object, and refuses to weaken that lock.
+func TestALockThatExistsAlreadyCounts(t *testing.T) {
+	server := startS3(t)
+	proxy := faultproxy.NewHTTP(t, server.URL)
+	s, err := store.Open(t.Context(), "s3://"+server.LockedBucket(t)+"/p/", store.S3Options{Endpoint: proxy.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, s, "x", []byte("x"))
+	lock := func(d time.Duration, hold bool) error {
+		return s.SetLock(t.Context(), "x", store.Lock{Until: time.Now().Add(d), LegalHold: hold})
+	}
+	if err := lock(2*time.Hour, false); err != nil {
+		t.Fatal(err)
+	}
+	proxy.Add(faultproxy.Rule{Method: http.MethodPut, Path: "retention", Status: 400, Code: "InvalidRequest"})
+	if err := lock(time.Hour, true); err != nil {
+		t.Errorf("a shorter lock: %v", err)
+	}
+	if l, err := s.Locked(t.Context(), "x"); err != nil || !l.LegalHold {
+		t.Errorf("got %+v, %v; want a legal hold", l, err)
+	}
+	if err := lock(3*time.Hour, false); err == nil || !strings.Contains(err.Error(), "locked only until") {
+		t.Errorf("a longer lock: %v", err)
+	}
+}
