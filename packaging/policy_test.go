@@ -140,3 +140,14 @@ func TestLocksNeedTheRightsThatTheGuideNames(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestABackupThatCannotBeDeletedIsNotReportedAsPruned(t *testing.T) {
+	t.Parallel()
+	r := newPolicyRig(t)
+	r.apply(t, readPolicy(t, "s3:DeleteObject"))
+	_, err := r.run(t, "snapshot save s3://backups/etcd/")
+	fail(t, err)
+	if out, err := r.run(t, "snapshot save s3://backups/etcd/ --keep-last 1"); err == nil || !strings.Contains(out, "Pruned 0 of 2") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
