@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -92,4 +93,19 @@ func checkAdmission(t *testing.T, c *kubetest.ControlPlane, folder string) {
 		t.Errorf("%s: no Pod of %d jobs needs the label", folder, len(list.Items))
 	}
 	t.Logf("%s: the API server admits %d jobs; %d need the label", folder, len(list.Items), refused)
+}
+
+// The guide must neither read the log of a job too early, nor keep waiting for a job that has failed.
+func TestTheGuideWaitsUntilAJobHasEnded(t *testing.T) {
+	t.Parallel()
+	wait := regexp.MustCompile(`kubectl .* wait .* job/etcd-disk-check`).FindString(read(t, "../docs/kubernetes.md"))
+	c, folders := kubetest.Start(t), withArchive(t)
+	c.Kubectl(t, "apply -k "+filepath.Join(folders, "namespace"), "")
+	c.Kubectl(t, "apply -k "+filepath.Join(folders, "disk"), "")
+	if _, err := c.Shell(t.Context(), wait+" --timeout=3s", ""); err == nil || !strings.Contains(err.Error(), "timed out") {
+		t.Errorf("%s, before the job has started: %v", wait, err)
+	}
+	c.Kubectl(t, `-n etcdkit patch job etcd-disk-check -p '{"spec":{"activeDeadlineSeconds":1}}'`, "")
+	_, err := c.Shell(t.Context(), wait+" --timeout=90s", "")
+	fail(t, err)
 }
