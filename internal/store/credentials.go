@@ -33,6 +33,10 @@ var (
 func (s *source) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := s.Provider.RetrieveWithCredContext(cc)
 	s.err = err
+	// A Secret that was made from a file or with echo ends with a line break.
+	for _, value := range []*string{&v.AccessKeyID, &v.SecretAccessKey, &v.SessionToken} {
+		*value = strings.TrimRight(*value, "\r\n")
+	}
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
 		switch s.Provider.(type) {
 		case *credentials.EnvAWS:

@@ -127,3 +127,14 @@ func TestALockThatExistsAlreadyCounts(t *testing.T) {
 		t.Errorf("a longer lock: %v", err)
 	}
 }
+
+func TestAccessKeysMayEndWithALineBreak(t *testing.T) {
+	server := startS3(t)
+	t.Setenv("AWS_ACCESS_KEY_ID", server.AccessKey+"\n")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", server.SecretKey+"\r\n")
+	s, err := store.Open(t.Context(), bucketURL(t, server), store.S3Options{Endpoint: server.URL, RetryFor: time.Second})
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, s, "x", []byte("x"))
+}
