@@ -28,6 +28,7 @@ const (
 	metricElections = "etcd_server_leader_changes_seen_total"
 	metricSlow      = "etcd_server_slow_apply_total"
 	metricFailed    = "etcd_server_proposals_failed_total"
+	metricServerID  = "etcd_server_id"
 	metricQuota     = "etcd_server_quota_backend_bytes"
 	MetricDefrag    = "etcd_disk_defrag_inflight"
 	metricStarted   = "grpc_server_started_total"
@@ -126,6 +127,19 @@ func namedPage(client *url.URL, pages []string) (string, error) {
 // Defragmenting reports whether the member is being defragmented.
 func (s Samples) Defragmenting() bool { return s.Value(MetricDefrag) > 0 }
 
+// ofAnother reports whether the page names its members, and this member is not among them.
+func (s Samples) ofAnother(member uint64) bool {
+	named := s[metricServerID].GetMetric()
+	for _, m := range named {
+		for _, label := range m.GetLabel() {
+			if label.GetValue() == fmt.Sprintf("%x", member) {
+				return false
+			}
+		}
+	}
+	return member != 0 && len(named) > 0
+}
+
 // Metrics is the result of two readings of a member's metrics.
 type Metrics struct {
 	SampleSeconds   float64 `json:"sampleSeconds"`
@@ -194,6 +208,9 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 		if second, err = once(); err != nil {
 			return nil, err
 		}
+	}
+	if first.ofAnother(p.ID) || second.ofAnother(p.ID) {
+		return nil, errors.New("the page belongs to another member")
 	}
 	end := time.Now()
 	m := measure(first, second, end.Sub(start))
