@@ -56,8 +56,11 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 // storable checks a location and the typed flags, and returns them as a repository.
 func (f *repoFlags) storable(a *app.App, location string, unset []string) (r config.Repository, err error) {
 	if !store.IsS3(location) {
-		if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") || store.CheckPath(location) != nil {
+		if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") {
 			return r, errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
+		}
+		if err := store.CheckPath(location); err != nil {
+			return r, err
 		}
 		if location, err = filepath.Abs(location); err != nil {
 			return r, err

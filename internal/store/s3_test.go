@@ -65,6 +65,7 @@ func TestLocations(t *testing.T) {
 	for location, refused := range map[string]bool{
 		"": true, "gs://b/p": true, "s3:/b/p/": true, "S3://b/p/": true, "file:///var/backups/": true, "https://key:secret@h/": true,
 		"/var/backups/": false, "./s3:/b/": false, "C:/backups/": false, "a:b/": false, "rest/": false, "etcd-03:00.db": false,
+		"~/backups/": true, "$HOME/backups/": true, "./~/": false,
 		"sftp:h:/e/": true, "b2:bucket:e/": true, "root@10.0.0.1:/e/": true, "rest:https://key:secret@h/": true,
 	} {
 		err := store.CheckPath(location)

@@ -126,6 +126,9 @@ func CheckPath(location string) error {
 		// Not quoted completely: the part before an @ may be a secret.
 		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// URL", ErrConfig, scheme),
 			"use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
+	case strings.HasPrefix(location, "~/"), strings.HasPrefix(location, "$"):
+		return hint.With(fmt.Errorf("%w: the location begins with %c, which only a shell expands", ErrConfig, location[0]),
+			"write the full path, or put ./ before a path with that name")
 	case isOtherHost(location):
 		return hint.With(fmt.Errorf("%w: the location seems to be on another host, but only paths and s3:// URLs are supported", ErrConfig),
 			"mount the storage, use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
