@@ -155,6 +155,9 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 		fmt.Fprintln(w, "All members run in this process, so they have the same metrics.")
 	}
 	fmt.Fprintln(w)
+	if names := leftOver(o.a.Environ, vars); len(names) > 0 {
+		output.Commands(w, "  unset "+hint.ShellLine(names...))
+	}
 	for _, v := range vars {
 		output.Commands(w, "  export "+strings.ReplaceAll(v, "http://", ""))
 	}
@@ -230,11 +233,27 @@ func runAgainst(ctx context.Context, a *app.App, vars, command []string) error {
 	return nil
 }
 
+func isOwnVariable(name string) bool {
+	return strings.HasPrefix(name, "ETCDCTL_") || strings.HasPrefix(name, "ETCDKIT_")
+}
+
+// leftOver returns the inherited variables that vars do not replace. They may name the repository
+// or the certificates of a real cluster.
+func leftOver(inherited, vars []string) (names []string) {
+	for _, kv := range inherited {
+		name, value, _ := strings.Cut(kv, "=")
+		if isOwnVariable(name) && value != "" && !strings.Contains(strings.Join(vars, " "), name+"=") {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // playgroundEnv replaces all inherited variables of etcdkit and etcdctl with vars.
 func playgroundEnv(inherited, vars []string) []string {
 	var env []string
 	for _, kv := range inherited {
-		if !strings.HasPrefix(kv, "ETCDCTL_") && !strings.HasPrefix(kv, "ETCDKIT_") {
+		if !isOwnVariable(kv) {
 			env = append(env, kv)
 		}
 	}

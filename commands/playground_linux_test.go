@@ -12,9 +12,10 @@ import (
 func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	t.Parallel()
 	cmd := program(t, "etcdkit", "", "playground --members 2")
-	cmd.Env = append(cmd.Env, "TMPDIR="+t.TempDir())
+	cmd.Env = append(cmd.Env, "TMPDIR="+t.TempDir(), "ETCDKIT_REPOSITORY=s3://prod/")
 	term := pty.Start(t, 80, cmd)
 	term.Wait("Press Ctrl-C")
+	found(t, term, `unset .*(ETCDKIT_REPOSITORY)`)
 	endpoint, _, _ := strings.Cut(found(t, term, `ETCDKIT_ENDPOINTS=(\S+)`), ",")
 	for _, step := range []struct {
 		typed, answer string
