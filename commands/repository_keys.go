@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -17,9 +16,6 @@ import (
 func (f *repoFlags) identities(a *app.App) ([]age.Identity, error) {
 	var all []age.Identity
 	for _, name := range f.identity {
-		if isIdentity(name) {
-			return nil, cli.Usagef("--identity takes the name of a file, not the secret key itself: other users of this machine can read command lines")
-		}
 		raw, err := a.ReadFile(name, cli.MaxSecretFile)
 		if err != nil {
 			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
@@ -33,21 +29,12 @@ func (f *repoFlags) identities(a *app.App) ([]age.Identity, error) {
 	return all, nil
 }
 
-// isIdentity reports whether a value is an age identity, which is secret and must
-// not appear in errors.
-func isIdentity(value string) bool {
-	return strings.HasPrefix(strings.ToUpper(value), "AGE-SECRET-KEY-")
-}
-
 const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
 
 // recipients parses the values of --encrypt-to: recipients, or files with recipients.
 func (f *repoFlags) recipients(a *app.App) ([]age.Recipient, error) {
 	var all []age.Recipient
 	for _, value := range f.encryptTo {
-		if isIdentity(value) {
-			return nil, cli.Usage(hint.With(errors.New("--encrypt-to takes a recipient (public key), not an identity (secret key)"), "print the recipient of an identity with: age-keygen -y FILE"))
-		}
 		raw := []byte(value)
 		if !strings.HasPrefix(value, "age1") {
 			var err error

@@ -188,8 +188,10 @@ func TestTopSwitchesTheContext(t *testing.T) {
 	if err := os.WriteFile(file, []byte(contexts), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The typed endpoint does not answer, and must not apply to the contexts.
-	term := pty.Start(t, 100, program(t, "etcdkit", "", "top --config "+file+" --endpoints "+etcdtest.ReservePort(t)))
+	// The typed endpoint does not answer, and must not apply to the contexts. Neither must its password.
+	cmd := program(t, "etcdkit", "", "top --config "+file+" --user root --endpoints "+etcdtest.ReservePort(t))
+	cmd.Env = append(cmd.Env, "ETCDCTL_PASSWORD=first")
+	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
 		{"", "q quit"}, {"cj\r", "this context asks for a password"}, {"j\r", "1 of 1 voters alive"}, {"c", "* other"}, {"kk\r", "no member answers"},
 	} {

@@ -153,13 +153,14 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 }
 
 // InContext returns an App for another context of the same configuration file, and fills the flags of
-// the command in fs. Other typed flags do not apply to it, because they may hold the credentials
-// of this cluster. It never reads from the terminal.
+// the command in fs. Other typed flags and the password in the variables do not apply to it, because they
+// belong to this cluster. It never reads from the terminal.
 func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
 	env := *a.Env
 	env.In, env.InTTY, env.TTY, env.Editor = strings.NewReader(""), false, nil, nil
 	other := New(a.Name, a.Dialect, &env)
 	other.Global.Bind(fs, a.Dialect)
+	other.Global.SecondCluster = true
 	line := []string{"--context=" + name}
 	if a.Global.ConfigFile != "" {
 		line = append(line, "--config="+a.Global.ConfigFile)

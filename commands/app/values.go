@@ -41,6 +41,9 @@ func checkValue(f *pflag.Flag) error {
 	if f.Changed && strings.Trim(text, "[]") == "" && decides(f.Name) {
 		return cli.Usage(hint.With(fmt.Errorf("--%s is empty", f.Name), "check that the shell variable is set, or omit the flag"))
 	}
+	if err := config.RefuseKey(text); err != nil {
+		return cli.Usage(fmt.Errorf("invalid --%s: %w", f.Name, err))
+	}
 	if f.Name == "color" && !slices.Contains([]string{"auto", config.ColorAlways, config.ColorNever}, text) {
 		return cli.Usagef("invalid --color %q: want auto, always or never", text)
 	}

@@ -196,6 +196,19 @@ func TestWhichPasswordBelongsToAContext(t *testing.T) {
 	}
 }
 
+func TestThePasswordOfOtherVariablesStaysWithThem(t *testing.T) {
+	path := writeConfig(t, "contexts: {a: {endpoints: 'a:1,a:2', user: ops}, b: {endpoints: [b:1]}}")
+	for variable, want := range map[string]string{
+		"ETCDCTL_ENDPOINTS=b:1": "", "ETCDCTL_USER=root": "", "ETCDKIT_CONTEXT=b": "", "ETCDCTL_DISCOVERY_SRV=b": "",
+		"ETCDCTL_ENDPOINTS=a:2": "p", "ETCDCTL_USER=ops": "p", "ETCDKIT_CONTEXT=a,b": "p",
+	} {
+		f, err := fill(t, []string{"--config", path, "--context=a"}, []string{"ETCDCTL_PASSWORD=p", variable})
+		if err != nil || f.Conn.Auth.Password != want {
+			t.Errorf("%s: password %q, %v; want %q", variable, f.Conn.Auth.Password, err, want)
+		}
+	}
+}
+
 func TestFillRefuses(t *testing.T) {
 	for name, tc := range map[string]struct {
 		args, environ []string

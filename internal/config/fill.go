@@ -55,7 +55,9 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	choice := contextChoice{
 		name: cmp.Or(f.Context, file.Current), settings: settings, typed: f.sources["context"] == sourceFlag,
 	}
-	if !choice.typed {
+	if choice.typed {
+		choice.foreign = f.SecondCluster || choice.differsFromVariables(env)
+	} else {
 		choice.variable = strings.TrimPrefix(f.sources["context"], sourcePrefix)
 	}
 	if err := f.fillAll(fs, env, choice); err != nil {
@@ -174,6 +176,9 @@ func FillFrom(fs *pflag.FlagSet, name string, value FileSetting) error {
 	flag := fs.Lookup(name)
 	if flag == nil || flag.Changed || flag.Value.String() != flag.DefValue {
 		return nil
+	}
+	if err := RefuseKey(strings.Join(value.Values, ",")); err != nil {
+		return err
 	}
 	return set(flag, value)
 }

@@ -43,6 +43,8 @@ type Flags struct {
 
 	IgnoreContext bool // Fill takes no settings from a context
 	CreatesFile   bool // Fill accepts that the file of --config is missing
+	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
+	SecondCluster bool
 
 	Root  fs.FS      // the files that discovery looks at, nil means the machine's
 	Found etcd.Found // what discovery found, after Connection

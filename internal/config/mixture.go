@@ -15,6 +15,7 @@ type contextChoice struct {
 	settings Context
 	typed    bool   // by --context on the command line
 	variable string // the variable that selected it, or ""
+	foreign  bool   // the variables describe another cluster or user, to which their password belongs
 }
 
 // overrides reports whether a typed --context overrides the variable of a flag. A
@@ -27,7 +28,7 @@ func (c contextChoice) overrides(flag string) bool {
 // wantsPassword reports whether flag sets the password that the context does not
 // contain for its user.
 func (c contextChoice) wantsPassword(flag string) bool {
-	if flag != "password" && flag != "password-file" {
+	if c.foreign || flag != "password" && flag != "password-file" {
 		return false
 	}
 	user, ok := c.settings["user"]
@@ -40,6 +41,17 @@ func (c contextChoice) wantsPassword(flag string) bool {
 		}
 	}
 	return true
+}
+
+// differsFromVariables reports whether the variables name another context, user or cluster.
+func (c contextChoice) differsFromVariables(env *cli.Env) bool {
+	differs := func(flag string, own ...string) bool {
+		_, value := variableOf(flag, env)
+		return value != "" && !containsAll(own, splitList(value))
+	}
+	_, contexts := variableOf("context", env)
+	return contexts != "" && !slices.Contains(splitList(contexts), c.name) || differs("endpoints", c.settings.endpoints()...) ||
+		differs("user", c.settings.first("user")) || differs("discovery-srv", c.settings.first("discovery-srv"))
 }
 
 // clusterSettings are the settings that belong to one cluster: its endpoints, how to
@@ -92,12 +104,19 @@ func (f *Flags) refuseTwoSelections(c contextChoice) error {
 // isSubset reports whether flag is endpoints and all of them are also in the
 // context.
 func (f *Flags) isSubset(flag string, c contextChoice) bool {
-	all, ok := c.settings["endpoints"]
-	if flag != "endpoints" || !ok {
-		return false
+	own := c.settings.endpoints()
+	return flag == "endpoints" && len(own) > 0 && containsAll(own, f.Conn.Endpoints)
+}
+
+// endpoints returns the endpoints of a context, which the file has as a list or with commas.
+func (c Context) endpoints() []string {
+	setting, ok := c["endpoints"]
+	if ok && !setting.List {
+		return splitList(setting.Values[0])
 	}
-	if !all.List {
-		all.Values = splitList(all.Values[0])
-	}
-	return !slices.ContainsFunc(f.Conn.Endpoints, func(ep string) bool { return !slices.Contains(all.Values, ep) })
+	return setting.Values
+}
+
+func containsAll(all, some []string) bool {
+	return !slices.ContainsFunc(some, func(item string) bool { return !slices.Contains(all, item) })
 }
