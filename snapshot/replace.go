@@ -36,7 +36,7 @@ type oldFile struct {
 // snapshot, which m describes, must not replace the file.
 func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 	refuse := func(format string, args ...any) error {
-		return hint.With(fmt.Errorf("save snapshot: %w: %s", ErrOverwrite, fmt.Sprintf(format, args...)),
+		return hint.With(fmt.Errorf("%w: %s", ErrOverwrite, fmt.Sprintf(format, args...)),
 			"choose another file name, or replace the file with --overwrite")
 	}
 	f.backup = nil
@@ -105,7 +105,7 @@ func (f *oldFile) checkSameHistory(saved *Saved) error {
 	if found != another {
 		return nil
 	}
-	return hint.With(fmt.Errorf("save snapshot: %w: %s has a different history with the same cluster ID: %s", ErrOverwrite, f.name, why),
+	return hint.With(fmt.Errorf("%w: %s has a different history with the same cluster ID: %s", ErrOverwrite, f.name, why),
 		"choose another file name, or replace the file with --overwrite")
 }
 
