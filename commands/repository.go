@@ -38,6 +38,7 @@ type repoFlags struct {
 
 	cmd       *cobra.Command
 	byDefault config.DefaultRepository // zero if the user has named the repository
+	asked     bool                     // etcd was asked for its cluster ID
 }
 
 // bindS3 defines the flags for access to a bucket. The flags of a second

@@ -81,6 +81,26 @@ func (f *repoFlags) confirmTypedRules(a *app.App) error {
 	return a.Confirm(fmt.Sprintf("prune the default repository %s with %s?", f.byDefault.Location, strings.Join(typed, ", ")))
 }
 
+// askCluster sets cluster, unless it is set, to the ID of the running cluster that the user has selected.
+// It asks only once. A cluster that does not answer is not an error, because its backups matter most then.
+func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string) error {
+	if f.asked || *cluster != "" || !f.byDefault.OfContext && !a.Global.ClusterTyped() {
+		return nil
+	}
+	f.asked = true
+	id, err := a.AskClusterID(ctx)
+	switch {
+	case err == nil:
+		*cluster = output.ID(id)
+		a.Note("using the backups of %s, the cluster that you are connected to", *cluster)
+	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
+		return err
+	default:
+		a.Note("could not ask etcd which cluster it is: %v", err)
+	}
+	return nil
+}
+
 // withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
 // running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
 func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
@@ -89,14 +109,11 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	if !ok {
 		return err
 	}
-	if f.byDefault.OfContext || a.Global.ClusterTyped() {
-		id, askErr := a.AskClusterID(ctx)
-		if askErr == nil {
-			*cluster = output.ID(id)
-			a.Note("the repository has %d clusters; using %s, the cluster that you are connected to", len(ambiguous.Clusters), *cluster)
-			return read()
-		}
-		a.Warn("could not ask etcd which cluster it is: %v", askErr)
+	if err := f.askCluster(ctx, a, cluster); err != nil {
+		return err
+	}
+	if *cluster != "" {
+		return read()
 	}
 	line := append(strings.Fields(f.cmd.CommandPath()), repository.InCluster(source, ambiguous.Newest))
 	return hint.With(err, "a restored cluster has a new ID. Add --endpoints or --context to select a running cluster. For the cluster with the newest backup, run:%s",

@@ -37,7 +37,8 @@ func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 content was verified. If save --skip-unchanged finds no change, the last backup
 counts as taken at that time. If a log of changes continues the newest backup,
 this backup counts as taken at the end of the log. Backups with a date in the
-future are ignored with a warning.
+future are ignored with a warning. With --endpoints or --context, only backups
+of that cluster count, if it answers.
 
 ` + defaultRepositoryHelp + `
 
@@ -72,6 +73,9 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	}
 	repo, err := f.places(ctx, a, location, &f.cluster)
 	if err != nil {
+		return unknown(err)
+	}
+	if err := f.askCluster(ctx, a, &f.cluster); err != nil { // recent backups of another cluster must not pass
 		return unknown(err)
 	}
 	var age *repository.Freshness

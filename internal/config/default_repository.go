@@ -32,8 +32,9 @@ type DefaultRepository struct {
 // error if that repository may belong to another cluster. Call Fill first.
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
-	location := env.Getenv(repositoryVariable)
-	if location == "" || f.sources["context"] == sourceFlag { // a typed context ignores the variables for a cluster
+	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
+	typed := f.sources["context"] == sourceFlag
+	if location == "" || typed && own.OfContext { // a typed context overrides the variables for a cluster
 		return own, err
 	}
 	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
@@ -43,10 +44,13 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 		location = strings.TrimSuffix(location, "/") + "/"
 	}
 	switch {
-	case !own.OfContext:
-		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
 	case own.Location == location:
 		return own, nil
+	case typed:
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, f.Context),
+			"name the repository, or unset %s", repositoryVariable)
+	case !own.OfContext:
+		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
 	}
 	return DefaultRepository{}, hint.With(fmt.Errorf("%s is %s, but %s is %s", repositoryVariable, location, own.Reason, own.Location),
 		"name the repository, or unset %s", repositoryVariable)
@@ -95,7 +99,7 @@ func (f *File) otherClusterOf(c Context) string {
 	url := func(c Context) string { return strings.TrimSuffix(f.Repositories[c.repository()].URL, "/") }
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
-		sameCluster := slices.Equal(other["endpoints"].Values, c["endpoints"].Values) && other.first("discovery-srv") == c.first("discovery-srv")
+		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
 		if url(c) != "" && url(other) == url(c) && !sameCluster {
 			return name
 		}
