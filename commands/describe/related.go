@@ -130,7 +130,9 @@ func (d *Describer) subjectsOf(i *objects.Item, meta *objects.Meta, rel relation
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range slices.Compact(o.Fields.Values(rel.path)) {
+	names := o.Fields.Values(rel.path)
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
 		all = append(all, objects.Owner{Kind: kind, Name: name})
 	}
 	return all, nil
