@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -184,8 +185,9 @@ func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 func TestTopSwitchesTheContext(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "config.yaml")
-	contexts := fmt.Sprintf("contexts: {locked: {endpoints: [%q], user: root}, other: {endpoints: [%[1]q]}}", etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
-	if err := os.WriteFile(file, []byte(contexts), 0o600); err != nil {
+	contexts := fmt.Sprintf("contexts: {locked: {endpoints: [%q], user: root}, other: {endpoints: [%[1]q]}, "+
+		"stuck: {endpoints: [%[1]q], user: root, password-file: %q}}", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], file+".pipe")
+	if err := errors.Join(os.WriteFile(file, []byte(contexts), 0o600), syscall.Mkfifo(file+".pipe", 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	// The typed endpoint does not answer, and must not apply to the contexts. Neither must its password.
@@ -194,6 +196,7 @@ func TestTopSwitchesTheContext(t *testing.T) {
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
 		{"", "q quit"}, {"cj\r", "this context asks for a password"}, {"j\r", "1 of 1 voters alive"}, {"c", "* other"}, {"kk\r", "no member answers"},
+		{"cjjj\r", "Opening the context"}, {"c", "1 Problems"},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

@@ -13,6 +13,7 @@ type contextMenu struct {
 	names   []string
 	current string // the name of the cluster that is shown
 	at      int    // index of the selected name
+	opening bool   // the selected context is being opened
 	failed  error  // why the selected context could not be opened
 }
 
@@ -47,30 +48,45 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 		return false
 	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current:
 		s.view.menu = nil
+	case m.opening:
 	case key == "enter":
-		m.failed = s.switchTo(ctx, m.names[m.at])
+		s.switchTo(ctx, m)
 	default:
 		m.at, m.failed = max(0, min(m.at+steps(key), len(m.names)-1)), nil
 	}
 	return true
 }
 
-// switchTo shows another cluster. The first one keeps its flags and the password that the user has typed.
-func (s *session) switchTo(ctx context.Context, name string) (err error) {
-	source := s.Source
-	if name != source.name() {
-		if source, err = s.Open(ctx, name); err != nil {
-			return err
-		}
+// switchTo shows the selected cluster. The first one keeps its flags and the password that the user has typed.
+// Another one opens in the background, because its files or a name server can hang.
+func (s *session) switchTo(ctx context.Context, m *contextMenu) {
+	name := m.names[m.at]
+	if name == s.Source.name() {
+		s.show(ctx, s.Source)
+		return
 	}
-	s.show(ctx, source)
-	return nil
+	m.opening = true
+	s.start(func() {
+		source, err := s.Open(ctx, name)
+		finish := func() {
+			m.opening, m.failed, s.stale = false, err, true
+			if err == nil && s.view.menu == m { // otherwise the user has left the menu
+				s.show(ctx, source)
+			}
+		}
+		select {
+		case s.opened <- finish:
+		case <-ctx.Done():
+		}
+	})
 }
 
 // lines returns the menu. If there are too many names for the rows, the selected one is visible.
 func (m *contextMenu) lines(width, rows int) []line {
 	var note []line
 	switch {
+	case m.opening:
+		note = []line{nil, text("Opening the context. Press Esc to cancel.")}
 	case m.failed != nil:
 		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
 	case len(m.names) == 1:

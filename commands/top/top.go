@@ -56,6 +56,7 @@ const (
 type session struct {
 	*Program
 	changes chan func(*Data)
+	opened  chan func() // finishes a switch of the context
 	painter *painter
 	view    View
 	fresh   Data   // the newest data
@@ -76,7 +77,10 @@ type session struct {
 func (p *Program) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := &session{Program: p, changes: make(chan func(*Data)), painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, fail: cancel}
+	s := &session{
+		Program: p, changes: make(chan func(*Data)), opened: make(chan func()),
+		painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, fail: cancel,
+	}
 	defer func() { s.stop() }()
 	typed := make(chan string)
 	p.start(func() { readKeys(ctx, p.Terminal, typed) })
@@ -94,6 +98,8 @@ func (p *Program) Run(ctx context.Context) error {
 			if before != nil && !slices.Equal(before.Serving(), s.fresh.Tick.Serving()) {
 				s.startFeed(ctx) // the feed may be waiting for a member that hangs
 			}
+		case finish := <-s.opened:
+			finish()
 		case keys := <-typed:
 			quit, err = s.press(ctx, keys, false)
 		case <-p.Terminal.Continued():
