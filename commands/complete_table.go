@@ -54,6 +54,7 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 		app.ArgOlderVersion:       offerWords("3.5", "3.6"),
 		app.ArgPermission:         offerWords("read", "write", "readwrite"),
 		app.ArgRepository:         offerRepositories,
+		app.ArgRepositoryName:     func(_ context.Context, p *prompt) []string { return p.repositoryNames() },
 		app.ArgRepositorySettings: offerList(offerWords(config.RepositorySettings()...)),
 		app.ArgRole:               offerLive(completions.Roles),
 		app.ArgRoleOfUser:         offerRolesOfUser,

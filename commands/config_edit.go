@@ -47,7 +47,7 @@ type setContextOptions struct {
 func newConfigSetContextCmd(a *app.App) *cobra.Command {
 	var o setContextOptions
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgContext),
+		Annotations: app.AddsContexts().Takes(app.ArgContext).FlagTakes(config.RepositorySetting, app.ArgRepositoryName),
 		Use:         "set-context NAME",
 		Short:       "Add a context, or change its settings",
 		Long:        setContextHelp + editExitCodes,

@@ -51,6 +51,7 @@ recent enough is unreadable or has a date in the future.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
+	a.OnBadSettings(cmd, f.unknown)
 	fs := cmd.Flags()
 	fs.Var(&f.limit, "max", "maximum age of the newest good backup, such as 26h or 2d; 0 for no limit")
 	fs.Var(&f.verifiedLimit, "verified-max", "maximum age of the newest verified backup, such as 8d (default no limit)")
@@ -60,23 +61,25 @@ recent enough is unreadable or has a date in the future.`,
 	return cmd
 }
 
-func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string) error {
-	unknown := func(err error) error {
-		if f.metricsFile != "" { // an unreadable repository is not fresh, whatever the last run wrote
-			err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(&repository.Freshness{})))
-		}
-		return unreachable(err)
+// unknown records a check without a result: the backups are not fresh, whatever the last run wrote.
+func (f *ageFlags) unknown(err error) error {
+	if f.metricsFile != "" && !strings.Contains(f.metricsFile, app.ContextVariable) {
+		err = errors.Join(err, metricsfile.Write(f.metricsFile, ageMetrics(&repository.Freshness{})))
 	}
+	return unreachable(err)
+}
+
+func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string) error {
 	location, err := f.orDefault(a, args)
 	if err != nil {
-		return unknown(err)
+		return f.unknown(err)
 	}
 	repo, err := f.places(ctx, a, location, &f.cluster)
 	if err != nil {
-		return unknown(err)
+		return f.unknown(err)
 	}
 	if err := f.askCluster(ctx, a, &f.cluster); err != nil { // recent backups of another cluster must not pass
-		return unknown(err)
+		return f.unknown(err)
 	}
 	var age *repository.Freshness
 	err = f.withOneCluster(ctx, a, location, &f.cluster, func() (err error) {
@@ -84,7 +87,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 		return err
 	})
 	if age == nil {
-		return unknown(err)
+		return f.unknown(err)
 	}
 	err = judgeAge(err)
 	for _, note := range age.Notes {

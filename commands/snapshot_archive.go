@@ -86,8 +86,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return err
 	}
 	if !isRepository(target) {
-		return cli.Usagef("%s is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
+		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
+	f.warnUnencrypted(a, target)
 	target, err = f.locate(a, target, "")
 	if err != nil {
 		return err

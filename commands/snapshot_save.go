@@ -70,6 +70,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f.bindEncryption()
 	f.keep.bind(cmd.Flags())
 	f.monitoring.bind(cmd.Flags())
+	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
 	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway, but may be outdated")
@@ -162,6 +163,7 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 	if err := f.confirmTypedRules(a); err != nil {
 		return "", err
 	}
+	f.warnUnencrypted(a, target)
 	return f.locate(a, target, "")
 }
 

@@ -37,6 +37,8 @@ type App struct {
 	Rerun  func(ctx context.Context, env *cli.Env, line []string) int
 	fleets map[*cobra.Command]Fleet
 
+	monitors map[*cobra.Command]func(error) error // see OnBadSettings
+
 	conn *etcd.Config // the last connection settings, for explaining errors
 	ran  bool         // the command's own code has started
 
@@ -71,6 +73,23 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 // Prepare is the root's PersistentPreRunE in the native dialect. It fills in the
 // flags and rejects invalid ones before anything is sent.
 func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
+	err := a.readSettings(cmd)
+	if report := a.monitors[cmd]; err != nil && report != nil {
+		return report(err)
+	}
+	return err
+}
+
+// OnBadSettings declares how cmd informs a monitoring system if its settings keep it from running.
+// report returns the error, with its own added.
+func (a *App) OnBadSettings(cmd *cobra.Command, report func(error) error) {
+	if a.monitors == nil {
+		a.monitors = map[*cobra.Command]func(error) error{}
+	}
+	a.monitors[cmd] = report
+}
+
+func (a *App) readSettings(cmd *cobra.Command) error {
 	if cmd.Name() == cobra.ShellCompRequestCmd { // completion fills in the flags of the completed command
 		return nil
 	}

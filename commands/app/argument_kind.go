@@ -28,6 +28,7 @@ const (
 	ArgOneObject
 	ArgPermission
 	ArgRepository
+	ArgRepositoryName
 	ArgRepositorySettings
 	ArgRole
 	ArgRoleOfUser
