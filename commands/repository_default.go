@@ -132,7 +132,7 @@ func missingAtSign(a *app.App, path string) string {
 // warnUnencrypted warns if target is the URL of a configured repository with encryption, which only applies to @NAME.
 func (f *repoFlags) warnUnencrypted(a *app.App, target string) {
 	for name, r := range a.Global.File.Repositories {
-		if _, encrypted := r.Settings["encrypt-to"]; encrypted && len(f.encryptTo) == 0 && repository.Absolute(r.URL) == repository.Absolute(target) {
+		if _, encrypted := r.Settings["encrypt-to"]; encrypted && len(f.encryptTo) == 0 && r.IsAt(target) {
 			a.Warn("writing to %s without encryption; to use the settings of this repository, write @%s", target, name)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -166,7 +167,7 @@ func listTotal(all []*repository.Backup) string {
 }
 
 func isEncryptedBackup(m *repository.Manifest) bool {
-	return strings.HasSuffix(m.Data, ".age") || len(m.Recipients) > 0
+	return strings.HasSuffix(m.Data, codec.AgeSuffix) || len(m.Recipients) > 0
 }
 
 // writeWindows describes what can be restored from the logs, and how.

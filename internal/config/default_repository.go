@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -70,6 +71,9 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
 		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
 	case own != "":
+		if err := f.File.CheckRepositoryOf(settings); err != nil {
+			return none, err
+		}
 		if other := f.File.otherClusterOf(settings); other != "" {
 			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
 		}
@@ -96,15 +100,22 @@ func (f *Flags) ClusterTyped() bool {
 
 // otherClusterOf returns a context with the repository of c but with other endpoints, or "".
 func (f *File) otherClusterOf(c Context) string {
-	url := func(c Context) string { return strings.TrimSuffix(f.Repositories[c.repository()].URL, "/") }
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
 		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
-		if url(c) != "" && url(other) == url(c) && !sameCluster {
+		if f.Repositories[other.repository()].IsAt(f.Repositories[c.repository()].URL) && !sameCluster {
 			return name
 		}
 	}
 	return ""
+}
+
+// IsAt reports whether location is another spelling of the repository's folder or bucket. It does not
+// follow links, because the disk of a repository that this run does not use may hang.
+func (r Repository) IsAt(location string) bool {
+	own, ownErr := filepath.Abs(r.URL)
+	other, otherErr := filepath.Abs(location)
+	return r.URL != "" && (r.URL == location || ownErr == nil && otherErr == nil && own == other)
 }
 
 // repository returns the name of the context's repository, or "".
