@@ -127,17 +127,25 @@ func namedPage(client *url.URL, pages []string) (string, error) {
 // Defragmenting reports whether the member is being defragmented.
 func (s Samples) Defragmenting() bool { return s.Value(MetricDefrag) > 0 }
 
-// ofAnother reports whether the page names its members, and this member is not among them.
-func (s Samples) ofAnother(member uint64) bool {
-	named := s[metricServerID].GetMetric()
-	for _, m := range named {
-		for _, label := range m.GetLabel() {
-			if label.GetValue() == fmt.Sprintf("%x", member) {
+// isForeign reports whether a page names its server, and the member list does not have it. Every
+// member of the list is accepted, because a load balancer can choose any of them.
+func (p *probe) isForeign(page Samples) bool {
+	servers := page[metricServerID].GetMetric()
+	if p.list == nil || len(servers) == 0 {
+		return false
+	}
+	listed := map[string]bool{fmt.Sprintf("%x", p.ID): true}
+	for _, m := range p.list.Members {
+		listed[fmt.Sprintf("%x", m.ID)] = true
+	}
+	for _, server := range servers {
+		for _, label := range server.GetLabel() {
+			if listed[label.GetValue()] {
 				return false
 			}
 		}
 	}
-	return member != 0 && len(named) > 0
+	return true
 }
 
 // Metrics is the result of two readings of a member's metrics.
@@ -209,8 +217,8 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 			return nil, err
 		}
 	}
-	if first.ofAnother(p.ID) || second.ofAnother(p.ID) {
-		return nil, errors.New("the page belongs to another member")
+	if p.isForeign(second) {
+		return nil, errors.New("the page belongs to another cluster")
 	}
 	end := time.Now()
 	m := measure(first, second, end.Sub(start))
