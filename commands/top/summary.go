@@ -27,6 +27,8 @@ func (d Data) summary() []line {
 		}
 	case !t.Answered():
 		return []line{verdict, {styled("no member answers", bad)}}
+	case !slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Status != nil }):
+		return []line{verdict, {styled("the members refuse to report their status", warning)}}
 	}
 	revision := text(fmt.Sprintf("revision %d, %s/s", t.Revision, perSecond(t.RevisionRate)))
 	if late := d.late(); late != nil { // in its place, so that the lines below do not move

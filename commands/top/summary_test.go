@@ -19,3 +19,16 @@ func TestVotersThatWaitForAnElectionDoNotLookDead(t *testing.T) {
 		t.Error(lines[0])
 	}
 }
+
+func TestAMissingPermissionDoesNotLookLikeAMissingLeader(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Cluster.Leader = ""
+	for i := range d.Tick.Members {
+		d.Tick.Members[i].Status = nil
+	}
+	lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 24})
+	if !strings.Contains(lines[0], "refuse to report their status") {
+		t.Error(lines[0])
+	}
+}
