@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,8 +23,11 @@ const (
 // says where to connect. It never mixes both, because that could send the
 // credentials of one cluster to another. It reports what it found, except with --quiet.
 func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
-	if f.Discover == discoverNone || f.directed() {
+	if f.Discover == discoverNone {
 		return nil
+	}
+	if f.directed() {
+		return f.refuseIgnoredDiscovery()
 	}
 	name := f.Discover
 	if name == discoverAuto {
@@ -51,6 +55,17 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	}
 	fmt.Fprintln(env.Err, " (use --discover none to ignore it)")
 	return nil
+}
+
+// refuseIgnoredDiscovery returns an error if the user asks for the etcd of this node, but a setting
+// outside the command line selects the cluster.
+func (f *Flags) refuseIgnoredDiscovery() error {
+	source := cmp.Or(f.sources["endpoints"], f.sources["discovery-srv"], sourceFlag)
+	if f.sources["discover"] != sourceFlag || f.Discover == discoverAuto || source == sourceFlag {
+		return nil
+	}
+	return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but the %s selects a cluster too", f.Discover, source),
+		"omit --discover, or use --config none and unset the variables of the connection"))
 }
 
 // DefaultEndpoint reports whether neither a setting nor discovery selected an endpoint.
