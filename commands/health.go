@@ -196,8 +196,6 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	if opts.metricsFile != "" {
 		err = errors.Join(err, metricsfile.Write(opts.metricsFile, healthMetrics(report)))
 	}
-	for i := range report.Problems {
-		report.Problems[i].Next = a.NextStep(report.Problems[i].Next)
-	}
+	a.AdviseNext(&report, endpoints)
 	return report, err
 }

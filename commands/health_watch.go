@@ -167,5 +167,10 @@ func changeLine(r health.Report) string {
 			}
 		}
 	}
+	for _, g := range health.JoinGaps(r.Gaps) {
+		if g.Required && r.Verdict == health.Unknown {
+			parts = append(parts, fmt.Sprintf("cannot check %s: %s", g.Check, g.Reason))
+		}
+	}
 	return fmt.Sprintf("%s %s: %s", output.Time(r.Time), strings.ToUpper(string(r.Verdict)), strings.Join(parts, "; "))
 }

@@ -49,3 +49,16 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 		t.Errorf("want at most %d lines, with the advice of the live views:\n%s", room, once)
 	}
 }
+
+func TestAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	given := cluster.Endpoints()[0]
+	watch := pty.Start(t, 300, program(t, "etcdkit", "", "health --sample 0 --max-latency 1m --watch 100ms --endpoints "+given))
+	shows(t, watch, "3 of 3 voters alive")
+	cluster.Members[0].Stop()
+	shows(t, watch, "member replace")
+	if named := found(t, watch, `--endpoints=(\S+) member replace`); strings.Contains(named, given) {
+		t.Errorf("the advice connects to the dead member: %s", named)
+	}
+}

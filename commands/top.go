@@ -108,7 +108,7 @@ func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 	}
 	enough, printed := errors.New("printed --count lines"), 0
 	err = m.Run(ctx, opts.interval, func(t *live.Tick) error {
-		adviseNext(a, t)
+		a.AdviseNext(&t.Report, m.Endpoints)
 		if err := a.Format.Print(a.Out, output.Result{JSON: t}); err != nil {
 			return err
 		}
@@ -121,13 +121,6 @@ func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 		return nil
 	}
 	return app.Unread(app.Judged(err))
-}
-
-// adviseNext adds the connection of this run to the next steps.
-func adviseNext(a *app.App, t *live.Tick) {
-	for i := range t.Problems {
-		t.Problems[i].Next = a.NextStep(t.Problems[i].Next)
-	}
 }
 
 // showTop shows the view until the user quits.
@@ -168,7 +161,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			// The history begins anew when the user returns to this cluster.
 			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
-				adviseNext(a, t)
+				a.AdviseNext(&t.Report, m.Endpoints)
 				panels.tick.Store(t)
 				send(func(d *top.Data) { d.Tick = t })
 				return nil

@@ -2,8 +2,10 @@ package app
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -15,22 +17,55 @@ const connecting = `alarm|auth|check|compaction|defrag|defrag-all|del|downgrade|
 // NextStep adds the connection flags that the user typed to the commands of a next step, so
 // that a pasted command reaches the same cluster. All hints, notes and reports pass through
 // this function.
-func (a *App) NextStep(text string) string {
+func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
+
+// AdviseNext applies NextStep to the problems of a report. A live view can outlive the member at its
+// endpoints, and the commands then name the members that still serve.
+func (a *App) AdviseNext(r *health.Report, endpoints []string) {
+	var serving []string
+	lost, reached := false, false
+	for _, m := range r.Members {
+		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
+		lost, reached = lost || !m.Reachable, reached || given && m.Reachable
+		if !m.Learner && m.Life().Alive {
+			serving = append(serving, m.Endpoint)
+		}
+	}
+	if reached || !lost {
+		serving = nil
+	}
+	for i := range r.Problems {
+		r.Problems[i].Next = a.nextStepVia(r.Problems[i].Next, serving)
+	}
+}
+
+func (a *App) nextStepVia(text string, endpoints []string) string {
 	if !strings.Contains(text, hint.Indent+"etcdkit ") {
 		return text
 	}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if hint.IsCommand(line) {
-			lines[i] = a.Connected(line)
+			lines[i] = a.connectedVia(line, endpoints)
 		}
 	}
 	return strings.Join(lines, "\n")
 }
 
 // Connected is NextStep for a command line.
-func (a *App) Connected(line string) string {
+func (a *App) Connected(line string) string { return a.connectedVia(line, nil) }
+
+func (a *App) connectedVia(line string, endpoints []string) string {
 	args := a.Global.ConnectionArgs()
+	if len(endpoints) > 0 {
+		args = slices.DeleteFunc(args, func(arg string) bool {
+			return strings.HasPrefix(arg, "--endpoints=") || strings.HasPrefix(arg, "--discovery-srv")
+		})
+		args = append(args, "--endpoints="+strings.Join(endpoints, ","))
+		if found := a.Global.Found.TLS; found.Cert != "" { // --endpoints turns the discovery off
+			args = append(args, "--cacert="+found.CACert, "--cert="+found.Cert, "--key="+found.Key)
+		}
+	}
 	if a.Dialect != cli.Native || len(args) == 0 {
 		return line
 	}
