@@ -195,8 +195,13 @@ func TestTopSwitchesTheContext(t *testing.T) {
 	cmd.Env = append(cmd.Env, "ETCDCTL_PASSWORD=first")
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
-		{"", "q quit"}, {"cj\r", "this context asks for a password"}, {"j\r", "1 of 1 voters alive"}, {"c", "* other"}, {"kk\r", "no member answers"},
-		{"cjjj\r", "Opening the context"}, {"c", "1 Problems"},
+		{"", "q quit"},
+		{"cj\r", "this context asks for a password"},
+		{"j\r", "1 of 1 voters alive"},
+		{"c", "* other"},
+		{"kk\r", "no member answers"},
+		{"cjjj\r", "Opening the context"},
+		{"c", "1 Problems"},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

@@ -90,7 +90,7 @@ func (m *contextMenu) lines(width, rows int) []line {
 	case m.failed != nil:
 		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
 	case len(m.names) == 1:
-		note = []line{nil, text("No other context is configured. To add one, see:"), {{"  etcdkit config set-context --help", advised}}}
+		note = []line{nil, text("No other context is configured. To add one, run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
 	}
 	all := []line{{{"  CONTEXT", strong}}}
 	room := max(1, rows-len(all)-len(note))
