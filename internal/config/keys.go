@@ -10,10 +10,9 @@ import (
 // RefuseKey returns an error if a value is the content of a file with a secret key: an age identity, a TLS
 // key, a minisign key or an encryption configuration. Later messages would show it as the name of a file.
 func RefuseKey(value string) error {
-	value = strings.ToLower(value)
 	has := func(text string) bool { return strings.Contains(value, text) }
-	if has("age-secret-key-") || has("private key-----") && has("-----end") || has("untrusted comment:") && has("secret key") ||
-		has("encryptionconfig") && has("providers") {
+	if has("AGE-SECRET-KEY-") || has("PRIVATE KEY-----") && has("-----END") || has("untrusted comment:") && has("secret key") ||
+		has("EncryptionConfig") && has("kind") && has("providers") {
 		return hint.With(errors.New("the value contains a secret key"), "store the key in a file, and give the name of that file")
 	}
 	return nil
