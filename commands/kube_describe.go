@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/describe"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -51,12 +52,13 @@ type descriptions struct {
 	a       *app.App
 	names   resourceNames
 	skip    func(error)
+	source  []string // the flags that select the same objects again
 	written bool
 }
 
 // newDescriptions reads what is related to the selected objects. It changes a selection whose name does
 // not exist to all names with this beginning.
-func newDescriptions(ctx context.Context, a *app.App, s *kubeSource, selections []objects.Selection, skip func(error)) (objectsWriter, error) {
+func (o *kubeGetOptions) newDescriptions(ctx context.Context, a *app.App, s *kubeSource, selections []objects.Selection, skip func(error)) (objectsWriter, error) {
 	for n, selection := range selections {
 		if selection.Name == "" {
 			continue
@@ -68,6 +70,12 @@ func newDescriptions(ctx context.Context, a *app.App, s *kubeSource, selections 
 		selections[n].Partial = !exists
 	}
 	d := &descriptions{Describer: describe.New(s.Taken), a: a, names: namesOf(selections), skip: skip}
+	d.source = utl.AccessFlags(o.set)
+	for _, name := range []string{"from", "rev", "encryption-config"} {
+		if o.set.Changed(name) {
+			d.source = append(d.source, "--"+name, o.set.Lookup(name).Value.String())
+		}
+	}
 	return d, d.ReadRelated(ctx, s.Reader, selections)
 }
 
@@ -91,7 +99,7 @@ func (d *descriptions) End() error {
 	}
 	for _, resource := range slices.Sorted(maps.Keys(d.Unread)) {
 		d.a.Warn("related %s may be missing: %s could not be read. To see why, run:%s",
-			resource, output.Count(d.Unread[resource], "value"), hint.Command("etcdkit", "kube", "get", resource, "-A"))
+			resource, output.Count(d.Unread[resource], "value"), hint.Command(append([]string{"etcdkit", "kube", "get", resource, "-A"}, d.source...)...))
 	}
 	return nil
 }

@@ -110,11 +110,11 @@ func TestDiffNamesTheNewestBackupWithTheNamespace(t *testing.T) {
 		save()
 	}
 	code, _, errs := run(t, "etcdkit", "--endpoints", endpoint, "kube", "diff", repo, "live", "-n", "shop", "--etcd-prefix", "/registry")
-	command := regexp.MustCompile(`(?m)^ *etcdkit (kube diff .*` + want + ` live)$`).FindStringSubmatch(errs)
+	command := regexp.MustCompile(`(?m)^ *etcdkit (--endpoints=\S+ kube diff .*` + want + ` live)$`).FindStringSubmatch(errs)
 	if code != 2 || command == nil {
 		t.Fatalf("exit code %d, want 2 and a command with %s\n%s", code, want, errs)
 	}
-	args := append([]string{"etcdkit", "--endpoints", endpoint}, strings.Fields(command[1]+" --etcd-prefix /registry")...)
+	args := append([]string{"etcdkit"}, strings.Fields(command[1]+" --etcd-prefix /registry")...)
 	if code, out, errs := run(t, args...); code != 3 || !strings.Contains(out, "configmaps/shop/app") {
 		t.Errorf("%s: exit code %d\n%s%s", args, code, out, errs)
 	}

@@ -111,7 +111,7 @@ func (o *kubeGetOptions) run(ctx context.Context, a *app.App, args []string) err
 // newView returns the writer of the command.
 func (o *kubeGetOptions) newView(ctx context.Context, a *app.App, s *kubeSource, selections []objects.Selection, skip func(error)) (objectsWriter, error) {
 	if o.describe {
-		return newDescriptions(ctx, a, s, selections, skip)
+		return o.newDescriptions(ctx, a, s, selections, skip)
 	}
 	view, err := newObjectsWriter(a, s, selections, o, skip)
 	if err != nil {
