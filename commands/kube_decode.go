@@ -78,6 +78,7 @@ func readDecodeInput(a *app.App, args []string) (name string, input []byte, err 
 		input, err = a.ReadFile(args[0], maxDecodeInput)
 		return args[0], input, err
 	}
+	a.NoteTyping("the value")
 	input, err = io.ReadAll(io.LimitReader(a.Input(), maxDecodeInput+1))
 	if err == nil && len(input) > maxDecodeInput {
 		err = fmt.Errorf("standard input is larger than %s", output.Bytes(maxDecodeInput))

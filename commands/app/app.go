@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -249,10 +250,13 @@ func (a *App) Dial(ctx context.Context, c etcd.Config) (*clientv3.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	loggedIn := a.Waiting(longWait, "the cluster to answer")
 	client, err := etcd.Dial(ctx, list.answering(c))
+	loggedIn()
 	if err != nil {
 		return nil, err
 	}
+	a.explainSlowConnection(client)
 	list.admitLater(c, client)
 	if err := a.checkClusterID(ctx, client); err != nil {
 		return nil, errors.Join(err, client.Close())
@@ -293,6 +297,26 @@ func (a *App) Waiting(after time.Duration, format string, args ...any) (done fun
 		a.waiting.Do(func() { a.Note("waiting for "+format, args...) })
 	})
 	return func() { timer.Stop() }
+}
+
+// explainSlowConnection covers the commands that do not explain their own wait for the first answer.
+func (a *App) explainSlowConnection(client *clientv3.Client) {
+	if !a.Live {
+		return
+	}
+	client.ActiveConnection().Connect() // a request for the status uses a connection of its own
+	time.AfterFunc(longWait*5/4, func() {
+		if client.ActiveConnection().GetState() == connectivity.Connecting {
+			a.Waiting(0, "a connection to %s", strings.Join(etcd.Shown(client.Endpoints()), ", "))
+		}
+	})
+}
+
+// NoteTyping tells a person at a terminal that the command reads standard input.
+func (a *App) NoteTyping(what string) {
+	if a.Dialect == cli.Native && a.InTTY {
+		a.Note("reading %s from standard input; end it with Ctrl-D on a new line", what)
+	}
 }
 
 // Endless marks the running command as one that the user ends with Ctrl-C, which is

@@ -92,6 +92,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		}
 	}
 	runs := make([]contextRun, len(a.Global.Several))
+	answered := a.Waiting(2*longWait, "all clusters to answer") // health takes a second for its sample
 	var g errgroup.Group
 	g.SetLimit(clustersAtOnce)
 	for i, name := range a.Global.Several {
@@ -101,6 +102,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		})
 	}
 	_ = g.Wait() // errors are in the results
+	answered()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -106,7 +106,7 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 		return clientv3.Op{}, err
 	}
 	if len(args) == 1 && !o.ignoreValue {
-		t.noteTyping("the value")
+		t.NoteTyping("the value")
 	}
 	value, err := o.value(t.Input(), args)
 	if errors.Is(err, errNoValue) {

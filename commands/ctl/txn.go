@@ -114,7 +114,7 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 	in := bufio.NewReader(t.Input())
 	typed := false
 	if !interactive {
-		t.noteTyping("the transaction")
+		t.NoteTyping("the transaction")
 	} else if lines, restore := t.editor(); lines != nil {
 		defer restore()
 		in, typed = bufio.NewReader(lines), true

@@ -27,10 +27,3 @@ func (t *tree) editor() (lines io.Reader, restore func()) {
 		_ = editor.Close()
 	}
 }
-
-// noteTyping tells a person at a terminal that the command reads standard input.
-func (t *tree) noteTyping(what string) {
-	if !t.upstream() && t.InTTY {
-		t.Note("reading %s from standard input; end it with Ctrl-D on a new line", what)
-	}
-}
