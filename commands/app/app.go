@@ -12,11 +12,9 @@ import (
 	"io"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc/connectivity"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -282,41 +280,6 @@ func (a *App) Timeout(ctx context.Context) (context.Context, context.CancelFunc)
 	ctx, cancel := context.WithTimeout(ctx, a.Global.CommandTimeout)
 	answered := a.Waiting(longWait, "the cluster to answer, for up to %s", output.Duration(a.Global.CommandTimeout))
 	return ctx, func() { answered(); cancel() }
-}
-
-// longWait is how long a person waits without an explanation.
-const longWait = time.Second
-
-// Waiting tells a person what the command is waiting for, if done is not called in time.
-// It says so only once in a run.
-func (a *App) Waiting(after time.Duration, format string, args ...any) (done func()) {
-	if !a.Live || a.Global.Quiet || a.Dialect != cli.Native {
-		return func() {}
-	}
-	timer := time.AfterFunc(after, func() {
-		a.waiting.Do(func() { a.Note("waiting for "+format, args...) })
-	})
-	return func() { timer.Stop() }
-}
-
-// explainSlowConnection covers the commands that do not explain their own wait for the first answer.
-func (a *App) explainSlowConnection(client *clientv3.Client) {
-	if !a.Live {
-		return
-	}
-	client.ActiveConnection().Connect() // a request for the status uses a connection of its own
-	time.AfterFunc(longWait*5/4, func() {
-		if client.ActiveConnection().GetState() == connectivity.Connecting {
-			a.Waiting(0, "a connection to %s", strings.Join(etcd.Shown(client.Endpoints()), ", "))
-		}
-	})
-}
-
-// NoteTyping tells a person at a terminal that the command reads standard input.
-func (a *App) NoteTyping(what string) {
-	if a.Dialect == cli.Native && a.InTTY {
-		a.Note("reading %s from standard input; end it with Ctrl-D on a new line", what)
-	}
 }
 
 // Endless marks the running command as one that the user ends with Ctrl-C, which is
