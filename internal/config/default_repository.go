@@ -47,8 +47,8 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	switch {
 	case own.Location == location:
 		return own, nil
-	case typed:
-		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, f.Context),
+	case typed, !own.OfContext && f.isOfAnotherContext(location):
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, cmp.Or(f.Context, f.File.Current)),
 			"name the repository, or unset %s", repositoryVariable)
 	case !own.OfContext:
 		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
@@ -74,7 +74,7 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 		if err := f.File.CheckRepositoryOf(settings); err != nil {
 			return none, err
 		}
-		if other := f.File.otherClusterOf(settings); other != "" {
+		if other := f.File.otherClusterAt(f.File.Repositories[own].URL, settings); other != "" {
 			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
 		}
 		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
@@ -98,12 +98,21 @@ func (f *Flags) ClusterTyped() bool {
 	return f.sources["context"] == sourceFlag || f.sources["endpoints"] == sourceFlag
 }
 
-// otherClusterOf returns a context with the repository of c but with other endpoints, or "".
-func (f *File) otherClusterOf(c Context) string {
+// isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
+func (f *Flags) isOfAnotherContext(location string) bool {
+	if name, ok := strings.CutPrefix(location, "@"); ok {
+		location = f.File.Repositories[strings.TrimSuffix(name, "/")].URL
+	}
+	settings := f.File.Contexts[f.ContextInUse()]
+	return settings != nil && f.File.otherClusterAt(location, settings) != ""
+}
+
+// otherClusterAt returns a context with a repository at location and with other endpoints than c, or "".
+func (f *File) otherClusterAt(location string, c Context) string {
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
 		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
-		if f.Repositories[other.repository()].IsAt(f.Repositories[c.repository()].URL) && !sameCluster {
+		if f.Repositories[other.repository()].IsAt(location) && !sameCluster {
 			return name
 		}
 	}
