@@ -2,9 +2,11 @@ package commands_test
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
@@ -17,6 +19,10 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	term.Wait("Press Ctrl-C")
 	found(t, term, `unset .*(ETCDKIT_REPOSITORY)`)
 	endpoint, _, _ := strings.Cut(found(t, term, `ETCDKIT_ENDPOINTS=(\S+)`), ",")
+	before := logSyncs(t, endpoint)
+	if run(t, "etcdkit", "--endpoints", endpoint, "put", "a", "1"); logSyncs(t, endpoint) == before {
+		t.Error("the log is not synced, so top cannot show the latency of the disk")
+	}
 	for _, step := range []struct {
 		typed, answer string
 		serves        bool
@@ -39,4 +45,13 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	if text := term.End(); cmd.Wait() != nil {
 		t.Errorf("%s:\n%s", cmd.ProcessState, text)
 	}
+}
+
+func logSyncs(t *testing.T, endpoint string) uint64 {
+	t.Helper()
+	page, err := health.Scraper(http.DefaultClient, nil)(t.Context(), endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return page["etcd_disk_wal_fsync_duration_seconds"].GetMetric()[0].GetHistogram().GetSampleCount()
 }
