@@ -28,6 +28,7 @@ const (
 	metricElections = "etcd_server_leader_changes_seen_total"
 	metricSlow      = "etcd_server_slow_apply_total"
 	metricFailed    = "etcd_server_proposals_failed_total"
+	metricServerID  = "etcd_server_id"
 	metricQuota     = "etcd_server_quota_backend_bytes"
 	MetricDefrag    = "etcd_disk_defrag_inflight"
 	metricStarted   = "grpc_server_started_total"
@@ -119,6 +120,27 @@ func namedPage(client *url.URL, pages []string) (string, error) {
 // Defragmenting reports whether the member is being defragmented.
 func (s Samples) Defragmenting() bool { return s.Value(MetricDefrag) > 0 }
 
+// isForeign reports whether a page names its server, and the member list does not have it. Every
+// member of the list is accepted, because a load balancer can choose any of them.
+func (p *probe) isForeign(page Samples) bool {
+	servers := page[metricServerID].GetMetric()
+	if p.list == nil || len(servers) == 0 {
+		return false
+	}
+	listed := map[string]bool{fmt.Sprintf("%x", p.ID): true}
+	for _, m := range p.list.Members {
+		listed[fmt.Sprintf("%x", m.ID)] = true
+	}
+	for _, server := range servers {
+		for _, label := range server.GetLabel() {
+			if listed[label.GetValue()] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // Metrics is the result of two readings of a member's metrics.
 type Metrics struct {
 	SampleSeconds   float64 `json:"sampleSeconds"`
@@ -187,6 +209,9 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 		if second, err = once(); err != nil {
 			return nil, err
 		}
+	}
+	if p.isForeign(second) {
+		return nil, errors.New("the page belongs to another cluster")
 	}
 	end := time.Now()
 	m := measure(first, second, end.Sub(start))

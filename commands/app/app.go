@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -34,6 +33,8 @@ type App struct {
 	Line   []string
 	Rerun  func(ctx context.Context, env *cli.Env, line []string) int
 	fleets map[*cobra.Command]Fleet
+
+	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 
 	conn *etcd.Config // the last connection settings, for explaining errors
 	ran  bool         // the command's own code has started
@@ -69,6 +70,23 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 // Prepare is the root's PersistentPreRunE in the native dialect. It fills in the
 // flags and rejects invalid ones before anything is sent.
 func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
+	err := a.readSettings(cmd)
+	if report := a.monitors[cmd]; err != nil && report != nil {
+		return report(err)
+	}
+	return err
+}
+
+// OnBadSettings declares how cmd informs a monitoring system if its settings keep it from running.
+// report returns the error, with its own added.
+func (a *App) OnBadSettings(cmd *cobra.Command, report func(error) error) {
+	if a.monitors == nil {
+		a.monitors = map[*cobra.Command]func(error) error{}
+	}
+	a.monitors[cmd] = report
+}
+
+func (a *App) readSettings(cmd *cobra.Command) error {
 	if cmd.Name() == cobra.ShellCompRequestCmd { // completion fills in the flags of the completed command
 		return nil
 	}
@@ -228,10 +246,13 @@ func (a *App) Dial(ctx context.Context, c etcd.Config) (*clientv3.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	loggedIn := a.Waiting(longWait, "the cluster to answer")
 	client, err := etcd.Dial(ctx, list.answering(c))
+	loggedIn()
 	if err != nil {
 		return nil, err
 	}
+	a.explainSlowConnection(client)
 	list.admitLater(c, client)
 	if err := a.checkClusterID(ctx, client); err != nil {
 		return nil, errors.Join(err, client.Close())
@@ -257,21 +278,6 @@ func (a *App) Timeout(ctx context.Context) (context.Context, context.CancelFunc)
 	ctx, cancel := context.WithTimeout(ctx, a.Global.CommandTimeout)
 	answered := a.Waiting(longWait, "the cluster to answer, for up to %s", output.Duration(a.Global.CommandTimeout))
 	return ctx, func() { answered(); cancel() }
-}
-
-// longWait is how long a person waits without an explanation.
-const longWait = time.Second
-
-// Waiting tells a person what the command is waiting for, if done is not called in time.
-// It says so only once in a run.
-func (a *App) Waiting(after time.Duration, format string, args ...any) (done func()) {
-	if !a.Live || a.Global.Quiet || a.Dialect != cli.Native {
-		return func() {}
-	}
-	timer := time.AfterFunc(after, func() {
-		a.waiting.Do(func() { a.Note("waiting for "+format, args...) })
-	})
-	return func() { timer.Stop() }
 }
 
 // Endless marks the running command as one that the user ends with Ctrl-C, which is

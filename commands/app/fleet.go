@@ -59,6 +59,11 @@ func (a *App) checkFleet(cmd *cobra.Command) error {
 		return cli.Usage(hint.With(fmt.Errorf("%s works on one context, got %d", cmd.CommandPath(), len(a.Global.Several)),
 			"only health, endpoint status and snapshot age accept several contexts"))
 	}
+	for _, flag := range []string{"endpoints", "discovery-srv"} {
+		if cmd.Flags().Changed(flag) { // one cluster would get the credentials of all, and answer for all
+			return cli.Usage(hint.With(fmt.Errorf("--%s selects one cluster, but the command runs for several contexts", flag), "omit --%s, or name one context", flag))
+		}
+	}
 	return nil
 }
 
@@ -87,6 +92,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		}
 	}
 	runs := make([]contextRun, len(a.Global.Several))
+	answered := a.Waiting(2*longWait, "all clusters to answer") // health takes a second for its sample
 	var g errgroup.Group
 	g.SetLimit(clustersAtOnce)
 	for i, name := range a.Global.Several {
@@ -96,6 +102,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		})
 	}
 	_ = g.Wait() // errors are in the results
+	answered()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -153,13 +160,14 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 }
 
 // InContext returns an App for another context of the same configuration file, and fills the flags of
-// the command in fs. Other typed flags do not apply to it, because they may hold the credentials
-// of this cluster. It never reads from the terminal.
+// the command in fs. Other typed flags and the password in the variables do not apply to it, because they
+// belong to this cluster. It never reads from the terminal.
 func (a *App) InContext(name string, fs *pflag.FlagSet) (*App, error) {
 	env := *a.Env
 	env.In, env.InTTY, env.TTY, env.Editor = strings.NewReader(""), false, nil, nil
 	other := New(a.Name, a.Dialect, &env)
 	other.Global.Bind(fs, a.Dialect)
+	other.Global.SecondCluster = true
 	line := []string{"--context=" + name}
 	if a.Global.ConfigFile != "" {
 		line = append(line, "--config="+a.Global.ConfigFile)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -32,8 +33,9 @@ type DefaultRepository struct {
 // error if that repository may belong to another cluster. Call Fill first.
 func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
-	location := env.Getenv(repositoryVariable)
-	if location == "" || f.sources["context"] == sourceFlag { // a typed context ignores the variables for a cluster
+	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
+	typed := f.sources["context"] == sourceFlag
+	if location == "" || typed && own.OfContext { // a typed context overrides the variables for a cluster
 		return own, err
 	}
 	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
@@ -43,10 +45,13 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 		location = strings.TrimSuffix(location, "/") + "/"
 	}
 	switch {
-	case !own.OfContext:
-		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
 	case own.Location == location:
 		return own, nil
+	case typed, !own.OfContext && f.isOfAnotherContext(location):
+		return DefaultRepository{}, hint.With(fmt.Errorf("no repository given, and %s may belong to another cluster than context %s", repositoryVariable, cmp.Or(f.Context, f.File.Current)),
+			"name the repository, or unset %s", repositoryVariable)
+	case !own.OfContext:
+		return DefaultRepository{Location: location, Reason: "from " + repositoryVariable}, nil
 	}
 	return DefaultRepository{}, hint.With(fmt.Errorf("%s is %s, but %s is %s", repositoryVariable, location, own.Reason, own.Location),
 		"name the repository, or unset %s", repositoryVariable)
@@ -66,7 +71,10 @@ func (f *Flags) repositoryInFile() (none DefaultRepository, err error) {
 	case len(f.File.Contexts) > 0 && !f.connectsTo(settings):
 		return none, hint.With(errors.New("no repository given, and the cluster is not selected by a context"), "%s", choose)
 	case own != "":
-		if other := f.File.otherClusterOf(settings); other != "" {
+		if err := f.File.CheckRepositoryOf(settings); err != nil {
+			return none, err
+		}
+		if other := f.File.otherClusterAt(f.File.Repositories[own].URL, settings); other != "" {
 			return none, hint.With(fmt.Errorf("no repository given, and the contexts %s and %s share @%s", name, other, own), "give each cluster its own repository, or %s", choose)
 		}
 		return DefaultRepository{Location: "@" + own, Reason: "the repository of context " + name, OfContext: true}, nil
@@ -90,17 +98,33 @@ func (f *Flags) ClusterTyped() bool {
 	return f.sources["context"] == sourceFlag || f.sources["endpoints"] == sourceFlag
 }
 
-// otherClusterOf returns a context with the repository of c but with other endpoints, or "".
-func (f *File) otherClusterOf(c Context) string {
-	url := func(c Context) string { return strings.TrimSuffix(f.Repositories[c.repository()].URL, "/") }
+// isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
+func (f *Flags) isOfAnotherContext(location string) bool {
+	if name, ok := strings.CutPrefix(location, "@"); ok {
+		location = f.File.Repositories[strings.TrimSuffix(name, "/")].URL
+	}
+	settings := f.File.Contexts[f.ContextInUse()]
+	return settings != nil && f.File.otherClusterAt(location, settings) != ""
+}
+
+// otherClusterAt returns a context with a repository at location and with other endpoints than c, or "".
+func (f *File) otherClusterAt(location string, c Context) string {
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		other := f.Contexts[name]
-		sameCluster := slices.Equal(other["endpoints"].Values, c["endpoints"].Values) && other.first("discovery-srv") == c.first("discovery-srv")
-		if url(c) != "" && url(other) == url(c) && !sameCluster {
+		sameCluster := slices.Equal(other.endpoints(), c.endpoints()) && other.first("discovery-srv") == c.first("discovery-srv")
+		if f.Repositories[other.repository()].IsAt(location) && !sameCluster {
 			return name
 		}
 	}
 	return ""
+}
+
+// IsAt reports whether location is another spelling of the repository's folder or bucket. It does not
+// follow links, because the disk of a repository that this run does not use may hang.
+func (r Repository) IsAt(location string) bool {
+	own, ownErr := filepath.Abs(r.URL)
+	other, otherErr := filepath.Abs(location)
+	return r.URL != "" && (r.URL == location || ownErr == nil && otherErr == nil && own == other)
 }
 
 // repository returns the name of the context's repository, or "".
