@@ -41,7 +41,7 @@ linters:
             - { pkg: github.com/etcdkit/etcdkit/snapshot/archive, desc: "archive may import restore, never the reverse: restore takes a ChangeLog" }
             - { pkg: github.com/etcdkit/etcdkit/snapshot/repository, desc: "repository imports restore, never the reverse" }
         archive:
-          files: ["${base-path}/snapshot/archive/**", "!$test"]
+          files: ["${base-path}/snapshot/archive/**", "${base-path}/snapshot/follower/**", "!$test"]
           deny:
             - { pkg: github.com/etcdkit/etcdkit/snapshot$, desc: "snapshot imports archive, never the reverse" }
             - { pkg: github.com/etcdkit/etcdkit/snapshot/repository, desc: "repository imports archive, never the reverse" }

@@ -22,8 +22,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // archiveFlags are the flags of snapshot archive as they are typed.
@@ -67,7 +67,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
 	fs.StringVar(&f.Compression, "compress", "zstd", "compression: none, zstd, or zstd:1 to zstd:22")
-	fs.DurationVar(&f.Interval, "interval", archive.DefaultInterval, "how often new changes are stored")
+	fs.DurationVar(&f.Interval, "interval", follower.DefaultInterval, "how often new changes are stored")
 	fs.Var(&f.maxSize, "max-size", "size at which changes are stored before --interval has passed (default 16 MiB)")
 	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large log or changed users cause an earlier one (default 24h)")
 	fs.BoolVar(&f.Once, "once", false, "store the changes up to now, and exit")

@@ -62,18 +62,6 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 	return nil
 }
 
-// WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
-// returns this transaction before ctx is done.
-func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
-	before := p
-	before.First--
-	if w, err := (&Follower{Client: c}).openWatch(ctx, before); err == nil {
-		defer w.Close()
-		_, _ = w.seek(ctx, c, &p) // after an error, p is unchanged
-	}
-	return p
-}
-
 // LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.
 func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string) {
 	if hasIdle(clusterID, objects) {

@@ -40,27 +40,28 @@ const (
 // begin is the beginning of every segment.
 const begin = "etcdkit log 1\n"
 
-// sequence checks the order of the entries in a segment. The writer and the reader use it,
+// Sequence checks the order of the entries in a segment. The writer and the reader use it,
 // so a segment that was written can also be read.
-type sequence struct {
-	first   int64
+type Sequence struct {
+	First   int64
 	last    mvccdb.Revision
-	events  int64
+	Events  int64
 	marks   []Mark       // the first and the last mark
 	print   hash.Hash    // of the last transaction
 	content *xxh3.Hasher // of the keys and values of the last transaction; nil if it is not needed
 	numbers [6 * 8]byte  // reused for what print gets of each change
 }
 
-func newSequence(first int64) *sequence {
-	return &sequence{first: first, last: mvccdb.Revision{Main: first - 1}, print: sha256.New(), content: xxh3.New()}
+// NewSequence returns a sequence that begins with a revision.
+func NewSequence(first int64) *Sequence {
+	return &Sequence{First: first, last: mvccdb.Revision{Main: first - 1}, print: sha256.New(), content: xxh3.New()}
 }
 
-// event adds a change. etcd numbers transactions, and the changes of each transaction,
+// Event adds a change. etcd numbers transactions, and the changes of each transaction,
 // without gaps.
-func (s *sequence) event(r *mvccdb.Record) error {
+func (s *Sequence) Event(r *mvccdb.Record) error {
 	want := mvccdb.Revision{Main: s.last.Main + 1}
-	if s.events > 0 && r.Rev.Main == s.last.Main {
+	if s.Events > 0 && r.Rev.Main == s.last.Main {
 		want = mvccdb.Revision{Main: s.last.Main, Sub: s.last.Sub + 1}
 	}
 	if r.Rev != want {
@@ -79,11 +80,11 @@ func (s *sequence) event(r *mvccdb.Record) error {
 	s.print.Write(s.numbers[:])
 	s.addContent(r)
 	s.last = r.Rev
-	s.events++
+	s.Events++
 	return nil
 }
 
-func (s *sequence) addContent(r *mvccdb.Record) {
+func (s *Sequence) addContent(r *mvccdb.Record) {
 	if s.content == nil {
 		return
 	}
@@ -94,12 +95,12 @@ func (s *sequence) addContent(r *mvccdb.Record) {
 	_, _ = s.content.Write(r.Value)
 }
 
-// contentHash returns a hash of the keys and values of the last transaction. They can be guessed from it.
-func (s *sequence) contentHash() string { return hex.EncodeToString(s.content.Sum(nil)) }
+// Contenthash returns a hash of the keys and values of the last transaction. They can be guessed from it.
+func (s *Sequence) Contenthash() string { return hex.EncodeToString(s.content.Sum(nil)) }
 
 // mark adds a mark. Neither revisions nor times of marks decrease.
-func (s *sequence) mark(m Mark) error {
-	before := Mark{Revision: s.first - 1}
+func (s *Sequence) mark(m Mark) error {
+	before := Mark{Revision: s.First - 1}
 	if len(s.marks) > 0 {
 		before = s.marks[len(s.marks)-1]
 	}
@@ -113,13 +114,13 @@ func (s *sequence) mark(m Mark) error {
 	return nil
 }
 
-// fingerprint returns a hash of the last transaction.
-func (s *sequence) fingerprint() string { return hex.EncodeToString(s.print.Sum(nil)[:16]) }
+// Fingerprint returns a hash of the last transaction.
+func (s *Sequence) Fingerprint() string { return hex.EncodeToString(s.print.Sum(nil)[:16]) }
 
 // describe sets the fields of a manifest that depend on the entries.
-func (s *sequence) describe(m *Manifest) {
-	m.Last, m.Events = s.last.Main, s.events
-	m.LastTransaction = s.fingerprint()
+func (s *Sequence) describe(m *Manifest) {
+	m.Last, m.Events = s.last.Main, s.Events
+	m.LastTransaction = s.Fingerprint()
 	if len(s.marks) > 0 {
 		m.FirstMark, m.LastMark = &s.marks[0], &s.marks[len(s.marks)-1]
 	}

@@ -29,12 +29,12 @@ type Idle struct {
 	Timing          *Timing `json:"timing,omitempty"` // of the last segment
 }
 
-// WithIdle completes the position after a backup with what an earlier run has stored about this revision.
-func (p Position) WithIdle(ctx context.Context, repo store.Store) Position {
-	if i := readIdle(ctx, repo, p.ClusterID); i.continues(p.Lineage, p.First-1) {
-		p.LastTransaction = i.LastTransaction
+// IdleBefore returns the Idle of the revision before a segment, or nil.
+func IdleBefore(ctx context.Context, repo store.Store, next Origin) *Idle {
+	if i := readIdle(ctx, repo, next.ClusterID); i.continues(next.Lineage, next.First-1) {
+		return i
 	}
-	return p
+	return nil
 }
 
 // LastIdle returns the last moment at which the log contained every change, or nil if that is unknown.

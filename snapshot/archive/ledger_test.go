@@ -8,8 +8,6 @@ import (
 	"slices"
 	"testing"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -19,28 +17,15 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
-// ledger is a snapshottest.Ledger whose writes must succeed.
-type ledger snapshottest.Ledger
-
-// write makes n changes at random.
-func (l ledger) write(t *testing.T, c *clientv3.Client, random *rand.Rand, n int) {
-	t.Helper()
-	lease, err := c.Grant(t.Context(), 3600)
-	fail(t, err)
-	for range n {
-		fail(t, snapshottest.Ledger(l).Write(t.Context(), c, random, lease.ID))
-	}
-}
-
 // A base and the log after it restore exactly what a Get at each revision returned, with the
 // same hash as a snapshot that contains the revision.
 func TestABaseAndItsLogRestoreEveryRevision(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
-	random, seen := rand.New(rand.NewPCG(7, 7)), ledger{}
-	seen.write(t, c, random, 30)
+	random, seen := rand.New(rand.NewPCG(7, 7)), snapshottest.Ledger{}
+	seen.MustWrite(t, c, random, 30)
 	base, before := snapshottest.Take(t, c), len(seen)
-	seen.write(t, c, random, 60)
+	seen.MustWrite(t, c, random, 60)
 	later := snapshottest.Take(t, c)
 	repo := store.NewFolder(t.TempDir())
 	db, err := mvccdb.Open(bytes.NewReader(base), int64(len(base)))

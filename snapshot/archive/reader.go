@@ -70,7 +70,7 @@ type segmentReader struct {
 	left    int64 // bytes of the content that are still to come
 	payload bytes.Buffer
 	event   mvccdb.Record // reused, like payload
-	order   *sequence
+	order   *Sequence
 }
 
 func (r *segmentReader) read(stored io.Reader, identities []age.Identity) error {
@@ -88,7 +88,7 @@ func (r *segmentReader) read(stored io.Reader, identities []age.Identity) error 
 	if err := r.checkOrigin(); err != nil {
 		return err
 	}
-	r.order = newSequence(r.manifest.First)
+	r.order = NewSequence(r.manifest.First)
 	r.order.content = nil
 	for {
 		kind, payload, err := r.next()
@@ -159,7 +159,7 @@ func (r *segmentReader) entry(kind byte, payload []byte) error {
 	switch kind {
 	case kindEvent:
 		if r.event, err = eventOf(payload); err == nil {
-			err = r.order.event(&r.event)
+			err = r.order.Event(&r.event)
 		}
 		e.Event = &r.event
 	case kindMark:
@@ -188,7 +188,7 @@ func (r *segmentReader) entry(kind byte, payload []byte) error {
 // finish checks the end of a segment, and compares the entries with the manifest.
 func (r *segmentReader) finish(payload []byte) error {
 	count, err := numbers(payload, 1)
-	if err != nil || count[0] != r.order.events {
+	if err != nil || count[0] != r.order.Events {
 		return fmt.Errorf("%w: changes are missing", ErrDamaged)
 	}
 	if _, err := r.in.ReadByte(); !errors.Is(err, io.EOF) || r.left != 0 {

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// MaxSkew is the difference between two clocks that is ignored.
+const MaxSkew = time.Minute
+
 // ErrTime means that the log does not prove which revision belongs to a time.
 var ErrTime = errors.New("the log does not contain this time")
 
@@ -101,4 +104,12 @@ func lastMark(h *History, base *Mark) *Mark {
 		}
 	}
 	return base
+}
+
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

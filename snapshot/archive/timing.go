@@ -26,8 +26,8 @@ func isUntimed(before, next Mark) bool {
 	return next.Revision > before.Revision && next.To.Sub(before.To) >= leastUntimed
 }
 
-// with returns the summary after one more mark.
-func (t Timing) with(m Mark) Timing {
+// With returns the summary after one more mark.
+func (t Timing) With(m Mark) Timing {
 	switch {
 	case t.First.Revision == 0:
 		t.First = m
@@ -74,7 +74,7 @@ func (t *Timing) untimedIn(w *Window) (some []Period) {
 		some = append(some, Period{w.From, t.First.To})
 	}
 	for _, p := range t.Untimed {
-		if p.From = latest(p.From, w.From); p.To.Sub(p.From) >= leastUntimed {
+		if p.From = Later(p.From, w.From); p.To.Sub(p.From) >= leastUntimed {
 			some = append(some, p)
 		}
 	}

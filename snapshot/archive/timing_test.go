@@ -11,12 +11,12 @@ func TestASummaryNeverHidesAnUntimedPeriod(t *testing.T) {
 	t.Parallel()
 	for _, every := range []time.Duration{time.Second, time.Hour, 72 * time.Hour} {
 		m := Mark{Revision: 1, To: time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)}
-		timing := Timing{}.with(m)
+		timing := Timing{}.With(m)
 		var stops []Period
 		for i := range time.Duration(100) {
 			m.To = m.To.Add(every + i%7*time.Second)
 			next := Mark{Revision: m.Revision + 1, To: m.To.Add(time.Minute)}
-			timing, stops, m = timing.with(m).with(next), append(stops, Period{m.To, next.To}), next
+			timing, stops, m = timing.With(m).With(next), append(stops, Period{m.To, next.To}), next
 		}
 		for _, stop := range stops {
 			if !slices.ContainsFunc(timing.Untimed, func(p Period) bool { return !p.From.After(stop.From) && !p.To.Before(stop.To) }) {

@@ -227,7 +227,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 				return nil, err
 			}
 		case f.idle.continues(lineage, w.Last):
-			w.To = latest(w.To, f.idle.Until.To)
+			w.To = Later(w.To, f.idle.Until.To)
 		case w.BrokenUpTo == 0:
 			continue // a backup without a log
 		}
@@ -265,9 +265,9 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 	}
 	if f.idle.continues(w.Lineage, last.last) {
 		if f.idle.Timing != nil {
-			w.timing = new(f.idle.Timing.with(f.idle.Since))
+			w.timing = new(f.idle.Timing.With(f.idle.Since))
 		}
-		w.To = latest(w.To, f.idle.Until.To)
+		w.To = Later(w.To, f.idle.Until.To)
 		return nil
 	}
 	segments := []*Manifest{last.manifest}
@@ -286,6 +286,6 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 			end = m.NewestMark().To
 		}
 	}
-	w.To = latest(w.To, end)
+	w.To = Later(w.To, end)
 	return nil
 }

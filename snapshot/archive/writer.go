@@ -23,7 +23,7 @@ type SegmentWriter struct {
 	manifest Manifest
 	stored   stored
 	encoder  io.WriteCloser
-	order    *sequence
+	order    *Sequence
 	content  int64
 }
 
@@ -31,7 +31,7 @@ type SegmentWriter struct {
 func NewSegment(out io.Writer, at Origin, writer Writer, c codec.Codec) (*SegmentWriter, error) {
 	w := &SegmentWriter{
 		manifest: Manifest{Schema: Schema, Origin: at, Writer: writer, Compression: c.Compression, Recipients: c.RecipientNames()},
-		stored:   stored{out: out, hash: sha256.New()}, order: newSequence(at.First),
+		stored:   stored{out: out, hash: sha256.New()}, order: NewSequence(at.First),
 	}
 	w.manifest.Data = dataSuffix + c.Ending()
 	var err error
@@ -47,7 +47,7 @@ func NewSegment(out io.Writer, at Origin, writer Writer, c codec.Codec) (*Segmen
 
 // Event adds a change. It must follow the previous one.
 func (w *SegmentWriter) Event(r *mvccdb.Record) error {
-	if err := w.order.event(r); err != nil {
+	if err := w.order.Event(r); err != nil {
 		return fmt.Errorf("write a log segment: it %w", err)
 	}
 	return w.frame(kindEvent, []byte{byte(len(r.RawKey))}, r.RawKey, r.RawValue)
@@ -65,16 +65,25 @@ func (w *SegmentWriter) Mark(m Mark) error {
 // Lease adds a lease. It should precede the keys that have it.
 func (w *SegmentWriter) Lease(l Lease) error { return w.frame(kindLease, encodeLease(l)) }
 
+// LastRevision returns the revision of the last change.
+func (w *SegmentWriter) LastRevision() int64 { return w.order.last.Main }
+
+// IsEmpty reports whether the segment contains no change.
+func (w *SegmentWriter) IsEmpty() bool { return w.order.Events == 0 }
+
+// ContentHash returns the hash of the content of the last transaction.
+func (w *SegmentWriter) ContentHash() string { return w.order.Contenthash() }
+
 // ContentBytes returns the size of the segment before compression.
 func (w *SegmentWriter) ContentBytes() int64 { return w.content }
 
 // Seal completes the data and returns its manifest. A segment without a change cannot be
 // sealed.
 func (w *SegmentWriter) Seal() (*Manifest, error) {
-	if w.order.events == 0 {
+	if w.order.Events == 0 {
 		return nil, errors.New("seal a log segment: it contains no change")
 	}
-	if err := errors.Join(w.frame(kindEnd, binary.BigEndian.AppendUint64(nil, uint64(w.order.events))), w.encoder.Close()); err != nil {
+	if err := errors.Join(w.frame(kindEnd, binary.BigEndian.AppendUint64(nil, uint64(w.order.Events))), w.encoder.Close()); err != nil {
 		return nil, fmt.Errorf("seal a log segment: %w", err)
 	}
 	m := w.manifest

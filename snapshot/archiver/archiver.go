@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // Defaults of Options.
@@ -50,8 +51,8 @@ type Options struct {
 	// Protect, if set, returns the present protection of new bases and segments from deletion.
 	Protect func() store.Lock
 
-	Interval  time.Duration // after which a segment is stored; 0 selects archive.DefaultInterval
-	MaxBytes  int64         // size at which a segment is stored earlier; 0 selects archive.DefaultMaxBytes
+	Interval  time.Duration // after which a segment is stored; 0 selects follower.DefaultInterval
+	MaxBytes  int64         // size at which a segment is stored earlier; 0 selects follower.DefaultMaxBytes
 	BaseEvery time.Duration // 0 selects DefaultBaseEvery
 	// MaxBacklog is the number of revisions that are read with a watch when the log continues. If there
 	// are more, they are read from a new base. 0 selects DefaultMaxBacklog.
@@ -74,7 +75,7 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	if o.Interval <= 0 {
-		o.Interval = archive.DefaultInterval
+		o.Interval = follower.DefaultInterval
 	}
 	if o.BaseEvery <= 0 {
 		o.BaseEvery = DefaultBaseEvery
@@ -103,14 +104,14 @@ type archiver struct {
 
 	// The rest is only used by the goroutine that follows the cluster.
 	writer    archive.Writer
-	end       *archive.Position // of the log, nil if a base must be saved first
-	fresh     bool              // end is the end of a base that was just saved
-	nextBase  time.Time         // earliest start of a base for a backlog; zero until this goroutine has saved a base
-	basePause time.Duration     // before nextBase, if the log was refused after the last base
-	unsure    bool              // end is the end of an earlier backup, and nothing proves that the cluster continues it
-	member    int               // index of the endpoint to watch
-	begun     bool              // something was archived, so every failure counts as transient
-	behind    bool              // the clock is behind the last time in the log, which was reported
+	end       *follower.Position // of the log, nil if a base must be saved first
+	fresh     bool               // end is the end of a base that was just saved
+	nextBase  time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
+	basePause time.Duration      // before nextBase, if the log was refused after the last base
+	unsure    bool               // end is the end of an earlier backup, and nothing proves that the cluster continues it
+	member    int                // index of the endpoint to watch
+	begun     bool               // something was archived, so every failure counts as transient
+	behind    bool               // the clock is behind the last time in the log, which was reported
 }
 
 func (a *archiver) note(format string, args ...any) {

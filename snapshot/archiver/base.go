@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -24,8 +25,8 @@ const retryBase = time.Minute
 const maxBasePause = 10 * time.Minute
 
 // positionAfter returns the position after a base.
-func positionAfter(base *repository.Manifest) archive.Position {
-	at := archive.Position{Origin: archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: revisionOf(base) + 1}}
+func positionAfter(base *repository.Manifest) follower.Position {
+	at := follower.Position{Origin: archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: revisionOf(base) + 1}}
 	if base.Revision > 0 && base.AppliedIndex > 0 {
 		offset := int64(base.AppliedIndex) - base.Revision
 		at.RaftOffset = &offset
@@ -95,7 +96,7 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 }
 
 // catchUp saves a base and continues the log with the changes in it.
-func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason string) error {
+func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason string) error {
 	c := &databaseCopy{dir: a.Temp}
 	defer c.close()
 	from := a.Save.Now()
@@ -127,11 +128,11 @@ func (a *archiver) catchUp(ctx context.Context, f *archive.Follower, reason stri
 }
 
 // fill continues the log with the changes in a base that was saved between two times.
-func (a *archiver) fill(ctx context.Context, f *archive.Follower, db *mvccdb.DB, from, to time.Time) error {
+func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, from, to time.Time) error {
 	segments := a.state.current().Segments
 	end, err := f.Fill(ctx, *a.end, db, from, to)
 	a.end = &end
-	if errors.Is(err, archive.ErrCompacted) {
+	if errors.Is(err, follower.ErrCompacted) {
 		a.skip(err)
 		end, err = f.Fill(ctx, *a.end, db, from, to)
 		a.end = &end
@@ -204,7 +205,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	failed, wait := time.Time{}, time.Duration(0)
-	nextCheck := time.Now().Add(min(a.Interval, archive.DefaultInterval) + time.Second) // the first segment is more urgent
+	nextCheck := time.Now().Add(min(a.Interval, follower.DefaultInterval) + time.Second) // the first segment is more urgent
 	for {
 		select {
 		case <-ctx.Done():

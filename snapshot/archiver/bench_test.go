@@ -26,7 +26,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 const (
@@ -225,7 +225,7 @@ func BenchmarkThroughput(b *testing.B) {
 func BenchmarkArchiver(b *testing.B) {
 	const perSecond = 2000
 	s := newStage(b)
-	archiver, stop := s.archive(archive.DefaultInterval)
+	archiver, stop := s.archive(follower.DefaultInterval)
 	defer stop()
 	const duration = 100 * time.Second
 	before := processorTime(b, archiver.Process.Pid)

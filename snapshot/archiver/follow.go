@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 const (
@@ -162,17 +163,17 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	case a.fresh && a.end.LastTransaction == "":
 		a.learnLastTransaction(ctx, client)
 	}
-	return a.watch(ctx, a.follower(client), nil, archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()})
+	return a.watch(ctx, a.newFollower(client), nil, archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()})
 }
 
 // saveAndWatch saves a base and continues the log after it. The watch starts before the base, so the changes during the upload
 // never become a backlog. A failure of the watch does not affect the base.
 func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, reason string) (done bool, err error) {
-	f, started := a.follower(client), time.Now()
+	f, started := a.newFollower(client), time.Now()
 	w, watchErr := f.WatchFrom(ctx, output.ID(now.Header.GetClusterId()), now.Header.GetRevision())
 	if watchErr == nil {
 		defer w.Close()
-	} else if errors.Is(watchErr, archive.ErrProxy) { // no log would ever follow the base
+	} else if errors.Is(watchErr, follower.ErrProxy) { // no log would ever follow the base
 		a.member++
 		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
 	}
@@ -197,11 +198,11 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		a.warn("the changes after the base must be read again: %v", watchErr)
 		return false, nil
 	}
-	return a.watch(ctx, a.follower(client), w, present)
+	return a.watch(ctx, a.newFollower(client), w, present)
 }
 
 // watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
-func (a *archiver) watch(ctx context.Context, f *archive.Follower, w *archive.Watch, present archive.Mark) (done bool, err error) {
+func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.Watch, present archive.Mark) (done bool, err error) {
 	if a.fresh = false; a.Once {
 		f.UpTo = present.Revision
 		a.state.seen(present, 0)
@@ -209,7 +210,7 @@ func (a *archiver) watch(ctx context.Context, f *archive.Follower, w *archive.Wa
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
 	a.state.setInterrupt(cancel)
-	var end archive.Position
+	var end follower.Position
 	if w == nil {
 		end, err = f.Follow(running, *a.end)
 	} else {
@@ -218,7 +219,7 @@ func (a *archiver) watch(ctx context.Context, f *archive.Follower, w *archive.Wa
 	a.state.setFollowing(err == nil)
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
-	if errors.Is(err, archive.ErrBacklog) { // the next step reads a large one from a base
+	if errors.Is(err, follower.ErrBacklog) { // the next step reads a large one from a base
 		a.note("ended the watch: %v", err)
 		return false, nil
 	}
@@ -241,11 +242,11 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 // errStore means that a segment could not be stored, which is not the fault of the member.
 var errStore = errors.New("the changes could not be stored, and remain in the cluster")
 
-// follower returns a follower of a member. Its segments have names of their own: the repository may have stored a
+// newFollower returns a follower of a member. Its segments have names of their own: the repository may have stored a
 // segment although it returned an error, and the next attempt must not replace a part of it.
-func (a *archiver) follower(client Client) *archive.Follower {
+func (a *archiver) newFollower(client Client) *follower.Follower {
 	a.writer.Run = newRun()
-	return &archive.Follower{
+	return &follower.Follower{
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
@@ -260,7 +261,7 @@ func (a *archiver) follower(client Client) *archive.Follower {
 }
 
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
-func (a *archiver) seen(s archive.Seen) {
+func (a *archiver) seen(s follower.Seen) {
 	a.state.setFollowing(true)
 	a.state.seen(s.Mark, s.AuthRevision)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
@@ -269,7 +270,7 @@ func (a *archiver) seen(s archive.Seen) {
 		a.state.renew("earlier times in the log are wrong")
 	case s.Behind > 0 && !a.behind:
 		a.warn("the clock is %s behind the last time in the log; new changes get that time until the clock has caught up, for at most %s, so --to-time cannot distinguish them",
-			behind, output.Duration(archive.TrustAfter))
+			behind, output.Duration(follower.TrustAfter))
 	}
 	a.behind = s.Behind > 0 && !s.Corrected
 }
@@ -279,14 +280,14 @@ func (a *archiver) repair(err error) bool {
 	switch {
 	case a.end == nil:
 		return false
-	case errors.Is(err, archive.ErrHistory):
+	case errors.Is(err, follower.ErrHistory):
 		a.state.addGap()
 		a.warn("%v; the log of lineage %s ends at revision %d%s, and a new one begins with a new base", err, a.end.Lineage, a.end.First-1, timeOf(a.end))
 		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
 		return true
-	case errors.Is(err, archive.ErrCompacted):
+	case errors.Is(err, follower.ErrCompacted):
 		a.skip(err)
 		return true
 	}
@@ -299,7 +300,7 @@ func (a *archiver) skip(err error) {
 	next := *a.end
 	a.state.addGap()
 	a.state.setGapped()
-	compacted, ok := errors.AsType[*archive.CompactedError](err)
+	compacted, ok := errors.AsType[*follower.CompactedError](err)
 	if !ok || compacted.Revision < next.First {
 		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", next.First-1)
 		a.end = nil
@@ -312,7 +313,7 @@ func (a *archiver) skip(err error) {
 }
 
 // continueAt begins a new part of the log.
-func (a *archiver) continueAt(next archive.Position) {
+func (a *archiver) continueAt(next follower.Position) {
 	next.Previous, next.LastTransaction, next.LastContent = "", "", ""
 	if a.end == nil || next.First != a.end.First {
 		next.Timing = nil
@@ -325,7 +326,7 @@ func (a *archiver) continueAt(next archive.Position) {
 }
 
 // timeOf returns the time of the last archived change, as the end of a message.
-func timeOf(end *archive.Position) string {
+func timeOf(end *follower.Position) string {
 	if end.LastMark == nil {
 		return ""
 	}

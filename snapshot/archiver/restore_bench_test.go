@@ -27,6 +27,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/gendb"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -77,7 +78,7 @@ func writeLog(b *testing.B, repo store.Store, next changedKey) *archive.Log {
 		var data bytes.Buffer
 		w, err := archive.NewSegment(&data, at, archive.Writer{Run: "0123abcd"}, codec.Codec{Compression: "zstd"})
 		fail(b, err)
-		for rev := at.First; rev < end && w.ContentBytes() < archive.DefaultMaxBytes; rev++ {
+		for rev := at.First; rev < end && w.ContentBytes() < follower.DefaultMaxBytes; rev++ {
 			fail(b, w.Event(changeOf(b, random, rev, next)))
 		}
 		m, err := w.Seal()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -28,7 +29,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.end, a.unsure, a.fresh = nil, false, false
 	a.state.forget()
 	if newest != nil {
-		end := newest.End()
+		end := follower.AfterSegment(newest)
 		if known != nil && known.Origin == end.Origin { // this run has lost its lock, and knows more than an encrypted log shows
 			end.LastContent = known.LastContent
 		}

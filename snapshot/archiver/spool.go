@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 const (
@@ -102,7 +103,7 @@ func (o *outbox) count(segments int, size int64) {
 func (o *outbox) checkRoom() error {
 	size := o.MaxBytes
 	if size <= 0 {
-		size = archive.DefaultMaxBytes
+		size = follower.DefaultMaxBytes
 	}
 	size = min(size, o.MaxSpool/2)
 	if _, waiting := o.waiting(); waiting > 0 && waiting+size > o.MaxSpool {

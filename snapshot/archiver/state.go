@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -91,7 +92,7 @@ func (s *state) due(now time.Time, every time.Duration) string {
 }
 
 // resume sets the end of the log, and the latest base.
-func (s *state) resume(end archive.Position, base *repository.Manifest) {
+func (s *state) resume(end follower.Position, base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cluster = end.ClusterID
@@ -118,7 +119,7 @@ func (s *state) forget() {
 }
 
 // begin sets the end of the log after a gap, or after a base.
-func (s *state) begin(end archive.Position) {
+func (s *state) begin(end follower.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lineage != end.Lineage {

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 func TestWhenABaseIsDue(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	end := archive.Position{Origin: archive.Origin{Lineage: "l", First: 100}, AuthRevision: 5}
+	end := follower.Position{Origin: archive.Origin{Lineage: "l", First: 100}, AuthRevision: 5}
 	for name, tc := range map[string]struct {
 		age     time.Duration
 		lineage string // of the base
@@ -22,8 +23,8 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"nothing new":                 {time.Hour, "l", func(*state) {}, ""},
 		"a day later":                 {24 * time.Hour, "l", func(*state) {}, "older than"},
 		"a base of another log":       {time.Hour, "x", func(*state) {}, "has no base"},
-		"a gap after the base":        {time.Hour, "l", func(s *state) { s.begin(archive.Position{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
-		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(archive.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
+		"a gap after the base":        {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
+		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
 		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog}) }, ""},
 		"a large log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog + 1}) }, "larger"},
 		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, 6) }, "users"},

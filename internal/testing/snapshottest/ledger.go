@@ -74,3 +74,15 @@ func ContentOf(t testing.TB, dataDir string) string {
 	}
 	return all.String()
 }
+
+// MustWrite makes n changes at random, some of them with a new lease.
+func (l Ledger) MustWrite(t testing.TB, c *clientv3.Client, random *rand.Rand, n int) {
+	t.Helper()
+	lease, err := c.Grant(t.Context(), 3600)
+	for ; err == nil && n > 0; n-- {
+		err = l.Write(t.Context(), c, random, lease.ID)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // ErrBacklog means that a watch was ended because it had fallen too far behind.
@@ -38,7 +39,7 @@ type Watch struct {
 // WatchFrom starts a watch at the present revision of a cluster, before a base is saved. Join and FollowWatch continue the log
 // after this base. The caller must close the watch.
 func (f *Follower) WatchFrom(ctx context.Context, clusterID string, revision int64) (*Watch, error) {
-	return f.openWatch(ctx, Position{Origin: Origin{ClusterID: clusterID, First: revision}})
+	return f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision}})
 }
 
 // openWatch checks the cluster and starts a watch at a position. If the last transaction of the log is known, the watch
@@ -208,4 +209,16 @@ func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Rec
 	seen, changes := cutTransaction(changes, at.First-1)
 	*at = at.after(seen)
 	return changes, nil
+}
+
+// WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
+// returns this transaction before ctx is done.
+func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
+	before := p
+	before.First--
+	if w, err := (&Follower{Client: c}).openWatch(ctx, before); err == nil {
+		defer w.Close()
+		_, _ = w.seek(ctx, c, &p) // after an error, p is unchanged
+	}
+	return p
 }

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // Fill continues a log at a position with the changes in a snapshot of the cluster, and returns the
@@ -29,13 +30,13 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	storing, cancel := withGrace(ctx)
 	defer cancel()
 	s := f.begin(at)
-	seen := newSequence(last)
+	seen := archive.NewSequence(last)
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
-	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, End) },
+	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, archive.End) },
 		func(some []*mvccdb.Record) error {
 			n := 0
 			for ; n < len(some) && some[n].Rev.Main == last; n++ {
-				_ = seen.event(some[n]) // an incomplete transaction has another fingerprint
+				_ = seen.Event(some[n]) // an incomplete transaction has another fingerprint
 			}
 			if some = some[n:]; len(some) == 0 {
 				return nil
@@ -53,8 +54,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		return s.end, fmt.Errorf("continue the log with a snapshot: %w", err)
 	}
 	if s.open != nil {
-		mark, _ := s.times.add(Mark{Revision: s.open.order.last.Main, From: from, To: to})
-		s.pending = []Mark{mark}
+		mark, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: from, To: to})
+		s.pending = []archive.Mark{mark}
 		err = s.writeMarks()
 	}
 	if err == nil {
@@ -66,22 +67,22 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 // IsIn reports whether a snapshot contains the last transaction before the position.
 func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
 	last := p.First - 1
-	seen := newSequence(last)
+	seen := archive.NewSequence(last)
 	err := mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
 		func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, last) },
 		func(some []*mvccdb.Record) error {
 			for _, r := range some {
-				if err := seen.event(r); err != nil {
+				if err := seen.Event(r); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
-	return err == nil && seen.events > 0 && p.follows(seen)
+	return err == nil && seen.Events > 0 && p.follows(seen)
 }
 
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
-func (p Position) compare(seen *sequence) error {
+func (p Position) compare(seen *archive.Sequence) error {
 	if p.LastTransaction != "" && !p.follows(seen) {
 		return fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, p.First-1)
 	}

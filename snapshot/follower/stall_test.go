@@ -1,4 +1,4 @@
-package archive_test
+package follower_test
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // observed is a client that counts what a Follower receives and asks. Its questions about leases fail.
@@ -66,7 +67,7 @@ func stallUpload(t *testing.T, during func(*observed)) (o *observed, all []*arch
 	fail(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	f := archive.Follower{Client: o, Now: time.Now, Interval: 500 * time.Millisecond}
+	f := follower.Follower{Client: o, Now: time.Now, Interval: 500 * time.Millisecond}
 	f.Store = func(_ context.Context, m *archive.Manifest, _ []byte) error {
 		if all = append(all, m); len(all) > 1 {
 			return nil

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"cmp"
@@ -18,6 +18,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // Causes why a log cannot be continued. A new backup is needed, with which a new log begins.
@@ -50,19 +52,19 @@ type Client interface {
 
 // Position is the end of a log, where it continues.
 type Position struct {
-	Origin                  // of the next segment
-	LastTransaction string  // that of the revision before First, "" if it is unknown
-	LastContent     string  // as in a Manifest; a running writer also knows that of an encrypted log
-	LastMark        *Mark   // nil if there is none
-	RaftOffset      *int64  // nil if it is unknown
-	AuthRevision    int64   // 0 if it is unknown
-	Timing          *Timing // nil if it is unknown
+	archive.Origin                  // of the next segment
+	LastTransaction string          // that of the revision before First, "" if it is unknown
+	LastContent     string          // as in a Manifest; a running writer also knows that of an encrypted log
+	LastMark        *archive.Mark   // nil if there is none
+	RaftOffset      *int64          // nil if it is unknown
+	AuthRevision    int64           // 0 if it is unknown
+	Timing          *archive.Timing // nil if it is unknown
 	// BehindSince is since when the clock of the writer has been behind LastMark. It is zero if it is not.
 	BehindSince time.Time
 }
 
-// End returns the position after a segment.
-func (m *Manifest) End() Position {
+// AfterSegment returns the position after a segment.
+func AfterSegment(m *archive.Manifest) Position {
 	at := m.Origin
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
@@ -73,12 +75,12 @@ func (m *Manifest) End() Position {
 
 // AfterDatabase returns the position after a snapshot, with which a log begins.
 func AfterDatabase(ctx context.Context, db *mvccdb.DB, clusterID, lineage string) (Position, error) {
-	at := Position{Origin: Origin{ClusterID: clusterID, Lineage: lineage}}
+	at := Position{Origin: archive.Origin{ClusterID: clusterID, Lineage: lineage}}
 	state, err := db.State(ctx)
 	if err != nil {
 		return at, err
 	}
-	var last *sequence
+	var last *archive.Sequence
 	revision := max(1, state.CompactRevision())
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
 	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]mvccdb.Record, error) {
@@ -93,20 +95,20 @@ func AfterDatabase(ctx context.Context, db *mvccdb.DB, clusterID, lineage string
 		return some, nil
 	}, func(some []mvccdb.Record) error {
 		for _, r := range some {
-			if last == nil || r.Rev.Main > last.first {
-				last = newSequence(r.Rev.Main)
+			if last == nil || r.Rev.Main > last.First {
+				last = archive.NewSequence(r.Rev.Main)
 			}
 			bumped := r.Version == 0 && !r.Tombstone // by a restore; a watch does not return this record
-			if last.event(&r) != nil || bumped {
-				last.events = -1 // a compaction has removed a part of the transaction
+			if last.Event(&r) != nil || bumped {
+				last.Events = -1 // a compaction has removed a part of the transaction
 			}
 		}
 		return nil
 	})
-	if last != nil && last.first >= revision {
-		revision = last.first
-		if last.events > 0 {
-			at.LastTransaction = last.fingerprint()
+	if last != nil && last.First >= revision {
+		revision = last.First
+		if last.Events > 0 {
+			at.LastTransaction = last.Fingerprint()
 		}
 	}
 	at.First = revision + 1
@@ -195,23 +197,23 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 }
 
 // follows reports whether the last transaction of the log is the one that was seen.
-func (p Position) follows(seen *sequence) bool {
-	return seen.fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.contentHash() == p.LastContent)
+func (p Position) follows(seen *archive.Sequence) bool {
+	return seen.Fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.Contenthash() == p.LastContent)
 }
 
 // after returns the position with the last transaction that was seen, if there is one.
-func (p Position) after(seen *sequence) Position {
-	if seen.events > 0 {
-		p.LastTransaction, p.LastContent = seen.fingerprint(), seen.contentHash()
+func (p Position) after(seen *archive.Sequence) Position {
+	if seen.Events > 0 {
+		p.LastTransaction, p.LastContent = seen.Fingerprint(), seen.Contenthash()
 	}
 	return p
 }
 
 // cutTransaction returns the first transaction and the changes after it. The transaction is empty if the
 // changes begin with another revision.
-func cutTransaction(changes []*mvccdb.Record, revision int64) (seen *sequence, rest []*mvccdb.Record) {
-	seen = newSequence(revision)
-	for len(changes) > 0 && changes[0].Rev.Main == revision && seen.event(changes[0]) == nil {
+func cutTransaction(changes []*mvccdb.Record, revision int64) (seen *archive.Sequence, rest []*mvccdb.Record) {
+	seen = archive.NewSequence(revision)
+	for len(changes) > 0 && changes[0].Rev.Main == revision && seen.Event(changes[0]) == nil {
 		changes = changes[1:]
 	}
 	return seen, changes
@@ -250,4 +252,12 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 	}
 	r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: key, RawValue: value})
 	return &r, err
+}
+
+// WithIdle completes the position after a backup with what an earlier run has stored about this revision.
+func (p Position) WithIdle(ctx context.Context, repo store.Store) Position {
+	if i := archive.IdleBefore(ctx, repo, p.Origin); i != nil {
+		p.LastTransaction = i.LastTransaction
+	}
+	return p
 }

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 
 // reading is what was read from the cluster at one moment.
 type reading struct {
-	Mark
+	archive.Mark
 	offset int64 // see Manifest.RaftOffset
 	auth   int64 // see Manifest.AuthRevision, 0 if it was not read
 }

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // leaseClient only answers questions about leases, with err if it is set.
@@ -39,7 +40,7 @@ func newSegments(f Follower) *segments {
 	f.Writer.Run = "0123abcd"
 	return &segments{
 		Follower: &f, leases: make(map[int64]bool),
-		end: Position{Origin: Origin{ClusterID: "00000000000000aa", Lineage: "l", First: 5}},
+		end: Position{Origin: archive.Origin{ClusterID: "00000000000000aa", Lineage: "l", First: 5}},
 	}
 }
 
@@ -73,7 +74,7 @@ func followUntilSignal(t *testing.T, store func(context.Context) error) (Positio
 		t.Fatal(err)
 	}
 	_ = conn.Close() // every read fails
-	s := newSegments(Follower{Client: &leaseClient{conn: conn}, Now: time.Now, Store: func(ctx context.Context, _ *Manifest, _ []byte) error {
+	s := newSegments(Follower{Client: &leaseClient{conn: conn}, Now: time.Now, Store: func(ctx context.Context, _ *archive.Manifest, _ []byte) error {
 		signal()
 		synctest.Wait()
 		return store(ctx)
@@ -116,7 +117,7 @@ func TestSlowUploadsDoNotSplitTheWaitingChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		w := &Watch{queue: newQueue("", 0)}
-		s := newSegments(Follower{UpTo: 200, Store: func(_ context.Context, m *Manifest, _ []byte) error {
+		s := newSegments(Follower{UpTo: 200, Store: func(_ context.Context, m *archive.Manifest, _ []byte) error {
 			if m.Last%10 != 5 {
 				t.Fatalf("a segment has the revisions %d to %d, want 10 revisions", m.First, m.Last)
 			}
@@ -137,24 +138,24 @@ func TestSlowUploadsDoNotSplitTheWaitingChanges(t *testing.T) {
 func TestASegmentWithoutAMarkHasTheTimeOfTheOneBefore(t *testing.T) {
 	t.Parallel()
 	ctx, repo, now := t.Context(), store.NewFolder(t.TempDir()), time.Now()
-	var last *Manifest
-	s := newSegments(Follower{MaxBytes: 1, Store: func(ctx context.Context, m *Manifest, data []byte) error {
+	var last *archive.Manifest
+	s := newSegments(Follower{MaxBytes: 1, Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 		last = m
 		return m.Store(ctx, repo, bytes.NewReader(data))
 	}})
-	s.pending = []Mark{{Revision: 5, From: now, To: now}}
+	s.pending = []archive.Mark{{Revision: 5, From: now, To: now}}
 	for rev := range int64(4) {
 		s.addPuts(t, 5+rev, 0)
 	}
-	if m := last.End().LastMark; m == nil || !m.To.Equal(now) {
+	if m := AfterSegment(last).LastMark; m == nil || !m.To.Equal(now) {
 		t.Errorf("the next run continues after %v, want %v", m, now)
 	}
 	objects, _ := repo.List(ctx, "")
-	windows, err := Windows(ctx, repo, last.ClusterID, objects, []Base{{Lineage: "l", Revision: 4, At: now.Add(-time.Hour)}})
+	windows, err := archive.Windows(ctx, repo, last.ClusterID, objects, []archive.Base{{Lineage: "l", Revision: 4, At: now.Add(-time.Hour)}})
 	if err != nil || len(windows) != 1 || !windows[0].To.Equal(now) {
 		t.Errorf("%+v, %v; want a window up to %v", windows, err, now)
 	}
-	log := &Log{Repository: repo, ClusterID: last.ClusterID, Lineage: "l"}
+	log := &archive.Log{Repository: repo, ClusterID: last.ClusterID, Lineage: "l"}
 	if merged, err := log.Merge(ctx, now.Add(2*time.Hour), "0123abcd"); err != nil || merged != 2 {
 		t.Errorf("merged %d segments, %v; want 2", merged, err)
 	}
@@ -186,7 +187,7 @@ func TestMarksHaveOnlyTheWallClock(t *testing.T) {
 	s := newSegments(Follower{})
 	s.addPuts(t, 5, 0)
 	now := time.Now()
-	if err := s.addReading(t.Context(), reading{Mark: Mark{Revision: 5, From: now, To: now}}); err != nil || s.end.LastMark == nil {
+	if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 5, From: now, To: now}}); err != nil || s.end.LastMark == nil {
 		t.Fatalf("no mark was written: %v", err)
 	}
 	if m := s.end.LastMark; strings.Contains(m.From.String()+m.To.String(), " m=") {

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // Defaults of a Follower.
@@ -33,9 +34,9 @@ var ErrSilent = errors.New("the member does not answer")
 type Follower struct {
 	Client Client
 	Codec  codec.Codec
-	Writer Writer
+	Writer archive.Writer
 	// Store stores a sealed segment. Follow ends if it fails.
-	Store func(ctx context.Context, m *Manifest, data []byte) error
+	Store func(ctx context.Context, m *archive.Manifest, data []byte) error
 
 	Interval time.Duration    // after which a segment is sealed; 0 selects DefaultInterval
 	MaxBytes int64            // size at which a segment is sealed earlier; 0 selects DefaultMaxBytes
@@ -56,7 +57,7 @@ type Follower struct {
 
 // Seen is what a Follower has read from a cluster at one moment.
 type Seen struct {
-	Mark         // with the times that the log gets
+	archive.Mark // with the times that the log gets
 	AuthRevision int64
 	// Behind is how much the clock is behind the last time in the log, 0 if that is little.
 	Behind time.Duration
@@ -117,12 +118,12 @@ var errStore = errors.New("store a log segment")
 // segments cuts the changes of a cluster into segments.
 type segments struct {
 	*Follower
-	end     Position       // of the stored segments
-	open    *SegmentWriter // nil if there was no change since the last segment
+	end     Position               // of the stored segments
+	open    *archive.SegmentWriter // nil if there was no change since the last segment
 	data    bytes.Buffer
 	times   timeline
-	timing  Timing         // including the open segment
-	pending []Mark         // marks of revisions that were not received yet, and two before the next change
+	timing  archive.Timing // including the open segment
+	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
 	leases  map[int64]bool // leases that the log contains
 	silent  bool           // the cluster did not answer the last question about a lease
 	offset  *int64         // the highest of raft's log, nil if it is unknown
@@ -249,7 +250,7 @@ func (s *segments) add(ctx context.Context, changes []*mvccdb.Record) (err error
 func (s *segments) addChange(ctx context.Context, r *mvccdb.Record) (err error) {
 	if s.open == nil {
 		s.data.Reset()
-		if s.open, err = NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec); err != nil {
+		if s.open, err = archive.NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec); err != nil {
 			return err
 		}
 		if err := s.writeMarks(); err != nil { // the last moment without this change
@@ -280,7 +281,7 @@ func (s *segments) addLease(ctx context.Context, id int64) error {
 		clear(s.leases)
 	}
 	s.leases[id] = true
-	return s.open.Lease(Lease{ID: id, TTL: max(0, found.GrantedTTL)})
+	return s.open.Lease(archive.Lease{ID: id, TTL: max(0, found.GrantedTTL)})
 }
 
 // writeMarks writes the marks of all revisions that were received. Without a change, it keeps
@@ -288,7 +289,7 @@ func (s *segments) addLease(ctx context.Context, id int64) error {
 func (s *segments) writeMarks() error {
 	last := s.end.First - 1
 	if s.open != nil {
-		last = s.open.order.last.Main
+		last = s.open.LastRevision()
 	}
 	n := 0
 	for ; n < len(s.pending) && s.pending[n].Revision <= last; n++ {
@@ -299,7 +300,7 @@ func (s *segments) writeMarks() error {
 		if err := s.open.Mark(m); err != nil {
 			return err
 		}
-		s.end.LastMark, s.timing = &m, s.timing.with(m)
+		s.end.LastMark, s.timing = &m, s.timing.With(m)
 	}
 	if s.open != nil {
 		s.pending = slices.Delete(s.pending, 0, n)
@@ -329,14 +330,14 @@ func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // seal completes the open segment and stores it. ctx must come from withGrace.
 func (s *segments) seal(ctx context.Context) error {
-	if s.open == nil || s.open.order.events == 0 {
+	if s.open == nil || s.open.IsEmpty() {
 		return nil
 	}
 	m, err := s.open.Seal()
 	if err != nil {
 		return err
 	}
-	content := s.open.order.contentHash()
+	content := s.open.ContentHash()
 	if len(s.Codec.Recipients) == 0 {
 		m.LastContent = content
 	}
@@ -350,7 +351,7 @@ func (s *segments) seal(ctx context.Context) error {
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
 	mark := s.end.LastMark
-	s.end = m.End()
+	s.end = AfterSegment(m)
 	s.end.LastMark, s.end.LastContent = mark, content
 	return nil
 }

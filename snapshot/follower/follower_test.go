@@ -1,4 +1,4 @@
-package archive_test
+package follower_test
 
 import (
 	"bytes"
@@ -23,8 +23,21 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
+
+const (
+	cluster = "00000000000000aa"
+	run     = "0123abcd"
+)
+
+func fail(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 // logged is a log that a Follower writes.
 type logged struct {
@@ -36,23 +49,23 @@ type logged struct {
 }
 
 // begin returns a log that begins after a snapshot.
-func begin(t *testing.T, c *clientv3.Client, base []byte) (*logged, archive.Position) {
+func begin(t *testing.T, c *clientv3.Client, base []byte) (*logged, follower.Position) {
 	t.Helper()
 	status, err := c.Status(t.Context(), c.Endpoints()[0])
 	fail(t, err)
 	l := &logged{t: t, client: c, Log: archive.Log{Repository: store.NewFolder(t.TempDir()), ClusterID: hexID(status.Header.GetClusterId()), Lineage: "l"}}
 	db, err := mvccdb.Open(bytes.NewReader(base), int64(len(base)))
 	fail(t, err)
-	at, err := archive.AfterDatabase(t.Context(), db, l.ClusterID, l.Lineage)
+	at, err := follower.AfterDatabase(t.Context(), db, l.ClusterID, l.Lineage)
 	fail(t, err)
 	return l, at
 }
 
 // follow runs a Follower while fn writes, until the last revision is stored.
-func (l *logged) follow(at archive.Position, fn func()) (archive.Position, error) {
+func (l *logged) follow(at follower.Position, fn func()) (follower.Position, error) {
 	l.t.Helper()
 	l.last = 0
-	f := archive.Follower{
+	f := follower.Follower{
 		Client: l.client, Codec: codec.Codec{Compression: "zstd"}, Writer: archive.Writer{Run: run}, Now: time.Now,
 		Interval: 20 * time.Millisecond, MaxBytes: 1000,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
@@ -65,7 +78,7 @@ func (l *logged) follow(at archive.Position, fn func()) (archive.Position, error
 	ctx, cancel := context.WithCancel(l.t.Context())
 	defer cancel()
 	type result struct {
-		end archive.Position
+		end follower.Position
 		err error
 	}
 	done := make(chan result, 1)
@@ -91,19 +104,19 @@ func TestEveryRevisionOfAFollowedClusterIsRestored(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	c := etcdtest.Client(t, servers.Endpoints()...)
-	random, seen := rand.New(rand.NewPCG(9, 9)), ledger{}
-	seen.write(t, c, random, 10)
+	random, seen := rand.New(rand.NewPCG(9, 9)), snapshottest.Ledger{}
+	seen.MustWrite(t, c, random, 10)
 	base := snapshottest.Take(t, c)
 	clear(seen)
 	log, at := begin(t, c, base)
 	for range 2 {
 		var err error
-		if at, err = log.follow(at, func() { seen.write(t, c, random, 30) }); err != nil {
+		if at, err = log.follow(at, func() { seen.MustWrite(t, c, random, 30) }); err != nil {
 			t.Fatal(err)
 		}
-		seen.write(t, c, random, 10) // while no follower runs
+		seen.MustWrite(t, c, random, 10) // while no follower runs
 	}
-	if _, err := log.follow(at, func() { seen.write(t, c, random, 1) }); err != nil {
+	if _, err := log.follow(at, func() { seen.MustWrite(t, c, random, 1) }); err != nil {
 		t.Fatal(err)
 	}
 	revisions := make([]int64, 0, len(seen))
@@ -160,11 +173,11 @@ func TestARestoredClusterDoesNotContinueTheLog(t *testing.T) {
 	if id := hexID(status.Header.GetClusterId()); id != log.ClusterID {
 		t.Fatalf("the restored cluster has ID %s, want %s", id, log.ClusterID)
 	}
-	if _, err := log.follow(end, func() {}); !errors.Is(err, archive.ErrHistory) {
+	if _, err := log.follow(end, func() {}); !errors.Is(err, follower.ErrHistory) {
 		t.Errorf("at an earlier revision: %v, want ErrHistory", err)
 	}
 	put(20) // every transaction has the same revision and version as before
-	if _, err := log.follow(end, func() {}); !errors.Is(err, archive.ErrHistory) {
+	if _, err := log.follow(end, func() {}); !errors.Is(err, follower.ErrHistory) {
 		t.Errorf("at a later revision: %v, want ErrHistory", err)
 	}
 }
@@ -204,15 +217,15 @@ func TestAnEntryThatIsBeingAppliedIsNoOtherHistory(t *testing.T) {
 func TestACompactedEndIsAGap(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
-	seen, random := ledger{}, rand.New(rand.NewPCG(1, 1))
-	seen.write(t, c, random, 5)
+	seen, random := snapshottest.Ledger{}, rand.New(rand.NewPCG(1, 1))
+	seen.MustWrite(t, c, random, 5)
 	log, at := begin(t, c, snapshottest.Take(t, c))
-	seen.write(t, c, random, 20)
+	seen.MustWrite(t, c, random, 20)
 	now, err := c.Get(t.Context(), "a")
 	fail(t, err)
 	_, err = c.Compact(t.Context(), now.Header.GetRevision())
 	fail(t, err)
-	if _, err := log.follow(at, func() {}); !errors.Is(err, archive.ErrCompacted) {
+	if _, err := log.follow(at, func() {}); !errors.Is(err, follower.ErrCompacted) {
 		t.Errorf("%v, want ErrCompacted", err)
 	}
 }
@@ -225,7 +238,7 @@ func TestABumpedRevisionIsNotCompared(t *testing.T) {
 	fail(t, err)
 	db, err := mvccdb.Open(bytes.NewReader(b), int64(len(b)))
 	fail(t, err)
-	at, err := archive.AfterDatabase(t.Context(), db, cluster, "l")
+	at, err := follower.AfterDatabase(t.Context(), db, cluster, "l")
 	if err != nil || r.BumpedBy == 0 || at.First != r.Revision+1 || at.LastTransaction != "" {
 		t.Errorf("%+v, %v; want no transaction before revision %d", at, err, r.Revision+1)
 	}
@@ -281,12 +294,12 @@ func TestAWatchThatIsTooFarBehindEnds(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Client(t, etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()...)
 	_, at := begin(t, c, snapshottest.Take(t, c))
-	ledger{}.write(t, c, rand.New(rand.NewPCG(1, 1)), 20)
-	f := archive.Follower{
+	snapshottest.Ledger{}.MustWrite(t, c, rand.New(rand.NewPCG(1, 1)), 20)
+	f := follower.Follower{
 		Client: c, Now: time.Now, MaxBacklog: 5, UpTo: at.First,
 		Store: func(context.Context, *archive.Manifest, []byte) error { return nil },
 	}
-	if end, err := f.Follow(t.Context(), at); !errors.Is(err, archive.ErrBacklog) || end.First != at.First {
+	if end, err := f.Follow(t.Context(), at); !errors.Is(err, follower.ErrBacklog) || end.First != at.First {
 		t.Errorf("the log continues at revision %d, %v; want %d and ErrBacklog", end.First, err, at.First)
 	}
 }

@@ -1,4 +1,4 @@
-package archive
+package follower
 
 import (
 	"bytes"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // One archiver had a clock that was hours ahead. The times of the next ones soon count again, and --to-time finds the
@@ -18,7 +19,7 @@ func TestAClockThatWasAheadIsCorrected(t *testing.T) {
 	var reports []Seen
 	s := newSegments(Follower{
 		Seen: func(seen Seen) { reports = append(reports, seen) },
-		Store: func(ctx context.Context, m *Manifest, data []byte) error {
+		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			return m.Store(ctx, repo, bytes.NewReader(data))
 		},
 	})
@@ -27,7 +28,7 @@ func TestAClockThatWasAheadIsCorrected(t *testing.T) {
 		t.Helper()
 		s.addPuts(t, rev, 0)
 		at := noon.Add((minutes + ahead) * time.Minute)
-		if err := s.addReading(t.Context(), reading{Mark: Mark{Revision: rev, From: at, To: at}}); err != nil {
+		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: rev, From: at, To: at}}); err != nil {
 			t.Fatal(err)
 		}
 		rev++
@@ -64,12 +65,12 @@ func TestAClockThatWasAheadIsCorrected(t *testing.T) {
 		t.Errorf("the log was corrected %d times, want once", corrected)
 	}
 
-	log := &Log{Repository: repo, ClusterID: s.end.ClusterID, Lineage: "l"}
-	h, err := log.History(t.Context(), 4, End)
+	log := &archive.Log{Repository: repo, ClusterID: s.end.ClusterID, Lineage: "l"}
+	h, err := log.History(t.Context(), 4, archive.End)
 	if err != nil || h.Broken != nil {
 		t.Fatal(err, h.Broken)
 	}
-	base := Mark{Revision: 4, From: noon.Add(-time.Minute), To: noon.Add(-time.Minute)}
+	base := archive.Mark{Revision: 4, From: noon.Add(-time.Minute), To: noon.Add(-time.Minute)}
 	for minute, want := range map[time.Duration]struct{ found, next int64 }{
 		-1: {4, 5}, 0: {5, 6}, 19: {24, 45}, 25: {24, 45}, 39: {24, 45}, 40: {45, 46}, 50: {55, 56}, 59: {64, 0},
 	} {
@@ -104,7 +105,7 @@ func TestTimesDecreaseOnlyAfterAClockThatWasAhead(t *testing.T) {
 		zero := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 		for i, s := range steps {
 			at := zero.Add(time.Duration(s.clock) * time.Minute)
-			m, _ := line.add(Mark{From: at, To: at})
+			m, _ := line.add(archive.Mark{From: at, To: at})
 			if got := int(m.To.Sub(zero) / time.Minute); got != s.want {
 				t.Errorf("%s, step %d: minute %d, want %d", name, i, got, s.want)
 			}
