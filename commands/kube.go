@@ -35,7 +35,7 @@ func kubectlCommandHint(name string) string {
 	case "rollout":
 		return "to see how an object changed:\n  etcdkit kube history deployment NAME -n NAMESPACE"
 	case "top":
-		return "etcd does not store the use of CPU and memory. To see what Pods request:\n  etcdkit kube describe nodes"
+		return "etcd does not store CPU and memory usage. To see what Pods request:\n  etcdkit kube describe nodes"
 	case "api-versions", "explain":
 		return "to list the stored resources:\n  etcdkit kube api-resources"
 	}

@@ -54,7 +54,7 @@ func (a *App) localLock() (maintain.Lock, error) {
 // LockConfig waits until no other command of this user edits a configuration file. A user
 // without a state folder edits without a lock.
 func (a *App) LockConfig(ctx context.Context) (unlock func(), err error) {
-	defer a.Waiting(longWait, "another command to finish its change of the configuration file")()
+	defer a.Waiting(longWait, "another command to finish editing the configuration file")()
 	_ = os.MkdirAll(a.StateDir(), 0o700) // opening fails, too
 	for ; err == nil; err = sleep.For(ctx, 20*time.Millisecond) {
 		switch lock, err := openLocalLock(a.StateDir(), "config.lock"); {

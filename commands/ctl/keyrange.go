@@ -9,7 +9,7 @@ func errPrefixAndFromKey() error {
 
 func errRangeAndPrefix() error {
 	return reworded(badArgs("too many arguments, only accept one argument when `--prefix` or `--from-key` is set"),
-		"--prefix and --from-key accept one key, and no end of a range")
+		"--prefix and --from-key accept one key, not a range")
 }
 
 // keyRange returns the key and the options for the range that the arguments and

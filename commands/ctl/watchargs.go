@@ -14,7 +14,7 @@ var (
 	errWatchArgs      = errors.New("bad number of arguments")
 	errWatchEnv       = errors.New("bad number of arguments (found conflicting environment key)")
 	errWatchSeparator = reworded(errors.New("bad number of arguments (found separator --, but no commands)"), "missing command after --")
-	errWatchPrefix    = reworded(errors.New("`range_end` and `--prefix` are mutually exclusive"), "--prefix accepts one key, and no end of a range")
+	errWatchPrefix    = reworded(errors.New("`range_end` and `--prefix` are mutually exclusive"), "--prefix accepts one key, not a range")
 )
 
 type watchOptions struct {

@@ -31,7 +31,7 @@ func explainValue(flag *pflag.Flag, cause error) error {
 	var list *csv.ParseError
 	switch {
 	case errors.As(cause, &list):
-		return errors.New("want a list with commas; double quotes must enclose a whole item")
+		return errors.New("want a comma-separated list; double quotes must enclose a whole item")
 	case strings.HasPrefix(cause.Error(), "time: "):
 		return errors.New("want a number with the unit ms, s, m or h, such as 30s")
 	case errors.Is(cause, strconv.ErrRange):

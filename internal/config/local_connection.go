@@ -65,7 +65,7 @@ func (f *Flags) refuseIgnoredDiscovery() error {
 		return nil
 	}
 	return cli.Usage(hint.With(fmt.Errorf("--discover %s selects the etcd of this node, but the %s selects a cluster too", f.Discover, source),
-		"omit --discover, or use --config none and unset the variables of the connection"))
+		"omit --discover, or use --config none and unset the connection variables"))
 }
 
 // DefaultEndpoint reports whether neither a setting nor discovery selected an endpoint.

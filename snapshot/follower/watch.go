@@ -114,7 +114,7 @@ func (w *Watch) fillQueue() error {
 			continue
 		}
 		if err := w.queue.push(r); err != nil {
-			return fmt.Errorf("%w: keep the changes that wait for an upload: %w", ErrBacklog, err)
+			return fmt.Errorf("%w: buffer changes for upload: %w", ErrBacklog, err)
 		}
 	}
 }
