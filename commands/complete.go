@@ -87,7 +87,7 @@ func matching(candidates []string, typed string, directive cobra.ShellCompDirect
 		}
 		seen[word] = true
 		words = append(words, completions.Offer(word, description)...)
-		if strings.ContainsAny(word[len(word)-1:], "/=:") { // the word goes on
+		if strings.ContainsAny(word[len(word)-1:], "/=:") { // the word is incomplete
 			directive |= cobra.ShellCompDirectiveNoSpace
 		}
 	}

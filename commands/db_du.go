@@ -165,7 +165,7 @@ func (v usageView) simple(w io.Writer, limit int) {
 	keyLines(w, "most revised keys", v.MostRevised)
 }
 
-// keyLines lists keys behind their numbers, so that a long key does not split a row.
+// keyLines lists keys after their numbers, so that a long key does not split a row.
 func keyLines(w io.Writer, title string, keys []keyUse) {
 	fmt.Fprintf(w, "\n%s (size, revisions)\n", title)
 	digits := 0

@@ -87,7 +87,7 @@ func (r *historyReader) readTransactions(ctx context.Context, source string, fil
 	return all, total, context.Cause(ctx)
 }
 
-// orIncomplete returns err, unless something could not be read: what was not found may be there.
+// orIncomplete returns err, unless some data was unreadable and may contain the missing item.
 func (r *historyReader) orIncomplete(err error) error {
 	if r.unread > 0 {
 		return cli.CannotTell(errors.New("revisions may be missing, because not everything could be read"))
@@ -95,7 +95,7 @@ func (r *historyReader) orIncomplete(err error) error {
 	return err
 }
 
-// noteBeforeDeletion says how to get back what a revision in the log of a repository has deleted.
+// noteBeforeDeletion explains how to restore the keys that a revision in the log of a repository has deleted.
 func noteBeforeDeletion(a *app.App, repo string, revision int64) {
 	at := func(revision int64) string { return fmt.Sprintf("%s/@%d", strings.TrimSuffix(repo, "/"), revision) }
 	a.Note("to list what revision %d deleted, or to restore the state before it:%s%s", revision,

@@ -139,7 +139,7 @@ func valueTone(title, value string) output.Tone {
 	return output.Neutral
 }
 
-// linesBeside returns the lines of a value that stands beside its title, or nil if it stands below.
+// linesBeside returns the lines of a value that is printed beside its title, or nil if it is printed below.
 func linesBeside(value any) []string {
 	if lines, ok := value.(describe.Lines); ok {
 		return strings.Split(strings.TrimSuffix(strings.Join(lines, "\n"), "\n"), "\n")

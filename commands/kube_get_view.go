@@ -273,7 +273,7 @@ func (t *objectTable) End() error {
 	return err
 }
 
-// writeRowsFooter says what a table had no room for.
+// writeRowsFooter reports what a table has omitted or shortened.
 func writeRowsFooter(w io.Writer, margin string, rows *output.Rows) {
 	if len(rows.Omitted) > 0 && !rows.NoHeader {
 		output.Remark(w, margin+"-o wide also shows: "+strings.Join(rows.Omitted, ", "))

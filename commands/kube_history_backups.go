@@ -107,7 +107,7 @@ func (r *historyReader) readBackup(ctx context.Context, place repository.Place, 
 	return last
 }
 
-// readEarly reads the backups again that did not know the resource. If no other backup knew it, the end of the
+// readEarly rereads the backups that lacked the resource. If no other backup defines it, the end of the
 // log may: an archive can be older than Kubernetes, or than a custom resource.
 func (r *historyReader) readEarly(ctx context.Context, place repository.Place, hasLog bool) error {
 	if len(r.early) > 0 && r.history.Selection.Name == "" {

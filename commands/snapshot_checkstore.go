@@ -33,7 +33,7 @@ or feature is missing; 4 REPO is unreachable.`,
 		Example: "  etcdkit snapshot check-store s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			if !strings.Contains(strings.Join(a.Line, " "), " check-") { // a success must not pass for verified backups
+			if !strings.Contains(strings.Join(a.Line, " "), " check-") { // a success must not suggest that the backups were verified
 				return cli.Usage(hint.With(errors.New(`"snapshot check" is ambiguous`),
 					"to check the backups:\n  etcdkit snapshot verify REPO --all\nto check the permissions of the store:\n  etcdkit snapshot check-store REPO"))
 			}

@@ -158,7 +158,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 		Endpoints: strings.Join(settings.Endpoints, ", "),
 		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
-			// The history begins anew when the user returns to this cluster.
+			// The history restarts when the user returns to this cluster.
 			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				a.AdviseNext(&t.Report, m.Endpoints)

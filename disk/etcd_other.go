@@ -2,7 +2,7 @@
 
 package disk
 
-// inspectProcesses sees nothing: this operating system does not show which files a process
+// inspectProcesses returns an empty result: this operating system does not show which files a process
 // has open.
 func inspectProcesses(Filesystem) sight {
 	return sight{blind: []string{"this operating system does not show which files a process has open"}}

@@ -230,7 +230,7 @@ func awaitSameLeader(ctx context.Context, probes []*probe, opts Options) {
 	}
 }
 
-// refreshStatus reads the status of the members that have answered again.
+// refreshStatus rereads the status of the members that have answered.
 func refreshStatus(ctx context.Context, probes []*probe, opts Options) {
 	each(probes, func(p *probe) {
 		if p.Status == nil {

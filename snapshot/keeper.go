@@ -54,7 +54,7 @@ func (k *keeper) clean(ctx context.Context) error {
 func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) }
 
 // warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
-// They cannot follow the new cluster: its content does not tell a successor from a clone.
+// They cannot follow the new cluster: its content does not distinguish a successor from a clone.
 func (k *keeper) warnNewCluster(id string) {
 	if len(k.clusters) == 0 || slices.Contains(k.clusters, id) {
 		return

@@ -77,8 +77,8 @@ func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
 	return err
 }
 
-// OnBadSettings declares how cmd informs a monitoring system if its settings keep it from running.
-// report returns the error, with its own added.
+// OnBadSettings declares how cmd informs a monitoring system when its settings are invalid.
+// report returns the given error, joined with any error of the reporting.
 func (a *App) OnBadSettings(cmd *cobra.Command, report func(error) error) {
 	if a.monitors == nil {
 		a.monitors = map[*cobra.Command]func(error) error{}

@@ -137,7 +137,7 @@ func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
 	return text.String()
 }
 
-// flagList describes flags in the words of pflag, but leaves more room for the descriptions.
+// flagList describes flags as pflag does, but leaves more room for the descriptions.
 func flagList(flags *pflag.FlagSet, width int) string {
 	var terms []output.Term
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -33,7 +33,7 @@ type Fleet struct {
 	Routine func(row []string) bool
 	Header  []string
 	// OwnStatus means that each row begins with a verdict, which replaces the status from the exit code.
-	// Header has no title for it.
+	// Header has no title for the verdict.
 	OwnStatus bool
 	// Rows returns the rows of one context from the JSON of its run.
 	Rows func(result []byte) ([][]string, error)
@@ -209,7 +209,7 @@ func (f Fleet) table(runs []contextRun) (rows [][]string, err error) {
 	return rows, nil
 }
 
-// own returns the cells of a row of the table that came from Rows.
+// own returns those cells of a table row that Rows has supplied.
 func (f Fleet) own(row []string) []string {
 	if f.OwnStatus {
 		return row[1:]

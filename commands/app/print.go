@@ -100,7 +100,7 @@ func (a *App) Warn(format string, args ...any) {
 	a.printMessage("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
 }
 
-// printMessage prints a message on standard error, at once, because another goroutine may print one.
+// printMessage prints a message on standard error in one write, because other goroutines may also print.
 func (a *App) printMessage(kind, text string) {
 	label := a.Name + ": " + kind
 	if a.Dialect != cli.Native {

@@ -15,7 +15,7 @@ import (
 const longWait = time.Second
 
 // Waiting tells a person what the command is waiting for, if done is not called in time.
-// It says so only once in a run.
+// The note appears only once in a run.
 func (a *App) Waiting(after time.Duration, format string, args ...any) (done func()) {
 	if !a.Live || a.Global.Quiet || a.Dialect != cli.Native {
 		return func() {}

@@ -43,7 +43,7 @@ Exit codes: 0 shown, 2 wrong usage.`
 	return t.offer(cmd)
 }
 
-// unhiddenFlags returns a copy of the flags in which none is hidden.
+// unhiddenFlags returns a copy of the flags with every flag visible.
 func unhiddenFlags(hidden *pflag.FlagSet) *pflag.FlagSet {
 	all := pflag.NewFlagSet("global", pflag.ContinueOnError)
 	hidden.VisitAll(func(f *pflag.Flag) {

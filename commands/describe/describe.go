@@ -148,7 +148,7 @@ func (p *page) takeConditions() any {
 	return t
 }
 
-// storedFields returns what etcd knows of an object.
+// storedFields returns etcd's metadata for an object.
 func storedFields(i *objects.Item, meta *objects.Meta) objects.Fields {
 	var p page
 	p.add("Key", strings.TrimSuffix(string(i.Record.Key), i.Name)+i.ShownName())

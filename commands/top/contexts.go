@@ -20,7 +20,7 @@ type contextMenu struct {
 // name returns what the menu calls the source.
 func (s Source) name() string { return cmp.Or(s.Context, s.Endpoints) }
 
-// show starts to measure a source, and forgets all values of the one before.
+// show starts to measure a source, and discards all values of the previous source.
 func (s *session) show(ctx context.Context, source Source) {
 	s.leave()
 	s.source, s.fresh = source, Data{Endpoints: source.Endpoints, Context: source.Context}

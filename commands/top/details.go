@@ -97,7 +97,7 @@ func writerDetail(r *objects.Rates, by group, w objects.Rate) detail {
 	}
 }
 
-// lastValueText returns the last value of a series, "" if there is none.
+// lastValueText returns the last value of a series, or "" for a series without values.
 func lastValueText(series []float64) string {
 	if at := lastValueIndex(series); at >= 0 {
 		return secondsOrDash(&series[at])

@@ -101,7 +101,7 @@ func lookOfSeverity(s health.Severity) look {
 	return map[health.Severity]look{health.Critical: bad, health.Warning: warning}[s]
 }
 
-// timingCell shows the newest value of a series and its course. A value from before the last update is dimmed.
+// timingCell shows the newest value of a series and its trend. A value from before the last update is dimmed.
 func timingCell(series []float64, bars int, full float64, s Screen) cell {
 	now, l, value := "-", plain, 0.0
 	if at := lastValueIndex(series); at >= 0 {

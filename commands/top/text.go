@@ -190,7 +190,7 @@ func perSecond(rate float64) string {
 	return fmt.Sprintf("%.1f", rate)
 }
 
-// secondsOrDash formats a duration, or "-" if there is none.
+// secondsOrDash formats a duration, or returns "-" if it is missing.
 func secondsOrDash(s *float64) string {
 	if s == nil {
 		return "-"

@@ -223,7 +223,7 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 	return false, nil
 }
 
-// startFeed starts the feed of the chosen panel, and ends that of the one before.
+// startFeed starts the feed of the chosen panel, and stops the feed of the previous panel.
 func (s *session) startFeed(ctx context.Context) {
 	s.stop()
 	s.fresh.Writers, s.fresh.Leases, s.fresh.Failed = nil, nil, [panels]error{}

@@ -19,7 +19,7 @@ type Monitor struct {
 	Doors     health.Doors
 	Endpoints []string // of the caller
 	Options   health.Options
-	// Patience is the least time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
+	// Patience is the minimum time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
 	Patience time.Duration
 
 	last   *health.Report

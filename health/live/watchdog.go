@@ -61,7 +61,7 @@ type pulse struct {
 }
 
 // pulseOf returns the pulse of an endpoint, and how long a ping may take. The patience grows with the time that
-// answers take, so a slow link is not taken for silence. The caller holds the lock.
+// answers take, so a slow link is not mistaken for silence. The caller holds the lock.
 func (w *watchdog) pulseOf(endpoint string) (_ *pulse, patience time.Duration) {
 	const margin = 3
 	endpoint = health.WithoutScheme(endpoint)
@@ -137,7 +137,7 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 
 // supervise waits for a reason to end a request, or until ctx ends.
 func (w *watchdog) supervise(ctx context.Context, endpoint string, needsLeader bool) error {
-	const looks = 10 // during the least patience
+	const looks = 10 // during the minimum patience
 	for since, pinged := time.Now(), false; sleep.For(ctx, w.least/looks) == nil; {
 		p, patience, err := w.state(endpoint)
 		switch {

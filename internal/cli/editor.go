@@ -65,7 +65,7 @@ func (e *editor) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close ends an unfinished line, and gives the terminal its settings back.
+// Close ends an unfinished line, and restores the terminal settings.
 func (e *editor) Close() error {
 	if e.prompting.Load() {
 		_, _ = io.WriteString(os.Stdout, "\n")

@@ -153,7 +153,7 @@ func (d *document) end(key *yaml.Node, withComments bool) int {
 	return end
 }
 
-// commentsAbove returns the index of the first comment that stands directly above a line.
+// commentsAbove returns the index of the first comment directly above a line.
 func (d *document) commentsAbove(at int) int {
 	mark := strings.Repeat(" ", indentOf(d.lines[at])) + "#"
 	for at > 0 && strings.HasPrefix(d.lines[at-1], mark) {

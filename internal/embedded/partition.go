@@ -31,7 +31,7 @@ func (m *Member) link(peer uint64, cut bool) {
 	}
 }
 
-// SetCutOff makes the member drop all messages to and from its peers, or ends that. Unlike
+// SetCutOff makes the member drop all messages to and from its peers, or reconnects it. Unlike
 // [Cluster.Isolate], it needs no other member, and it ends when the member stops.
 func (m *Member) SetCutOff(cut bool) {
 	m.mu.Lock()

@@ -62,7 +62,7 @@ type observation struct {
 	left  time.Duration
 }
 
-// contradicts reports whether the lease of an earlier observation did anything but run out: it was released early,
+// contradicts reports whether the lease of an earlier observation failed to expire normally: it was released early,
 // was renewed, or is overdue.
 func (o observation) contradicts(earlier observation) bool {
 	overdue := time.Since(earlier.at) - earlier.left

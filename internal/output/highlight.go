@@ -71,8 +71,8 @@ func (f Format) Document(w io.Writer) io.Writer {
 type document struct {
 	out    sticky
 	format Format
-	line   []byte // without its end so far
-	scalar int    // YAML: lines with at least this indentation continue a value; 0 if there is none
+	line   []byte // not terminated yet
+	scalar int    // YAML: lines with at least this indentation continue a value; 0 outside a value
 }
 
 func (d *document) Write(p []byte) (int, error) {

@@ -62,7 +62,7 @@ func screenOf(w io.Writer) screen {
 // writes to none.
 func roomOf(w io.Writer) int { return screenOf(w).columns }
 
-// withGuard returns g, which writes to w, with what w knows of its reader.
+// withGuard returns g, which writes to w, with the display settings of w.
 func withGuard(w io.Writer, g *guard) io.Writer {
 	s := screenOf(w)
 	if s == (screen{}) {

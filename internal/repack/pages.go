@@ -17,7 +17,7 @@ type pageWriter struct {
 	err     error // the first one; nothing is written afterwards
 }
 
-// next returns the number and the memory of consecutive pages for so many bytes. The caller
+// next returns the number and the memory of consecutive pages for a number of bytes. The caller
 // fills them before its next call.
 func (w *pageWriter) next(bytes int) (id uint64, pages []byte) {
 	if len(w.pending) >= writeSize {

@@ -81,7 +81,7 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	if err != nil {
 		return removed, err
 	}
-	var damaged []error // one hour does not stop the others
+	var damaged []error // a failure in one hour does not stop the other hours
 	for _, group := range hoursOf(newLinker(all, nil, 0, End).all, now) {
 		locked, err := l.isLocked(ctx, group, now)
 		if err == nil && !locked {

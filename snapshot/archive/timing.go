@@ -12,7 +12,7 @@ const (
 	timingSpan = 8 * 24 * time.Hour
 )
 
-// Timing summarizes the marks of a log. Each segment takes it over from the one before, so the last manifest is enough to
+// Timing summarizes the marks of a log. Each segment inherits it from the previous one, so the last manifest is enough to
 // describe a window. Restores do not use it.
 type Timing struct {
 	After   int64    `json:"after"` // the revision after which the summary begins

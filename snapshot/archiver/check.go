@@ -9,7 +9,7 @@ import (
 )
 
 // checkRestorable makes a new base due if the end of the log cannot be restored, because objects were deleted or
-// damaged. Otherwise, all changes up to the next regular base would be stored in vain.
+// damaged. Otherwise, all changes up to the next regular base would be impossible to restore.
 func (a *archiver) checkRestorable(ctx context.Context) {
 	cluster, lineage := a.state.log()
 	end := a.state.current().Revision

@@ -185,7 +185,7 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 	if err != nil {
 		return false, err
 	}
-	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // the member gets a rest if the watch keeps failing
+	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // reduces the load on the member if the watch keeps failing
 	from := a.Save.Now()
 	if now, err = readRevision(ctx, client); err != nil || now.Header.GetRevision() < a.end.First {
 		return false, nil // the next step connects again

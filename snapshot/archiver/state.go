@@ -55,7 +55,7 @@ type state struct {
 	apart     string          // the last lineage whose log the cluster did not continue
 	lastTxn   string          // fingerprint of the transaction with which the log ends, "" if it is unknown
 	timing    *archive.Timing // at the end of the log, nil if it is unknown
-	changed   chan struct{}   // has a value if the status is worth a report
+	changed   chan struct{}   // has a value if a status report is due
 
 	// For the proof that a new backup belongs to the lineage.
 	lock      string // key of this run's lock

@@ -140,7 +140,7 @@ func (o *outbox) close(ctx context.Context) error {
 	return o.lock.Close()
 }
 
-// flush uploads the spool at the end of a run. It does not try again after a failure.
+// flush uploads the spool at the end of a run. It does not retry after a failure.
 func (o *outbox) flush(ctx context.Context) error {
 	if o.spool == nil || o.gaveUp {
 		return nil

@@ -44,7 +44,7 @@ func openPrivate(dataDir string) (_ *private, err error) {
 			err = errors.Join(err, p.close())
 		}
 	}()
-	if _, err := privateFolders().SweepIn(p.home); err != nil { // what is not ours does not matter here
+	if _, err := privateFolders().SweepIn(p.home); err != nil { // foreign entries are ignored here
 		return nil, err
 	}
 	if p.folder, err = privateFolders().NewIn(p.home); err != nil {

@@ -51,7 +51,7 @@ type Follower struct {
 	MaxTemp int64
 	// Seen, if set, is called with everything that was read from the cluster.
 	Seen func(Seen)
-	// Reached, if set, is called by another goroutine with the revision of the cluster, also during an upload.
+	// Reached, if set, is called by another goroutine with the revision of the cluster, even during an upload.
 	Reached func(revision int64)
 }
 

@@ -28,8 +28,8 @@ type reading struct {
 }
 
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
-// is cut off from the cluster answers none, which ends the watch after a while. There are no marks after
-// the end of the watch, because the cluster may then have another history than the changes that still wait.
+// is cut off from the cluster fails these reads, which ends the watch after a while. There are no marks after
+// the end of the watch, because the cluster may then have a different history from the queued changes.
 func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
 	out := make(chan reading, waitingMarks)
 	go func() {

@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// queueMemory is the size of the responses in memory from which further ones are written to a file.
+	// queueMemory is the memory limit for responses. Further responses are written to a file.
 	queueMemory = 8 << 20
-	// eventOverhead is roughly the memory that a decoded change needs beside its key and value.
+	// eventOverhead is roughly the memory that a decoded change needs in addition to its key and value.
 	eventOverhead = 512
 	lengthBytes   = 4
 )
@@ -36,7 +36,7 @@ type queue struct {
 	memory []*etcdserverpb.WatchResponse
 	bytes  int        // of memory
 	file   *queueFile // nil if all responses are in memory
-	err    error      // why no more responses are added
+	err    error      // why the queue has ended
 }
 
 func newQueue(dir string, maxFile int64) *queue {
@@ -98,7 +98,7 @@ func (q *queue) pop() (*etcdserverpb.WatchResponse, error) {
 	return r, nil
 }
 
-// end records why no more responses are added.
+// end records why the queue has ended.
 func (q *queue) end(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 // ErrBacklog means that a watch was ended because it had fallen too far behind.
 var ErrBacklog = errors.New("the log is too far behind the cluster")
 
-// Watch receives the changes of a cluster while they happen, also if its reader waits for an upload. It does not use the
+// Watch receives the changes of a cluster as they happen, even if its reader waits for an upload. It does not use the
 // watch of the client library, which silently continues in another history after the cluster was restored.
 type Watch struct {
 	stream     etcdserverpb.Watch_WatchClient
@@ -33,7 +33,7 @@ type Watch struct {
 	maxBacklog int64
 	queue      *queue
 	answered   chan struct{} // has a value if the member has answered the request of ping
-	ended      chan struct{} // closed when nothing more is received
+	ended      chan struct{} // closed when receiving has stopped
 }
 
 // WatchFrom starts a watch at the present revision of a cluster, before a base is saved. Join and FollowWatch continue the log

@@ -61,7 +61,7 @@ func (v *verified) Read(p []byte) (int, error) {
 	if err == nil {
 		return n, nil
 	}
-	if err != io.EOF { //nolint:errorlint // only the bare EOF is an end
+	if err != io.EOF { //nolint:errorlint // only an unwrapped EOF marks the end
 		return n, fmt.Errorf("read %s: %w", v.name, err)
 	}
 	// The decoder may not have read the stored object to its end.

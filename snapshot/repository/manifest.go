@@ -214,7 +214,7 @@ func (m *Manifest) Agrees(found *mvccdb.Report) error {
 }
 
 // Contradiction describes the first difference between the file and the manifest. It
-// returns "" if there is none.
+// returns "" if they match.
 func (m *Manifest) Contradiction(found *mvccdb.Report) string {
 	if m == nil {
 		return ""

@@ -31,10 +31,10 @@ func openFile(ctx context.Context, name string, opts OpenOptions) (*Opened, erro
 }
 
 // ManifestOf reads the manifest of a file: FILE.json, or in a repository the name without
-// its extension and with .json. It returns nil if there is none.
+// its extension and with .json. It returns nil if the manifest is missing.
 func ManifestOf(name string) (*Manifest, error) { return Signing{}.ManifestOf(name) }
 
-// ManifestOf reads the manifest of a file. If there is none, it returns nil, or
+// ManifestOf reads the manifest of a file. If the manifest is missing, it returns nil, or
 // ErrUntrusted if s requires signatures.
 func (s Signing) ManifestOf(name string) (*Manifest, error) {
 	m, err := s.manifestOf(name)

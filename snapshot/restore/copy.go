@@ -126,7 +126,7 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, seen *key
 	return err
 }
 
-// releaseTables returns the memory of unused tables for so many revisions to the
+// releaseTables returns the memory of unused tables for a number of revisions to the
 // system. Without it, the memory of the next step would be added to theirs.
 func releaseTables(revisions int) {
 	const many = 200_000

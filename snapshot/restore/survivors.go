@@ -80,7 +80,7 @@ func (s *survivors) markOf(r *mvccdb.Record) recordMark {
 	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
 }
 
-// marksOf may be called by several goroutines at the same time, also while records are added.
+// marksOf may be called by several goroutines at the same time, even while records are added.
 func (s *survivors) marksOf(b *mvccdb.Batch) []recordMark {
 	marks := make([]recordMark, len(b.Records))
 	for i := range b.Records {
