@@ -25,7 +25,7 @@ and prints the objects as the API server would. Reads FILE, or standard input:
 "etcdkit get KEY --raw | etcdkit kube decode".
 Fields that etcdkit does not know are shown by their number.
 
---encryption-config decrypts values. A single encrypted value is taken for a Secret.
+--encryption-config decrypts values. A single encrypted value counts as a Secret.
 Other resources, and the providers aesgcm and KMS, also need its --etcd-key.
 
 The values in Secrets are replaced by their size, such as "<13 bytes>", and so are

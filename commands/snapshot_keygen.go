@@ -21,7 +21,7 @@ func newSnapshotKeygenCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgFile),
 		Use:         "keygen FILE",
 		Short:       "Create a key for encrypted backups",
-		Long: `Writes a new secret key (an age identity) to FILE, readable only for you, and
+		Long: `Writes a new secret key (an age identity) to FILE, readable only by you, and
 prints its public key (the recipient). Saving needs only the public key, as
 --encrypt-to. Verifying and restoring need FILE, as --identity.
 

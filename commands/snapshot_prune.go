@@ -38,7 +38,7 @@ that clock differs from the local clock by more than 5 minutes, or if the newest
 backup is much older than the usual interval, prune deletes only with --force.
 
 ` + defaultRepositoryHelp + ` Rules on the command line
-delete from the default repository only after a question, or with --yes.
+delete from the default repository only after confirmation, or with --yes.
 
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
 configuration; 5 refused: a clock may be wrong, or not confirmed.`,

@@ -50,7 +50,7 @@ func runElect(ctx context.Context, t *tree, args []string, listen bool) error {
 		wrong = reworded(badArgs("no proposal argument but -l not set"),
 			"missing argument: want a proposal, or --listen to observe the election")
 	case len(args) == 2 && listen:
-		wrong = reworded(badArgs("proposal given but -l is set"), "--listen accepts no proposal")
+		wrong = reworded(badArgs("proposal given but -l is set"), "--listen cannot be used with a proposal")
 	}
 	if wrong != nil {
 		if t.upstream() { // which connects before it checks the arguments

@@ -98,7 +98,7 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 	}
 	if o.ignoreValue && len(args) > 1 {
 		return clientv3.Op{}, reworded(badArgs("put command needs only 1 argument when 'ignore-value' is set"),
-			"--ignore-value accepts a key, and no value")
+			"--ignore-value cannot be used with a value")
 	}
 	if err := t.tooMany(args, 2); err != nil {
 		return clientv3.Op{}, err

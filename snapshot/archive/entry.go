@@ -95,8 +95,8 @@ func (s *Sequence) addContent(r *mvccdb.Record) {
 	_, _ = s.content.Write(r.Value)
 }
 
-// Contenthash returns a hash of the keys and values of the last transaction. They can be guessed from it.
-func (s *Sequence) Contenthash() string { return hex.EncodeToString(s.content.Sum(nil)) }
+// ContentHash returns a hash of the keys and values of the last transaction. They can be guessed from it.
+func (s *Sequence) ContentHash() string { return hex.EncodeToString(s.content.Sum(nil)) }
 
 // mark adds a mark. Neither revisions nor times of marks decrease.
 func (s *Sequence) mark(m Mark) error {

@@ -72,7 +72,7 @@ func (w *SegmentWriter) LastRevision() int64 { return w.order.last.Main }
 func (w *SegmentWriter) IsEmpty() bool { return w.order.Events == 0 }
 
 // ContentHash returns the hash of the content of the last transaction.
-func (w *SegmentWriter) ContentHash() string { return w.order.Contenthash() }
+func (w *SegmentWriter) ContentHash() string { return w.order.ContentHash() }
 
 // ContentBytes returns the size of the segment before compression.
 func (w *SegmentWriter) ContentBytes() int64 { return w.content }

@@ -198,13 +198,13 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 
 // follows reports whether the last transaction of the log is the one that was seen.
 func (p Position) follows(seen *archive.Sequence) bool {
-	return seen.Fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.Contenthash() == p.LastContent)
+	return seen.Fingerprint() == p.LastTransaction && (p.LastContent == "" || seen.ContentHash() == p.LastContent)
 }
 
 // after returns the position with the last transaction that was seen, if there is one.
 func (p Position) after(seen *archive.Sequence) Position {
 	if seen.Events > 0 {
-		p.LastTransaction, p.LastContent = seen.Fingerprint(), seen.Contenthash()
+		p.LastTransaction, p.LastContent = seen.Fingerprint(), seen.ContentHash()
 	}
 	return p
 }

@@ -29,7 +29,7 @@ type Source struct {
 	// Options.ToRevision is later than the snapshot.
 	Changes ChangeLog
 	// Revision is the expected revision of the snapshot, 0 if unknown. It lets a restore read
-	// Changes and the snapshot at the same time. A wrong value only costs time.
+	// Changes and the snapshot at the same time. A wrong value never changes the restored data.
 	Revision int64
 	// AuthRevision is the revision of users and roles at Options.ToRevision, 0 if unknown. Changes does not contain
 	// them, so those of the snapshot are restored.
