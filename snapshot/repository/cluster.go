@@ -48,12 +48,20 @@ func (l *Listing) oneCluster() error {
 	return &AmbiguousError{Clusters: clusters, Newest: newest.Cluster}
 }
 
-// AdviseCluster adds a hint to an AmbiguousError: how to write source, as the user has typed it, for the newest cluster.
+// AdviseCluster adds a hint to an AmbiguousError: how to write source, as the user has typed it, for each cluster.
+// It recommends no cluster, because the newest backup may belong to another one than the user means.
 func AdviseCluster(err error, source string) error {
-	if ambiguous, ok := errors.AsType[*AmbiguousError](err); ok {
-		return hint.With(err, "specify the cluster; for the newest one, replace %s by:\n%s%s", source, hint.Indent, hint.ShellLine(InCluster(source, ambiguous.Newest)))
+	ambiguous, ok := errors.AsType[*AmbiguousError](err)
+	if !ok {
+		return err
 	}
-	return err
+	choices := []string{hint.ShellLine(InCluster(source, ambiguous.Newest))}
+	for _, cluster := range ambiguous.Clusters {
+		if cluster != ambiguous.Newest {
+			choices = append(choices, hint.ShellLine(InCluster(source, cluster)))
+		}
+	}
+	return hint.With(err, "find your cluster with snapshot list, then replace %s by:\n%s%s", source, hint.Indent, strings.Join(choices, "\nor by:\n"+hint.Indent))
 }
 
 // InCluster inserts the folder of a cluster into REPO, REPO/latest or REPO/@MOMENT.
