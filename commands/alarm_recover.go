@@ -44,7 +44,7 @@ func newAlarmRecoverCmd(a *app.App) *cobra.Command {
 	)
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0)).FlagTakes("data-dir", app.ArgMemberFolder),
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).FlagTakes("data-dir", app.ArgMemberFolder),
 		Use:         "recover",
 		Short:       "Free space and disarm the NOSPACE alarm",
 		Long:        alarmRecoverHelp,

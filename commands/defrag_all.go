@@ -26,7 +26,7 @@ type defragOptions struct {
 func newDefragAllCmd(a *app.App) *cobra.Command {
 	var opts defragOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0).FlagTakes("data-dir", app.ArgMemberFolder),
+		Annotations: app.Changes(0, app.Guarded).FlagTakes("data-dir", app.ArgMemberFolder),
 		Use:         "defrag-all",
 		Short:       "Defragment the members with enough unused space, one at a time, the leader last",
 		Long: `Defragments the members that have enough unused space, one at a time. The plan

@@ -18,7 +18,7 @@ func newMemberReplaceCmd(a *app.App) *cobra.Command {
 	var opts maintain.ReplaceOptions
 	var abort string
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(1)).Takes(app.ArgMember),
+		Annotations: app.Unabbreviated(app.Changes(1, app.Guarded)).Takes(app.ArgMember),
 		Use:         "replace OLD | replace --abort ID",
 		Short:       "Replace a member with a new one",
 		Long: `Replaces the member OLD (its ID, its name, or one of its URLs) and shows how

@@ -10,6 +10,8 @@ const (
 	// changesMark is the number of arguments for the journal, or "" for a command that changes
 	// no cluster. A test fails for a command without it.
 	changesMark = "etcdkit_changes"
+	// guardedMark is the Protection of a command that changes a cluster.
+	guardedMark = "etcdkit_guarded"
 	// contextsMark is set by ManagesContexts.
 	contextsMark = "etcdkit_contexts"
 	addsContexts = "adds"
@@ -22,11 +24,24 @@ const (
 // Marks are the annotations with which a constructor describes its command.
 type Marks map[string]string
 
+// Protection says whether a command has a guard of its own, which refuses a dangerous change or asks
+// first. The help of such a command must describe the guard.
+type Protection bool
+
+// Values of Protection.
+const (
+	Guarded   Protection = true
+	Unguarded Protection = false
+)
+
+// IsGuarded reports whether cmd changes a cluster and has a guard of its own.
+func IsGuarded(cmd *cobra.Command) bool { return cmd.Annotations[guardedMark] == "true" }
+
 // Changes returns the annotations of a command that changes a cluster. The journal
 // records its runs with the given number of arguments: keys, members and names, but no
 // values and no passwords ("user add NAME:PASSWORD").
-func Changes(arguments int) Marks {
-	return Marks{changesMark: strconv.Itoa(arguments)}
+func Changes(arguments int, p Protection) Marks {
+	return Marks{changesMark: strconv.Itoa(arguments), guardedMark: strconv.FormatBool(bool(p))}
 }
 
 // ChangesNothing returns the annotations of a command that changes no cluster. Holding a lock or

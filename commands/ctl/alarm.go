@@ -31,7 +31,7 @@ Exit codes: 0 listed, even if no alarm is armed; 1 failed; 2 wrong usage.`),
 		}),
 	}
 	disarm := &cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "disarm", Short: "Disarms all alarms",
 		Long: t.long("", `Disarms all alarms and prints those that were armed. It does not remove their
 cause. After NOSPACE, free space first: "etcdkit alarm recover" does both. After

@@ -21,7 +21,7 @@ func newAuthCmd(t *tree) *cobra.Command {
 
 func newAuthEnableCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "enable", Short: "Enables authentication",
 		Long: t.long("", `Turns authentication on. From then on, every request needs a user. The user root
 must exist ("user add root"). If it lacks the role root, the role is created and
@@ -38,7 +38,7 @@ Exit codes: 0 enabled, 1 failed, 2 wrong usage.`),
 
 func newAuthDisableCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "disable", Short: "Disables authentication",
 		Long: t.long("", `Turns authentication off. Then everyone who can connect to the cluster can read
 and change everything. Users and roles are kept.

@@ -43,7 +43,7 @@ Exit codes: 0 measured, 1 failed to run or to clean up, 2 wrong usage.`
 func newCheckDatascaleCmd(t *tree) *cobra.Command {
 	var opts checkOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "datascale [options]", Short: "Check the memory usage of holding data for different workloads on a given server endpoint.",
 		Long: t.long("If no endpoint is provided, localhost will be used. If multiple endpoints are provided, first endpoint will be used.", checkDatascaleHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runCheckDatascale(ctx, t, args, opts) }),

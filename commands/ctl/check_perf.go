@@ -54,7 +54,7 @@ Exit codes: 0 passed, 1 failed to run or to clean up, 2 wrong usage, 3 too slow.
 func newCheckPerfCmd(t *tree) *cobra.Command {
 	var opts checkOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "perf [options]", Short: "Check the performance of the etcd cluster", Long: t.long("", checkPerfHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runCheckPerf(ctx, t, args, opts) }),
 	}

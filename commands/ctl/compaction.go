@@ -29,7 +29,7 @@ not exist yet; 2 wrong usage.`
 func newCompactionCmd(t *tree) *cobra.Command {
 	var physical bool
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgText),
+		Annotations: app.Changes(1, app.Unguarded).Takes(app.ArgText),
 		Use:         "compaction [options] <revision>",
 		Short:       "Compacts the event history in etcd",
 		Long:        t.long("", compactionHelp),

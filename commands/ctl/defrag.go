@@ -62,7 +62,7 @@ Exit codes: 0 all members defragmented, 1 a member failed, 2 wrong usage.`
 func newDefragCmd(t *tree) *cobra.Command {
 	var opts defragOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Unguarded),
 		Use:         "defrag", Short: "Defragments the storage of the etcd members with given endpoints",
 		Long: t.long("", defragHelp), GroupID: groupMaintenance,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runDefrag(ctx, t, args, opts) }),

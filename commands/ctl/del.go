@@ -44,7 +44,7 @@ func newDelCmd(t *tree) *cobra.Command {
 func delCmd(t *tree) (*cobra.Command, *delOptions) {
 	opts := &delOptions{}
 	cmd := &cobra.Command{
-		Annotations: app.Changes(2).Takes(app.ArgKey, app.ArgKey),
+		Annotations: app.Changes(2, app.Guarded).Takes(app.ArgKey, app.ArgKey),
 		Use:         "del [options] <key> [range_end]",
 		Short:       "Removes the specified key or range of keys [key, range_end)",
 		Long:        t.long("", delHelp),

@@ -32,7 +32,7 @@ Exit codes: 0 possible, 1 not possible or failed, 2 wrong usage.`,
 		action: clientv3.DowngradeValidate, done: "Downgrade validate success, cluster version ",
 	}
 	enable := downgradeAction{
-		nature: app.Changes(1).Takes(app.ArgOlderVersion),
+		nature: app.Changes(1, app.Unguarded).Takes(app.ArgOlderVersion),
 		use:    "enable <TARGET_VERSION>", short: "Start a downgrade action to cluster",
 		help: `Allows the members to run the previous minor version. Then replace the etcd
 binary of one member after the other. The downgrade ends when all members run
@@ -44,7 +44,7 @@ Exit codes: 0 enabled, 1 failed, 2 wrong usage.`,
 		action: clientv3.DowngradeEnable, done: "Downgrade enable success, cluster version ",
 	}
 	cancel := downgradeAction{
-		nature: app.Changes(0),
+		nature: app.Changes(0, app.Unguarded),
 		use:    "cancel", short: "Cancel the ongoing downgrade action to cluster",
 		help: `Cancels a downgrade that was enabled and is not complete.
 

@@ -42,7 +42,7 @@ func (t *tree) leaseCmd(cmd *cobra.Command, run func(context.Context, []string) 
 
 func newLeaseGrantCmd(t *tree) *cobra.Command {
 	return t.leaseCmd(&cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgText),
+		Annotations: app.Changes(1, app.Unguarded).Takes(app.ArgText),
 		Use:         "grant <ttl>", Short: "Creates leases",
 		Long: t.long("", "Creates a lease that expires after <ttl> seconds unless it is kept alive. If\n<ttl> is too short, the server uses its minimum.\n\n  etcdkit lease grant 60"),
 	}, func(ctx context.Context, args []string) error { return runLeaseGrant(ctx, t, args) })
@@ -67,7 +67,7 @@ func runLeaseGrant(ctx context.Context, t *tree, args []string) error {
 
 func newLeaseRevokeCmd(t *tree) *cobra.Command {
 	return t.leaseCmd(&cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgLease),
+		Annotations: app.Changes(1, app.Unguarded).Takes(app.ArgLease),
 		Use:         "revoke <leaseID>", Short: "Revokes leases",
 		Long: t.long("", "Ends a lease immediately and deletes the keys attached to it.\n\n  etcdkit lease revoke 32695410dcc0ca06"),
 	}, func(ctx context.Context, args []string) error { return runLeaseRevoke(ctx, t, args) })

@@ -39,7 +39,7 @@ overrides).`
 func newMemberAddCmd(t *tree) *cobra.Command {
 	var opts memberAddOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgText),
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgText),
 		Use:         "add <memberName> [options]", Short: "Adds a member into the cluster",
 		Long: t.long("", memberAddHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runMemberAdd(ctx, t, args, opts) }),

@@ -22,7 +22,7 @@ import (
 func newMemberRemoveCmd(t *tree) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgMember),
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgMember),
 		Use:         "remove <memberID>", Short: "Removes a member from the cluster",
 		Long: t.long("", `Removes a member, selected by its ID, name, or peer or client URL. If you remove
 a member that is alive, the cluster may tolerate fewer failures. The command
@@ -75,7 +75,7 @@ func (t *tree) removeMember(ctx context.Context, c *clientv3.Client, id uint64) 
 func newMemberUpdateCmd(t *tree) *cobra.Command {
 	var peerURLs string
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgMember),
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgMember),
 		Use:         "update <memberID> [options]", Short: "Updates a member in the cluster",
 		Long: t.long("", `Changes the peer URLs of a member, selected by its ID, name, or peer or client
 URL. The other members use these URLs to connect to it, so it must listen there.
@@ -121,7 +121,7 @@ type promoteOptions struct {
 func newMemberPromoteCmd(t *tree) *cobra.Command {
 	var opts promoteOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgLearner),
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgLearner),
 		Use:         "promote <memberID>", Short: "Promotes a non-voting member in the cluster",
 		Long: t.long("Promotes a non-voting learner member to a voting one in the cluster.\n",
 			`Gives a learner a vote. Select it by its ID, name, or peer or client URL. The

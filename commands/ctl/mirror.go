@@ -33,7 +33,7 @@ type mirrorOptions struct {
 func newMakeMirrorCmd(t *tree) *cobra.Command {
 	var opts mirrorOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0).Takes(app.ArgText).FlagTakes("prefix", app.ArgSourceKey),
+		Annotations: app.Changes(0, app.Guarded).Takes(app.ArgText).FlagTakes("prefix", app.ArgSourceKey),
 		Use:         "make-mirror [options] <destination>",
 		Short:       "Makes a mirror at the destination etcd cluster",
 		Long:        t.long("", mirrorHelp),

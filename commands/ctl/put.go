@@ -43,7 +43,7 @@ will store the content of the file to <key>.
 
 const putHelp = `Writes a value to a key. If the value is missing on the command line, it is read
 from standard input, byte for byte. If the value begins with a dash, put "--"
-before it.
+before it. A write to a Kubernetes object requires a confirmation or --yes.
 
   etcdkit put colour blue
   etcdkit put -- colour -1
@@ -61,7 +61,7 @@ func newPutCmd(t *tree) *cobra.Command {
 func putCmd(t *tree) (*cobra.Command, *putOptions) {
 	opts := &putOptions{}
 	cmd := &cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgKey),
+		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgKey),
 		Use:         t.long("put [options] <key> <value> (<value> can also be given from stdin)", "put <key> [value]"),
 		Short:       "Puts the given key into the store",
 		Long:        t.long(putUpstreamHelp, putHelp),

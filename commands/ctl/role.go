@@ -56,7 +56,7 @@ func (t *tree) roleCommand(nature map[string]string, use, short, help string, do
 }
 
 func newRoleAddCmd(t *tree) *cobra.Command {
-	return t.roleCommand(app.Changes(1).Takes(app.ArgText), "add <role name>", "Adds a new role", `Creates a role without permissions. Add them with "role grant-permission".
+	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgText), "add <role name>", "Adds a new role", `Creates a role without permissions. Add them with "role grant-permission".
 
   etcdkit role add reader
 
@@ -67,7 +67,7 @@ Exit codes: 0 added, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *cli
 }
 
 func newRoleDeleteCmd(t *tree) *cobra.Command {
-	return t.roleCommand(app.Changes(1).Takes(app.ArgRole), "delete <role name>", "Deletes a role", `Deletes a role, and revokes it from all users.
+	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgRole), "delete <role name>", "Deletes a role", `Deletes a role, and revokes it from all users.
 
   etcdkit role delete reader
 

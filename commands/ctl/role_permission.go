@@ -19,7 +19,7 @@ type permissionRange struct{ prefix, fromKey bool }
 func newRoleGrantCmd(t *tree) *cobra.Command {
 	var keys permissionRange
 	cmd := &cobra.Command{
-		Annotations: app.Changes(4).Takes(app.ArgRole, app.ArgPermission, app.ArgKey, app.ArgKey),
+		Annotations: app.Changes(4, app.Unguarded).Takes(app.ArgRole, app.ArgPermission, app.ArgKey, app.ArgKey),
 		Use:         "grant-permission [options] <role name> <permission type> <key> [endkey]", Short: "Grants a key to a role",
 		Long: t.long("", `Permits a role to read, write or readwrite one key, the keys from <key> up to
 [endkey] (exclusive), all keys with a prefix, or all keys from <key> on.
@@ -65,7 +65,7 @@ func runRoleGrant(ctx context.Context, t *tree, args []string, keys permissionRa
 func newRoleRevokeCmd(t *tree) *cobra.Command {
 	var keys permissionRange
 	cmd := &cobra.Command{
-		Annotations: app.Changes(3).Takes(app.ArgRole, app.ArgKey, app.ArgKey),
+		Annotations: app.Changes(3, app.Unguarded).Takes(app.ArgRole, app.ArgKey, app.ArgKey),
 		Use:         "revoke-permission <role name> <key> [endkey]", Short: "Revokes a key from a role",
 		Long: t.long("", `Revokes a permission from a role. The range must be exactly the granted one.
 

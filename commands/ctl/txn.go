@@ -54,6 +54,8 @@ The transaction can also be JSON in the format of etcd's gateway, with the
 fields compare, success and failure, and with keys and values in base64.
 
 The first line of the output is SUCCESS or FAILURE, depending on which list ran.
+A transaction that changes Kubernetes objects or deletes all keys requires
+--yes.
 
 Exit codes: 0 done, SUCCESS or FAILURE; 1 failed; 2 not a valid transaction; 5
 not confirmed.`
@@ -61,7 +63,7 @@ not confirmed.`
 func newTxnCmd(t *tree) *cobra.Command {
 	var interactive bool
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0),
+		Annotations: app.Changes(0, app.Guarded),
 		Use:         "txn [options]",
 		Short:       "Txn processes all the requests in one transaction",
 		Long:        t.long(txnUpstreamHelp, txnHelp),

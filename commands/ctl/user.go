@@ -22,7 +22,7 @@ func newUserCmd(t *tree) *cobra.Command {
 
 func newUserDeleteCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(1).Takes(app.ArgUser),
+		Annotations: app.Changes(1, app.Unguarded).Takes(app.ArgUser),
 		Use:         "delete <user name>", Short: "Deletes a user",
 		Long: t.long("", `Deletes a user.
 
@@ -156,7 +156,7 @@ func (t *tree) userDetail(ctx context.Context, client *clientv3.Client, name str
 
 func newUserGrantCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(2).Takes(app.ArgUser, app.ArgRole),
+		Annotations: app.Changes(2, app.Unguarded).Takes(app.ArgUser, app.ArgRole),
 		Use:         "grant-role <user name> <role name>", Short: "Grants a role to a user",
 		Long: t.long("", `Grants a role to a user. A user with the role root has all permissions, so other
 roles have no effect.
@@ -197,7 +197,7 @@ func (t *tree) warnOfRoot(ctx context.Context, client *clientv3.Client, user, gr
 
 func newUserRevokeCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.Changes(2).Takes(app.ArgUser, app.ArgRoleOfUser),
+		Annotations: app.Changes(2, app.Unguarded).Takes(app.ArgUser, app.ArgRoleOfUser),
 		Use:         "revoke-role <user name> <role name>", Short: "Revokes a role from a user",
 		Long: t.long("", `Revokes a role from a user.
 

@@ -47,7 +47,7 @@ Exit codes: 0 added, 1 failed, 2 wrong usage.`
 func newUserAddCmd(t *tree) *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0).Takes(app.ArgText),
+		Annotations: app.Changes(0, app.Unguarded).Takes(app.ArgText),
 		Use:         "add <user name or user:password> [options]", Short: "Adds a new user", Long: t.long("", userAddHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runUserAdd(ctx, t, args, p) }),
 	}
@@ -96,7 +96,7 @@ func (p newPassword) forNewUser(t *tree, arg string) (user, password string, err
 func newUserPasswdCmd(t *tree) *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0).Takes(app.ArgUser),
+		Annotations: app.Changes(0, app.Unguarded).Takes(app.ArgUser),
 		Use:         "passwd <user name> [options]", Short: "Changes password of user",
 		Long: t.long("", `Changes the password of a user. Enter the new password twice on the terminal, or
 read it from a file with --new-user-password-file.
