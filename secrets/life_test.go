@@ -158,15 +158,18 @@ func (c *cluster) want(step, live, dir string) {
 func TestClearTextRemainsAfterARewrite(t *testing.T) {
 	c := newCluster(t)
 	c.put("/registry/secrets/ns/a", inClear)
-	c.put("/registry/secrets/ns/b", inClear)
+	// Even an idle etcd commits every few seconds, and overwrites a few unused pages. It cannot overwrite so many.
+	for range 199 {
+		c.put("/registry/secrets/ns/b", secretInClear("ns", "b", 3000))
+	}
 	c.put("/registry/secrets/ns/c", encrypted)
-	c.want("in clear text", "live 2 history 0 free 0 wal 0", "")
+	c.want("in clear text", "live 2 history 198 free 0 wal 0", "")
 	c.put("/registry/secrets/ns/a", encrypted)
 	c.do("delete", func(ctx context.Context) error {
 		_, err := c.client.Delete(ctx, "/registry/secrets/ns/b")
 		return err
 	})
-	c.want("rewritten and deleted", "live 0 history 2 free 0 wal 0", "")
+	c.want("rewritten and deleted", "live 0 history 200 free 0 wal 0", "")
 	c.compact()
 	c.put("/registry/configmaps/ns/other", "k8s\x00x") // the file shows a commit only after the next one
 	c.defragFree(t)
@@ -175,21 +178,25 @@ func TestClearTextRemainsAfterARewrite(t *testing.T) {
 // defragFree checks what remains after a compaction and after a defragmentation.
 func (c *cluster) defragFree(t *testing.T) {
 	t.Helper()
+	var r *secrets.Report
 	etcdtest.Until(t, "the compaction to reach the file", func(context.Context) bool {
-		r := c.dataDir()
-		return counted(r) == "live 0 history 0 free 2 wal 2"
+		r = c.dataDir()
+		return strings.HasPrefix(counted(r), "live 0 history 0")
 	})
-	if db, wal := c.stored("PLAINTEXT-MARKER"); db == 0 || wal != 2 {
-		t.Errorf("the marker is %d times in the database and %d times in the log, want at least 1 and 2", db, wal)
+	if outsideFree(r) != "live 0 history 0 wal 200" || plainNames(r, secrets.Free) == "" {
+		t.Errorf("compacted: the data directory has %s in clear text, want some in unused pages and 200 in the log", counted(r))
+	}
+	if db, wal := c.stored("PLAINTEXT-MARKER"); db == 0 || wal != 200 {
+		t.Errorf("the marker is %d times in the database and %d times in the log, want at least 1 and 200", db, wal)
 	}
 	c.want("compacted", "live 0 history 0 free 0 wal 0", "")
 	c.defrag()
-	c.want("defragmented", "live 0 history 0 free 0 wal 0", "live 0 history 0 free 0 wal 2")
+	c.want("defragmented", "live 0 history 0 free 0 wal 0", "live 0 history 0 free 0 wal 200")
 	if db, _ := c.stored("PLAINTEXT-MARKER"); db != 0 {
 		t.Errorf("the marker is %d times in the database, want 0", db)
 	}
 	c.Members[0].Stop()
-	if got := counted(c.dataDir()); got != "live 0 history 0 free 0 wal 2" {
+	if got := counted(c.dataDir()); got != "live 0 history 0 free 0 wal 200" {
 		t.Errorf("stopped: %s", got)
 	}
 }
