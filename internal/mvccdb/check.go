@@ -30,9 +30,6 @@ type CheckOptions struct {
 	// Watch, if set, is called with every batch, by several goroutines at the
 	// same time.
 	Watch func(*Batch)
-	// Collect, if set, is called like Watch. The functions that it returns are called one
-	// after the other, in the order of the batches. An error ends the check.
-	Collect func(*Batch) func() error
 }
 
 const (
@@ -162,7 +159,6 @@ type batchDigest struct {
 	first   bool
 	hash    segment
 	history *digest
-	collect func() error // nil without CheckOptions.Collect
 }
 
 // digest computes the digest of a batch. Several goroutines call it at the same
@@ -172,9 +168,6 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 		c.opts.Watch(b)
 	}
 	d := &batchDigest{BucketInfo: BucketInfo{Name: b.Bucket, Elements: len(b.Elements), Pages: b.Pages}, first: b.First}
-	if c.opts.Collect != nil {
-		d.collect = c.opts.Collect(b)
-	}
 	if b.First {
 		d.hash.add([]byte(b.Bucket))
 	}
@@ -200,11 +193,6 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 
 // addDigest adds the digest of the next batch.
 func (c *checker) addDigest(d *batchDigest) error {
-	if d.collect != nil {
-		if err := d.collect(); err != nil {
-			return err
-		}
-	}
 	c.hash.join(d.hash)
 	if d.first {
 		c.report.Buckets = append(c.report.Buckets, BucketInfo{Name: d.Name})

@@ -2,12 +2,32 @@ package mvccdb
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 )
 
 // RevisionRange is a range of main revisions. It includes both ends.
 type RevisionRange struct{ First, Last int64 }
+
+// Readable returns the revisions at which a client could read: from the last compaction to the current revision.
+// It reads only the small buckets and the last page of the key bucket.
+func (db *DB) Readable(ctx context.Context) (RevisionRange, error) {
+	state, err := db.State(ctx)
+	if err != nil {
+		return RevisionRange{}, err
+	}
+	oldest := max(1, state.CompactRevision())
+	readable := RevisionRange{oldest, oldest}
+	lastPage := Options{Buckets: []string{KeyBucket}, Revisions: []RevisionRange{{math.MaxInt64, math.MaxInt64}}, Workers: 1, Damage: IgnoreMetaDamage}
+	err = Scan(ctx, db, lastPage, func(b *Batch) (struct{}, error) {
+		for i := range b.Records {
+			readable.Last = max(readable.Last, b.Records[i].Rev.Main)
+		}
+		return struct{}{}, nil
+	}, func(struct{}) error { return nil })
+	return readable, err
+}
 
 // overlap reports whether one of the ranges, which are in ascending order, may have a
 // revision between two keys of the key bucket. A key that is nil or damaged has no limit.

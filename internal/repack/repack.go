@@ -36,8 +36,8 @@ type bucket struct {
 	name string
 }
 
-// Copy begins to write a new database to out. Afterwards, the file of old may be closed. old must have
-// passed its check, so only one of its meta pages can be damaged.
+// Copy begins to write a new database to out. Afterwards, the file of old may be closed. It returns an
+// error for damaged pages, except for one of the meta pages.
 func Copy(ctx context.Context, old *mvccdb.DB, out io.Writer, opts Options) (*Database, error) {
 	d := &Database{old: old, pages: &pageWriter{out: out, size: old.PageSize()}}
 	d.pages.next(metaPages * old.PageSize())

@@ -26,14 +26,14 @@ const (
 // copyDatabase copies the snapshot to the target, hashes it and checks it. If
 // the source is a file, the check reads this file while it is copied. If the
 // source is a stream, the check reads the copy, which is still in memory.
-func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options, seen *keyWatch) (c *Copied, err error) {
+func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (c *Copied, err error) {
 	out, err := createCopy(t.database())
 	if err != nil {
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
 	out.temporary = opts.ToRevision > 0
-	c, damage, err := copyAndCheck(ctx, out, src, opts, seen)
+	c, damage, err := copyAndCheck(ctx, out, src, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options, s
 
 // copyAndCheck copies src to out and checks the database. It returns damage
 // separately from err, because the caller reports a wrong SHA-256 first.
-func copyAndCheck(ctx context.Context, out *copyFile, src Source, opts Options, seen *keyWatch) (c *Copied, damage, err error) {
+func copyAndCheck(ctx context.Context, out *copyFile, src Source, opts Options) (c *Copied, damage, err error) {
 	file, err := fileOf(src.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -62,13 +62,13 @@ func copyAndCheck(ctx context.Context, out *copyFile, src Source, opts Options, 
 	if file != nil {
 		src.Reader = file
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return copyAlongside(ctx, out, file, info, src, opts, seen)
+			return copyAlongside(ctx, out, file, info, src, opts)
 		}
 	}
 	if c, err = copyHashed(ctx, out, src, opts.Progress); err != nil {
 		return nil, nil, err
 	}
-	damage = c.check(ctx, out, c.FileSize, seen)
+	damage = c.checkSource(ctx, out, c.FileSize, src, opts)
 	return c, damage, context.Cause(ctx)
 }
 
@@ -84,7 +84,7 @@ func fileOf(r io.Reader) (*os.File, error) {
 }
 
 // copyAlongside copies a file and checks it at the same time.
-func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.FileInfo, src Source, opts Options, seen *keyWatch) (c *Copied, damage, err error) {
+func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.FileInfo, src Source, opts Options) (c *Copied, damage, err error) {
 	out.clone(file)
 	var checked Copied
 	g, ctx := errgroup.WithContext(ctx)
@@ -93,7 +93,7 @@ func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.Fi
 		return err
 	})
 	g.Go(func() error {
-		damage = checked.check(ctx, file, info.Size(), seen)
+		damage = checked.checkSource(ctx, file, info.Size(), src, opts)
 		return context.Cause(ctx)
 	})
 	if err := g.Wait(); err != nil {
@@ -102,18 +102,42 @@ func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.Fi
 	if after, err := file.Stat(); err != nil || after.Size() != info.Size() || !after.ModTime().Equal(info.ModTime()) || c.FileSize != info.Size() {
 		return nil, nil, hint.With(fmt.Errorf("%s: %w", src.Name, ErrChanged), "restore from a file that no program writes to")
 	}
-	c.Report, c.patches = checked.Report, checked.patches
+	c.Report, c.patches, c.seen = checked.Report, checked.patches, checked.seen
 	return c, damage, nil
 }
 
+// checkSource checks the database of src in r. For a restore to a revision, it only opens the database, because the
+// check runs later, while the disk is busy. A write-ahead log is only applied to a checked database.
+func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src Source, opts Options) error {
+	if opts.ToRevision == 0 || src.Log != nil {
+		return c.check(ctx, r, size)
+	}
+	_, err := mvccdb.Open(r, size)
+	return err
+}
+
+// checkCopy checks the copy of src at path, unless checkSource has done that.
+func (c *Copied) checkCopy(ctx context.Context, src Source, path string) error {
+	if c.Report != nil {
+		return nil
+	}
+	return withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
+		if err := c.check(ctx, f, db.FileSize()); err != nil {
+			return src.explainTruncation(f, db.FileSize(), fmt.Errorf("%s: %w", src.Name, err))
+		}
+		return nil
+	})
+}
+
 // check checks every page and every revision of the database in r, and stores
-// the report and the patches of the free list in c.
-func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, seen *keyWatch) error {
+// the results in c.
+func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64) error {
 	db, err := mvccdb.Open(r, size)
 	if err != nil {
 		return err
 	}
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: seen.watch, Collect: seen.collect, Keys: c.expectedKeys})
+	c.seen = newKeyWatch()
+	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: c.seen.watch, Keys: c.expectedKeys})
 	if err != nil {
 		return err
 	}
@@ -136,23 +160,22 @@ func releaseTables(revisions int) {
 }
 
 // copyAndReplay copies the database, and applies the write-ahead log of the source if there is one.
-func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (*Copied, error) {
-	c, err := copyDatabase(ctx, src, t, opts, *seen)
+func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options) (*Copied, error) {
+	c, err := copyDatabase(ctx, src, t, opts)
 	if err != nil || src.Log == nil {
 		return c, err
 	}
 	if c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log); err != nil || c.Replayed.Entries == 0 {
 		return c, err
 	}
-	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", seen)
+	return c, c.recheck(ctx, t.database(), "applying the write-ahead log")
 }
 
 // recheck checks the copied database after a change. change completes the
 // sentence "check the database after ...".
-func (c *Copied) recheck(ctx context.Context, path, change string, seen **keyWatch) error {
-	*seen = newKeyWatch()
+func (c *Copied) recheck(ctx context.Context, path, change string) error {
 	err := withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
-		if err := c.check(ctx, f, db.FileSize(), *seen); err != nil {
+		if err := c.check(ctx, f, db.FileSize()); err != nil {
 			return err
 		}
 		return writeFreelist(f, c.patches)

@@ -17,8 +17,6 @@ type keyWatch struct {
 	mu     sync.Mutex
 	finder kube.Finder
 	leases map[string]leaseKey
-
-	collect func(*mvccdb.Batch) func() error // see mvccdb.CheckOptions
 }
 
 // leaseKey is the newest revision seen of the lease key of an API server.

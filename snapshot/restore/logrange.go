@@ -38,6 +38,7 @@ type logRange struct {
 	copy *os.File // nil if there is no complete copy
 	room int64    // number of bytes by which the copy may still grow
 
+	size int64           // of all changes, in bytes
 	ttls map[int64]int64 // of leases, in seconds
 	// digest is the XXH3 hash of all changes. It only has to distinguish logs: the reader of a log
 	// detects damage.
@@ -58,6 +59,7 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 	sum, piece := xxh3.New(), []byte(nil)
 	finishPiece := func() {
 		_, _ = sum.Write(piece) // never fails
+		c.size += int64(len(piece))
 		c.addToCopy(piece)
 		piece = piece[:0]
 	}

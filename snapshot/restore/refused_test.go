@@ -10,6 +10,9 @@ import (
 	"testing/iotest"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
@@ -26,8 +29,14 @@ type refusedCase struct {
 }
 
 func (tc refusedCase) check(t *testing.T) {
+	tc.checkRestoreTo(t, 0)
+	tc.checkRestoreTo(t, 290)
+}
+
+func (tc refusedCase) checkRestoreTo(t *testing.T, revision int64) {
 	dir := filepath.Join(t.TempDir(), "d")
 	opts := snapshottest.Single(dir)
+	opts.ToRevision = revision
 	if tc.opts != nil {
 		tc.opts(&opts)
 	}
@@ -40,7 +49,7 @@ func (tc refusedCase) check(t *testing.T) {
 	for _, src := range sources {
 		_, err := restore.Run(t.Context(), src, opts)
 		if err == nil || !strings.Contains(err.Error(), tc.want) {
-			t.Errorf("restore of %T: %v, want %q", src.Reader, err, tc.want)
+			t.Errorf("restore of %T to revision %d: %v, want %q", src.Reader, revision, err, tc.want)
 		}
 		if _, err := os.Stat(dir); !os.IsNotExist(err) {
 			t.Errorf("stat of the target: %v, want nothing left", err)
@@ -69,13 +78,52 @@ func TestADamagedSnapshotLeavesNothingBehind(t *testing.T) {
 			want:  "page 40",
 		},
 		"a malformed revision key (etcd-io/etcd PR #21879)": {
-			bytes: func() []byte { return withKey(t, good, []byte{1, 2, 3, 4, 5}) },
+			bytes: func() []byte { return withRecord(t, good, []byte{1, 2, 3, 4, 5}, []byte{1}) },
 			opts:  func(o *restore.Options) { o.SkipHashCheck = true },
 			want:  "revision key 0102030405 has 5 bytes",
 		},
 	} {
 		t.Run(name, tc.check)
 	}
+}
+
+// A restore to a revision reads the snapshot before it is checked, and drops most records. It must
+// still report the same damage as a restore of the newest state.
+func TestARestoreToARevisionHidesNoDamage(t *testing.T) {
+	t.Parallel()
+	good, damaged := snapshottest.Kubernetes(), 0
+	errorOf := func(b []byte, revision int64) error {
+		opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))
+		opts.ToRevision, opts.SkipHashCheck, opts.Accept = revision, true, func(restore.Copied) error { return errBroken }
+		_, err := restore.Run(t.Context(), snapshottest.Source(b), opts)
+		return err
+	}
+	files := [][]byte{withVersion(t, good, 2)}
+	for page := 2; page < len(good)/4096; page++ {
+		files = append(files, snapshottest.Flip(good, page*4096+page%32))
+	}
+	for i, b := range files {
+		want := errorOf(b, 0)
+		if got := errorOf(b, 290); got.Error() != want.Error() {
+			t.Errorf("file %d: %v, want %v", i, got, want)
+		}
+		if errors.Is(want, mvccdb.ErrDamaged) {
+			damaged++
+		} else if i == 0 {
+			t.Errorf("a skipped version: %v, want damage", want)
+		}
+	}
+	if damaged < len(files)/3 {
+		t.Errorf("only %d of %d files are damaged", damaged, len(files))
+	}
+}
+
+// withVersion returns the Kubernetes snapshot b with a new key of this version. All its pages are valid.
+func withVersion(t *testing.T, b []byte, version int64) []byte {
+	t.Helper()
+	value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("new"), CreateRevision: 294, ModRevision: 295, Version: version})
+	fail(t, err)
+	return withRecord(t, b, mvcc.RevToBytes(mvcc.Revision{Main: 295}, mvcc.NewRevBytes()), value)
 }
 
 func TestAFailedRestoreLeavesNothingBehind(t *testing.T) {
@@ -111,8 +159,8 @@ func TestAFailedRestoreLeavesNothingBehind(t *testing.T) {
 
 var errBroken = errors.New("the connection broke")
 
-// withKey returns b with a raw key added to its key bucket by bbolt.
-func withKey(t *testing.T, b, key []byte) []byte {
+// withRecord returns b with a raw record added to its key bucket by bbolt.
+func withRecord(t *testing.T, b, key, value []byte) []byte {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "db")
 	if err := os.WriteFile(path, b[:len(b)-32], 0o600); err != nil {
@@ -122,7 +170,7 @@ func withKey(t *testing.T, b, key []byte) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte(mvccdb.KeyBucket)).Put(key, []byte{1}) })
+	err = db.Update(func(tx *bolt.Tx) error { return tx.Bucket([]byte(mvccdb.KeyBucket)).Put(key, value) })
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)
 	}

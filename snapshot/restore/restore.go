@@ -110,6 +110,7 @@ type Copied struct {
 	toRevision   int64          // that of the options
 	changes      []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
 	expectedKeys int            // at the next check, 0 if unknown
+	seen         *keyWatch      // the keys at the last check
 	patches      []mvccdb.Patch // the free list, to be written to the copy
 
 	unknownTTLs UnknownTTLs // only set by Plan
@@ -171,17 +172,16 @@ func Run(ctx context.Context, src Source, opts Options) (*Restored, error) {
 func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t *stagedDir) (*Restored, error) {
 	opts.Log.Info("restoring snapshot", zap.String("path", src.Name), zap.String("wal-dir", t.wal), zap.String("data-dir", t.dir))
 	r := &Restored{Source: src.Name, DataDir: t.dir, WALDir: t.wal, Name: opts.Name, PeerURLs: opts.PeerURLs}
-	seen := newKeyWatch()
 	prepare := restoreNewest
 	if opts.ToRevision != 0 {
 		prepare = restoreRevision
 	}
-	copied, err := prepare(ctx, src, t, opts, &seen)
+	copied, err := prepare(ctx, src, t, opts)
 	if err != nil {
 		return nil, err
 	}
 	r.Copied = *copied
-	r.Kubernetes, r.StaleKeys = seen.prefix(), seen.stale()
+	r.Kubernetes, r.StaleKeys = r.seen.prefix(), r.seen.stale()
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err
 	}
@@ -206,8 +206,8 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 }
 
 // restoreNewest creates the database with the newest state of the source, if opts.Accept agrees.
-func restoreNewest(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (*Copied, error) {
-	c, err := copyAndReplay(ctx, src, t, opts, seen)
+func restoreNewest(ctx context.Context, src Source, t *stagedDir, opts Options) (*Copied, error) {
+	c, err := copyAndReplay(ctx, src, t, opts)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -37,70 +38,91 @@ type Rewound struct {
 
 // restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
 // result is what etcd has after a compaction at this revision, if no later change follows.
-func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options, seen **keyWatch) (c *Copied, err error) {
-	s := newSurvivors(opts)
-	defer func() { s.changes.dropCopy() }()
-	// If the revision of the snapshot is known, the log is read during the copy, and the check finds the survivors.
-	early, logRead := src.Revision > 0 && src.Log == nil, make(chan struct{})
-	if early {
-		(*seen).collect = func(b *mvccdb.Batch) func() error {
-			marks := s.marksOf(b)
-			return func() error {
-				<-logRead
-				return s.addAll(marks)
-			}
-		}
+//
+// The disk is the slowest part, and it is idle until the survivors are known. So they are found
+// first, and the snapshot is checked while they are written.
+func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options) (_ *Copied, err error) {
+	w := &rewinder{src: src, opts: opts, dir: t, old: t.database() + ".old", survivors: newSurvivors(opts)}
+	defer func() { w.changes.dropCopy() }()
+	c, err := w.copySource(ctx)
+	if err != nil {
+		return nil, err
 	}
-	g, copying := errgroup.WithContext(ctx)
+	w.checkOld = sync.OnceValue(func() error { return c.checkCopy(ctx, src, w.old) })
+	if err := withDatabase(w.old, func(_ *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, db) }); err != nil {
+		return nil, w.causeOf(ctx, err)
+	}
+	c.toRevision, c.changes, c.expectedKeys = w.at, w.changes.digest, min(w.keys.Len(), int(w.count-w.inLog))
+	keys := w.keys.Len()
+	out, err := createCopy(t.database())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
+	r, err := w.writeSurvivors(ctx, out)
+	if err != nil {
+		return nil, w.causeOf(ctx, fmt.Errorf("restore revision %d: %w", w.at, err))
+	}
+	if c.Report.Revision != w.newest {
+		return nil, fmt.Errorf("%s: %w: its last page does not contain its last revision", src.Name, mvccdb.ErrDamaged)
+	}
+	if err := opts.Accept(*c); err != nil {
+		return nil, err
+	}
+	r.OldUsers, c.Rewound, c.expectedKeys = src.oldUsers(c.Report), r, min(keys, int(w.count)-r.Removed)
+	return c, c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", w.at))
+}
+
+// rewinder is the state of a restore to a revision.
+type rewinder struct {
+	*survivors
+	src  Source
+	opts Options
+	dir  *stagedDir
+
+	old      string       // path of the temporary copy of the snapshot
+	checkOld func() error // checks this copy once; later calls wait for the result
+	newest   int64        // revision of this copy
+}
+
+// copySource copies the snapshot to w.old. If its revision is known, the log is read at the same time,
+// and the first error ends both.
+func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
+	g, both := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		if c, err = copyAndReplay(copying, src, t, opts, seen); err != nil {
-			return err
-		}
-		return checkRange(src, c.Report.State.CompactRevision(), c.Report.Revision, opts)
+		c, err = copyAndReplay(both, w.src, w.dir, w.opts)
+		return err
 	})
-	if early {
-		g.Go(func() error {
-			defer close(logRead)
-			return s.addLog(copying, src.Changes, src.Revision, t.stage)
-		})
+	if w.src.Revision > 0 {
+		g.Go(func() error { return w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	if !early || src.Revision != c.Report.Revision {
-		s.changes.dropCopy()
-		s = newSurvivors(opts)
-		err = withDatabase(t.database(), func(_ *os.File, db *mvccdb.DB) error { return s.find(ctx, db, c.Report.Revision, src.Changes, t.stage) })
-		if err != nil {
-			return nil, fmt.Errorf("find revision %d: %w", s.at, err)
-		}
-	}
-	c.toRevision, c.changes = s.at, s.changes.digest
-	if err := opts.Accept(*c); err != nil {
-		return nil, err
-	}
-	return c, c.rewind(ctx, src, s, t.database(), opts, seen)
+	return c, os.Rename(w.dir.database(), w.old)
 }
 
-// rewind replaces the copied database at path with one that contains only the survivors, and checks it.
-func (c *Copied) rewind(ctx context.Context, src Source, s *survivors, path string, opts Options, seen **keyWatch) (err error) {
-	old := path + ".old"
-	if err := os.Rename(path, old); err != nil {
-		return err
-	}
-	out, err := createCopy(path)
+// findSurvivors adds the records of the copy. It reads the log again if src.Revision was wrong.
+func (w *rewinder) findSurvivors(ctx context.Context, db *mvccdb.DB) error {
+	readable, err := db.Readable(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
-	keys := s.keys.Len()
-	r, err := s.rewrite(ctx, old, out, opts)
-	if err != nil {
-		return fmt.Errorf("restore revision %d: %w", s.at, err)
+	if err := checkRange(w.src, readable.First, readable.Last, w.opts); err != nil {
+		return err
 	}
-	r.OldUsers, r.Newest, c.Rewound = src.oldUsers(c.Report), max(c.Report.Revision, s.at), r
-	c.expectedKeys = min(keys, int(s.count)-r.Removed)
-	return c.recheck(ctx, path, fmt.Sprintf("restoring revision %d", s.at), seen)
+	if w.newest = readable.Last; w.newest != w.src.Revision {
+		w.changes.dropCopy()
+		w.survivors = newSurvivors(w.opts)
+		return w.find(ctx, db, w.newest, w.src.Changes, w.dir.stage)
+	}
+	return w.addDatabase(ctx, db)
+}
+
+// causeOf returns the damage of the snapshot, which can cause any other error, or else err.
+func (w *rewinder) causeOf(ctx context.Context, err error) error {
+	damage := w.checkOld()
+	return cmp.Or(context.Cause(ctx), damage, err)
 }
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if

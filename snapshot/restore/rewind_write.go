@@ -9,7 +9,6 @@ import (
 	"maps"
 	"math/bits"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -17,34 +16,25 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/repack"
 )
 
-// rewrite writes the surviving records of the database file old and of the log to out, marks the
-// revision as compacted, and deletes old. It does not sync out, because a later step does.
-func (s *survivors) rewrite(ctx context.Context, old string, out *copyFile, opts Options) (_ *Rewound, err error) {
-	s.keys = nil
-	releaseTables(int(s.count))
-	r := &Rewound{Revision: s.at, Applied: int(s.inLog)}
+// writeSurvivors writes the surviving records to out, and marks the revision as compacted. It also checks
+// and deletes w.old. It does not sync out, because a later step does.
+func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewound, err error) {
+	w.keys = nil
+	releaseTables(int(w.count))
+	r := &Rewound{Revision: w.at, Newest: max(w.newest, w.at), Applied: int(w.inLog)}
+	for _, word := range w.removed {
+		r.Removed += bits.OnesCount64(word)
+	}
 	var meta []byte
-	err = out.appendWith(func(w *pieceWriter) error {
-		var packed *repack.Database
-		err := withDatabase(old, func(f *os.File, db *mvccdb.DB) (err error) {
-			if r.UnknownTTLs, err = s.unknownTTLs(ctx, db); err == nil {
-				packed, err = s.copyFromDatabase(ctx, f, db, w)
-			}
-			return err
-		})
-		if err := errors.Join(err, os.Remove(old)); err != nil {
-			return err
-		}
-		if err := s.copyFromLog(ctx, packed); err != nil {
-			return err
-		}
-		meta, err = packed.Finish()
+	err = out.appendWith(func(pages *pieceWriter) (err error) {
+		meta, err = w.writePages(ctx, pages)
 		return err
 	}, func(int64) {})
 	if err != nil {
@@ -53,35 +43,59 @@ func (s *survivors) rewrite(ctx context.Context, old string, out *copyFile, opts
 	if _, err := out.WriteAt(meta, 0); err != nil {
 		return nil, err
 	}
-	if err := withDatabase(out.Name(), addEmptyFreelist); err != nil {
+	err = withDatabase(out.Name(), func(f *os.File, db *mvccdb.DB) (err error) {
+		r.UnknownTTLs, err = w.unknownTTLs(ctx, db)
+		return errors.Join(err, addEmptyFreelist(f, db))
+	})
+	if err != nil {
 		return nil, err
 	}
-	db, err := openForChanges(out.Name(), opts.MmapSize)
+	db, err := openForChanges(out.Name(), w.opts.MmapSize)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	db.NoSync, db.NoGrowSync = true, true
-	for _, word := range s.removed {
-		r.Removed += bits.OnesCount64(word)
+	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx, w.opts) })
+}
+
+// writePages writes a database with the surviving records, and returns its meta pages. At the same time, it checks
+// w.old, and deletes it as soon as possible.
+func (w *rewinder) writePages(ctx context.Context, out io.Writer) (meta []byte, err error) {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(w.checkOld)
+	var packed *repack.Database
+	err = withDatabase(w.old, func(f *os.File, db *mvccdb.DB) (err error) {
+		packed, err = w.copyFromDatabase(ctx, f, db, out)
+		return err
+	})
+	if err == nil {
+		g.Go(func() error { return errors.Join(w.checkOld(), os.Remove(w.old)) })
+		err = w.copyFromLog(ctx, packed)
 	}
-	return r, db.Update(func(tx *bolt.Tx) error { return s.writeState(tx, opts) })
+	if err := errors.Join(err, g.Wait()); err != nil {
+		return nil, err
+	}
+	return packed.Finish()
 }
 
 // copyFromDatabase begins a new database with the surviving records of db. It may destroy f, the file of db.
-func (s *survivors) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (*repack.Database, error) {
-	next := s.inLog
+func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (*repack.Database, error) {
+	next := w.inLog
 	opts := repack.Options{Keep: func() bool {
 		next++
-		return next <= s.count && !s.isRemoved(next-1)
+		return next <= w.count && !w.isRemoved(next-1)
 	}}
 	// Releasing blocks is slow on many filesystems, so it is only done if the disk may become full.
-	if free, err := freespace.Of(filepath.Dir(f.Name())); err != nil || int64(free) < 2*db.Size()+walSpace {
+	if free, err := freespace.Of(w.dir.stage); err != nil || int64(free) < 2*db.Size()+w.changes.size+walSpace {
+		if err := w.checkOld(); err != nil {
+			return nil, err
+		}
 		page := int64(db.PageSize())
 		opts.Release = func(r mvccdb.Run) { releaseBlocks(f, int64(r.First)*page, int64(r.Count)*page) }
 	}
 	packed, err := repack.Copy(ctx, db, out, opts)
-	if err == nil && next != s.count {
+	if err == nil && next != w.count {
 		err = fmt.Errorf("the copy of the database: %w", ErrChanged)
 	}
 	return packed, err

@@ -34,12 +34,16 @@ func newSurvivors(opts Options) *survivors {
 	return s
 }
 
-// find adds the records of a database with this revision, and those of the log after it. The database
-// must have passed its check.
+// find adds the records of a database with this revision, and those of the log after it.
 func (s *survivors) find(ctx context.Context, db *mvccdb.DB, revision int64, log ChangeLog, copyDir string) error {
 	if err := s.addLog(ctx, log, revision, copyDir); err != nil {
 		return err
 	}
+	return s.addDatabase(ctx, db)
+}
+
+// addDatabase adds the records of a database. Those of the log must be added first.
+func (s *survivors) addDatabase(ctx context.Context, db *mvccdb.DB) error {
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) { return s.marksOf(b), nil }, s.addAll)
 }
