@@ -44,7 +44,7 @@ type etcdLock struct{ *etcdlock.Lock }
 // AcquireLock acquires the maintenance lock in etcd. ttl must be longer than the longest expected
 // defragmentation, because it can delay the renewals of the lease.
 func AcquireLock(ctx context.Context, client *clientv3.Client, ttl time.Duration) (Lock, error) {
-	lock, err := etcdlock.Try(ctx, client, LockKey, ttl)
+	lock, err := etcdlock.Try(ctx, client, LockKey, "", ttl)
 	if errors.Is(err, etcdlock.ErrHeld) {
 		return nil, lockedFor(ctx, client)
 	}

@@ -38,24 +38,30 @@ type Lock struct {
 	mutex   *concurrency.Mutex
 }
 
-// Try acquires the lock with a key, or returns ErrHeld.
-func Try(ctx context.Context, client *clientv3.Client, key string, ttl time.Duration) (*Lock, error) {
+// Try acquires the lock with a key, or returns ErrHeld. The key of this holder gets the value.
+func Try(ctx context.Context, client *clientv3.Client, key, value string, ttl time.Duration) (*Lock, error) {
 	return acquire(ctx, client, key, ttl, func(l *Lock) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
+		if err := l.putValue(ctx, key, value); err != nil {
+			return err
+		}
 		return l.mutex.TryLock(ctx)
 	})
 }
 
-// Wait acquires the lock with a key as soon as no other process holds it.
-func Wait(ctx context.Context, client *clientv3.Client, key string, ttl time.Duration) (*Lock, error) {
+// Wait acquires the lock with a key as soon as no other process holds it. The key of this holder gets the value.
+func Wait(ctx context.Context, client *clientv3.Client, key, value string, ttl time.Duration) (*Lock, error) {
 	return acquire(ctx, client, key, ttl, func(l *Lock) error {
 		// A restored cluster may contain neither this lease nor the key for whose deletion the mutex waits.
 		waiting, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(l.session.Ctx(), cancel)()
 		for {
-			err := l.mutex.Lock(waiting)
+			err := l.putValue(waiting, key, value)
+			if err == nil {
+				err = l.mutex.Lock(waiting)
+			}
 			if ctx.Err() == nil && waiting.Err() != nil {
 				return ErrExpired
 			}
@@ -65,6 +71,16 @@ func Wait(ctx context.Context, client *clientv3.Client, key string, ttl time.Dur
 			}
 		}
 	})
+}
+
+// putValue creates the key of this holder before the mutex does, which would leave its value empty.
+func (l *Lock) putValue(ctx context.Context, key, value string) error {
+	if value == "" {
+		return nil
+	}
+	lease := l.session.Lease()
+	_, err := l.Client().Put(ctx, fmt.Sprintf("%s/%x", key, lease), value, clientv3.WithLease(lease))
+	return err
 }
 
 func acquire(ctx context.Context, client *clientv3.Client, key string, ttl time.Duration, lock func(*Lock) error) (*Lock, error) {

@@ -186,13 +186,13 @@ func (k *linker) doubts() (all []doubt) {
 	ends := make(map[int64]string, len(k.found)) // last transactions by their revision
 	used := make(map[*Manifest]bool, len(k.found))
 	for i, m := range k.found {
-		ends[m.Last], used[m] = m.LastTransaction, true
+		ends[m.Last], used[m] = m.LastTransaction+m.LastContent, true
 		if i > 0 {
 			add(k.found[i-1], m)
 		}
 	}
 	for _, m := range k.all {
-		if used[m] || ends[m.Last] == m.LastTransaction {
+		if used[m] || m.LastContent != "" && ends[m.Last] == m.LastTransaction+m.LastContent {
 			continue
 		}
 		for _, other := range k.found {

@@ -259,3 +259,15 @@ func TestAManifestWithOnlyOneOfItsMarksIsRefused(t *testing.T) {
 		t.Errorf("%v, want ErrManifest", err)
 	}
 }
+
+// Both segments end with the same revisions and versions.
+func TestSegmentsWithTheSameEndAreCompared(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	second(t, repo, 21, 30, 25)
+	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+	if _, err := changes(t.Context(), log, 10, 30); !errors.Is(err, archive.ErrForked) {
+		t.Errorf("%v, want ErrForked", err)
+	}
+}

@@ -27,6 +27,7 @@ type Idle struct {
 	LastTransaction string  `json:"lastTransaction,omitempty"`
 	Lock            string  `json:"lock,omitempty"`   // as in a Manifest
 	Timing          *Timing `json:"timing,omitempty"` // of the last segment
+	ContentProof
 }
 
 // IdleBefore returns the Idle of the revision before a segment, or nil.

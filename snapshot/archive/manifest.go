@@ -54,6 +54,21 @@ type Writer struct {
 	Epoch int64  `json:"epoch"` // increases each time that another run takes over
 }
 
+// ContentProof lets the next writer compare the keys and values of the last transaction with those in the cluster.
+type ContentProof struct {
+	// LastContent is a hash of these keys and values. It is "" if the log is encrypted.
+	LastContent string `json:"lastContent,omitempty"`
+	// EncryptedContent replaces LastContent in an encrypted log. It is nil if the writer had no lock.
+	EncryptedContent *EncryptedHash `json:"encryptedContent,omitempty"`
+}
+
+// EncryptedHash is a hash that is encrypted with the random value of a key in the cluster.
+type EncryptedHash struct {
+	Key      string `json:"key"`
+	Revision int64  `json:"revision"` // that wrote the key
+	Hash     []byte `json:"hash"`
+}
+
 // Manifest describes a segment. It is written last and never changed.
 type Manifest struct {
 	Schema int    `json:"schema"`
@@ -71,8 +86,7 @@ type Manifest struct {
 	// LastTransaction is a hash of the revisions, versions and leases that the last
 	// transaction wrote. It contains neither keys nor values, which could be guessed.
 	LastTransaction string `json:"lastTransaction"`
-	// LastContent is a hash of the keys and values of the last transaction. It is "" if the segment is encrypted.
-	LastContent string `json:"lastContent,omitempty"`
+	ContentProof
 	// RaftOffset is at most the index of raft's log minus the revision, at the end of the
 	// segment. It never decreases in one history: a restored cluster begins a new log.
 	RaftOffset *int64 `json:"raftOffset,omitempty"`

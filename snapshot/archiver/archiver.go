@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -104,6 +105,7 @@ type archiver struct {
 
 	// The rest is only used by the goroutine that follows the cluster.
 	writer    archive.Writer
+	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
 	end       *follower.Position // of the log, nil if a base must be saved first
 	fresh     bool               // end is the end of a base that was just saved
 	nextBase  time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base

@@ -148,6 +148,11 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer client.Close()
+	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
+		if a.secret, err = follower.ReadSecret(ctx, client, key, 0); err != nil {
+			return false, err
+		}
+	}
 	if a.end == nil {
 		return a.saveAndWatch(ctx, client, now, "a new log begins")
 	}
@@ -236,6 +241,7 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the first revision, and a bumped one, have no transaction
 	defer cancel()
 	*a.end = a.end.WithLastTransaction(ctx, client)
+	a.end.Proof = a.newFollower(client).ProofOf(a.end.LastContent)
 	a.state.begin(*a.end)
 }
 
@@ -247,7 +253,7 @@ var errStore = errors.New("the changes could not be stored, and remain in the cl
 func (a *archiver) newFollower(client Client) *follower.Follower {
 	a.writer.Run = newRun()
 	return &follower.Follower{
-		Client: client, Codec: a.Save.Codec, Writer: a.writer, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
+		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
@@ -314,7 +320,7 @@ func (a *archiver) skip(err error) {
 
 // continueAt begins a new part of the log.
 func (a *archiver) continueAt(next follower.Position) {
-	next.Previous, next.LastTransaction, next.LastContent = "", "", ""
+	next.Previous, next.LastTransaction, next.LastContent, next.Proof = "", "", "", archive.ContentProof{}
 	if a.end == nil || next.First != a.end.First {
 		next.Timing = nil
 	}

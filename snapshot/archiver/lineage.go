@@ -27,6 +27,12 @@ func (s *state) segmentLock() string {
 	return s.provingLock()
 }
 
+func (s *state) lockKey() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lock
+}
+
 func (s *state) setLock(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"time"
@@ -13,7 +14,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes.
+// LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes. The key of each
+// run has a random value, which is the secret of its follower.
 const LockKey = "etcdkit/lock/archive"
 
 const (
@@ -67,14 +69,14 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	}
 	var lock *etcdlock.Lock
 	if err == nil {
-		lock, err = etcdlock.Try(ctx, client, LockKey, lockTTL)
+		lock, err = etcdlock.Try(ctx, client, LockKey, rand.Text(), lockTTL)
 	}
 	switch {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
 		a.note("another run holds the lock of this cluster; this one is on standby, and takes over at most %s after that run has ended", output.Duration(lockTTL))
-		lock, err = etcdlock.Wait(ctx, client, LockKey, lockTTL)
+		lock, err = etcdlock.Wait(ctx, client, LockKey, rand.Text(), lockTTL)
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)
 	}
@@ -147,7 +149,7 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 		if sleep.For(ctx, relock) != nil {
 			return nil
 		}
-		lock, err := etcdlock.Try(ctx, client, LockKey, lockTTL)
+		lock, err := etcdlock.Try(ctx, client, LockKey, rand.Text(), lockTTL)
 		if err == nil {
 			a.state.setLock(lock.Key())
 			a.note("etcd grants leases again; this run now holds the lock")

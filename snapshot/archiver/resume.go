@@ -2,8 +2,10 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -46,9 +48,31 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.state.addGap()
 		a.end = nil
 	}
-	if a.end != nil {
-		a.state.resume(*a.end, base)
-		a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
+	if a.end == nil {
+		return nil
+	}
+	a.state.resume(*a.end, base)
+	a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
+	return a.recoverContent(ctx, client, now.Header.GetRevision())
+}
+
+// recoverContent decrypts the hash of the last transaction in the log. If there is no hash, a new base is due, so later
+// restores do not depend on the log before it.
+func (a *archiver) recoverContent(ctx context.Context, client Client, revision int64) (err error) {
+	// With any other key, a forged manifest could test a guess of its value.
+	if e := a.end.Proof.EncryptedContent; e != nil && strings.HasPrefix(e.Key, LockKey+"/") {
+		*a.end, err = a.end.WithContent(ctx, client)
+	}
+	behind := revision - a.end.First + 1
+	switch {
+	case errors.Is(err, follower.ErrHistory):
+		a.repair(err)
+	case errors.Is(err, follower.ErrCompacted): // the next step reports the gap
+	case err != nil:
+		return err
+	case a.unsure, behind < 0, behind > a.MaxBacklog: // the next steps save a base
+	case a.end.LastContent == "" && (behind > 0 || !a.Once):
+		a.state.renew("the last change in the log cannot be compared with the cluster")
 	}
 	return nil
 }

@@ -52,10 +52,11 @@ type state struct {
 	endpoint  string       // of the watched member
 	interrupt func()       // ends the watch
 	next      *repository.Manifest
-	apart     string          // the last lineage whose log the cluster did not continue
-	lastTxn   string          // fingerprint of the transaction with which the log ends, "" if it is unknown
-	timing    *archive.Timing // at the end of the log, nil if it is unknown
-	changed   chan struct{}   // has a value if a status report is due
+	apart     string               // the last lineage whose log the cluster did not continue
+	lastTxn   string               // fingerprint of the transaction with which the log ends, "" if it is unknown
+	proof     archive.ContentProof // of the same transaction
+	timing    *archive.Timing      // at the end of the log, nil if it is unknown
+	changed   chan struct{}        // has a value if a status report is due
 
 	// For the proof that a new backup belongs to the lineage.
 	lock      string // key of this run's lock
@@ -97,7 +98,7 @@ func (s *state) resume(end follower.Position, base *repository.Manifest) {
 	defer s.mu.Unlock()
 	s.cluster = end.ClusterID
 	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.AuthRevision, end.AuthRevision, 0
-	s.status.Revision, s.lastTxn, s.timing = end.First-1, end.LastTransaction, end.Timing
+	s.status.Revision, s.lastTxn, s.proof, s.timing = end.First-1, end.LastTransaction, end.Proof, end.Timing
 	s.base = base
 	if base != nil && base.Lineage != end.Lineage {
 		s.base = nil
@@ -125,7 +126,7 @@ func (s *state) begin(end follower.Position) {
 	if s.lineage != end.Lineage {
 		s.live, s.since, s.auth, s.gapped = archive.Mark{}, archive.Mark{}, 0, false
 	}
-	s.lastTxn, s.timing = end.LastTransaction, end.Timing
+	s.lastTxn, s.proof, s.timing = end.LastTransaction, end.Proof, end.Timing
 	s.notify()
 	s.cluster, s.lineage, s.status.Revision = end.ClusterID, end.Lineage, end.First-1
 	if s.base != nil && (s.base.Lineage != end.Lineage || revisionOf(s.base) < end.First-1) {
@@ -163,7 +164,7 @@ func (s *state) stored(m *archive.Manifest) {
 	s.status.Segments++
 	s.status.Bytes += m.StoredBytes
 	s.logBytes += m.StoredBytes
-	s.status.Revision, s.lastTxn, s.timing = m.Last, m.LastTransaction, m.Timing
+	s.status.Revision, s.lastTxn, s.proof, s.timing = m.Last, m.LastTransaction, m.ContentProof, m.Timing
 	s.notify()
 	if m.LastMark != nil {
 		s.status.CompleteUntil = m.LastMark.To
@@ -197,6 +198,7 @@ func (s *state) idle() *archive.Idle {
 	}
 	return &archive.Idle{
 		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.provingLock(), Timing: s.timing,
+		ContentProof: s.proof,
 	}
 }
 

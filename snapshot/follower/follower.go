@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -23,8 +23,6 @@ const (
 	DefaultMaxBytes = 16 << 20
 	markInterval    = time.Second
 	storeTimeout    = time.Minute // for the received changes, after the context is done
-	leaseTimeout    = 5 * time.Second
-	maxLeases       = 100_000 // that are remembered, so they need not be read again
 )
 
 // ErrSilent means that the member has not answered for a while, or has lost its quorum.
@@ -35,6 +33,8 @@ type Follower struct {
 	Client Client
 	Codec  codec.Codec
 	Writer archive.Writer
+	// Secret, if set, encrypts the hash of the last transaction in an encrypted log. See ReadSecret.
+	Secret *mvccpb.KeyValue
 	// Store stores a sealed segment. Follow ends if it fails.
 	Store func(ctx context.Context, m *archive.Manifest, data []byte) error
 
@@ -122,17 +122,18 @@ type segments struct {
 	open    *archive.SegmentWriter // nil if there was no change since the last segment
 	data    bytes.Buffer
 	times   timeline
-	timing  archive.Timing // including the open segment
-	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
-	leases  map[int64]bool // leases that the log contains
-	silent  bool           // the cluster did not answer the last question about a lease
-	offset  *int64         // the highest of raft's log, nil if it is unknown
-	auth    int64          // revision of users and roles, 0 if it is unknown
+	timing  archive.Timing  // including the open segment
+	pending []archive.Mark  // marks of revisions that were not received yet, and two before the next change
+	leases  map[int64]bool  // leases that the log contains
+	ttls    map[int64]int64 // of leases that were read, but not added yet
+	silent  bool            // the cluster did not answer the last question about a lease
+	offset  *int64          // the highest of raft's log, nil if it is unknown
+	auth    int64           // revision of users and roles, 0 if it is unknown
 }
 
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
-	s := &segments{Follower: f, end: at, leases: make(map[int64]bool), offset: at.RaftOffset, auth: at.AuthRevision}
+	s := &segments{Follower: f, end: at, leases: make(map[int64]bool), ttls: make(map[int64]int64), offset: at.RaftOffset, auth: at.AuthRevision}
 	if s.timing.After = at.First - 1; at.Timing != nil {
 		s.timing = *at.Timing
 	}
@@ -192,6 +193,9 @@ func (s *segments) addNext(ctx context.Context, w *Watch, marks <-chan reading) 
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(changes, s.hasNewLease) {
+		return s.addWithWaiting(ctx, w, changes)
+	}
 	return s.add(ctx, changes)
 }
 
@@ -234,20 +238,21 @@ func (s *segments) add(ctx context.Context, changes []*mvccdb.Record) (err error
 	if limit <= 0 {
 		limit = DefaultMaxBytes
 	}
+	s.readLeases(ctx, changes)
 	for _, r := range changes {
 		if r.Rev.Sub == 0 && s.open != nil && s.open.ContentBytes() >= limit {
 			if err := s.seal(ctx); err != nil {
 				return err
 			}
 		}
-		if err := s.addChange(ctx, r); err != nil {
+		if err := s.addChange(r); err != nil {
 			return err
 		}
 	}
 	return s.writeMarks()
 }
 
-func (s *segments) addChange(ctx context.Context, r *mvccdb.Record) (err error) {
+func (s *segments) addChange(r *mvccdb.Record) (err error) {
 	if s.open == nil {
 		s.data.Reset()
 		if s.open, err = archive.NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec); err != nil {
@@ -257,31 +262,10 @@ func (s *segments) addChange(ctx context.Context, r *mvccdb.Record) (err error) 
 			return err
 		}
 	}
-	if r.Lease != 0 && !s.leases[r.Lease] {
-		if err := s.addLease(ctx, r.Lease); err != nil {
-			return err
-		}
+	if err := s.addLease(r.Lease); err != nil {
+		return err
 	}
 	return s.open.Event(r)
-}
-
-// addLease reads a lease and adds it. Its TTL is 0 if it has ended. If the cluster does not answer,
-// no lease is read until the next mark, and the next change with this lease tries again.
-func (s *segments) addLease(ctx context.Context, id int64) error {
-	if s.silent {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
-	defer cancel()
-	found, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(id))
-	if s.silent = err != nil; s.silent {
-		return nil
-	}
-	if len(s.leases) == maxLeases {
-		clear(s.leases)
-	}
-	s.leases[id] = true
-	return s.open.Lease(archive.Lease{ID: id, TTL: max(0, found.GrantedTTL)})
 }
 
 // writeMarks writes the marks of all revisions that were received. Without a change, it keeps
@@ -338,9 +322,7 @@ func (s *segments) seal(ctx context.Context) error {
 		return err
 	}
 	content := s.open.ContentHash()
-	if len(s.Codec.Recipients) == 0 {
-		m.LastContent = content
-	}
+	m.ContentProof = s.ProofOf(content)
 	s.open, m.RaftOffset, m.AuthRevision, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
 	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {

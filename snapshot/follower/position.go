@@ -52,13 +52,14 @@ type Client interface {
 
 // Position is the end of a log, where it continues.
 type Position struct {
-	archive.Origin                  // of the next segment
-	LastTransaction string          // that of the revision before First, "" if it is unknown
-	LastContent     string          // as in a Manifest; a running writer also knows that of an encrypted log
-	LastMark        *archive.Mark   // nil if there is none
-	RaftOffset      *int64          // nil if it is unknown
-	AuthRevision    int64           // 0 if it is unknown
-	Timing          *archive.Timing // nil if it is unknown
+	archive.Origin                       // of the next segment
+	LastTransaction string               // that of the revision before First, "" if it is unknown
+	LastContent     string               // as in a Manifest; a running writer also knows that of an encrypted log
+	Proof           archive.ContentProof // LastContent as the repository contains it
+	LastMark        *archive.Mark        // nil if there is none
+	RaftOffset      *int64               // nil if it is unknown
+	AuthRevision    int64                // 0 if it is unknown
+	Timing          *archive.Timing      // nil if it is unknown
 	// BehindSince is since when the clock of the writer has been behind LastMark. It is zero if it is not.
 	BehindSince time.Time
 }
@@ -69,7 +70,7 @@ func AfterSegment(m *archive.Manifest) Position {
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
 		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
-		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent,
+		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent, Proof: m.ContentProof,
 	}
 }
 
@@ -257,7 +258,7 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 // WithIdle completes the position after a backup with what an earlier run has stored about this revision.
 func (p Position) WithIdle(ctx context.Context, repo store.Store) Position {
 	if i := archive.IdleBefore(ctx, repo, p.Origin); i != nil {
-		p.LastTransaction = i.LastTransaction
+		p.LastTransaction, p.LastContent, p.Proof = i.LastTransaction, i.LastContent, i.ContentProof
 	}
 	return p
 }

@@ -2,7 +2,6 @@ package follower
 
 import (
 	"cmp"
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
@@ -143,13 +142,8 @@ func newQueueFile(dir string, limit int64) (*queueFile, error) {
 	if free, err := freespace.Of(dir); err == nil {
 		f.limit = min(limit, int64(free/4))
 	}
-	key := make([]byte, 32)
-	_, _ = rand.Read(key) // documented never to fail
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	if f.cipher, err = cipher.NewGCMWithRandomNonce(block); err != nil {
+	var err error
+	if f.cipher, err = newCipher([]byte(rand.Text())); err != nil {
 		return nil, err
 	}
 	if f.File, err = scratch.NewFile(dir, "etcdkit-changes-"); err != nil {

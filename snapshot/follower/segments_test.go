@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,24 +25,23 @@ import (
 type leaseClient struct {
 	Client
 	err   error
-	asked int
+	asked atomic.Int64
+	delay time.Duration
 	conn  *grpc.ClientConn
 }
 
 func (c *leaseClient) ActiveConnection() *grpc.ClientConn { return c.conn }
 
 func (c *leaseClient) TimeToLive(context.Context, clientv3.LeaseID, ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
-	c.asked++
+	c.asked.Add(1)
+	time.Sleep(c.delay)
 	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60}, c.err
 }
 
 // newSegments returns an empty log that begins at revision 5.
 func newSegments(f Follower) *segments {
 	f.Writer.Run = "0123abcd"
-	return &segments{
-		Follower: &f, leases: make(map[int64]bool),
-		end: Position{Origin: archive.Origin{ClusterID: "00000000000000aa", Lineage: "l", First: 5}},
-	}
+	return f.begin(Position{Origin: archive.Origin{ClusterID: "00000000000000aa", Lineage: "l", First: 5}})
 }
 
 // putsOf returns a transaction that creates a key for each lease. Lease 0 means none.
@@ -166,17 +166,18 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	t.Parallel()
 	c := &leaseClient{err: context.DeadlineExceeded}
 	s := newSegments(Follower{Client: c})
-	s.addPuts(t, 5, 1, 2, 3)
-	if c.asked != 1 || len(s.leases) != 0 {
-		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked, len(s.leases))
+	s.addPuts(t, 5, 1)
+	s.addPuts(t, 6, 2, 3)
+	if c.asked.Load() != 1 || len(s.leases) != 0 {
+		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases))
 	}
 	c.err = nil
 	if err := s.addReading(t.Context(), reading{}); err != nil {
 		t.Fatal(err)
 	}
-	s.addPuts(t, 6, 1, 2, 1)
-	if c.asked != 3 || len(s.leases) != 2 {
-		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked, len(s.leases))
+	s.addPuts(t, 7, 1, 2, 1)
+	if c.asked.Load() != 3 || len(s.leases) != 2 {
+		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases))
 	}
 }
 
@@ -193,4 +194,22 @@ func TestMarksHaveOnlyTheWallClock(t *testing.T) {
 	if m := s.end.LastMark; strings.Contains(m.From.String()+m.To.String(), " m=") {
 		t.Errorf("%s to %s: the mark has a reading of the monotonic clock", m.From, m.To)
 	}
+}
+
+// Each of 1,000 responses has a new lease. The clock is simulated.
+func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for want, c := range map[int]*leaseClient{1000: {delay: 50 * time.Millisecond}, 0: {delay: leaseTimeout, err: context.DeadlineExceeded}} {
+			s, w, started := newSegments(Follower{Client: c, Interval: time.Hour}), &Watch{queue: newQueue("", 0)}, time.Now()
+			for i := range int64(1000) {
+				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, 1+i)})
+			}
+			w.queue.end(ErrSilent)
+			err := s.receive(t.Context(), w, nil)
+			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases) != want || s.open.LastRevision() != 1004 {
+				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases), s.open.LastRevision(), took, err, want)
+			}
+		}
+	})
 }
