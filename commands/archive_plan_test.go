@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -108,4 +109,61 @@ func TestAHistorySkipsTheLogOfAnotherHistory(t *testing.T) {
 			t.Errorf("%s shows a deletion of the old history:\n%s", line, out)
 		}
 	}
+}
+
+func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	archive := func() {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/repo/ --once", "")
+	}
+	for range 3 { // the base has revision 3, and the log ends at 9
+		archive()
+	}
+	const bump = " --data-dir DIR/new --move-aside --mark-compacted --bump-revision "
+	do(1, "snapshot restore DIR/repo/@5"+bump+"4", "know revision 9.*5 or more")
+	do(1, "snapshot restore DIR/repo/@5 --plan"+bump+"4", "know revision 9")
+	do(0, "snapshot restore DIR/repo/ --plan"+bump+"4", "know revision 9")
+	plan := do(0, "snapshot restore DIR/repo/@5 --plan -w json"+bump+"5", "")
+	archive()
+	do(0, restoresIn(t, plan)[0], "know revision 12")
+	do(0, "snapshot save DIR/repo/", "")
+	do(1, "snapshot restore DIR/repo/@5"+bump+"8", "know revision 13")
+
+	logs, _ := filepath.Glob(dir + "/repo/*/log")
+	if err := os.WriteFile(logs[0]+"/0000000002000000000-0000000002000000000-0123abcd.log", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	do(0, "snapshot restore DIR/repo/@5 --plan", "by 1000000000 is not enough")
+}
+
+// restoresIn returns the restore commands of a plan in JSON.
+func restoresIn(t *testing.T, plan string) (lines []string) {
+	t.Helper()
+	for _, match := range regexp.MustCompile(`"restore": ?"etcdkit ([^"]*)"`).FindAllStringSubmatch(plan, -1) {
+		lines = append(lines, strings.ReplaceAll(match[1], "'", ""))
+	}
+	if len(lines) == 0 {
+		t.Fatalf("the plan has no commands: %s", plan)
+	}
+	return lines
+}
+
+// At first, only a later backup contains the revision. A restore fails if the token of the plan does not fit its data.
+func TestAPlanStaysValidWhileTheArchiveGrows(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	const archive, save = "snapshot archive DIR/repo/ --once", "snapshot save DIR/repo/"
+	for _, line := range []string{"put a 1", archive, archive, "put a 2", "put a 3", save} {
+		do(0, line, "")
+	}
+	const members = " --move-aside --data-dir DIR/new --name a --initial-cluster a=http://127.0.0.1:1,b=http://127.0.0.2:1,c=http://127.0.0.3:1"
+	do(0, "snapshot restore DIR/repo/@7"+members, "has not reached revision 7.*other members from")
+	plan := restoresIn(t, do(0, "snapshot restore DIR/repo/@7 --plan -w json"+members, "-token"))
+	for _, line := range []string{plan[0], archive, plan[1], save, archive, plan[2]} {
+		do(0, line, "")
+	}
+	do(0, "snapshot restore "+strings.Fields(plan[0])[2]+" --to-revision end"+members, "other members from .* --to-revision 11")
 }

@@ -191,7 +191,11 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 
 // restoreFrom restores an opened source, or prints the plan for it, and closes it. arg is SOURCE as it was given.
 func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Options, src *restoreSource, arg string) error {
+	relative := o.point.selected().RequiresLog()
 	if err := o.point.resolve(&opts, src); err != nil {
+		return errors.Join(err, src.close())
+	}
+	if err := src.checkBump(opts, src.pinned == arg && !o.plan); err != nil {
 		return errors.Join(err, src.close())
 	}
 	if err := src.later.confirm(t, o); err != nil {
@@ -224,9 +228,9 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if warning := ownerWarning(r); warning != "" {
 		t.Warn("%s", warning)
 	}
-	if len(restore.Members(opts)) > 1 && src.pinned != arg {
-		source := strings.Join(append([]string{src.pinned}, o.point.args()...), " ")
-		t.Note("restore the other members from %s, so that all members get the same data", source)
+	src.warnSmallBump(t, r.SourceRevision, r.BumpedBy)
+	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
+		src.adviseOthers(t, o)
 	}
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)

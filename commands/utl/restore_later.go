@@ -15,6 +15,7 @@ import (
 // laterChanges is the part of a log that a restore of the latest backup leaves out.
 type laterChanges struct {
 	summary string
+	last    int64  // revision
 	source  string // selects the end of the log
 	bare    bool   // SOURCE does not name a backup, not even latest
 }
@@ -28,6 +29,7 @@ func findLaterChanges(ctx context.Context, o *repository.Opened, source string) 
 	return &laterChanges{
 		summary: fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to revision %d (%s)",
 			o.Manifest.LatestRevision(), end.Revision, output.Time(end.To)),
+		last:   end.Revision,
 		source: o.Repository(source) + o.Manifest.ClusterID + "/@end",
 		bare:   repository.ParsePlace(source).Name == "",
 	}

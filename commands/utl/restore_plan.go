@@ -40,6 +40,12 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	}
 	files := filesOnNodes(t, o, src)
 	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
+	switch {
+	case opts.ToRevision > 0 && facts.Bump.Auto:
+		src.warnSmallBump(t, opts.ToRevision, restore.KubernetesBump)
+	case src.later != nil:
+		src.warnSmallBump(t, src.manifest.LatestRevision(), facts.Bump.By)
+	}
 	opts.InitialCluster = plannedCluster(t, o, facts.State)
 	var plan []planStep
 	for _, m := range restore.Members(opts) {

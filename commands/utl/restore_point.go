@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -170,4 +171,36 @@ func (o *restoreOptions) parseBump() (restore.Bump, error) {
 		return restore.Bump{}, cli.Usage(hint.With(errors.New("--bump-revision requires --mark-compacted: without it, watches would miss events"), "add --mark-compacted"))
 	}
 	return restore.Bump{By: by, Compacted: true}, nil
+}
+
+// checkBump returns an error if the bump of an earlier revision does not pass the newest revision in the repository.
+// A pinned command, as in a plan, is accepted: it must work for the last member too, even if the log has grown.
+func (s *restoreSource) checkBump(opts restore.Options, pinned bool) error {
+	if pinned || opts.ToRevision == 0 {
+		return nil
+	}
+	return opts.Bump.CheckPasses(opts.ToRevision, s.reached)
+}
+
+// warnSmallBump warns about a bump that is too small, but was not refused. The bump is never adjusted, because
+// members that are restored at different times would get different revisions.
+func (s *restoreSource) warnSmallBump(t *tree, revision int64, by uint64) {
+	reached := s.reached
+	if s.later != nil {
+		reached = s.later.last
+	}
+	if err := (restore.Bump{By: by}).CheckPasses(revision, reached); err != nil {
+		t.Warn("%v; restore all members with the same larger --bump-revision, or restart all clients", err)
+	}
+}
+
+// adviseOthers names the source that gives the other members the same data and the same token.
+func (s *restoreSource) adviseOthers(t *tree, o restoreOptions) {
+	source := strings.Join(append([]string{s.pinned}, o.point.args()...), " ")
+	if s.provisional {
+		t.Warn("the log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
+			"so restore the other members from %s", s.revision, source)
+		return
+	}
+	t.Note("restore the other members from %s, so that all members get the same data", source)
 }

@@ -36,6 +36,9 @@ type restoreSource struct {
 	at       time.Time     // when the cluster had reached revision, zero if unknown
 	later    *laterChanges // nil if nothing is left out
 
+	reached     int64 // see repository.Opened
+	provisional bool  // see repository.Opened
+
 	repository string // that contains the backup, "" if SOURCE is not a backup in a repository
 	stored     string // the backup, without @NAME of a configured repository
 	older      string // the newest good backup before it, "" if none is known
@@ -197,7 +200,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 	}
 	return &restoreSource{
 		Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At,
-		later:      findLaterChanges(ctx, o, name),
+		later: findLaterChanges(ctx, o, name), reached: o.Reached, provisional: o.Provisional,
 		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil
 }

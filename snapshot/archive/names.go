@@ -84,3 +84,11 @@ func parseName(file string) *span {
 func isRevision(s string) bool {
 	return len(s) == revisionDigits && strings.Trim(s, "0123456789") == ""
 }
+
+// LastListed returns the highest revision in the log of a cluster, in any lineage, or 0. It trusts the names of the objects.
+func LastListed(clusterID string, objects []store.Object) (last int64) {
+	for _, s := range spansOf(clusterID, objects) {
+		last = max(last, s.last)
+	}
+	return last
+}

@@ -49,6 +49,9 @@ type route struct {
 	at       time.Time    // when the cluster had certainly reached revision, zero if that is unknown
 	auth     int64        // revision of users and roles at revision, 0 if that is unknown
 	notes    []string
+
+	reached     int64 // see Opened
+	provisional bool  // see Opened
 }
 
 // openBase opens the backup with which the route begins.
@@ -58,6 +61,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 		return nil, err
 	}
 	o.Revision, o.At, o.AuthRevision, o.Notes = r.revision, r.at, uint64(r.auth), r.notes
+	o.Reached, o.Provisional = r.reached, r.provisional
 	if r.log != nil {
 		o.Changes = r.log
 	}
@@ -121,7 +125,24 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 			return nil, err
 		}
 	}
-	return r, f.chooseBase(ctx, r)
+	if err := f.chooseBase(ctx, r); err != nil {
+		return nil, err
+	}
+	cluster := r.base.ClusterID
+	logged := archive.LastListed(cluster, l.Logs[cluster])
+	r.reached = max(logged, highestRevision(f.all, cluster))
+	r.provisional = r.log == nil && logged < r.revision && slices.ContainsFunc(f.bases(), func(b *Backup) bool { return b.LatestRevision() < r.revision })
+	return r, nil
+}
+
+// highestRevision returns the highest revision that a cluster had when one of the backups was completed.
+func highestRevision(all []*Backup, cluster string) (revision int64) {
+	for _, b := range all {
+		if b.ClusterID == cluster {
+			revision = max(revision, b.Revision, b.RevisionAfter)
+		}
+	}
+	return revision
 }
 
 // usable reports whether a log can be replayed after a backup.

@@ -40,6 +40,10 @@ type Opened struct {
 	Changes restore.ChangeLog
 	// AuthRevision is the revision of users and roles at Revision. It is 0 if that is unknown.
 	AuthRevision uint64
+	// Reached is the highest revision of the cluster that was found in the repository while Revision was selected, or 0.
+	Reached int64
+	// Provisional means that the log has not reached Revision. Once it has, the same source can select another backup.
+	Provisional bool
 
 	// Stored is the location of the backup, "" for a file.
 	Stored string
@@ -209,7 +213,9 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 	if err != nil {
 		return nil, err
 	}
-	o.Revision = opts.Revision
+	if o.Revision = opts.Revision; o.Revision > 0 {
+		o.Reached = highestRevision(all, b.ClusterID)
+	}
 	if i := slices.Index(all, b); i >= 0 {
 		o.older, _ = NewestGood(all[:i], opts.AnyQuorum)
 	}

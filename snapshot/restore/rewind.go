@@ -114,21 +114,21 @@ func checkRange(src Source, compacted, newest int64, opts Options) error {
 	case rev > newest && src.Changes == nil:
 		err = keyspace.ErrFuture
 	default:
-		return opts.Bump.checkPasses(rev, newest)
+		return opts.Bump.CheckPasses(rev, newest)
 	}
 	return hint.With(fmt.Errorf("%s: revision %d: %w: the source contains revisions %d to %d", src.Name, rev, err, oldest, newest),
 		"choose one of these revisions, or use another backup")
 }
 
-// checkPasses returns an error if a bump of a revision does not pass the newest revision of the
+// CheckPasses returns an error if a bump of a revision does not pass the newest revision of the
 // source. Clients may know the newest revision, and would then mistake restored data for data
 // that they have already seen.
-func (b Bump) checkPasses(rev, newest int64) error {
+func (b Bump) CheckPasses(rev, newest int64) error {
 	if b.Auto || b.By == 0 || uint64(rev)+b.By > uint64(newest) {
 		return nil
 	}
 	return hint.With(fmt.Errorf("bumping revision %d by %d is not enough: clients may already know revision %d", rev, b.By, newest),
-		"use --bump-revision %d or more", newest-rev+1)
+		"use --bump-revision %d or more, with the same number for every member", newest-rev+1)
 }
 
 // planRevision checks that a source contains opts.ToRevision, and hashes the changes in its
