@@ -267,7 +267,7 @@ func TestSegmentsWithTheSameEndAreCompared(t *testing.T) {
 	stored(t, repo, "l")
 	second(t, repo, 21, 30, 25)
 	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
-	if _, err := changes(t.Context(), log, 10, 30); !errors.Is(err, archive.ErrForked) {
+	if _, err := changes(t.Context(), log, 10, 40); !errors.Is(err, archive.ErrForked) {
 		t.Errorf("%v, want ErrForked", err)
 	}
 }

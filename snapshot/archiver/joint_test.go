@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -166,4 +167,19 @@ func TestAFailedBaseIsSoonRetried(t *testing.T) {
 	}
 	start(t, r.Options)
 	etcdtest.Until(t, "a third attempt", func(context.Context) bool { return attempts.Load() >= 3 })
+}
+
+// The first endpoint is watched.
+func TestABaseComesFromAnotherMember(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	for range 2 {
+		r.Repository = store.NewFolder(t.TempDir())
+		r.write(1)
+		r.once()
+		if got, want := r.bases()[0].Endpoint, r.Source.Endpoints[1]; got != want {
+			t.Errorf("the base is from %s, want %s", got, want)
+		}
+		slices.Reverse(r.Source.Endpoints)
+	}
 }
