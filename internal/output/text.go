@@ -79,7 +79,7 @@ func Labeled(w io.Writer, label string, tone Tone, value string) {
 }
 
 // Wrap breaks text between words into a first line and others of these widths, in columns of
-// the terminal. A longer word gets a line of its own.
+// the terminal. A longer word gets a line of its own. A flag stays with its value.
 func Wrap(text string, first, others int) []string {
 	if displaywidth.String(text) <= first {
 		return []string{text}
@@ -88,6 +88,9 @@ func Wrap(text string, first, others int) []string {
 	line, empty, room := "", true, first
 	for word := range strings.SplitSeq(text, " ") {
 		if !empty && displaywidth.String(line)+1+displaywidth.String(word) > room {
+			if i := strings.LastIndexByte(line, ' '); i > 0 && isFlagAndValue(line[i+1:], word) && displaywidth.String(line[i:]+word) <= others {
+				line, word = line[:i], line[i+1:]+" "+word
+			}
 			lines = append(lines, strings.TrimRight(line, " "))
 			line, empty, room = "", true, others
 		}
@@ -97,6 +100,16 @@ func Wrap(text string, first, others int) []string {
 		line, empty = line+word, false
 	}
 	return append(lines, line)
+}
+
+// isFlagAndValue reports whether two words of a sentence look like "--rev 170", "--data-dir DIR" or "-w json".
+func isFlagAndValue(flag, value string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyz"
+	name := strings.TrimLeft(flag, "-")
+	if name == flag || name == "" || strings.Trim(name, letters+"-3") != "" || value == "" || value[0] == '-' || value[0] == '(' {
+		return false
+	}
+	return len(name) == 1 || strings.Trim(value, letters+",.;:)") != ""
 }
 
 // Advice writes a next step below what it is about (see package hint). label comes before its
