@@ -67,7 +67,7 @@ func runAlarm(ctx context.Context, t *tree, name string, args []string, ask func
 func (t *tree) alarmResult(r *pb.AlarmResponse) result {
 	v := t.kvView()
 	return result{
-		json: r, proto: r,
+		json: r, proto: r, empty: ifEmpty(len(r.GetAlarms()), "no alarm is armed"),
 		simple: func(w io.Writer) { t.alarmSimple(w, r) },
 		fields: func(w io.Writer) {
 			v.header(w, r.GetHeader())

@@ -60,6 +60,7 @@ type getView struct {
 
 	exitMissing bool
 	pairsShown  int
+	noteMissing func()
 }
 
 // errNoKey is the error of --exit-missing.
@@ -68,6 +69,15 @@ var errNoKey = cli.Verdict(errors.New("no key matches"))
 func newGetView(t *tree, opts getOptions) *getView {
 	g := &getView{out: bufio.NewWriterSize(t.Stream(), 64<<10), exitMissing: opts.exitMissing}
 	g.form = func() (rangeWriter, error) { return rangeForm(t, opts, g.out) }
+	g.noteMissing = func() {
+		switch {
+		case !t.explainsEmpty() || opts.countOnly:
+		case opts.prefix || opts.fromKey:
+			t.Note("%v", errNoKey)
+		default:
+			t.Note("%v; --prefix matches the beginning of keys", errNoKey)
+		}
+	}
 	return g
 }
 
@@ -133,10 +143,14 @@ func (g *getView) end(err error) error {
 		return err
 	}
 	g.inUse.end(g.head)
-	if err := g.out.Flush(); err != nil || !g.exitMissing || g.pairsShown > 0 || g.head.GetCount() > 0 {
+	if err := g.out.Flush(); err != nil || g.pairsShown > 0 || g.head.GetCount() > 0 {
 		return err
 	}
-	return errNoKey
+	if g.exitMissing {
+		return errNoKey
+	}
+	g.noteMissing()
+	return nil
 }
 
 // showWhole shows a response that is in memory as a whole.

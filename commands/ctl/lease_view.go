@@ -120,6 +120,7 @@ func detailedLeases(r *clientv3.LeaseLeasesResponse, leases []leaseDetail) resul
 			Leases []leaseDetail `json:"leases"`
 		}{r.ResponseHeader, leases},
 		optional: []string{},
+		empty:    ifEmpty(len(leases), "no leases found"),
 		table: func() ([]string, [][]string) {
 			rows := make([][]string, len(leases))
 			for i, l := range leases {

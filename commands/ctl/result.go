@@ -24,10 +24,15 @@ type result struct {
 	table          func() (header []string, rows [][]string)
 	routine        bool     // a success without news, which --quiet hides natively
 	optional       []string // columns that a narrow terminal omits natively, the least important first
+	empty          string   // what a person reads in place of an empty list; see ifEmpty
 }
 
 // print shows r on standard output in the format asked for.
 func (t *tree) print(r result) error {
+	if r.empty != "" && t.explainsEmpty() {
+		t.Note("%s", r.empty)
+		return nil
+	}
 	if !t.upstream() && t.Color() {
 		return t.printTo(t.Out, r) // colours bypass the guard of the terminal, so nothing may wait in a buffer
 	}
@@ -51,6 +56,19 @@ func (t *tree) printTo(w io.Writer, r result) error {
 		native.JSON = withIDs
 	}
 	return t.PrintTo(w, native)
+}
+
+// ifEmpty returns note if a list has no items.
+func ifEmpty(items int, note string) string {
+	if items > 0 {
+		return ""
+	}
+	return note
+}
+
+// explainsEmpty reports whether an empty result gets a note, because a person reads it.
+func (t *tree) explainsEmpty() bool {
+	return !t.upstream() && t.OutTTY && (t.Format == output.Simple || t.Format == output.Table)
 }
 
 // forScripts reports whether the output must have the form of etcdctl, which scripts take apart.

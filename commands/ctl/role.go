@@ -109,7 +109,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 				}
 				r := (*pb.AuthRoleListResponse)(resp)
 				return t.print(result{
-					json: r, proto: r, simple: lines(t.names(r.GetRoles())...),
+					json: r, proto: r, simple: lines(t.names(r.GetRoles())...), empty: ifEmpty(len(r.GetRoles()), "no roles found"),
 					fields: func(w io.Writer) {
 						t.kvView().header(w, r.GetHeader())
 						fmt.Fprint(w, `"Roles" :`)

@@ -63,7 +63,7 @@ Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 					return err
 				}
 				r := (*pb.AuthUserListResponse)(resp)
-				return t.print(result{json: r, proto: r, simple: lines(t.names(r.GetUsers())...)})
+				return t.print(result{json: r, proto: r, simple: lines(t.names(r.GetUsers())...), empty: ifEmpty(len(r.GetUsers()), "no users found")})
 			})
 		}),
 	}, output.Protobuf)
