@@ -37,7 +37,6 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 	return map[app.ArgKind]completer{
 		app.ArgBackup:             offerBackups,
 		app.ArgBackupPath:         offerBackupPaths,
-		app.ArgConfigAlias:        offerWords("get-contexts\tSame as contexts"),
 		app.ArgContext:            offerContexts,
 		app.ArgDiskLimits:         offerList(offerWords(affixed("", disk.MetricNames(), "=")...)),
 		app.ArgFile:               offerFiles,

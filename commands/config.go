@@ -12,16 +12,15 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 func newConfigCmd(a *app.App) *cobra.Command {
-	cmd := a.Group("config", "Manage contexts, and show and check the configuration",
-		newConfigViewCmd(a), newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a), newConfigSetRepositoryCmd(a),
-		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a))
-	cmd.Annotations = app.Marks{}.Takes(app.ArgConfigAlias)
-	return cmd
+	return a.Group("config", "Manage contexts and repositories, and check the configuration",
+		newConfigViewCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a),
+		newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
+		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a),
+		newConfigRepositoriesCmd(a), newConfigSetRepositoryCmd(a), newConfigDeleteRepositoryCmd(a))
 }
 
 func newConfigViewCmd(a *app.App) *cobra.Command {
@@ -72,7 +71,7 @@ func settingsResult(a *app.App, settings []config.Setting) output.Result {
 		fmt.Fprintf(w, "configuration file: %s\n", orNone(v.File))
 		fmt.Fprintf(w, "context: %s\n", orNone(v.Context))
 		for _, name := range v.Repositories {
-			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, etcd.Shown([]string{file.Repositories[name].URL})[0]))
+			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, shownURL(file.Repositories[name])))
 		}
 		if found, err := a.Global.DefaultRepository(a.Env); err == nil {
 			output.Text(w, 2, fmt.Sprintf("default repository: %s, %s", found.Location, found.Reason))

@@ -21,15 +21,14 @@ import (
 func newConfigContextsCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Annotations: app.ManagesContexts(),
-		Use:         "contexts",
-		Aliases:     []string{"get-contexts"},
+		Use:         "get-contexts",
+		Aliases:     []string{"contexts"},
 		Short:       "List the contexts of the configuration file",
 		Long: `Lists the contexts of the configuration file with their endpoints. The star marks
-the one that commands use without --context. As in kubectl, the command is also
-called get-contexts.
+the one that commands use without --context.
 
 Exit codes: 0 listed; 2 the configuration file is invalid.`,
-		Example: "  etcdkit config contexts",
+		Example: "  etcdkit config get-contexts",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(context.Context, []string) error {
 			if len(a.Global.File.Contexts) == 0 {
@@ -84,7 +83,7 @@ Exit codes: 0 printed; 1 no context is selected; 2 the configuration file is inv
 	}
 }
 
-// contextView is a context in config contexts.
+// contextView is a context in config get-contexts.
 type contextView struct {
 	Name      string   `json:"name"`
 	Current   bool     `json:"current"`

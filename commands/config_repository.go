@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -30,7 +33,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	var f repoFlags
 	var unset []string
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgText, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings),
+		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings),
 		Use:         "set-repository NAME URL",
 		Short:       "Add a repository for backups, or change its settings",
 		Long:        setRepositoryHelp + editExitCodes,
@@ -100,17 +103,94 @@ func setRepository(ctx context.Context, a *app.App, name string, changes config.
 	if changed {
 		action = map[bool]string{true: "changed", false: "created"}[exists]
 	}
-	settings := config.Context(file.Repositories[name].Settings).Shown()
-	return a.Print(output.Result{
-		JSON:    map[string]any{"file": file.Path, "repository": name, "action": action, "url": changes.URL, "settings": settings},
+	return a.Print(repositoryEditResult(file.Path, name, action, file.Repositories[name]))
+}
+
+// shownURL returns the URL of a repository without credentials.
+func shownURL(r config.Repository) string {
+	if filepath.IsAbs(r.URL) {
+		return r.URL
+	}
+	return etcd.Shown([]string{r.URL})[0]
+}
+
+func repositoryEditResult(path, name, action string, r config.Repository) output.Result {
+	settings := config.Context(r.Settings).Shown()
+	return output.Result{
+		JSON:    map[string]any{"file": path, "repository": name, "action": action, "url": shownURL(r), "settings": settings},
 		Routine: true,
 		Simple: func(w io.Writer) {
-			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, file.Path, changes.URL)
+			fmt.Fprintf(w, "repository @%s is %s in %s\n  url: %s\n", name, action, path, shownURL(r))
 			for _, flag := range slices.Sorted(maps.Keys(settings)) {
 				fmt.Fprintf(w, "  %s: %s\n", flag, settings[flag])
 			}
 		},
-	})
+	}
+}
+
+func newConfigDeleteRepositoryCmd(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Annotations: app.Unabbreviated(app.ManagesContexts()).Takes(app.ArgRepositoryName),
+		Use:         "delete-repository NAME",
+		Short:       "Remove a repository from the file; its backups stay",
+		Long: `Removes a repository and its comments from the configuration file, and prints
+the settings that it had. Backups and key files are not changed. A repository
+cannot be removed while a context names it.` + editExitCodes,
+		Example: "  etcdkit config delete-repository offsite",
+		Args:    app.Named(cobra.ExactArgs(1)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			name := strings.TrimPrefix(args[0], "@")
+			file, _, err := editConfig(ctx, a, func(e *config.Edit) error {
+				if users := e.File.ContextsOf(name); len(users) > 0 { // another repository could become their default
+					return hint.With(fmt.Errorf("@%s is the repository of context %s", name, strings.Join(users, ", ")),
+						"choose another one with --repository, or remove the setting:%s", configCommand(a, "set-context", users[0], "--unset", config.RepositorySetting))
+				}
+				return e.DeleteRepository(name)
+			})
+			if err != nil {
+				return err
+			}
+			err = a.Print(repositoryEditResult(file.Path, name, "deleted", a.Global.File.Repositories[name]))
+			a.Note("the backups of this repository were not deleted")
+			return err
+		}),
+	}
+}
+
+func newConfigRepositoriesCmd(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Annotations: app.ManagesContexts(),
+		Use:         "get-repositories",
+		Aliases:     []string{"repositories"},
+		Short:       "List the repositories of the configuration file",
+		Long: `Lists the repositories of the configuration file, with the contexts that name
+them as their default.
+
+Exit codes: 0 listed; 2 the configuration file is invalid.`,
+		Example: "  etcdkit config get-repositories",
+		Args:    cobra.NoArgs,
+		RunE: a.Run(func(context.Context, []string) error {
+			r := repositoriesResult(a.Global.File)
+			if len(a.Global.File.Repositories) == 0 {
+				a.Note("%v; %s", config.ErrNoRepository, unknownRepositoryHint(a, nil, "NAME"))
+				r.Simple = func(io.Writer) {}
+			}
+			return a.Print(r)
+		}),
+	}
+}
+
+func repositoriesResult(file *config.File) output.Result {
+	all, rows := []any{}, [][]string{}
+	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
+		url, contexts := shownURL(file.Repositories[name]), file.ContextsOf(name)
+		all = append(all, map[string]any{"name": name, "url": url, "contexts": contexts})
+		rows = append(rows, []string{"@" + name, url, cmp.Or(strings.Join(contexts, ", "), "-")})
+	}
+	return output.Result{
+		JSON:  map[string]any{"repositories": all},
+		Table: func() ([]string, [][]string) { return []string{"name", "URL", "contexts"}, rows },
+	}
 }
 
 // unknownRepositoryHint returns the next step for a name that is not one of the known repositories.

@@ -11,7 +11,6 @@ const (
 	ArgText                    // the user invents the value
 	ArgBackup
 	ArgBackupPath
-	ArgConfigAlias
 	ArgContext
 	ArgDiskLimits
 	ArgFile

@@ -91,3 +91,24 @@ func (e *Edit) SetRepository(name string, changes Repository) error {
 	e.File.Repositories[name] = r
 	return nil
 }
+
+// DeleteRepository removes a repository from the file.
+func (e *Edit) DeleteRepository(name string) error {
+	if _, exists := e.File.Repositories[name]; !exists {
+		return hint.With(fmt.Errorf("unknown repository %q", name), "%s", Known("repositories", slices.Sorted(maps.Keys(e.File.Repositories)), name))
+	}
+	delete(e.File.Repositories, name)
+	e.doc.change(change{withComments: true}, "repositories", name)
+	return nil
+}
+
+// ContextsOf returns the sorted contexts that name a repository.
+func (f *File) ContextsOf(repository string) []string {
+	names := []string{}
+	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
+		if repository != "" && f.Contexts[name].repository() == repository {
+			names = append(names, name)
+		}
+	}
+	return names
+}

@@ -89,7 +89,7 @@ func Dump(w io.Writer, fs *pflag.FlagSet) {
 func redactValue(flag, value string) string {
 	user, _, hasPassword := strings.Cut(value, ":")
 	switch {
-	case flag == "endpoints":
+	case flag == "endpoints", flag == "s3-endpoint":
 		return strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
 	case value == "" || !Secret(flag), secretURL(flag) && isReference(value):
 		return value
