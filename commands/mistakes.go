@@ -17,8 +17,8 @@ import (
 
 // explainMistakes makes errors about the command line name the nearest command or flag,
 // and the missing argument.
-func explainMistakes(root *cobra.Command) {
-	root.SetFlagErrorFunc(explainFlag)
+func explainMistakes(root *cobra.Command, line []string) {
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return explainFlag(cmd, line, err) })
 	eachCommand(root, func(cmd *cobra.Command) {
 		switch {
 		case cmd.HasSubCommands():
@@ -71,6 +71,9 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if len(begun) > 1 { // cobra accepts the beginning of one name
 		return hint.With(err, "%q is ambiguous: %s", args[0], strings.Join(begun, ", "))
 	}
+	if below := commandsCalled(cmd, args[0]); below != "" {
+		return hint.With(err, "did you mean:%s", below)
+	}
 	if nearest := config.Nearest(args[0], names); nearest != "" {
 		return hint.With(err, "did you mean:\n  %s", cmd.CommandPath()+" "+nearest)
 	}
@@ -78,6 +81,16 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 		return hint.With(err, "did you mean:%s", hint.Command("etcdkit", "help", topic))
 	}
 	return hint.With(err, "list the commands:\n  %s --help", cmd.CommandPath())
+}
+
+// commandsCalled returns the commands below group that have this name, as lines of a hint.
+func commandsCalled(group *cobra.Command, name string) (lines string) {
+	eachCommand(group, func(cmd *cobra.Command) {
+		if cmd.Name() == name && cmd.IsAvailableCommand() {
+			lines += hint.Command(strings.Fields(cmd.CommandPath())...)
+		}
+	})
+	return lines
 }
 
 // commandOfOthers returns etcdkit's command for one that another tool has, or "".
@@ -89,7 +102,7 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit put KEY VALUE"
 	case "etcdkit rm", "etcdkit delete":
 		return "etcdkit del KEY"
-	case "etcdkit status":
+	case "etcdkit status", "etcdkit doctor", "etcdkit leader":
 		return "etcdkit health"
 	case "etcdkit backup", "etcdkit snapshot backup", "etcdkit snapshot create":
 		return "etcdkit snapshot save TARGET"
@@ -107,16 +120,18 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit db du SOURCE"
 	case "etcdkit snapshot dump":
 		return "etcdkit db get SOURCE KEY"
-	case "etcdkit config repositories", "etcdkit config get-repositories":
-		return "etcdkit config view"
-	case "etcdkit member ls":
+	case "etcdkit drill", "etcdkit snapshot drill":
+		return "etcdkit snapshot verify REPO --latest --drill"
+	case "etcdkit upgrade":
+		return "etcdkit health --upgrade-to VERSION"
+	case "etcdkit member ls", "etcdkit members":
 		return "etcdkit member list"
 	case "etcdkit describe":
 		return "etcdkit kube describe RESOURCE NAME"
 	case "etcdkit kube list", "etcdkit kube ls":
 		return "etcdkit kube get RESOURCE"
 	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls":
-		return "etcdkit config contexts"
+		return "etcdkit config get-contexts"
 	case "etcdkit config add", "etcdkit config add-context", "etcdkit config set-cluster", "etcdkit config set-credentials":
 		return "etcdkit config set-context NAME --endpoints HOST:PORT"
 	}
@@ -142,7 +157,7 @@ func flagOfOthers(line string) string {
 
 // explainFlag adds the nearest flag to the error of an unknown one. An unknown command before
 // the flag is reported instead, because it is the cause.
-func explainFlag(cmd *cobra.Command, err error) error {
+func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	args := cmd.Flags().Args() // those before the flag
 	if cmd.HasSubCommands() && len(args) > 0 {
 		return onlySubcommands(cmd, args)
@@ -156,7 +171,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 		err = fmt.Errorf("unknown flag: -%s", name)
 	}
 	if pathOf(cmd) == "get" && isKubectlFlag(name) {
-		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", hint.Command("etcdkit", "kube", "get", resourceIn(args), "-A"))
+		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", asKubeGet(cmd, line))
 	}
 	if habit := flagOfOthers(pathOf(cmd) + " --" + name); habit != "" {
 		return hint.With(err, "%s", habit)
@@ -213,12 +228,34 @@ func isKubectlFlag(name string) bool {
 	return slices.Contains([]string{"A", "all-namespaces", "n", "namespace", "l", "selector", "field-selector", "show-labels"}, name)
 }
 
-// resourceIn returns the first argument if it looks like a resource, or else a placeholder.
-func resourceIn(args []string) string {
-	if len(args) == 0 || args[0] == "" || strings.Trim(args[0], "abcdefghijklmnopqrstuvwxyz.,") != "" {
-		return "RESOURCE"
+// asKubeGet turns the command line of get into that of kube get. It repeats only the arguments and
+// the flags that kubectl has, because other flags may contain passwords.
+func asKubeGet(get *cobra.Command, line []string) string {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.Usage = func() {}
+	flags.StringP("namespace", "n", "", "")
+	flags.StringP("selector", "l", "", "")
+	flags.String("field-selector", "", "")
+	flags.BoolP("all-namespaces", "A", false, "")
+	flags.Bool("show-labels", false, "")
+	flags.AddFlagSet(get.Flags())
+	var kept []string
+	_ = flags.ParseAll(line, func(f *pflag.Flag, value string) error { // the hint ends before an unknown flag
+		name := "-" + cmp.Or(f.Shorthand, "-"+f.Name)
+		switch {
+		case !isKubectlFlag(f.Name) && f.Name != "output":
+		case f.NoOptDefVal != "":
+			kept = append(kept, name)
+		default:
+			kept = append(kept, name, value)
+		}
+		return nil
+	})
+	args := []string{"RESOURCE"}
+	if flags.NArg() > 1 {
+		args = flags.Args()[1:]
 	}
-	return args[0]
+	return hint.Command(slices.Concat([]string{"etcdkit", "kube", "get"}, args, kept)...)
 }
 
 // newHelpCmd returns the help command. Unlike cobra's, it fails for an unknown command.

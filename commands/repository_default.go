@@ -30,6 +30,9 @@ func (f *repoFlags) orDefault(a *app.App, args []string) (string, error) {
 	found, err := a.Global.DefaultRepository(a.Env)
 	if errors.Is(err, config.ErrNoRepository) {
 		err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s", configCommand(a, "set-repository", "main", "/var/backups/etcd/"))
+		if a.Global.ConfigFile == config.NoFile { // as in a playground
+			err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY")
+		}
 	}
 	if err != nil {
 		return "", cli.Usage(err)

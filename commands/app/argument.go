@@ -29,7 +29,7 @@ func MissingArgument(cmd *cobra.Command, args []string) error {
 		next = "etcdkit lease list"
 	case "NAME":
 		if strings.HasSuffix(cmd.Name(), "-context") {
-			next = "etcdkit config contexts"
+			next = "etcdkit config get-contexts"
 		}
 	case "user name":
 		next = "etcdkit user list"
@@ -99,7 +99,7 @@ func TooManyArguments(cmd *cobra.Command, most, got int) error {
 	if most > 0 {
 		accepted = "at most " + output.Count(most, "argument")
 	}
-	return hint.With(fmt.Errorf("%s accepts %s, got %d", cmd.CommandPath(), accepted, got), "usage: %s", usageLine(cmd))
+	return hint.With(fmt.Errorf("%s accepts %s, got %d", cmd.CommandPath(), accepted, got), "usage: %s\n  %s --help", usageLine(cmd), cmd.CommandPath())
 }
 
 // isAboutNumber reports whether cobra wrote the error.
