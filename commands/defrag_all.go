@@ -28,7 +28,7 @@ func newDefragAllCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Changes(0, app.Guarded).FlagTakes("data-dir", app.ArgMemberFolder),
 		Use:         "defrag-all",
-		Short:       "Defragment the members with enough unused space, one at a time, the leader last",
+		Short:       "Free unused space, one member at a time, the leader last",
 		Long: `Defragments the members that have enough unused space, one at a time. The plan
 shows how much space each member will free, how long it will be blocked (an
 estimate), and whether the copy fits on its disk. Followers come first; then

@@ -64,7 +64,7 @@ func newHealthCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
 		Use:         "health",
-		Short:       "Check the whole cluster: one verdict, and each problem with its next step",
+		Short:       "Check the cluster: a verdict, its problems and the next steps",
 		Long: `Checks all members of the cluster. It prints each problem with its evidence and
 the next step, and one verdict at the end. One reachable endpoint is enough to find all
 members. The checks cover reachability, leader, quorum, read latency, raft lag,

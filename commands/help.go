@@ -3,6 +3,7 @@ package commands
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -25,13 +26,25 @@ func setHelp(a *app.App, root *cobra.Command) {
 	root.SetHelpCommand(newHelpCmd(a))
 	groups := ctl.Groups()
 	root.SetHelpCommandGroupID(groups[len(groups)-1].ID) // the utility commands
-	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
+	root.SetHelpFunc(func(cmd *cobra.Command, line []string) {
 		moveExamples(cmd)
+		if slices.Contains(line, "-h") && !slices.Contains(line, "--help") {
+			_ = a.PrintHelp(shortHelp(cmd, width)) // cobra has no way to report the error
+			return
+		}
+		cmd.InitDefaultHelpFlag()
+		help := cmd.Flag("help")
+		help.Usage = "show this page; -h shows a summary"
 		bucket, restore := hideShared(cmd)
 		defer restore()
 		text := joinWideParagraphs(cmd.UsageString(), width)
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
-			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), cmd.LocalFlags(), width)
+			flags := pageFlags(cmd)
+			flags.AddFlag(help)
+			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), flags, width)
+		}
+		if cmd.HasSubCommands() {
+			text = strings.Replace(text, "\n  "+cmd.UseLine()+"\n", "\n", 1) // a group does nothing by itself
 		}
 		if cmd == root {
 			text = strings.Replace(mainCommandsFirst(text), "\nFlags:\n", "\n"+topicList()+"\nFlags:\n", 1)
@@ -62,9 +75,34 @@ func withDescription(cmd *cobra.Command, usage string, width int) string {
 		page += "\nFlags:\n" + flags
 	}
 	if hasCodes {
-		page += "\nExit codes: " + codes + "\n"
+		page += helpSection("Exit codes", exitCodeList(codes))
 	}
 	return page
+}
+
+// exitCodeList turns the sentence "0 done; 1 failed." into one line for each code. Later sentences follow the list.
+func exitCodeList(text string) string {
+	codes, rest, _ := strings.Cut(strings.Join(strings.Fields(text), " "), ". ")
+	code := regexp.MustCompile(`(?:^|[;,] )(\d|129, 130, 131, 143) `)
+	list := strings.TrimPrefix(code.ReplaceAllString(strings.TrimSuffix(codes, "."), "\n  $1  "), "\n") + "\n"
+	if rest != "" {
+		list += "  " + rest + "\n"
+	}
+	return list
+}
+
+// pageFlags returns the flags of a command and of its group, except --help and those in "options".
+func pageFlags(cmd *cobra.Command) *pflag.FlagSet {
+	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	flags.SortFlags = cmd.Flags().SortFlags
+	add := func(f *pflag.Flag) {
+		if f.Name != "help" && !strings.HasPrefix(f.Name, "s3-") && cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+			flags.AddFlag(f)
+		}
+	}
+	cmd.LocalFlags().VisitAll(add)
+	cmd.InheritedFlags().VisitAll(add)
+	return flags
 }
 
 // mainCommandsFirst moves the commands that people come for to the top of their groups.

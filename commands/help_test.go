@@ -15,7 +15,7 @@ import (
 )
 
 // screen is how many lines a help page may have.
-const screen = 68
+const screen = 76
 
 // leaves returns the commands that do something themselves.
 func leaves(cmd *cobra.Command) []*cobra.Command {
@@ -230,10 +230,52 @@ func TestHelpBeginsWithWhatPeopleComeFor(t *testing.T) {
 	t.Parallel()
 	for line, order := range map[string]string{
 		"etcdkit --help":     `(?s)\n  health .*\n  defrag-all .*\n  snapshot .*\n  hashkv `,
-		"etcdkit top --help": `(?s)^[^\n]+\n\nUsage:.*\nExamples:.*\nShows .*\nFlags:.*\nExit codes: `,
+		"etcdkit top --help": `(?s)^[^\n]+\n\nUsage:.*\nExamples:.*\nShows .*\nFlags:.*\nExit codes:\n`,
 	} {
 		if _, out, _ := run(t, strings.Fields(line)...); !regexp.MustCompile(order).MatchString(out) {
 			t.Errorf("%s does not match %s:\n%s", line, order, out)
+		}
+	}
+}
+
+func TestShortHelpFitsOneScreen(t *testing.T) {
+	t.Parallel()
+	for queue := []*cobra.Command{commands.Tree("etcdkit", &cli.Env{})}; len(queue) > 0; queue = queue[1:] {
+		cmd := queue[0]
+		queue = append(queue, cmd.Commands()...)
+		_, out, _ := run(t, append(strings.Fields(cmd.CommandPath()), "-h")...)
+		want := `(?s)\nExamples:\n.*\nUse --help [^\n]+\n$`
+		if cmd.HasSubCommands() {
+			want = `(?s)ommands:\n.*\nUse --help [^\n]+\n$`
+		}
+		if strings.Count(out, "\n") > 23 || regexp.MustCompile(`.{81}|\\\n\n`).MatchString(out) || !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("%s -h is too large or incomplete:\n%s", cmd.CommandPath(), out)
+		}
+	}
+}
+
+func TestShortHelpListsAllFlagsIfTheyFit(t *testing.T) {
+	t.Parallel()
+	if _, out, _ := run(t, "etcdkit", "txn", "-h"); !strings.Contains(out, "\nFlags:\n  -i, --interactive ") {
+		t.Error(out)
+	}
+}
+
+func TestEachExitCodeHasItsOwnLine(t *testing.T) {
+	t.Parallel()
+	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
+		_, out, _ := run(t, append(strings.Fields(leaf.CommandPath()), "--help")...)
+		if _, codes, found := strings.Cut(out, "\nExit codes:\n"); !found || regexp.MustCompile(`\S [0-5]\s`).MatchString(codes) {
+			t.Errorf("%s:\n%s", leaf.CommandPath(), out)
+		}
+	}
+}
+
+func TestHelpListsTheFlagsOfTheGroup(t *testing.T) {
+	t.Parallel()
+	for _, help := range []string{"-h", "--help"} {
+		if _, out, _ := run(t, "etcdkit", "endpoint", "status", help); !strings.Contains(out, "\n      --cluster ") {
+			t.Errorf("%s does not list --cluster:\n%s", help, out)
 		}
 	}
 }

@@ -32,7 +32,7 @@ The values in Secrets are replaced by their size, such as "<13 bytes>", and so a
 all their annotations, which may have a copy of them.
 
 Exit codes: 0 decoded; 2 wrong usage; 4 a value is encrypted, damaged or not a
-Kubernetes object. The others are printed.`
+Kubernetes object; the others are printed.`
 
 // maxDecodeInput bounds the input of kube decode.
 const maxDecodeInput = 1 << 30

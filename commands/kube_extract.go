@@ -38,7 +38,7 @@ At the end, it prints the kubectl commands that apply the files.
 Secrets are only written with --include-secrets, in files that only you can read.
 
 Exit codes: 0 written; 1 failed; 2 wrong usage, or the revision is not available; 3 the
-SOURCE is damaged; 4 the SOURCE is unreadable, or some objects could not be written. They
+SOURCE is damaged; 4 the SOURCE is unreadable, or some objects could not be written; they
 are listed, and the others are written.`
 
 // extractFlags are the flags of kube extract.

@@ -21,7 +21,7 @@ number of their objects. --all adds the built-in and custom resources without
 objects.
 
 Exit codes: 0 shown; 1 failed; 2 wrong usage, or the revision is not available; 3
-the SOURCE is damaged; 4 it is unreadable, or has no Kubernetes objects.`
+the SOURCE is damaged; 4 the SOURCE is unreadable, or has no Kubernetes objects.`
 
 func newKubeResourcesCmd(a *app.App) *cobra.Command {
 	var f kubeFlags

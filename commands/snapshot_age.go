@@ -32,7 +32,7 @@ func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
 		Use:         "age [REPO]",
-		Short:       "Check that the newest backup and the newest verified backup are recent enough",
+		Short:       "Check that backups and their verifications are recent enough",
 		Long: `Shows the age of the newest good backup of REPO, and of the newest backup whose
 content was verified. If save --skip-unchanged finds no change, the last backup
 counts as taken at that time. If a log of changes continues the newest backup,

@@ -25,7 +25,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository),
 		Use:         "prune [REPO]",
-		Short:       "Delete backups that no --keep-* rule keeps, and leftovers of killed runs",
+		Short:       "Delete the backups that no --keep-* rule keeps",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason
 for each backup. The rules count only good backups, and the newest good backup
 is always kept. Locked and unreadable backups are kept, too. Only the newest

@@ -49,7 +49,7 @@ func newTopCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
 		Use:         "top",
-		Short:       "Watch a cluster live: members, problems, writers and slow operations",
+		Short:       "Watch a cluster live: members, problems and writers",
 		Long:        topHelp,
 		Example:     "  etcdkit top\n  etcdkit top --interval 10s\n  etcdkit top -w json --count 1",
 		Args:        cobra.NoArgs,

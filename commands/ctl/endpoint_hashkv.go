@@ -39,8 +39,8 @@ compared only if they have the same revision and the same compact revision. With
   etcdkit endpoint hashkv --cluster
 
 Exit codes: 0 printed, or with --cluster the members agree; 1 an endpoint did
-not answer; 2 wrong usage; with --cluster 3 the members differ, 4 not all
-members could be compared.`),
+not answer; 2 wrong usage; 3 with --cluster, the members differ; 4 with
+--cluster, not all members could be compared.`),
 		RunE: t.run(func(ctx context.Context, args []string) error {
 			return runEndpointHashKV(ctx, t, args, cluster, revision)
 		}),

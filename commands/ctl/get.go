@@ -40,6 +40,7 @@ by revision arrives in one response, within --command-timeout.
 
 The values of Kubernetes objects are binary; "etcdkit kube get" decodes them.
 
+  etcdkit get greeting
   etcdkit get --prefix /app/ --keys-only
   etcdkit get certificate --raw > cert.pem
   etcdkit get --prefix /app/ --null | xargs -0 -n2 echo

@@ -31,7 +31,7 @@ is 1.
 EOF on standard input is ignored.
 
 Exit codes: 1 failed, or the lock was lost; 2 wrong usage; 129, 130, 131, 143
-ended by a signal; or the exit code of the command.`
+ended by a signal. A command that fails passes on its exit code.`
 
 func newLockCmd(t *tree) *cobra.Command {
 	ttl := 10

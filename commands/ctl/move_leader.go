@@ -37,8 +37,8 @@ tried.
   etcdkit move-leader m2
   etcdkit move-leader --to-any
 
-Exit codes: 0 moved, 1 failed, 2 wrong usage; with --to-any 4 no endpoint
-answered, 5 the cluster has no quorum.`),
+Exit codes: 0 moved; 1 failed; 2 wrong usage; 4 with --to-any, no endpoint
+answered; 5 with --to-any, the cluster has no quorum.`),
 		GroupID: groupMaintenance,
 		RunE: t.run(func(ctx context.Context, args []string) error {
 			if toAny {

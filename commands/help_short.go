@@ -1,0 +1,138 @@
+package commands
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+const (
+	// shortHelpLines leaves a line for the prompt on a terminal of 24 rows.
+	shortHelpLines = 23
+	// shortExampleLines is the room for examples if flags need the rest.
+	shortExampleLines = 4
+)
+
+// shortHelp returns the page of -h: as much of the page of --help as fits one screen, the most useful parts first.
+func shortHelp(cmd *cobra.Command, width int) string {
+	if cmd.HasSubCommands() {
+		return cmd.Short + "\n" + helpSection("Usage", "  "+cmd.CommandPath()+" [command]\n") + commandList(cmd, width) +
+			"\nUse --help for the full page, or \"" + cmd.CommandPath() + " COMMAND -h\" for a command.\n"
+	}
+	const foot = "\nUse --help for details, all flags and exit codes.\n"
+	head := cmd.Short + "\n" + helpSection("Usage", "  "+cmd.UseLine()+"\n")
+	room := shortHelpLines - lineCount(head+foot)
+	flags := shortFlagList(cmd, width, room-lineCount(firstExamples(cmd, sectionLines+shortExampleLines)))
+	return head + firstExamples(cmd, room-lineCount(flags)) + flags + foot
+}
+
+// sectionLines is the number of lines that helpSection adds to its text.
+const sectionLines = 2
+
+// helpSection returns text below a title, or "" if text is empty.
+func helpSection(title, text string) string {
+	if text == "" {
+		return ""
+	}
+	return "\n" + title + ":\n" + text
+}
+
+func lineCount(text string) int { return strings.Count(text, "\n") }
+
+// commandList lists the commands of a group. The root has too many: it describes the main ones, and names the others.
+func commandList(group *cobra.Command, width int) string {
+	var terms []output.Term
+	var others []string
+	main := []string{"health", "top", "snapshot", "defrag-all", "kube", "db", "secrets", "disk", "config", "playground"}
+	for _, cmd := range group.Commands() {
+		switch {
+		case !cmd.IsAvailableCommand():
+		case group.HasParent():
+			terms = append(terms, output.Term{Name: "  " + cmd.Name(), Text: cmd.Short})
+		case !slices.Contains(main, cmd.Name()):
+			others = append(others, cmd.Name())
+		}
+	}
+	if group.HasParent() {
+		return helpSection("Commands", output.Terms(terms, width))
+	}
+	for _, name := range main {
+		if cmd := findCommand(group, name); cmd != nil {
+			terms = append(terms, output.Term{Name: "  " + name, Text: cmd.Short})
+		}
+	}
+	names := strings.Join(output.Wrap(strings.Join(others, ", "), width-2, width-2), "\n  ")
+	return helpSection("Main commands", output.Terms(terms, width)) + helpSection("Commands of etcdctl and etcdutl", "  "+names+"\n")
+}
+
+// firstExamples returns a section with the whole examples that fit into room lines.
+func firstExamples(cmd *cobra.Command, room int) string {
+	text := cmd.Example
+	for text != "" && sectionLines+lineCount(text)+1 > room {
+		text = text[:max(0, strings.LastIndex(text, "\n  etcdkit "))]
+	}
+	if text == "" {
+		return ""
+	}
+	return helpSection("Examples", text+"\n")
+}
+
+// shortFlagList returns a section of at most room lines: all flags of cmd if they fit, or else the common ones.
+func shortFlagList(cmd *cobra.Command, width, room int) string {
+	all, names := pageFlags(cmd), strings.Fields(commonFlags(pathOf(cmd)))
+	if len(names) == 0 {
+		if text := helpSection("Flags", app.FlagUsages("", all, width)); lineCount(text) <= room {
+			return text
+		}
+	}
+	for _, found := range regexp.MustCompile(` --([\w-]+)`).FindAllStringSubmatch(cmd.Example, -1) {
+		names = append(names, found[1])
+	}
+	common, fitting := pflag.NewFlagSet("", pflag.ContinueOnError), ""
+	common.SortFlags = false
+	for _, name := range names {
+		if cmd.Flag(name) == nil || common.Lookup(name) != nil {
+			continue
+		}
+		common.AddFlag(cmd.Flag(name))
+		text := helpSection("Common flags", app.FlagUsages("", common, width))
+		if lineCount(text) > room {
+			break
+		}
+		fitting = text
+	}
+	return fitting
+}
+
+// commonFlags returns the flags that -h shows before those of the examples, the most important one first.
+func commonFlags(path string) string {
+	return map[string]string{
+		"alarm recover":         "dry-run keep pause data-dir",
+		"config set-context":    "endpoints cacert cert key use repository",
+		"config set-repository": "keep-last keep-daily compress encrypt-to unset",
+		"defrag-all":            "dry-run all members compact min-fragmentation",
+		"disk check":            "duration require gentle report compare",
+		"get":                   "prefix keys-only print-value-only count-only limit rev write-out",
+		"health":                "endpoints watch strict hash upgrade-to write-out",
+		"kube describe":         "namespace all-namespaces selector from rev",
+		"kube diff":             "namespace resource summary patch rev to-rev",
+		"kube extract":          "namespace from rev clean include-secrets",
+		"kube get":              "namespace all-namespaces selector from rev output",
+		"kube history":          "namespace diff from rev limit",
+		"make-mirror":           "prefix dest-prefix checkpoint dest-cacert dest-cert dest-key",
+		"playground":            "members kubernetes from port quota",
+		"secrets scan":          "encryption-config decrypt-check fail-on",
+		"snapshot archive":      "once interval base-every encrypt-to metrics-file",
+		"snapshot copy":         "cluster-id to-s3-endpoint to-s3-profile",
+		"snapshot prune":        "dry-run keep-last keep-within keep-daily keep-weekly",
+		"snapshot restore":      "data-dir plan name initial-cluster move-aside identity",
+		"snapshot save":         "compress encrypt-to keep-last keep-daily metrics-file",
+		"snapshot verify":       "drill latest all identity level",
+	}[path]
+}
