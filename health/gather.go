@@ -115,9 +115,9 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	if i := slices.IndexFunc(slices.Concat(given, probes), func(p *probe) bool { return p.final != nil }); i >= 0 {
 		return facts, slices.Concat(given, probes)[i].final
 	}
-	awaitSameLeader(ctx, probes, opts)
+	awaitSameLeader(ctx, doors, probes, opts)
 	examineAll(ctx, doors, given, probes, list, opts)
-	followElection(ctx, probes, opts)
+	confirmQuorum(ctx, doors, probes, opts)
 	replicate(ctx, probes, opts)
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
@@ -217,7 +217,7 @@ func (p *probe) applied() uint64 {
 
 // awaitSameLeader asks again while the members disagree about the leader, which is normal for a
 // moment after an election.
-func awaitSameLeader(ctx context.Context, probes []*probe, opts Options) {
+func awaitSameLeader(ctx context.Context, doors Doors, probes []*probe, opts Options) {
 	const tries, pause = 3, 300 * time.Millisecond
 	for range tries {
 		if followSameLeader(probes) {
@@ -226,12 +226,12 @@ func awaitSameLeader(ctx context.Context, probes []*probe, opts Options) {
 		if sleep.For(ctx, pause) != nil {
 			return
 		}
-		refreshStatus(ctx, probes, opts)
+		refreshStatus(ctx, doors, probes, opts)
 	}
 }
 
 // refreshStatus rereads the status of the members that have answered.
-func refreshStatus(ctx context.Context, probes []*probe, opts Options) {
+func refreshStatus(ctx context.Context, doors Doors, probes []*probe, opts Options) {
 	each(probes, func(p *probe) {
 		if p.Status == nil {
 			return
@@ -239,23 +239,33 @@ func refreshStatus(ctx context.Context, probes []*probe, opts Options) {
 		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 		defer cancel()
 		if err := p.status(ctx); err != nil {
-			p.markUnreachable(err)
+			p.markUnreachable()
+			p.explain(ctx, doors, err)
 		}
 	})
 }
 
-// followElection asks again if reads succeed although the leader does not answer. The other
-// members may have elected a new leader while the check waited for the old one.
-func followElection(ctx context.Context, probes []*probe, opts Options) {
+// confirmQuorum asks again if reads succeeded although a voter has failed. The check has waited for that voter
+// or for the sample since then, so the others may have elected a new leader or lost their quorum.
+func confirmQuorum(ctx context.Context, doors Doors, probes []*probe, opts Options) {
 	members := membersOf(probes)
-	old := LeaderID(members)
-	i := slices.IndexFunc(members, func(m Member) bool { return m.Listed && m.ID == old && !m.Reachable && m.Error != NotAsked })
-	if i < 0 || ctx.Err() != nil || !ReadsServed(Facts{Members: members}) {
+	failed := slices.ContainsFunc(members, func(m Member) bool {
+		unsampled := opts.Sample > 0 && doors.Scrape != nil && m.Metrics == nil
+		return m.Listed && !m.Learner && m.Error != NotAsked && (!m.Life().Alive || unsampled)
+	})
+	if !failed || ctx.Err() != nil || !ReadsServed(Facts{Members: members}) {
 		return
 	}
-	refreshStatus(ctx, probes, opts)
-	awaitSameLeader(ctx, probes, opts)
-	probes[i].wasLeader = LeaderID(membersOf(probes)) != old
+	old, agreed := LeaderID(members), followSameLeader(probes)
+	refreshStatus(ctx, doors, probes, opts)
+	silent := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && p.ID == old && !p.Reachable && p.Error != NotAsked })
+	if agreed || silent >= 0 { // otherwise the check has already waited in vain
+		awaitSameLeader(ctx, doors, probes, opts)
+	}
+	if silent >= 0 {
+		probes[silent].wasLeader = LeaderID(membersOf(probes)) != old
+	}
+	each(probes, func(p *probe) { p.confirmReads(ctx, opts) })
 }
 
 // followSameLeader reports whether all members that answered follow the same leader.

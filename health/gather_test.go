@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -98,4 +99,81 @@ func TestCheckShowsTheLeaderThatWasElectedWhileItWaited(t *testing.T) {
 	if got.Cluster.Leader == old.Name || !said {
 		t.Errorf("leader %q, want the successor of %s; %v, %+v", got.Cluster.Leader, old.Name, err, got.Problems)
 	}
+}
+
+// A second member dies after it has served its reads, while the check samples the metrics.
+func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"the leader", "a follower", "no member"} {
+		t.Run(first+" is silent from the start", func(t *testing.T) {
+			t.Parallel()
+			cluster := healthtest.Start(t, 3, nil)
+			silent := healthtest.Leader(t, cluster)
+			if first == "a follower" {
+				silent = (silent + 1) % 3
+			}
+			endpoints, doors := cluster.Endpoints(), healthtest.Doors()
+			o := &outage{}
+			o.begin = sync.OnceFunc(func() {
+				o.reading.Wait()
+				cluster.Members[silent].Stop()
+				cluster.Members[(silent+1)%3].Stop()
+				o.begun.Store(true)
+			})
+			doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+				if endpoint == endpoints[silent] && first != "no member" {
+					return nil, context.DeadlineExceeded
+				}
+				client, err := healthtest.Open(ctx, endpoint)
+				if err != nil {
+					return nil, err
+				}
+				o.reading.Add(1)
+				return outageClient{client, o, sync.OnceFunc(o.reading.Done), endpoint == endpoints[(silent+2)%3]}, nil
+			}
+			doors.Scrape = func(context.Context, string) (health.Samples, error) {
+				if o.begin(); first == "no member" {
+					return nil, errors.New("connection refused")
+				}
+				return health.Samples{}, nil
+			}
+			opts := health.Options{Limits: healthtest.Lenient(), Timeout: time.Minute, Reads: 1, Sample: time.Millisecond}
+			got, err := health.Check(t.Context(), doors, endpoints, opts)
+			if why, _ := health.LostQuorum(got.Facts); !errors.Is(err, health.ErrUnhealthy) || !strings.HasPrefix(why, "quorum is lost: 1 of 3") {
+				t.Errorf("%s, %v; want a lost quorum; %+v", got.Verdict, err, got.Problems)
+			}
+		})
+	}
+}
+
+// outage stops members after each client has read once.
+type outage struct {
+	reading sync.WaitGroup
+	begin   func()
+	begun   atomic.Bool
+}
+
+// outageClient reports its first read, and waits only briefly for requests that cannot succeed.
+type outageClient struct {
+	health.Client
+	*outage
+	hasRead  func()
+	survives bool
+}
+
+func (c outageClient) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	defer c.hasRead()
+	if c.begun.Load() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 200*time.Millisecond)
+		defer cancel()
+	}
+	return c.Client.Get(ctx, key, opts...)
+}
+
+func (c outageClient) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	if c.begun.Load() && !c.survives {
+		return nil, context.DeadlineExceeded
+	}
+	return c.Client.Status(ctx, endpoint)
 }

@@ -57,7 +57,7 @@ func (r *Reads) life(leader string) Life {
 // ReadsServed reports whether any linearizable read succeeded. The cluster then has quorum, even
 // if this host cannot see enough voters.
 func ReadsServed(facts Facts) bool {
-	return slices.ContainsFunc(facts.Members, func(m Member) bool { return m.Reads != nil && (m.Reads.Count > 0 || m.Reads.elsewhere) })
+	return slices.ContainsFunc(facts.Members, func(m Member) bool { return m.Reads.served() })
 }
 
 // MayLive reports whether the member may be alive. A member without an answer counts as dead

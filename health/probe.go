@@ -108,12 +108,10 @@ func (p *probe) otherAnswered(e *OtherMemberError) {
 	p.OtherAnswers = append(p.OtherAnswers, e.answer())
 }
 
-// markUnreachable marks a member that stopped answering as not reachable.
-func (p *probe) markUnreachable(err error) {
-	p.Reachable, p.identified, p.Status, p.Error = false, false, nil, err.Error()
-	if other, ok := errors.AsType[*OtherMemberError](err); ok {
-		p.otherAnswered(other)
-	}
+// markUnreachable marks a member that stopped answering as not reachable. Its earlier reads no longer prove a quorum.
+func (p *probe) markUnreachable() {
+	p.Reachable, p.identified, p.Status, p.Reads = false, false, nil, nil
+	p.gaps = nil // its silence explains them
 }
 
 // status reads the member's status. It keeps a quota that is known from another source.

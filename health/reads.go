@@ -48,6 +48,22 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 	return reads
 }
 
+// confirmReads reads once more through a member that has served reads. A failure replaces the earlier result.
+func (p *probe) confirmReads(ctx context.Context, opts Options) {
+	if !p.Reads.served() {
+		return
+	}
+	opts.Reads = 1
+	if again := p.read(ctx, opts); again.Error != "" {
+		p.Reads = again
+		return
+	}
+	p.Reads.Count++
+}
+
+// served reports whether the cluster has confirmed one of the reads.
+func (r *Reads) served() bool { return r != nil && (r.Count > 0 || r.elsewhere) }
+
 func (p *probe) readOnce(ctx context.Context, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
