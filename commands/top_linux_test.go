@@ -95,6 +95,8 @@ func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 	}{
 		"q":       {func(term *pty.Terminal, _ int) { term.Type("q") }, "0"},
 		"Ctrl-C":  {func(term *pty.Terminal, _ int) { term.Type("\x03") }, "0"},
+		"SIGQUIT": {func(_ *pty.Terminal, pid int) { _ = syscall.Kill(pid, syscall.SIGQUIT) }, "131"},
+		"SIGABRT": {func(_ *pty.Terminal, pid int) { _ = syscall.Kill(pid, syscall.SIGABRT) }, "2"},
 		"SIGTERM": {func(_ *pty.Terminal, pid int) { _ = syscall.Kill(pid, syscall.SIGTERM) }, "143"},
 	} {
 		t.Run(name, func(t *testing.T) {

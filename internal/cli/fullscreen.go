@@ -23,6 +23,8 @@ type rawTerminal interface {
 	Terminal
 	// makeRaw stops the terminal from handling keys itself, until restore.
 	makeRaw() (restore func() error, err error)
+	// startRescue makes sure that the terminal is restored if the process dies before stop.
+	startRescue() (stop func())
 	Size() (columns, rows int)
 }
 
@@ -30,10 +32,11 @@ type rawTerminal interface {
 // connection that hangs.
 const closeTime = time.Second
 
-// FullScreen is the user's terminal with a page of its own. Only Close leaves the terminal as it was.
+// FullScreen is the user's terminal with a page of its own. The caller must Close it.
 type FullScreen struct {
 	rawTerminal
 	restore   func() error // the settings from before the page was opened
+	endRescue func()
 	continued chan os.Signal
 	close     func() error
 }
@@ -48,7 +51,7 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	if !ok || e.Getenv("TERM") == "dumb" {
 		return nil, errors.Join(ErrNoTerminal, t.Close())
 	}
-	f := &FullScreen{rawTerminal: raw, continued: make(chan os.Signal, 1)}
+	f := &FullScreen{rawTerminal: raw, endRescue: raw.startRescue(), continued: make(chan os.Signal, 1)}
 	f.close = sync.OnceValue(func() error {
 		signal.Stop(f.continued)
 		return errors.Join(f.leave(), raw.Close())
@@ -75,6 +78,7 @@ func (f *FullScreen) Reopen() error {
 
 // leave closes the page and restores the settings.
 func (f *FullScreen) leave() error {
+	defer f.endRescue()
 	if f.restore == nil {
 		return nil
 	}
@@ -97,6 +101,7 @@ func (f *FullScreen) leave() error {
 func (f *FullScreen) Suspend() error {
 	err := f.leave()
 	stopProcess()
+	f.endRescue = f.startRescue()
 	return errors.Join(err, f.Reopen())
 }
 

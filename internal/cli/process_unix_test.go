@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -60,6 +61,19 @@ var programs = map[string]func(env *cli.Env){
 	},
 	"describes its terminal": func(env *cli.Env) {
 		fmt.Printf("progress %t, editor %t, width %d\n", env.Live, env.Editor != nil, env.Width)
+	},
+	"crashes on its page": func(env *cli.Env) {
+		page, err := env.OpenFullScreen()
+		if err != nil {
+			panic(err)
+		}
+		defer page.Close()
+		if number, err := strconv.Atoi(os.Args[1]); err == nil {
+			_ = syscall.Kill(os.Getpid(), syscall.Signal(number))
+		} else {
+			go func() { panic(os.Args[1]) }()
+		}
+		time.Sleep(time.Hour)
 	},
 	"asks for a password": func(env *cli.Env) {
 		password, err := env.PromptPassword("Password: ")

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -101,6 +102,28 @@ func TestWhatATerminalCanDo(t *testing.T) {
 		cmd.Env = append(os.Environ(), asProgram+"=describes its terminal", "TERM="+tc.kind)
 		if shown := pty.Start(t, 80, cmd).End(); !strings.Contains(shown, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, shown, tc.want)
+		}
+	}
+}
+
+func TestACrashLeavesTheTerminalAsItWas(t *testing.T) {
+	t.Parallel()
+	for crash, cause := range map[string]string{
+		"a bug":                            "panic: a bug",
+		strconv.Itoa(int(syscall.SIGABRT)): "SIGABRT",
+		strconv.Itoa(int(syscall.SIGSEGV)): "SIGSEGV",
+		strconv.Itoa(int(syscall.SIGBUS)):  "SIGBUS",
+		strconv.Itoa(int(syscall.SIGKILL)): "",
+	} {
+		// The pipe on descriptor 9 stays open until the program and its children have ended.
+		cmd := exec.CommandContext(t.Context(), "sh", "-c",
+			`before=$(stty -g); "$0" "$1" 9>&1 | cat; [ "$(stty -g)" = "$before" ] && echo same settings`, os.Args[0], crash)
+		cmd.Env = append(os.Environ(), asProgram+"=crashes on its page", "TERM=xterm")
+		term := pty.Start(t, 80, cmd)
+		term.End()
+		_, after, _ := strings.Cut(term.Raw(), "\x1b[?25h\x1b[?1049l")
+		if !strings.Contains(after, cause) || !strings.Contains(after, "same settings") {
+			t.Errorf("%s: the first page shows %q, want %q and the same settings", crash, after, cause)
 		}
 	}
 }

@@ -43,6 +43,9 @@ func (t terminal) makeRaw() (restore func() error, err error) {
 	}, err
 }
 
+// startRescue does nothing: Windows has no shell for it.
+func (terminal) startRescue() (stop func()) { return func() {} }
+
 // Size returns the size of the console, or 80 x 24 if it is unknown.
 func (t terminal) Size() (columns, rows int) { return sizeOf(t.out) }
 
