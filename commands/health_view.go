@@ -158,10 +158,8 @@ func version(m health.Member) string {
 
 func role(r health.Report, m health.Member) string {
 	switch {
-	case m.Error == health.NotAsked:
-		return "not checked"
-	case !m.Reachable:
-		return "no answer"
+	case !m.Reachable && !m.Learner:
+		return "-"
 	case m.Learner:
 		return "learner"
 	case m.Status != nil && (m.Status.LeaderID == 0 || isLost(r)):

@@ -39,7 +39,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	const line = "health --sample 1ms --max-latency 1m --command-timeout 3s"
 	servers.Members[2].Pause()
 	watch := pty.Start(t, 200, program(t, "etcdkit", servers.Endpoints()[0], line+" --watch 100ms"))
-	shows(t, watch, ": it does not respond") // a check that waits for the timeout has other words
+	shows(t, watch, servers.Members[2].Endpoint+" does not respond") // a check that waits for the timeout has other words
 	shows(t, watch, etcd.HungNext)
 	shows(t, watch, "DEGRADED")
 	watch.Type("q")

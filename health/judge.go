@@ -153,7 +153,7 @@ func (j *judge) leader() {
 		}
 		if m.Status.LeaderID == 0 {
 			if !j.lost {
-				j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader")
+				j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
 			}
 			continue
 		}

@@ -20,8 +20,8 @@ func (j *judge) reach() {
 					"at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 			}
 		case len(m.OtherAnswers) > 0 && !slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool { return WithoutScheme(o.URL) == WithoutScheme(m.Endpoint) }):
-			j.find(Critical, m.Label(), KindReach, m.Next(), "not seen: no answer at %s: %s; at %s, which this member also advertises, another member answers: %s",
-				m.Endpoint, m.Error, m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
+			j.find(Critical, m.Label(), KindReach, m.Next(), "%s; at %s, which this member also advertises, another member answers: %s",
+				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0:
 			o := m.OtherAnswers[0]
 			j.find(Critical, m.Label(), KindReach,
@@ -30,13 +30,13 @@ func (j *judge) reach() {
 		case m.Listed && len(m.ClientURLs) == 0:
 			j.neverStarted(m)
 		case m.Listed && j.facts.Cluster.replacedBy(m) != "":
-			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "no answer at %s: %s", m.Endpoint, m.Error)
+			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "%s", noAnswer(m))
 		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused || MayLive(j.facts, m)):
-			j.find(Warning, m.Label(), KindReach, m.Next()+"\nif only this host cannot reach it, use another host or other --endpoints",
-				"not seen from here: no answer at %s (URL from the member list): %s", m.Endpoint, m.Error)
+			j.find(Warning, m.Label(), KindReach, m.Next()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
+				"%s", noAnswer(m))
 		case m.Listed:
 			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it:"+ReplaceCommand(m)),
-				"no answer at %s: %s", m.Endpoint, m.Error)
+				"%s", noAnswer(m))
 		case j.facts.Cluster.Voters == 0: // no member is known
 			j.find(Warning, m.Label(), KindReach, cmp.Or(m.hint, "check --endpoints"), "no answer: %s", m.Error)
 		default:
@@ -44,6 +44,16 @@ func (j *judge) reach() {
 				"no answer, and the endpoint belongs to no known member: %s", m.Error)
 		}
 	}
+}
+
+// noAnswer says where a member does not answer, and why. A cause that is silence itself is said only once.
+func noAnswer(m Member) string {
+	for _, subject := range []string{"the port ", "it "} {
+		if rest, ok := strings.CutPrefix(m.Error, subject); ok && strings.HasSuffix(rest, "does not respond") {
+			return m.Endpoint + " " + rest
+		}
+	}
+	return "no answer at " + m.Endpoint + ": " + m.Error
 }
 
 // startNext returns the next step for a member in the member list that does not answer.
@@ -94,6 +104,7 @@ func (j *judge) quorum() {
 	case !voting.Serves():
 		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
 	case voting.CanLose() == 0 && voting.Alive < voting.Voters:
+		voting.Unseen = 0 // each of these members has a problem of its own
 		next := AliveFirst(j.facts)
 		if j.opts.Shown == "" {
 			next += "; then watch:\n  etcdkit health --watch"

@@ -73,6 +73,10 @@ func TestVerdictsOnQuorum(t *testing.T) {
 			},
 			want: Unknown, checks: []Kind{KindReach, KindReach},
 		},
+		"a member that is cut off has one problem": {
+			change: func(f *Facts) { f.Members[1].Status.LeaderID, f.Members[1].Reads = 0, &Reads{Error: "no leader"} },
+			want:   Unhealthy, checks: []Kind{KindLeader, KindQuorum},
+		},
 		"two leaders are critical": {
 			change: func(f *Facts) { f.Members[1].Status.LeaderID = 2 },
 			want:   Unhealthy, checks: []Kind{KindLeader},
