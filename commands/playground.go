@@ -165,7 +165,7 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 		output.Commands(w, "  export PATH=$PATH:"+hint.ShellLine(dir))
 	}
 	if o.a.InTTY {
-		advice += "\nTo break a member, type here: kill m1, isolate m1, start m1 or restart m1."
+		advice += "\nTo break a member, type here: kill m1, kill leader, isolate m1 or help."
 	}
 	for line := range strings.SplitSeq("  etcdkit health\n"+advice+"\nPress Ctrl-C to stop the cluster and delete its data.", "\n") {
 		if hint.IsCommand(line) {

@@ -19,11 +19,14 @@ import (
 const faultsHelp = `  kill m1      stop the member at once, and keep its data
   isolate m1   cut it off from the other members; clients still reach it
   start m1     undo kill or isolate
-  restart m1   kill it and start it`
+  restart m1   kill it and start it
+  kill leader  "leader" can replace the name in each of these lines
+  status       show the state of each member`
 
 // faultyMember is a member of a playground that the user can break.
 type faultyMember struct {
 	*embedded.Member
+	cutOff  bool
 	abort   context.CancelFunc // ends the last start, which lasts until the cluster has quorum
 	started chan struct{}      // closed when that start has ended
 }
@@ -54,8 +57,12 @@ func injectFaults(ctx context.Context, a *app.App, cluster *embedded.Cluster) {
 		case <-cluster.Failed():
 			return
 		case line := <-lines:
-			if words := strings.Fields(line); len(words) > 0 {
-				output.Text(a.Screen(a.Out), 0, injectFault(ctx, a, members, words))
+			words := strings.Fields(line)
+			if len(words) == 0 {
+				continue
+			}
+			for answer := range strings.SplitSeq(injectFault(ctx, a, members, words), "\n") {
+				output.Text(a.Screen(a.Out), 0, answer)
 			}
 		}
 	}
@@ -82,9 +89,21 @@ func readTypedLines(ctx context.Context, a *app.App, lines chan<- string) {
 
 // injectFault runs one typed line, and returns the answer.
 func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words []string) string {
+	switch words[0] {
+	case "help", "?":
+		return faultsHelp
+	case "status":
+		var lines []string
+		for _, m := range members {
+			lines = append(lines, m.Name()+"  "+m.Endpoint()+"  "+m.state())
+		}
+		return strings.Join(lines, "\n")
+	case "exit", "quit", "q":
+		return "Press Ctrl-C to stop the cluster and delete its data."
+	}
 	var names []string
 	for _, m := range members {
-		if names = append(names, m.Name()); len(words) != 2 || words[1] != m.Name() {
+		if names = append(names, m.Name()); len(words) != 2 || !m.isCalled(words[1]) {
 			continue
 		}
 		switch words[0] {
@@ -96,6 +115,7 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 				return m.Name() + " is not serving, so it cannot be isolated."
 			}
 			m.SetCutOff(true)
+			m.cutOff = true
 			return fmt.Sprintf("%s is cut off from the other members. To undo this, type: start %[1]s", m.Name())
 		case "pause":
 			return "The members share one process, so one cannot be paused. Try: isolate " + m.Name()
@@ -106,7 +126,26 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 			return m.start(ctx, a)
 		}
 	}
-	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Run other commands in a second terminal."
+	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Type status to see which one leads, or help. Run other commands in a second terminal."
+}
+
+// isCalled reports whether a word is the name of the member, or "leader" while it leads.
+func (m *faultyMember) isCalled(word string) bool {
+	return word == m.Name() || word == "leader" && m.state() == word
+}
+
+func (m *faultyMember) state() string {
+	switch {
+	case m.isStarting():
+		return "starting"
+	case m.ID() == 0:
+		return "stopped"
+	case m.cutOff:
+		return "isolated"
+	case m.IsLeader():
+		return "leader"
+	}
+	return "running"
 }
 
 func (m *faultyMember) isStarting() bool {
@@ -126,6 +165,7 @@ func (m *faultyMember) kill() {
 
 // start returns at once, because the user may have to start another member for quorum.
 func (m *faultyMember) start(ctx context.Context, a *app.App) string {
+	m.cutOff = false
 	switch {
 	case m.isStarting():
 	case m.ID() != 0:

@@ -23,12 +23,17 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	if run(t, "etcdkit", "--endpoints", endpoint, "put", "a", "1"); logSyncs(t, endpoint) == before {
 		t.Error("the log is not synced, so top cannot show the latency of the disk")
 	}
+	etcdtest.Until(t, "a member that is called leader", func(context.Context) bool {
+		term.Type("pause leader\n")
+		return strings.Contains(term.Text(), "Try: isolate m")
+	})
 	for _, step := range []struct {
 		typed, answer string
 		serves        bool
 	}{
 		{"kill m9\n", "a member: m1, m2.", true},
 		{"isolate m2\n", "m2 is cut off", false},
+		{"status\n", "  isolated", false},
 		{"start m2\n", "m2 is running", true},
 		{"kill m2\nrestart m1\n", "m1 is starting", false},
 		{"restart m1\nstart m2\n", "m2 is starting", true},

@@ -55,6 +55,13 @@ func (m *Member) ID() uint64 {
 	return uint64(m.server.Server.MemberID())
 }
 
+// IsLeader reports whether the member runs and takes itself for the leader.
+func (m *Member) IsLeader() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.server != nil && m.server.Server.Leader() == m.server.Server.MemberID()
+}
+
 // Start starts the member and waits until it serves, until ctx ends, or until
 // the server gives up.
 func (m *Member) Start(ctx context.Context) error {
