@@ -60,13 +60,15 @@ func printComparison(w io.Writer, c *disk.Comparison) {
 
 // printNeighbour shows what a running etcd has measured itself.
 func printNeighbour(w io.Writer, n disk.Neighbour) {
-	fmt.Fprintf(w, "running etcd: %s", n)
-	if m := n.Metrics; m != nil {
-		fmt.Fprint(w, "; its own measurements since it started:\n")
-		fmt.Fprintf(w, "  WAL fsync        %s\n", m.WALFsync)
-		if m.BackendCommit != nil {
-			fmt.Fprintf(w, "  backend commit   %s\n", m.BackendCommit)
-		}
+	line, m := "running etcd: "+n.String(), n.Metrics
+	if m == nil {
+		output.Text(w, 2, line)
+		return
+	}
+	output.Text(w, 2, line+"; its own measurements since it started:")
+	fmt.Fprintf(w, "  WAL fsync        %s\n", m.WALFsync)
+	if m.BackendCommit != nil {
+		fmt.Fprintf(w, "  backend commit   %s\n", m.BackendCommit)
 	}
 	fmt.Fprint(w, "\n")
 }
@@ -90,7 +92,7 @@ func placeWords(fs disk.Filesystem) string {
 		words = append(words, "scheduler "+fs.Scheduler)
 	}
 	if len(fs.MountOptions) > 0 {
-		words = append(words, "mounted "+strings.Join(fs.MountOptions, ","))
+		words = append(words, "mounted "+strings.Join(fs.MountOptions, " "))
 	}
 	if fs.TotalBytes > 0 {
 		words = append(words, output.Bytes(fs.FreeBytes)+" free")
