@@ -77,6 +77,7 @@ func TestKubeGetOfAFile(t *testing.T) {
 		"a field without a match":   {"ns --field-selector status.phase==x", 0, "", "no objects match"},
 		"a field without a value":   {"ns --field-selector status", 2, "", "invalid field selector"},
 		"a key":                     {"/registry/namespaces/default", 0, "\n- namespace/default Active ", ""},
+		"the beginning of a name":   {"ns kube", 1, "", "did you mean kube-"},
 		"a missing object":          {"ns default nope", 1, "\ndefault ", `namespace "nope" not found`},
 		"a missing namespace":       {"pods -n nope", 1, "", `namespace "nope" not found`},
 		"an unknown resource":       {"pdos", 2, "", "did you mean pods? resources with objects: apiservices.apiregistration.k8s.io, "},

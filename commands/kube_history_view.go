@@ -103,30 +103,22 @@ func (v *historyView) unread(sources int) error {
 
 func (v *historyView) result() output.Result {
 	runs := v.runs()
-	r := output.Result{JSON: v, After: v.older, Table: func() ([]string, [][]string) {
+	r := output.Result{JSON: v, After: v.footnotes, Table: func() ([]string, [][]string) {
 		rows := make([][]string, len(runs))
 		for i, e := range runs {
-			at, bound := e.at()
-			when := "unknown"
-			if at != nil {
-				when = output.Time(*at)
-			}
-			what := e.details()
-			if bound != "" {
-				what = strings.TrimSuffix(bound+"; "+what, "; -")
-			}
-			rows[i] = []string{e.revision(), e.Action, when, e.who(), e.repeated(what)}
+			rows[i] = []string{e.revision(), e.Action, e.timeCell(output.TimeLayout), e.who(), e.repeated(e.details())}
 		}
-		return historyHeader(), rows
+		return historyHeader("time"), rows
 	}, Brief: func() ([]string, [][]string) {
+		title, layout := v.briefTime()
 		rows := make([][]string, len(runs))
 		for i, e := range runs {
-			rows[i] = e.brief()
+			rows[i] = e.brief(layout)
 			if rows[i][4] = e.repeated(rows[i][4]); e.last > 0 { // the range would take the room of the other columns
 				rows[i][4] += fmt.Sprintf(", up to %d", e.last)
 			}
 		}
-		return historyHeader(), rows
+		return historyHeader(title), rows
 	}}
 	if v.diff {
 		r.Simple = v.diffs
@@ -134,7 +126,33 @@ func (v *historyView) result() output.Result {
 	return r
 }
 
-func historyHeader() []string { return []string{"revision", "action", "time", "manager", "changes"} }
+func historyHeader(timeTitle string) []string {
+	return []string{"revision", "action", timeTitle, "manager", "changes"}
+}
+
+// briefTime returns the title and layout of the times on a narrow terminal. A zone that all share moves to the title.
+func (v *historyView) briefTime() (title, layout string) {
+	var zones []string
+	for _, e := range v.Events {
+		if at := e.at(); at != nil {
+			zones = append(zones, at.Local().Format("MST"))
+		}
+	}
+	if zones = slices.Compact(zones); len(zones) != 1 {
+		return "time", output.TimeLayout
+	}
+	return "time (" + zones[0] + ")", time.DateTime
+}
+
+// footnotes explains the times with a star, and says what the table omits.
+func (v *historyView) footnotes(w io.Writer) {
+	for _, e := range v.Events {
+		if e.Time == nil && e.at() != nil {
+			output.Remark(w, "* deleted "+e.when())
+		}
+	}
+	v.older(w)
+}
 
 // diffs writes a unified diff for each event, after a line that says what it is.
 func (v *historyView) diffs(w io.Writer) {
@@ -162,7 +180,7 @@ func (e *historyEvent) when() string {
 	case e.Time != nil:
 		return output.Time(*e.Time)
 	case e.Earliest != nil && e.Latest != nil:
-		return output.Time(*e.Earliest) + " to " + output.Time(*e.Latest)
+		return "between " + output.Time(*e.Earliest) + " and " + output.Time(*e.Latest)
 	case e.Earliest != nil:
 		return "after " + output.Time(*e.Earliest)
 	case e.Latest != nil:
@@ -183,33 +201,27 @@ func (e *historyEvent) who() string {
 	return e.Manager
 }
 
-// brief returns a row for a narrow terminal: the time without its zone, and only the last part
-// of the names of the changed fields.
-func (e *historyEvent) brief() []string {
-	who, when := cmp.Or(e.Manager, "unknown"), "unknown"
+// brief returns a row for a narrow terminal, with only the last part of the names of the changed fields.
+func (e *historyEvent) brief(timeLayout string) []string {
+	who := cmp.Or(e.Manager, "unknown")
 	if e.Action == string(objects.Deleted) {
 		who = e.who()
 	}
-	at, bound := e.at()
-	if at != nil {
-		when = at.Local().Format("2006-01-02 15:04:05")
-	}
-	return []string{e.revision(), e.Action, when, who, cmp.Or(bound, e.briefChanges())}
+	return []string{e.revision(), e.Action, e.timeCell(timeLayout), who, e.briefChanges()}
 }
 
-// at returns the time of an event, or one that bounds that of a deletion, and then how.
-func (e *historyEvent) at() (at *time.Time, bound string) {
+// at returns the time of an event, a bound of the time of a deletion, or nil.
+func (e *historyEvent) at() *time.Time { return cmp.Or(e.Time, e.Earliest, e.Latest) }
+
+// timeCell returns the time for a table. A bound has a star, which footnotes explains.
+func (e *historyEvent) timeCell(layout string) string {
 	switch {
-	case e.Time != nil:
-		return e.Time, ""
-	case e.Earliest != nil && e.Latest != nil:
-		return e.Earliest, "up to " + output.Duration(e.Latest.Sub(*e.Earliest)) + " later"
-	case e.Earliest != nil:
-		return e.Earliest, "or later"
-	case e.Latest != nil:
-		return e.Latest, "or earlier"
+	case e.at() == nil:
+		return "unknown"
+	case e.Time == nil:
+		return e.at().Local().Format(layout) + "*"
 	}
-	return nil, ""
+	return e.Time.Local().Format(layout)
 }
 
 // briefChanges names the changed fields in few words, such as "image, replicas".

@@ -166,6 +166,11 @@ func (s *kubeSource) adviseMissing(ctx context.Context, err error) error {
 	if nearest := config.Nearest(missing.Selection.Name, names); nearest != "" {
 		return hint.With(err, "did you mean %s?", nearest)
 	}
+	for _, name := range names {
+		if strings.HasPrefix(name, missing.Selection.Name+"-") { // a generated name, such as that of a Pod
+			return hint.With(err, "did you mean %s? For a deleted object, name a backup with --from", name)
+		}
+	}
 	return hint.With(err, "if it existed before, it may be in a backup: name one with --from")
 }
 

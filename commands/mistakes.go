@@ -129,7 +129,7 @@ func flagOfOthers(line string) string {
 	case "db get --prefix":
 		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
 	case "kube get --watch", "kube get --watch-only":
-		return "to see which objects are written:\n  etcdkit kube writers --watch"
+		return app.WatchHint
 	case "snapshot restore --target":
 		return "--data-dir names the directory to restore to"
 	case "snapshot save --tag":
@@ -201,8 +201,8 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 	}
 	flag := missing.GetFlag()
 	err = fmt.Errorf("--%s requires a value", flag.Name)
-	if flag.Name == "write-out" && app.IsLikeKubectl(cmd) {
-		return hint.With(err, app.WatchHint)
+	if missing.GetSpecifiedName() == "w" && app.IsLikeKubectl(cmd) {
+		return app.NoWatch()
 	}
 	_, usage := pflag.UnquoteUsage(flag)
 	return hint.With(err, "--%s: %s", flag.Name, usage)

@@ -40,7 +40,6 @@ type App struct {
 	ran  bool         // the command's own code has started
 
 	allColumns bool // of tables, for --write-out wide
-	kubectl    bool // the command is marked with LikeKubectl
 	endless    bool // the user ends the command with Ctrl-C
 
 	waiting sync.Once
@@ -107,7 +106,6 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))
 	}
-	a.kubectl = IsLikeKubectl(cmd)
 	if a.Format = format; format == output.Wide {
 		a.Format, a.allColumns = output.Simple, true
 	}

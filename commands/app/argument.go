@@ -58,6 +58,8 @@ func ExplainArguments(check cobra.PositionalArgs) cobra.PositionalArgs {
 		switch {
 		case err == nil:
 			return refuseEmptySource(cmd, args)
+		case meansWatch(cmd):
+			return NoWatch()
 		case len(cmd.ValidArgs) > 0 && len(args) == 1:
 			return fmt.Errorf("invalid argument %q: want one of %s", args[0], strings.Join(cmd.ValidArgs, ", "))
 		case !isAboutNumber(err):

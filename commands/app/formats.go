@@ -1,6 +1,7 @@
 package app
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -46,8 +47,26 @@ func formats(cmd *cobra.Command) []output.Format {
 	return all
 }
 
-// WatchHint is the hint for -w as kubectl understands it.
-const WatchHint = "-w sets the output format, for example: -w json. To see which objects are written:\n  etcdkit kube writers --watch"
+// WatchHint says what to use in place of kubectl's --watch.
+const WatchHint = "to see live which objects are written:\n  etcdkit kube writers --watch\n" +
+	"to see how one object changed:\n  etcdkit kube history RESOURCE NAME -n NAMESPACE"
+
+// NoWatch returns the error for -w as kubectl understands it.
+func NoWatch() error {
+	return hint.With(errors.New("-w does not watch here: it sets the output format, like -o"), WatchHint)
+}
+
+// meansWatch reports whether -w has swallowed a word that is not meant as a format, as in "kube get -w pods".
+func meansWatch(cmd *cobra.Command) bool {
+	flag := cmd.Flags().Lookup("write-out")
+	if !IsLikeKubectl(cmd) || flag == nil || !flag.Changed || cmd.Flags().Changed("output") {
+		return false
+	}
+	word := flag.Value.String()
+	_, err := output.Parse(word, append(output.Standard(), formats(cmd)...))
+	isResource := cmd.Name() == "get" && !strings.Contains(word, "=") && config.Nearest(word, FormatNames(cmd)) == ""
+	return err != nil && (strings.HasPrefix(word, "-") || isResource)
+}
 
 // adviseFormat adds a hint to the error about a format that cmd does not support.
 func adviseFormat(err error, cmd *cobra.Command, format string) error {
@@ -59,8 +78,8 @@ func adviseFormat(err error, cmd *cobra.Command, format string) error {
 		return hint.With(err, "to select fields, use -o jsonpath='{.items[*].metadata.name}' or -o custom-columns=NAME:.metadata.name")
 	case isTemplate && slices.Contains(supported, "json"):
 		return hint.With(err, "to select fields, use -w json and a program such as jq")
-	case IsLikeKubectl(cmd) && strings.HasPrefix(format, "-"):
-		return hint.With(err, WatchHint)
+	case meansWatch(cmd):
+		return NoWatch()
 	}
 	if nearest := config.Nearest(format, supported); nearest != "" {
 		return hint.With(err, "did you mean %s?", nearest)

@@ -34,9 +34,6 @@ func (a *App) Screen(w io.Writer) io.Writer {
 	if a.OutTTY || a.Width > 0 {
 		w = output.Screen(w, a.Width)
 	}
-	if a.kubectl {
-		w = output.LikeKubectl(w)
-	}
 	if a.allColumns {
 		w = output.AllColumns(w)
 	}

@@ -1,7 +1,6 @@
 package output
 
 import (
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -116,7 +115,7 @@ func (f fitted) above(w io.Writer) {
 // below names the columns without room.
 func (f fitted) below(w io.Writer) {
 	if len(f.omitted) > 0 {
-		Remark(w, fmt.Sprintf("%s also shows: %s", wideFlag(w), strings.Join(f.omitted, ", ")))
+		Remark(w, "-o wide also shows: "+strings.Join(f.omitted, ", "))
 	}
 }
 

@@ -121,15 +121,16 @@ func printTable(out *sticky, r Result) error {
 	return out.err
 }
 
-// columns writes the table, or the brief one if it would have to become blocks.
+// columns writes the table, or the brief one if wrapping the last column is not enough.
 func (r Result) columns(w io.Writer) {
 	header, rows := r.Table()
 	if room := tableRoom(w); r.Brief != nil && room > 0 {
 		fitted := fit(header, rows, r.Optional, room)
-		if !narrow(widths(fitted.header, fitted.rows), fitted.header, room, narrowestText) {
+		columns := widths(fitted.header, fitted.rows)
+		if excess := columnsWidth(columns) - room; excess > 0 && columns[len(columns)-1]-excess < narrowestText {
 			header, rows = r.Brief()
 			writeColumns(w, header, rows, narrowest)
-			Remark(w, wideFlag(w)+" shows everything")
+			Remark(w, "-o wide shows everything")
 			return
 		}
 	}

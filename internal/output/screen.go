@@ -10,7 +10,6 @@ type screen struct {
 	columns    int  // 0 if unknown
 	allColumns bool // of tables, however wide they are
 	colors     bool
-	kubectl    bool // remarks name the flag -o instead of -w
 }
 
 // Screen returns a writer to a terminal of this many columns, 0 where the width
@@ -24,24 +23,6 @@ func AllColumns(w io.Writer) io.Writer {
 	s := screenOf(w)
 	s.Writer, s.allColumns = w, true
 	return s
-}
-
-// LikeKubectl returns a writer like w on which remarks recommend -o wide instead of -w wide.
-func LikeKubectl(w io.Writer) io.Writer {
-	s, ok := w.(screen)
-	if !ok {
-		return w
-	}
-	s.kubectl = true
-	return s
-}
-
-// wideFlag returns the flag that shows all columns.
-func wideFlag(w io.Writer) string {
-	if screenOf(w).kubectl {
-		return "-o wide"
-	}
-	return "-w wide"
 }
 
 // IsScreen reports whether w writes to a terminal.

@@ -116,6 +116,18 @@ func narrow(columns []int, header []string, room, least int) bool {
 	return true
 }
 
+// wrapCell breaks a cell between its words. The path of a field that is still too wide breaks before its key, as in
+// metadata.labels[app].
+func wrapCell(cell string, width int) (lines []string) {
+	for _, line := range Wrap(cell, width, width) {
+		if i := strings.IndexByte(line, '['); i > 0 && !strings.Contains(line, "://") && displaywidth.String(line) > width {
+			lines, line = append(lines, line[:i]), line[i:]
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}
+
 // line adds a row to c. Without a header, the row consists of the titles. What
 // follows a cell that is wider than its column begins on the next line, in its place.
 // The last cell is broken between its words if its column is narrower.
@@ -131,7 +143,7 @@ func (c *canvas) line(columns []int, header, row []string) {
 			tone = toneOfCell(header[i], cell)
 		}
 		if i == len(columns)-1 {
-			cell = strings.Join(Wrap(cell, columns[i], columns[i]), "\n"+strings.Repeat(" ", start))
+			cell = strings.Join(wrapCell(cell, columns[i]), "\n"+strings.Repeat(" ", start))
 		}
 		c.paint(tone, cell)
 		if i == len(row)-1 {
