@@ -238,6 +238,8 @@ func revisions(m *repository.Manifest) string {
 	switch {
 	case m.Revision > 0:
 		return fmt.Sprint(m.Revision)
+	case m.OpenEnded():
+		return fmt.Sprintf("%d+", m.RevisionBefore)
 	case m.RevisionBefore == m.RevisionAfter:
 		return fmt.Sprint(m.RevisionBefore)
 	}

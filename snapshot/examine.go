@@ -33,6 +33,9 @@ func examine(ctx context.Context, m *repository.Manifest, name string) error {
 		return err
 	}
 	m.Examined = true
+	if m.MemberLost {
+		m.RevisionAfter = max(m.RevisionAfter, report.Revision)
+	}
 	recordHistory(m, origins.Oldest(report.Revision), &report.State)
 	keys, hash, compact := int64(report.LiveKeys), report.HashKV.Hash, report.HashKV.CompactRevision
 	m.Revision, m.Keys, m.HashKV, m.HashRevision, m.CompactRevision = report.Revision, &keys, &hash, report.HashKV.Revision, &compact

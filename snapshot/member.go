@@ -229,15 +229,17 @@ func (c *candidate) name(ctx context.Context) string {
 // recordRevisionAfter records the revision after the snapshot, and the log index and raft
 // term. Without quorum it records the revision of the member itself.
 func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manifest) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	read := errors.New("no quorum")
 	if c.quorum {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout) // a member that has lost quorum uses all of this time
+		defer cancel()
 		var resp *clientv3.GetResponse
 		if resp, read = c.client.Get(ctx, probeKey, clientv3.WithCountOnly()); read == nil {
 			m.RevisionAfter = resp.Header.GetRevision()
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	status, err := c.client.Status(ctx, c.endpoint)
 	if err != nil {
 		return err

@@ -251,6 +251,9 @@ func (s *Saved) failures() error {
 }
 
 func (s *Saved) warn(c *candidate) {
+	if s.Manifest.MemberLost {
+		s.Warnings = append(s.Warnings, c.endpoint+" stopped answering after it had sent the snapshot; the snapshot is complete. Check the cluster:"+hint.Command("etcdkit", "health"))
+	}
 	if c.status.IsLearner {
 		s.Warnings = append(s.Warnings, fmt.Sprintf(
 			"%s is a learner: its data, at revision %d, may be old, so this does not count as a good backup; use the endpoint of a voting member", c.endpoint, c.revision))
@@ -286,7 +289,8 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		put.stored(ctx, c, m)
 	}
 	if err := c.recordRevisionAfter(context.WithoutCancel(ctx), m); err != nil {
-		return nil, &MemberError{c.endpoint, fmt.Errorf("get the revision after the snapshot: %w", err)}
+		// The snapshot is complete, and it may be the last one of this cluster.
+		m.MemberLost, m.RevisionAfter = true, max(m.RevisionAfter, m.EarliestRevision())
 	}
 	m.TookSeconds = opts.Now().Sub(start).Seconds()
 	return m, nil

@@ -59,6 +59,9 @@ type Manifest struct {
 	RevisionBefore int64 `json:"revisionBefore"`
 	RevisionAfter  int64 `json:"revisionAfter"`
 	Revision       int64 `json:"revision,omitempty"`
+	// MemberLost means that the member stopped answering after it had sent the whole snapshot.
+	// RevisionAfter is then only the highest revision that is known.
+	MemberLost bool `json:"memberLost,omitempty"`
 	// AppliedIndex is the index of the last log entry in an examined backup. Every change
 	// increases it, even one that creates no revision.
 	AppliedIndex uint64 `json:"appliedIndex,omitempty"`
@@ -100,13 +103,16 @@ func (m *Manifest) EarliestRevision() int64 {
 	return m.RevisionBefore
 }
 
-// LatestRevision returns the highest revision that the backup can have.
+// LatestRevision returns the highest revision that the backup can have, unless it is OpenEnded.
 func (m *Manifest) LatestRevision() int64 {
 	if m.Revision > 0 {
 		return m.Revision
 	}
 	return m.RevisionAfter
 }
+
+// OpenEnded reports whether only the lowest revision of the backup is known.
+func (m *Manifest) OpenEnded() bool { return m.MemberLost && m.Revision == 0 }
 
 // Encrypted reports whether the data can only be read with an identity.
 func (m *Manifest) Encrypted() bool { return len(m.Recipients) > 0 }
@@ -220,7 +226,7 @@ func (m *Manifest) Contradiction(found *mvccdb.Report) string {
 		return ""
 	}
 	switch {
-	case found.Revision < m.EarliestRevision() || found.Revision > m.LatestRevision():
+	case found.Revision < m.EarliestRevision() || found.Revision > m.LatestRevision() && !m.OpenEnded():
 		return fmt.Sprintf("the file has revision %d, but the manifest says %d to %d", found.Revision, m.EarliestRevision(), m.LatestRevision())
 	case m.Keys != nil && *m.Keys != int64(found.LiveKeys):
 		return fmt.Sprintf("the file has %s, but the manifest says %d", output.Count(found.LiveKeys, "key"), *m.Keys)
