@@ -97,8 +97,8 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit snapshot restore SOURCE"
 	case "etcdkit snapshots", "etcdkit snapshot ls", "etcdkit snapshot snapshots":
 		return "etcdkit snapshot list REPO"
-	case "etcdkit forget", "etcdkit snapshot forget", "etcdkit snapshot rm", "etcdkit snapshot delete":
-		return "etcdkit snapshot prune REPO"
+	case "etcdkit forget", "etcdkit snapshot forget", "etcdkit snapshot rm", "etcdkit snapshot remove":
+		return "etcdkit snapshot delete REPO ID\nor, to delete by --keep-* rules:\n  etcdkit snapshot prune REPO"
 	case "etcdkit init", "etcdkit snapshot init":
 		return "etcdkit config set-repository NAME URL"
 	case "etcdkit snapshot diff":

@@ -16,6 +16,7 @@ func newSnapshotCmd(a *app.App) *cobra.Command {
 		newSnapshotShowCmd(a),
 		newSnapshotVerifyCmd(a),
 		newSnapshotPruneCmd(a),
+		newSnapshotDeleteCmd(a),
 		newSnapshotCopyCmd(a),
 		newSnapshotAgeCmd(a),
 		newSnapshotCheckStoreCmd(a),
@@ -33,6 +34,6 @@ REPO/CLUSTERID/ is one of its clusters. The first save creates a repository.
   etcdkit snapshot verify --drill
   etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
 	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
-	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "keygen", "list", "prune", "show", "verify")
+	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "show", "verify")
 	return cmd
 }

@@ -72,7 +72,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []stri
 	}
 	opts.Policy = f.keep.policy()
 	if err := opts.Validate(); err != nil {
-		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14"))
+		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}
 	repo, err := f.places(ctx, a, location, &opts.Cluster)
 	if err != nil {

@@ -113,7 +113,7 @@ func (d *decider) split() {
 		case b.Schema == 0 || b.Unread() != "":
 			keep(b, "unreadable: "+cmp.Or(b.Unread(), b.Problem))
 		case b.Lineage == "" && d.lineage != "":
-			keep(b, "it belongs to no lineage; if you do not need it, delete its objects manually")
+			keep(b, "it belongs to no lineage; if you do not need it, use snapshot delete")
 		case !d.covers(b):
 			keep(b, fmt.Sprintf("it belongs to lineage %s, which is not being pruned", b.Lineage))
 		case b.Keep:

@@ -1,0 +1,135 @@
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// ErrProtected means that a backup must not be deleted.
+var ErrProtected = errors.New("refusing to delete")
+
+// DeleteOptions says which backups to delete.
+type DeleteOptions struct {
+	Names   []string // names or short IDs
+	Cluster string   // "" means all clusters of the repository
+	DryRun  bool
+	Force   bool // also delete protected backups, except locked and unreadable ones
+	Runs    repository.Runs
+	Now     func() time.Time
+}
+
+// Delete deletes backups by name. It deletes nothing if one of them is unknown or protected.
+// The notes of the result are the protections that Force has overridden.
+func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned, error) {
+	l, err := repository.ReadListing(ctx, repo, opts.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	l.Brief = true
+	all, err := l.Backups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &Pruned{DryRun: opts.DryRun, Leftovers: []Leftover{}}
+	if err := p.selectNamed(all, opts.Names); err != nil {
+		return nil, err
+	}
+	now, unsure := repository.StorageNow(ctx, repo, opts.Now(), false)
+	if unsure != nil {
+		now = time.Time{} // every lock counts as active
+	}
+	if err := p.respectLocks(ctx, repo, now); err != nil {
+		return nil, err
+	}
+	for _, d := range p.Decisions {
+		if d.Keep {
+			return nil, fmt.Errorf("%w: %s is %s", ErrProtected, repository.ShortID(d.Backup.Name), d.Reasons[0])
+		}
+	}
+	if p.Notes, err = losses(ctx, l, all, p.Backups()); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(p.Notes) > 0 && !opts.Force:
+		return nil, hint.With(fmt.Errorf("%w: %s", ErrProtected, p.Notes[0]), "nothing was deleted; to accept this loss, add --force")
+	case opts.DryRun:
+		return p, nil
+	}
+	return p, p.delete(ctx, repo, opts.Runs)
+}
+
+// selectNamed adds a decision for each named backup. It keeps unreadable backups, whose objects are unknown.
+func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
+	for _, name := range names {
+		b, err := repository.Find(all, name, false)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(p.Backups(), b) {
+			continue
+		}
+		d := &Decision{Backup: b}
+		if b.Schema == 0 || b.Unread() != "" {
+			d.keep("unreadable: " + cmp.Or(b.Unread(), b.Problem))
+		} else {
+			d.drop("as requested")
+		}
+		p.Decisions = append(p.Decisions, d)
+	}
+	return nil
+}
+
+// losses describes what only the doomed backups can restore, and which of them pruning would always keep.
+func losses(ctx context.Context, l *repository.Listing, all, doomed []*repository.Backup) (lost []string, err error) {
+	for _, b := range doomed {
+		if reason := protection(all, b); reason != "" {
+			lost = append(lost, repository.ShortID(b.Name)+" is "+reason)
+		}
+	}
+	before, err := l.Windows(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	after, err := l.Windows(ctx, slices.DeleteFunc(slices.Clone(all), func(b *repository.Backup) bool { return slices.Contains(doomed, b) }))
+	for _, w := range before {
+		if !slices.ContainsFunc(after, func(left archive.Window) bool {
+			return left.Lineage == w.Lineage && left.First <= w.First && left.Last >= w.Last
+		}) {
+			lost = append(lost, fmt.Sprintf("the log of changes needs %s to restore all revisions from %d to %d", repository.ShortID(w.Bases[0]), w.First, w.Last))
+		}
+	}
+	return lost, err
+}
+
+// protection returns why a backup is kept whatever the rules say, or "".
+func protection(all []*repository.Backup, b *repository.Backup) string {
+	if b.Keep {
+		return "marked with --keep"
+	}
+	var lineage []*Decision
+	for _, other := range all {
+		if other.ClusterID == b.ClusterID && other.Lineage == b.Lineage {
+			lineage = append(lineage, &Decision{Backup: other})
+		}
+	}
+	Policy{}.protectNewest(lineage)
+	for _, d := range lineage {
+		switch {
+		case d.Backup != b || !d.Keep:
+		case b.Good():
+			return "the " + d.Reasons[0]
+		default:
+			return "not followed by a good backup"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,26 @@
+package retention_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+func TestForceDeletesNoLockedOrUnreadableBackup(t *testing.T) {
+	t.Parallel()
+	repo := repositorytest.New()
+	locked, unreadable := repo.Add(t, 2*time.Hour, nil), repo.Add(t, time.Hour, nil)
+	repo.Locks[locked.ClusterID+"/"+locked.Data] = store.Lock{Until: time.Now().Add(time.Hour)}
+	repo.Objects[repositorytest.ManifestKey(unreadable)] = []byte("{")
+	for _, name := range []string{locked.Name, unreadable.Name} {
+		_, err := retention.Delete(t.Context(), repo, retention.DeleteOptions{Names: []string{name}, Force: true, Now: time.Now, Runs: repository.Runs{Dir: t.TempDir()}})
+		if !errors.Is(err, retention.ErrProtected) || len(repo.Objects) != 4 {
+			t.Errorf("%s: %v, and %d of 4 objects are left", name, err, len(repo.Objects))
+		}
+	}
+}
