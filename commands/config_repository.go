@@ -118,9 +118,9 @@ func unknownRepositoryHint(a *app.App, known []string, name string) string {
 	if a.Global.ConfigFile == config.NoFile {
 		return `the configuration file is set to "none": unset the variable ETCDKIT_CONFIG, or name a file with --config`
 	}
-	add := "add it, with a folder or s3://BUCKET/PREFIX/ as URL:" + configCommand(a, "set-repository", name, "URL")
+	add := "add @" + name + ", with a folder or s3://BUCKET/PREFIX/ as URL:" + configCommand(a, "set-repository", name, "URL")
 	if len(known) == 0 {
-		return add
+		return a.Global.File.Searched() + "set --config, or " + add
 	}
-	return config.Known("repositories", known, name) + "\nor " + add
+	return config.Known("repositories", known, name) + "\n" + a.Global.File.Searched() + "set --config, or " + add
 }

@@ -53,6 +53,8 @@ type File struct {
 	Contexts     map[string]Context
 	Repositories map[string]Repository
 	Warnings     []string // valid but unsafe settings
+
+	defaults []string // the default files, nil if the user has named a file
 }
 
 // Load reads the configuration file: path if it is set, otherwise the user's file,
@@ -82,10 +84,25 @@ func Load(path string, env *cli.Env) (*File, error) {
 		case err != nil:
 			return nil, err
 		}
-		file.Warnings = append(warnings, file.Warnings...)
+		file.Warnings, file.defaults = append(warnings, file.Warnings...), defaultPaths(env)
 		return file, nil
 	}
-	return &File{Warnings: warnings}, nil
+	return &File{Warnings: warnings, defaults: defaultPaths(env)}, nil
+}
+
+// Searched returns lines for a hint that say where the configuration came from. A cron job or
+// sudo often reads another file than the user's shell.
+func (f *File) Searched() (lines string) {
+	switch {
+	case f.Path != "":
+		lines = "the configuration file is " + f.Path + "\n"
+	case len(f.defaults) > 0:
+		lines = "found no configuration file at " + strings.Join(f.defaults, " or ") + "\n"
+	}
+	if len(f.defaults) == 1 {
+		lines += "HOME is not set, so ~/.config/etcdkit/config.yaml was skipped\n"
+	}
+	return lines
 }
 
 func isLink(path string) bool {
@@ -181,7 +198,7 @@ func (f *File) context(name string) (Context, error) {
 		return settings, nil
 	}
 	if f.Path == "" {
-		return nil, hint.With(fmt.Errorf("context %q: no configuration file found", name), "set --config, or %s", AddContext(name))
+		return nil, hint.With(fmt.Errorf("context %q: no configuration file found", name), "%sset --config, or %s", f.Searched(), AddContext(name))
 	}
 	err := fmt.Errorf("context %q is not in the configuration file %s", name, f.Path)
 	if len(f.Contexts) == 0 {
