@@ -39,6 +39,7 @@ type repoFlags struct {
 	cmd       *cobra.Command
 	byDefault config.DefaultRepository // zero if the user has named the repository
 	asked     bool                     // etcd was asked for its cluster ID
+	running   string                   // the answer that selectedCluster got
 }
 
 // bindS3 defines the flags for access to a bucket. The flags of a second
@@ -307,6 +308,13 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 	}
 	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.openStore(ctx, a, location) }
 	o, err := repository.OpenSource(ctx, location, opts)
+	if ambiguous, ok := errors.AsType[*repository.AmbiguousError](err); ok {
+		cluster, askErr := f.selectedCluster(ctx, a, ambiguous)
+		if cluster == "" {
+			return nil, cmp.Or(askErr, err)
+		}
+		o, err = repository.OpenSource(ctx, repository.InCluster(location, cluster), opts)
+	}
 	return o, storeKind(err)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -29,7 +30,8 @@ func (f *repoFlags) orDefault(a *app.App, args []string) (string, error) {
 	}
 	found, err := a.Global.DefaultRepository(a.Env)
 	if errors.Is(err, config.ErrNoRepository) {
-		err = hint.With(app.MissingFirst(f.cmd), "to omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s", configCommand(a, "set-repository", "main", "/var/backups/etcd/"))
+		err = hint.With(app.MissingFirst(f.cmd), "%sto omit the repository, set ETCDKIT_REPOSITORY, or store it once:%s",
+			a.Global.File.Searched(), configCommand(a, "set-repository", "main", "/var/backups/etcd/"))
 	}
 	if err != nil {
 		return "", cli.Usage(err)
@@ -45,7 +47,7 @@ func (f *repoFlags) backupOrDefault(a *app.App, args []string) (string, error) {
 		return f.orDefault(a, args)
 	}
 	if _, err := a.Global.DefaultRepository(a.Env); errors.Is(err, config.ErrNoRepository) {
-		return "", hint.With(fmt.Errorf("%s: no such file, and %w", args[0], err), "write REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", args[0])
+		return "", hint.With(fmt.Errorf("%s: no such file, and %w", args[0], err), "%swrite REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", a.Global.File.Searched(), args[0])
 	}
 	repo, err := f.orDefault(a, nil)
 	return strings.TrimSuffix(repo, "/") + "/" + args[0], err
@@ -105,8 +107,7 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 // running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
 func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
 	err := read()
-	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
-	if !ok {
+	if _, ok := errors.AsType[*repository.AmbiguousError](err); !ok {
 		return err
 	}
 	if err := f.askCluster(ctx, a, cluster); err != nil {
@@ -115,9 +116,33 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	if *cluster != "" {
 		return read()
 	}
-	line := append(strings.Fields(f.cmd.CommandPath()), repository.InCluster(source, ambiguous.Newest))
-	return hint.With(err, "a restored cluster has a new ID. Add --endpoints or --context to select a running cluster. For the cluster with the newest backup, run:%s",
-		hint.Command(append(line, utl.OwnFlags(f.cmd)...)...))
+	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd))
+}
+
+// selectedCluster returns the one of several clusters that --context or --endpoints selects, or "". A cluster that
+// needs a restore rarely answers, so the endpoints in the manifests decide then.
+func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
+	if err := f.askCluster(ctx, a, &f.running); err != nil || !f.asked {
+		return "", err
+	}
+	if slices.Contains(among.Clusters, f.running) {
+		return f.running, nil
+	}
+	if f.running != "" {
+		a.Note("the repository has no backups of cluster %s", f.running)
+		return "", nil
+	}
+	conn, err := a.Connection()
+	if err != nil {
+		return "", nil //nolint:nilerr // askCluster has reported it, and the user can still name the cluster
+	}
+	host, _ := os.Hostname()
+	b := among.SavedFrom(conn.Endpoints, host)
+	if b == nil {
+		return "", nil
+	}
+	a.Warn("using the backups of %s, the only cluster whose last backup is from one of your endpoints (%s, %s)", b.ClusterID, b.Endpoint, output.Time(b.CreatedAt))
+	return b.ClusterID, nil
 }
 
 // missingAtSign returns advice for a path that is also the name of a configured repository, or "".

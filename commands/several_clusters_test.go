@@ -46,7 +46,7 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	}
 	archive(first)
 	second := etcdtest.NewServers(t, etcdtest.ServerOptions{})
-	out, _ := do("snapshot restore " + repo + " --name " + second.Members[0].Name + " --initial-cluster " + second.InitialCluster() + " --data-dir " + second.Members[0].DataDir)
+	out, _ := do("snapshot restore " + repo + "latest --name " + second.Members[0].Name + " --initial-cluster " + second.InitialCluster() + " --data-dir " + second.Members[0].DataDir)
 	next := regexp.MustCompile(`(?m)^ +etcdkit (snapshot age (.+/([0-9a-f]{16})/))$`).FindStringSubmatch(out)
 	if next == nil || !strings.HasPrefix(next[2], repo) {
 		t.Fatalf("the restore does not say what its backups are called:\n%s", out)
@@ -58,10 +58,10 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	}
 
 	command := regexp.MustCompile(`(?m)^  etcdkit (.*` + next[3] + `.*)$`)
-	replace := regexp.MustCompile(`replace (\S+) by:\s+(\S+)`)
+	replace := regexp.MustCompile(`replace (\S+) by one of these(?s:.*?)\n  (\S+` + next[3] + `\S*)`)
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
-		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
+		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --plan --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
 		"snapshot restore REPO/@end --data-dir DIR/3", "snapshot restore REPO --to-revision end --data-dir DIR/4", "snapshot restore REPO/@end --plan --data-dir DIR/5",
 		"db history REPO /registry/configmaps/shop/app", "db get REPO /registry/configmaps/shop/app", "db get REPO/@end /registry/configmaps/shop/app", "db keys REPO/latest", "db info REPO",
 		"kube api-resources --from REPO",
@@ -95,6 +95,15 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	for _, check := range []string{"age", "verify", "show"} { // the selected cluster counts, not the newest one
 		if _, errs := do("snapshot " + check + " " + repo + " --endpoints " + first.Endpoints()[0]); !strings.Contains(errs, "connected to") || strings.Contains(errs, next[3]) {
 			t.Errorf("%s did not use the old cluster: %s", check, errs)
+		}
+	}
+	for _, reason := range []string{"connected to", "one of your endpoints"} { // a cluster that needs a restore is usually down
+		out, errs := do("snapshot restore " + repo + "@end --plan --endpoints " + first.Endpoints()[0])
+		if !strings.Contains(errs, reason) || strings.Contains(out, next[3]) {
+			t.Errorf("restore did not use the old cluster: %s%s", out, errs)
+		}
+		if reason == "connected to" {
+			first.Members[0].Kill()
 		}
 	}
 	testPlaces(t, repo, next[3], do)

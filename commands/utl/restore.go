@@ -56,7 +56,7 @@ it can be restored; snapshot list shows them. Each member must be restored to th
 compaction; db info prints that revision.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: the data directory
-is not empty or in use, or you answered no.`
+is not empty or in use, or leaving out the log of changes was not confirmed.`
 
 const (
 	defaultName    = "default"
@@ -115,7 +115,17 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
   etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
   etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --plan \
-    --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`, cobra.ExactArgs(1))
+    --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`, func(cmd *cobra.Command, args []string) error {
+		return cobra.ExactArgs(1)(cmd, joinBackup(args))
+	})
+}
+
+// joinBackup converts REPO NAME, as other snapshot commands accept it, to REPO/NAME.
+func joinBackup(args []string) []string {
+	if len(args) == 2 && args[0] != "" && (repository.IsShortID(args[1]) || args[1] != "" && repository.ParsePlace(args[1]).Name == args[1]) {
+		return []string{strings.TrimSuffix(args[0], "/") + "/" + args[1]}
+	}
+	return args
 }
 
 func (o *restoreOptions) bind(fs *pflag.FlagSet) {
@@ -154,6 +164,7 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	if t.upstream() {
 		return upstreamRestore(ctx, t, o, args)
 	}
+	args = joinBackup(args)
 	if sources != nil {
 		qualified, err := sources.Qualify(args[0])
 		if err != nil {
@@ -173,7 +184,7 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	for {
 		src, err := openRestoreSource(ctx, t, sources, source, o)
 		if err != nil {
-			return repository.AdviseCluster(err, args[0])
+			return repository.AdviseClusterCommand(err, []string{"etcdkit", "snapshot", "restore"}, args[0], o.given)
 		}
 		src.notes = slices.DeleteFunc(src.notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.notes...)
@@ -234,6 +245,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	}
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
+	v.members = len(restore.Members(opts))
 	v.Start, v.backups, v.dataTime = v.start.Line(), src.newPlace(r), src.dataTime(r, t.Now())
 	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
 }

@@ -2,10 +2,12 @@ package utl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -35,16 +37,17 @@ func findLaterChanges(ctx context.Context, o *repository.Opened, source string) 
 	}
 }
 
-// confirm asks a person at a terminal who has named only the repository. Scripts are not asked.
+// confirm asks a user who has named only the repository, and may therefore expect its newest state.
 func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
-	if l == nil || !l.bare || o.plan || t.Global.Yes || !t.InTTY || !t.OneTTY {
+	if l == nil || o.plan {
 		return nil
 	}
 	t.Warn("%s", l.summary)
-	if err := t.Confirm("restore the backup without the later changes?"); err != nil {
-		return hint.With(err, "to restore the newest state, run:%s", l.command(o))
+	if !l.bare || t.Confirm("restore the backup without the later changes?") == nil {
+		return nil
 	}
-	return nil
+	return cli.Guard(hint.With(errors.New("nothing was restored, because the later changes would be missing"),
+		"to restore only the backup, add --yes; for the newest state, run:%s", l.command(o)))
 }
 
 // warn follows the result, where it cannot scroll away.
@@ -57,7 +60,7 @@ func (l *laterChanges) warn(t *tree, o restoreOptions) {
 		if !o.moveAside { // the data directory is no longer empty
 			o.given = append(slices.Clone(o.given), "--move-aside")
 		}
-		t.Warn("this is NOT the newest state: %s; to include these changes, run this before you start etcd:%s", l.summary, l.command(o))
+		t.Warn("this is NOT the newest state; to include the log of changes, run this before you start etcd:%s", l.command(o))
 	}
 }
 

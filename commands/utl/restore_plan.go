@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -66,8 +67,13 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			if unread {
 				script.WriteString("# the data is encrypted: add --identity FILE to each restore command\n")
 			}
+			if output.IsScreen(w) && src.repository != "" { // the full name does not fit a line
+				for _, step := range plan {
+					step.restore[0] = strings.Replace(step.restore[0], src.Name, repository.ShortID(src.Name), 1)
+				}
+			}
 			printPlan(&script, plan, files)
-			output.Commands(w, strings.TrimSuffix(script.String(), "\n"))
+			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
 }

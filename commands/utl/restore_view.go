@@ -53,6 +53,7 @@ type restoredView struct {
 
 	replayed *restore.Replayed
 	start    etcd.Start
+	members  int    // of the new cluster
 	backups  string // see newPlace
 	dataTime string // "" if unknown
 }
@@ -101,21 +102,23 @@ func (v restoredView) simple(w io.Writer) {
 	if v.dataTime != "" {
 		row("data from", "%s", v.dataTime)
 	}
-	row("member", "%s, ID %s, cluster %s, token %s", v.Name, v.MemberID, v.ClusterID, v.Token)
+	row("member", "%s, 1 of %d in cluster %s (the source had %s)", v.Name, v.members, v.ClusterID, output.Count(len(v.OldMembers), "member"))
 	if v.BumpedBy > 0 {
-		row("revision", "%d, bumped by %s from %d; older revisions are compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
+		row("revision", "%d, bumped by %s from %d and compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
 	} else {
 		row("revision", "%d", v.Revision)
 	}
 	if v.NewestRevision > v.SourceRevision {
 		row("left out", "all changes after revision %d; the newest revision of the source is %d", v.SourceRevision, v.NewestRevision)
 	}
-	row("contains", "%s, %s, %s, %s, auth %s, storage version %s", output.Count(v.Keys, "key"), output.Count(v.Leases, "lease"),
-		output.Count(len(v.Users), "user"), output.Count(len(v.Roles), "role"), map[bool]string{true: "on", false: "off"}[v.AuthEnabled], orNone(v.StorageVersion))
+	auth := "auth " + map[bool]string{true: "on", false: "off"}[v.AuthEnabled]
+	if len(v.Users)+len(v.Roles) > 0 {
+		auth = output.Count(len(v.Users), "user") + ", " + output.Count(len(v.Roles), "role") + ", " + auth
+	}
+	row("contains", "%s, %s, %s", output.Count(v.Keys, "key"), output.Count(v.Leases, "lease"), auth)
 	if len(v.Alarms) > 0 {
 		row("alarms", "%s: still armed; %s", strings.Join(v.Alarms, ", "), disarming(v.Alarms))
 	}
-	row("dropped", "%s: %s", output.Count(len(v.OldMembers), "old member"), strings.Join(v.OldMembers, ", "))
 	if v.replayed != nil {
 		row("log", "%s", logLine(*v.replayed))
 	}
@@ -126,18 +129,34 @@ func (v restoredView) simple(w io.Writer) {
 		row("renamed", "%s", strings.Join(v.MovedAside, ", "))
 	}
 	if len(v.StaleKeys) > 0 {
-		row("note", "for some minutes, the service \"kubernetes\" can still point to API servers that are stopped: %s", strings.Join(v.StaleKeys, ", "))
+		row("note", "for some minutes, the service \"kubernetes\" can point to stopped API servers: %s", strings.Join(v.StaleKeys, ", "))
 	}
-	if len(v.BootsIn) > 0 {
-		row("version", "starts with etcd %s; for an older version, first run:%s", strings.Join(v.BootsIn, " and "),
-			hint.Command("etcdkit", "migrate", "--data-dir", v.start.DataDir, "--target-version", "X.Y"))
+	fmt.Fprintln(w)
+	v.nextSteps(w)
+}
+
+// nextSteps prints what to do after the restore, in order.
+func (v restoredView) nextSteps(w io.Writer) {
+	n := 0
+	step := func(text string) {
+		n++
+		output.Lead(w, 3, output.Strong, fmt.Sprintf("%d. ", n), text)
 	}
+	if v.members > 1 {
+		step("Restore the other members from the same snapshot.")
+	}
+	step(strings.TrimSpace("Start etcd "+strings.Join(v.BootsIn, " or ")) + v.start.Advice() + ":")
+	if output.IsScreen(w) {
+		output.Script(w, hint.Indent+v.start.Line())
+	} else {
+		output.Commands(w, hint.Indent+strings.ReplaceAll(v.start.String(), "\n", "\n"+hint.Indent))
+	}
+	step("Check the cluster" + etcd.AddTLS(v.start.Endpoints()) + ":")
+	output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(v.start.Endpoints(), ",")))
 	if v.backups != "" {
-		row("backups", "this cluster has a new ID. Save its backups to a new folder or bucket prefix. If you keep the old one, name the cluster in checks:%s",
-			hint.Command("etcdkit", "snapshot", "age", v.backups))
+		step("The cluster ID is new. Back up to a new repository, or name the ID in checks:")
+		output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "snapshot", "age", v.backups))
 	}
-	row("next", "start etcd%s; --initial-cluster-state existing prevents an empty start if the data directory is wrong:\n\n  %s", v.start.Advice(),
-		strings.ReplaceAll(v.start.String(), "\n", "\n  "))
 }
 
 // disarming says how to disarm alarms after the start.

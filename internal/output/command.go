@@ -9,12 +9,14 @@ import (
 
 // Command writes one line for a shell. On a narrow [Screen], it continues the command on further
 // lines after a backslash, so that a shell reads the same arguments when they are pasted.
-func Command(w io.Writer, line string) {
+func Command(w io.Writer, line string) { Commands(w, continueCommand(line, roomOf(w))) }
+
+// continueCommand breaks a command between its arguments.
+func continueCommand(line string, room int) string {
 	const continued = ` \`
-	room, command := roomOf(w), strings.TrimLeft(line, " ")
+	command := strings.TrimLeft(line, " ")
 	if room == 0 || displaywidth.String(line) <= room || !canContinue(command) {
-		Commands(w, line)
-		return
+		return line
 	}
 	margin := line[:len(line)-len(command)]
 	parts := flagsWithValues(shellWords(command), room-len(margin+"  "+continued))
@@ -26,7 +28,7 @@ func Command(w io.Writer, line string) {
 			lines = append(lines, margin+"  "+part)
 		}
 	}
-	Commands(w, strings.Join(lines, continued+"\n"))
+	return strings.Join(lines, continued+"\n")
 }
 
 // canContinue reports whether text is certainly a command, because messages also indent lists.

@@ -54,7 +54,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if err != nil {
 		return nil, err
 	}
-	if err := l.oneCluster(); err != nil {
+	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}
 	now, behind := laterNow(ctx, repo, now)
@@ -88,6 +88,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	}
 	f.Notes = append(f.Notes, behind...)
 	f.noteUnusable(newer)
+	f.noteLostQuorum(all)
 	err = f.judge(judgeAge("good backup", good, limit, now).withUnread(unread),
 		judgeAge("verified backup", proven, verifiedLimit, now).withUnread(unread))
 	return f, err
@@ -157,6 +158,13 @@ func (f *Freshness) noteUnusable(newer []*Backup) {
 		note += fmt.Sprintf(" (and %s)", output.Count(len(some)-1, "other"))
 	}
 	f.Notes = append(f.Notes, note)
+}
+
+// noteLostQuorum adds a note if the last backup was taken without quorum, long before the good ones are too old.
+func (f *Freshness) noteLostQuorum(all []*Backup) {
+	if n := len(all) - 1; n >= 0 && all[n].Problem == "" && !all[n].Quorum {
+		f.Notes = append(f.Notes, fmt.Sprintf("the last backup, %s, was taken without quorum and does not count", ShortID(all[n].Name)))
+	}
 }
 
 // provenTries limits how many backups with a verification are read to find the newest

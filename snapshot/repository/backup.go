@@ -237,7 +237,7 @@ func (l *Listing) Choose(ctx context.Context, c Choice) (*Backup, []*Backup, err
 		return b, all, err
 	}
 	l = l.withUnlisted(ctx)
-	if err := l.oneCluster(); err != nil {
+	if err := l.oneCluster(ctx); err != nil {
 		return nil, nil, err
 	}
 	all, err := l.Newest(ctx, FirstBatch, func(all []*Backup) bool {

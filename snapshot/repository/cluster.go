@@ -1,21 +1,25 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // AmbiguousError means that a repository has backups of several clusters, and that no cluster was selected.
 type AmbiguousError struct {
-	Clusters []string // sorted
-	Newest   string   // the cluster with the newest backup
+	Clusters []string  // sorted
+	backups  []*Backup // oldest first; includes the last one of each cluster, if it is readable
 }
 
 func (e *AmbiguousError) Error() string {
@@ -30,38 +34,80 @@ func OneCluster(all []*Backup) error {
 	if len(clusters) < 2 {
 		return nil
 	}
-	return &AmbiguousError{Clusters: clusters, Newest: all[len(all)-1].ClusterID}
+	return &AmbiguousError{Clusters: clusters, backups: all}
 }
 
 // oneCluster returns an AmbiguousError if the listing has backups of several clusters.
-func (l *Listing) oneCluster() error {
+func (l *Listing) oneCluster(ctx context.Context) error {
 	clusters := l.Clusters()
 	if len(clusters) < 2 {
 		return nil
 	}
-	newest, now := l.Manifests[0], time.Now()
-	for _, o := range l.Manifests {
-		if !o.ahead(now) {
-			newest = o
+	var last []Object
+	for _, cluster := range clusters {
+		own := l.Of(cluster).Manifests
+		last = append(last, own[max(0, len(own)-1):]...)
+	}
+	backups, _ := l.ReadEach(ctx, last) // without them, the clusters are only described by their IDs
+	return &AmbiguousError{Clusters: clusters, backups: backups}
+}
+
+// lastOf returns the last backup of a cluster, or nil if it is unknown.
+func (e *AmbiguousError) lastOf(cluster string) *Backup {
+	for _, b := range slices.Backward(e.backups) {
+		if b.ClusterID == cluster && b.Schema != 0 {
+			return b
 		}
 	}
-	return &AmbiguousError{Clusters: clusters, Newest: newest.Cluster}
+	return nil
+}
+
+// SavedFrom returns the last backup of the only cluster that was last saved from one of these endpoints, or nil.
+// A loopback address means another cluster on each machine, so it counts only for backups that host has saved.
+func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backup) {
+	for _, cluster := range e.Clusters {
+		b := e.lastOf(cluster)
+		if b == nil {
+			return nil
+		}
+		address := path.Base(b.Endpoint) // without the scheme
+		if !slices.ContainsFunc(endpoints, func(endpoint string) bool { return path.Base(endpoint) == address }) {
+			continue
+		}
+		name, _, _ := net.SplitHostPort(address)
+		local := name == "" || name == "localhost" || net.ParseIP(name).IsLoopback()
+		if only != nil || local && b.Writer.Host != host {
+			return nil
+		}
+		only = b
+	}
+	return only
 }
 
 // AdviseCluster adds a hint to an AmbiguousError: how to write source, as the user has typed it, for each cluster.
 // It recommends no cluster, because the newest backup may belong to another one than the user means.
 func AdviseCluster(err error, source string) error {
+	return AdviseClusterCommand(err, nil, source, nil)
+}
+
+// AdviseClusterCommand is AdviseCluster with a whole command line for each cluster.
+func AdviseClusterCommand(err error, command []string, source string, flags []string) error {
 	ambiguous, ok := errors.AsType[*AmbiguousError](err)
 	if !ok {
 		return err
 	}
-	choices := []string{hint.ShellLine(InCluster(source, ambiguous.Newest))}
-	for _, cluster := range ambiguous.Clusters {
-		if cluster != ambiguous.Newest {
-			choices = append(choices, hint.ShellLine(InCluster(source, cluster)))
-		}
+	lines := []string{"add --context or --endpoints, or run one of these commands"}
+	if command == nil {
+		lines[0] = "replace " + source + " by one of these"
 	}
-	return hint.With(err, "find your cluster with snapshot list, then replace %s by:\n%s%s", source, hint.Indent, strings.Join(choices, "\nor by:\n"+hint.Indent))
+	for _, cluster := range ambiguous.Clusters {
+		about := "the last backup is unreadable:"
+		if b := ambiguous.lastOf(cluster); b != nil {
+			about = fmt.Sprintf("last saved %s ago from %s on host %s:", output.Age(max(0, time.Since(b.CreatedAt))), b.Endpoint, cmp.Or(b.Writer.Host, "unknown"))
+		}
+		lines = append(lines, output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
+	}
+	return hint.With(err, "%s", strings.Join(lines, "\n"))
 }
 
 // InCluster inserts the folder of a cluster into REPO, REPO/latest or REPO/@MOMENT.

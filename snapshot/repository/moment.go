@@ -105,7 +105,7 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 	if err != nil {
 		return nil, err
 	}
-	if err := l.oneCluster(); err != nil && isLatest(c.Name) {
+	if err := l.oneCluster(ctx); err != nil && isLatest(c.Name) {
 		return nil, err
 	}
 	switch {
