@@ -25,6 +25,7 @@ func TestAShortIDNamesOneBackup(t *testing.T) {
 	}
 	do(0, "db history DIR/bk/"+id+" a", "")
 	do(0, "snapshot restore --plan DIR/bk/"+id, regexp.QuoteMeta("restore "+strings.TrimSuffix(first, ".db")))
+	do(0, "snapshot restore --plan DIR/bk/ "+id, id)
 	do(2, "snapshot prune --keep-last 1 DIR/bk/"+id, "names one backup")
 	do(1, "snapshot show DIR/bk/00000000", "no such backup")
 
@@ -53,4 +54,30 @@ func TestTheFirstBackupOfAnotherClusterWarns(t *testing.T) {
 		do(0, "snapshot save DIR/ --quiet", first)
 		do(0, "snapshot save DIR/ --quiet", "^$")
 	}
+}
+
+func TestDeletingABackupAsksAndProtects(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	save := func(flags string) string {
+		do(0, "put a 1", "")
+		return regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(0, "snapshot save DIR/ "+flags, ""))[1]
+	}
+	do(1, "snapshot save DIR/ --no-create", "no repository")
+	do(0, "snapshot archive DIR/ --once", "")
+	base := regexp.MustCompile(`Z-\w{16}-(\w{8})`).FindStringSubmatch(do(0, "snapshot list DIR/", ""))[1]
+	do(0, "put a 1", "")
+	do(0, "snapshot archive DIR/ --once", "")
+	kept, plain, newest := save("--keep"), save("--no-create"), save("")
+	do(0, "snapshot archive DIR/ --once", "")
+	for id, reason := range map[string]string{base: "the log of changes needs", kept: "--keep", newest: "newest good backup"} {
+		do(5, "snapshot delete --yes DIR/ "+plain+" "+id, reason)
+	}
+	do(2, "snapshot delete --yes DIR/", "missing ID")
+	do(5, "snapshot delete --force DIR/"+plain, "requires --yes")
+	do(0, "snapshot delete --dry-run DIR/"+plain, "would delete")
+	do(0, "snapshot delete --yes DIR/"+plain, "deleted backup "+plain)
+	do(1, "snapshot show DIR/"+plain, "no such backup")
+	do(0, "snapshot delete --yes --force DIR/ "+newest, "warning: .*newest")
+	do(0, "snapshot verify DIR/ --chain", "")
 }

@@ -52,7 +52,7 @@ you delete its old parts with "etcdkit snapshot prune REPO --keep-log 7d".
 ` + defaultRepositoryHelp + `
 
 Exit codes: 0 stopped, or with --once done; 1 failed; 2 wrong usage or
-configuration; 5 with --once, another run archives the cluster.`,
+configuration; 5 not confirmed, or with --once, another run is archiving.`,
 		Example: "  etcdkit snapshot archive s3://backups/prod/ --spool /var/lib/etcdkit/spool\n" +
 			"  etcdkit snapshot archive /backup/ --once",
 		Args: cobra.MaximumNArgs(1),
@@ -101,6 +101,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return cli.Usage(err)
 	}
 	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
+		return err
+	}
+	if err := confirmNewRepository(ctx, a, opts.Repository, target); err != nil {
 		return err
 	}
 	conn, err := a.Connection()

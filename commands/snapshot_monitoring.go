@@ -53,6 +53,9 @@ const (
 // metrics file to err, and prints an error of the ping as a warning.
 func (t *monitoring) report(ctx context.Context, a *app.App, o outcome, start time.Time, err error) error {
 	ok := err == nil // success of the backup, whether or not the metrics file can be written
+	if o.saved != nil && o.saved.Manifest != nil && !o.saved.Manifest.Quorum {
+		ok = false // snapshot age does not count this backup either
+	}
 	if t.metricsFile != "" {
 		gauges := backupMetrics(o, start, a.Now(), ok)
 		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, metricLastSuccess, metricSize, metricStored, metricRevision, metricQuorum))

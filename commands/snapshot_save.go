@@ -37,6 +37,7 @@ type saveFlags struct {
 	stale     longDuration
 	metrics   []string
 	quorum    bool // required
+	noCreate  bool
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
@@ -48,8 +49,8 @@ repository, leftovers of killed runs are removed first; --keep-* prunes last.
 Without TARGET, the default repository is used (see snapshot --help).
 
 Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
-wrong usage or configuration; 4 with --require-quorum, saved without quorum; 5
-TARGET is a file that must not be replaced, or pruning was not confirmed.`
+wrong usage or configuration; 4 saved, but without quorum (--require-quorum); 5
+TARGET is a file that must not be replaced, or a question was not confirmed.`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
@@ -73,7 +74,8 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
-	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway, but may be outdated")
+	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway (default true for a repository)")
+	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
 	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
 	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
@@ -133,8 +135,8 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		return storeKind(err)
 	}
 	done.target = target
-	if f.quorum && !done.saved.Manifest.Quorum {
-		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because no member has quorum"), "find out why:\n  etcdkit health"))
+	if f.requiresQuorum(target) && !done.saved.Manifest.Quorum {
+		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
 		printed = f.printSaved(a, done)
 		return err
 	}
@@ -146,6 +148,11 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	}
 	printed = f.printSaved(a, done)
 	return err
+}
+
+// requiresQuorum reports whether a backup without quorum fails the run. By default, a file and a pipe succeed, as with etcdctl.
+func (f *saveFlags) requiresQuorum(target string) bool {
+	return f.quorum || isRepository(target) && !f.set.Changed("require-quorum")
 }
 
 // target returns where to save. A configured repository is resolved.
@@ -269,20 +276,15 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 		if err != nil {
 			return nil, err
 		}
-		warnNewFolder(a, target)
+		if err := f.checkNewRepository(ctx, a, repo, target); err != nil {
+			return nil, err
+		}
 		return snapshot.Save(ctx, src, repo, opts)
 	}
 	if info, err := os.Stat(target); err == nil && info.IsDir() {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target), "write %s/ to store backups in that folder, or name a file", target))
 	}
 	return snapshot.SaveFile(ctx, src, target, opts)
-}
-
-// warnNewFolder warns once in the life of a repository: its path may be mistyped, or its disk not mounted.
-func warnNewFolder(a *app.App, target string) {
-	if _, err := os.Stat(target); !store.IsS3(target) && errors.Is(err, os.ErrNotExist) {
-		a.Warn("%s is a new repository; if it should exist already, check the path, and that its disk is mounted", target)
-	}
 }
 
 // checkTarget rejects flags that the target does not support, before anything is stored.
@@ -296,8 +298,8 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 		return errors.New("--stall-timeout and --max-duration cannot be negative")
 	case opts.Lock != (store.Lock{}) && !store.IsS3(target):
 		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
-	case (!f.keep.policy().IsZero() || f.SkipUnchanged || f.Keep) && !isRepository(target):
-		return hint.With(errors.New("--keep, --keep-* and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+	case (!f.keep.policy().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate) && !isRepository(target):
+		return hint.With(errors.New("--no-create, --keep, --keep-* and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
 	case opts.Signing.Key != nil && target == "-":
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:

@@ -200,3 +200,18 @@ func TestALoadTestDoesNotFloodTheTerminal(t *testing.T) {
 		t.Errorf("no command that deletes the old keys:\n%s", text)
 	}
 }
+
+func TestATerminalAsksBeforeANewRepository(t *testing.T) {
+	t.Parallel()
+	endpoint, dir := etcdtest.Start(t, embedded.Options{}).Endpoints()[0], t.TempDir()
+	for _, command := range []string{"save", "archive --once", "copy ./"} {
+		cmd := program(t, "etcdkit", endpoint, "snapshot "+command+" typo/")
+		cmd.Dir = dir
+		term := pty.Start(t, 80, cmd)
+		term.Wait("create a new repository?")
+		term.Type("n\n")
+		term.Wait("nothing was changed")
+		term.End()
+	}
+	lineChecker(t, dir, endpoint)(1, "snapshot list DIR/typo/", "check the path")
+}

@@ -29,7 +29,9 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"lease list", "600 s"},
 		{"check consistency", "revision"},
 		{"defrag-all --all --dry-run", "defrag m1"},
-		{"snapshot save backups/", "Saved"},
+		{"snapshot save backups/ --yes", "Saved"},
+		{"snapshot restore backups/ --plan", "# on m3"},
+		{"snapshot restore backups/ --data-dir $COLUMNS", "1. Start etcd"},
 		{"snapshot list backups/", "CREATED"},
 		{"snapshot verify backups/ --latest", "OK"},
 		{"snapshot age backups/ --max 1h", "newest backup"},
@@ -42,7 +44,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"config view", "endpoints"},
 	} {
 		for _, columns := range []int{80, 140} {
-			cmd := program(t, "etcdkit", endpoints, tc.line)
+			cmd := program(t, "etcdkit", endpoints, strings.ReplaceAll(tc.line, "$COLUMNS", fmt.Sprint(columns)))
 			cmd.Dir = dir
 			screen := withoutProgress(onTerminal(t, columns, cmd))
 			name := fmt.Sprintf("etcdkit %s (%d columns)", tc.line, columns)

@@ -64,7 +64,7 @@ func backupFlagGroups(path string) []flagGroup {
 	switch path {
 	case "snapshot save":
 		return []flagGroup{
-			{"What to save", "cluster require-quorum skip-unchanged compress label overwrite"},
+			{"What to save", "cluster require-quorum no-create skip-unchanged compress label overwrite"},
 			{"Which backups to keep", "keep " + rules},
 			{"Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold"},
 			{"Monitoring", "metrics-file ping-url"},
