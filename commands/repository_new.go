@@ -23,7 +23,15 @@ func confirmNewRepository(ctx context.Context, a *app.App, repo store.Store, loc
 			return nil
 		}
 	}
-	if isMissingFolder(location) || store.IsS3(location) && errors.Is(requireBackups(ctx, repo, location), errNoRepository) {
+	isNew := isMissingFolder(location)
+	if store.IsS3(location) {
+		err := requireBackups(ctx, repo, location)
+		if errors.Is(err, store.ErrUnreachable) { // the command would wait for all retries a second time
+			return err
+		}
+		isNew = errors.Is(err, errNoRepository)
+	}
+	if isNew {
 		return a.Confirm(location + " does not exist; create a new repository?")
 	}
 	return nil

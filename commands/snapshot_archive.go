@@ -103,8 +103,8 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
 		return err
 	}
-	if err := confirmNewRepository(ctx, a, opts.Repository, target); err != nil {
-		return err
+	if err := confirmNewRepository(ctx, a, opts.Repository, target); errors.Is(err, cli.ErrGuard) {
+		return err // an archive also starts while its store is unreachable
 	}
 	conn, err := a.Connection()
 	if err != nil {
