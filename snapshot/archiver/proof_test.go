@@ -21,7 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// Two archivers share the work. The active one is killed again and again, and once paused. Members are killed and
+// Two archivers share the work. The active one is killed at random moments, and once paused. Members are killed and
 // paused too, the repository fails and stalls, and the history is compacted. Every revision is still restored exactly as
 // Get returned it while it was live.
 func TestEveryRevisionSurvivesKills(t *testing.T) {
@@ -31,21 +31,13 @@ func TestEveryRevisionSurvivesKills(t *testing.T) {
 	p.start()
 	first := r.awaitLog()
 	p.start()
-	fault := faultOf(r.Repository.URL())
 	for round := range proofKills {
-		fail(t, os.WriteFile(fault, []byte([]string{"fail", "stall"}[round%2]), 0o600))
-		r.writeUntil(round%7 + 1)
-		fail(t, os.Remove(fault))
-		r.compact()
-		stop := r.writeMeanwhile()
 		if round == 1 && proofMembers > 1 {
+			stop := r.writeMeanwhile()
 			p.pauseActive()
+			stop()
 		}
-		p.active().Kill()
-		r.disturbMember(round)
-		p.start()
-		p.active()
-		stop()
+		p.playRound(round)
 	}
 	end := r.revision()
 	r.awaitArchived(end)
@@ -64,7 +56,7 @@ func TestEveryRevisionSurvivesKills(t *testing.T) {
 	if len(r.hashes) < proofKills {
 		t.Errorf("compared the hashes of %d revisions, want %d", len(r.hashes), proofKills)
 	}
-	t.Logf("killed the active archiver %d times; the log has all %d revisions with %d changes; restored %d revisions at random, and %d whose HashKV is that of the live cluster",
+	t.Logf("killed the active archiver at %d random moments; the log has all %d revisions with %d changes; restored %d revisions at random, and %d whose HashKV is that of the live cluster",
 		proofKills, end-first, changes, proofCompared, len(r.hashes))
 }
 
@@ -74,7 +66,43 @@ type pair struct {
 	all []*process.Process // the last two may be running
 }
 
-func (p *pair) start() { p.all = append(p.all, p.startProcess(intervalVariable+"=200ms")) }
+const proofInterval = 200 * time.Millisecond
+
+func (p *pair) start() {
+	p.all = append(p.all, p.startProcess(intervalVariable+"="+proofInterval.String()))
+}
+
+// playRound causes each kind of fault once. Meanwhile, it kills the active archiver at a random time after the start of a
+// random step. The moments differ in every run.
+func (p *pair) playRound(round int) {
+	victim, fault := p.active(), faultOf(p.Repository.URL())
+	stop := p.writeMeanwhile()
+	steps := []struct {
+		name string
+		do   func()
+	}{
+		{"the takeover", func() { p.writeFor(proofInterval) }},
+		{"the fault of the repository", func() {
+			fail(p.t, os.WriteFile(fault, []byte([]string{"fail", "stall"}[round%2]), 0o600))
+			p.writeFor(2 * proofInterval)
+		}},
+		{"the return of the repository", func() { fail(p.t, os.Remove(fault)); p.writeFor(proofInterval) }},
+		{"the compaction", func() { stop(); p.compact(); stop = p.writeMeanwhile() }},
+		{"the fault of a member", func() { p.disturbMember(round) }},
+	}
+	chosen, delay, killed := rand.N(len(steps)), rand.N(2*proofInterval), make(chan struct{})
+	for i, step := range steps {
+		if i == chosen {
+			p.t.Logf("round %d: kill %s after the start of %s", round, delay, step.name)
+			defer time.AfterFunc(delay, func() { defer close(killed); victim.Kill() }).Stop()
+		}
+		step.do()
+	}
+	<-killed
+	p.start()
+	p.active()
+	stop()
+}
 
 func (p *pair) running() (some []*process.Process) {
 	for _, a := range p.all {
@@ -177,6 +205,13 @@ func (r *rig) writeUntil(n int) {
 		if writeOnce(r.t.Context(), r.client, r.ledger, r.random, r.lease) {
 			n--
 		}
+	}
+}
+
+// writeFor makes changes for some time.
+func (r *rig) writeFor(d time.Duration) {
+	for begin := time.Now(); time.Since(begin) < d; {
+		r.writeUntil(1)
 	}
 }
 
