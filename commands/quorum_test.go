@@ -14,10 +14,10 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	cluster.Members[1].Kill()
 	repo := t.TempDir() + "/"
 	save := []string{"etcdkit", "--endpoints", cluster.Endpoints()[0], "--command-timeout", "2s", "snapshot", "save", repo, "--keep-last", "1"}
-	if code, _, stderr := run(t, append(save, "--require-quorum=false")...); code != 0 || !strings.Contains(stderr, "quorum") {
+	if code, _, stderr := run(t, save...); code != 0 || !strings.Contains(stderr, "quorum") {
 		t.Errorf("exit code %d, want a warning:\n%s", code, stderr)
 	}
-	code, stdout, stderr := run(t, save...)
+	code, stdout, stderr := run(t, append(save, "--require-quorum")...)
 	if code != 4 || !strings.HasPrefix(stdout, "Saved ") || !strings.Contains(stderr, "has no quorum") {
 		t.Errorf("exit code %d, want 4 and a backup:\n%s%s", code, stdout, stderr)
 	}

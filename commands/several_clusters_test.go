@@ -61,7 +61,7 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	replace := regexp.MustCompile(`replace (\S+) by one of these(?s:.*?)\n  (\S+` + next[3] + `\S*)`)
 	for _, line := range []string{
 		"snapshot age REPO", "snapshot age REPO --max 1h", "snapshot verify REPO", "snapshot verify REPO --latest", "snapshot verify REPO/latest", "snapshot show REPO", "snapshot show REPO/latest",
-		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --plan --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
+		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
 		"snapshot restore REPO/@end --data-dir DIR/3", "snapshot restore REPO --to-revision end --data-dir DIR/4", "snapshot restore REPO/@end --plan --data-dir DIR/5",
 		"db history REPO /registry/configmaps/shop/app", "db get REPO /registry/configmaps/shop/app", "db get REPO/@end /registry/configmaps/shop/app", "db keys REPO/latest", "db info REPO",
 		"kube api-resources --from REPO",

@@ -74,7 +74,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
-	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway (default true for a repository)")
+	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway, but may be outdated")
 	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
 	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
@@ -135,7 +135,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		return storeKind(err)
 	}
 	done.target = target
-	if f.requiresQuorum(target) && !done.saved.Manifest.Quorum {
+	if f.quorum && !done.saved.Manifest.Quorum {
 		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
 		printed = f.printSaved(a, done)
 		return err
@@ -148,11 +148,6 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	}
 	printed = f.printSaved(a, done)
 	return err
-}
-
-// requiresQuorum reports whether a backup without quorum fails the run. By default, a file and a pipe succeed, as with etcdctl.
-func (f *saveFlags) requiresQuorum(target string) bool {
-	return f.quorum || isRepository(target) && !f.set.Changed("require-quorum")
 }
 
 // target returns where to save. A configured repository is resolved.

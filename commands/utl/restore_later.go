@@ -37,13 +37,14 @@ func findLaterChanges(ctx context.Context, o *repository.Opened, source string) 
 	}
 }
 
-// confirm asks a user who has named only the repository, and may therefore expect its newest state.
+// confirm warns before the restore. It asks a person who has named only the repository, and may therefore expect its
+// newest state. Scripts are not asked, so they keep working when a log is added to their repository.
 func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
 	if l == nil || o.plan {
 		return nil
 	}
 	t.Warn("%s", l.summary)
-	if !l.bare || t.Confirm("restore the backup without the later changes?") == nil {
+	if !l.bare || !t.InTTY || !t.OneTTY || t.Confirm("restore the backup without the later changes?") == nil {
 		return nil
 	}
 	return cli.Guard(hint.With(errors.New("nothing was restored, because the later changes would be missing"),
