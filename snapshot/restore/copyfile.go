@@ -12,7 +12,7 @@ import (
 const writeBehind = 32 << 20
 
 // waitingParts limits how many parts of this size the writer may be ahead of a busy disk.
-const waitingParts = 8
+const waitingParts = 16
 
 // copyFile is the database that a restore writes. It is written through the page
 // cache, because etcd reads it from there when it starts. On most disks, direct
@@ -47,6 +47,7 @@ func (f *copyFile) write(b []byte) error {
 		return err
 	}
 	if !f.temporary && at/writeBehind != f.size/writeBehind {
+		reserveBlocks(f.File, f.size, writeBehind+copyPiece)
 		f.waiting <- struct{}{}
 		go func() {
 			startWriting(f.File, at/writeBehind*writeBehind, writeBehind)

@@ -12,6 +12,12 @@ func startWriting(f *os.File, offset, size int64) {
 	_ = onFD(f, func(fd int) error { return unix.SyncFileRange(fd, offset, size, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
+// reserveBlocks allocates disk space for a part of f, if the filesystem supports it. Writes
+// then do not wait while the kernel allocates the blocks of earlier parts. Truncating f frees what is left.
+func reserveBlocks(f *os.File, offset, size int64) {
+	_ = onFD(f, func(fd int) error { return unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, offset, size) })
+}
+
 // releaseBlocks frees the disk space of a part of f, if the filesystem supports it.
 func releaseBlocks(f *os.File, offset, size int64) {
 	_ = onFD(f, func(fd int) error {

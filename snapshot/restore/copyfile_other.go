@@ -10,6 +10,9 @@ import (
 // startWriting does nothing: the system decides when it writes to the disk.
 func startWriting(*os.File, int64, int64) {}
 
+// reserveBlocks does nothing: the system allocates disk space when it needs it.
+func reserveBlocks(*os.File, int64, int64) {}
+
 // releaseBlocks does nothing: the file keeps its disk space until it is deleted.
 func releaseBlocks(*os.File, int64, int64) {}
 

@@ -43,6 +43,9 @@ func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewoun
 	if _, err := out.WriteAt(meta, 0); err != nil {
 		return nil, err
 	}
+	if err := out.finish(out.size); err != nil {
+		return nil, err
+	}
 	err = withDatabase(out.Name(), func(f *os.File, db *mvccdb.DB) (err error) {
 		r.UnknownTTLs, err = w.unknownTTLs(ctx, db)
 		return errors.Join(err, addEmptyFreelist(f, db))
@@ -59,21 +62,21 @@ func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewoun
 	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx, w.opts) })
 }
 
-// writePages writes a database with the surviving records, and returns its meta pages. At the same time, it checks
-// w.old, and deletes it as soon as possible.
+// writePages writes a database with the surviving records, and returns its meta pages. It checks and deletes w.old
+// while it reads the log, which takes only one core.
 func (w *rewinder) writePages(ctx context.Context, out io.Writer) (meta []byte, err error) {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(w.checkOld)
 	var packed *repack.Database
 	err = withDatabase(w.old, func(f *os.File, db *mvccdb.DB) (err error) {
 		packed, err = w.copyFromDatabase(ctx, f, db, out)
 		return err
 	})
-	if err == nil {
-		g.Go(func() error { return errors.Join(w.checkOld(), os.Remove(w.old)) })
-		err = w.copyFromLog(ctx, packed)
+	if err != nil {
+		return nil, err
 	}
-	if err := errors.Join(err, g.Wait()); err != nil {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return errors.Join(w.checkOld(), os.Remove(w.old)) })
+	g.Go(func() error { return w.copyFromLog(ctx, packed) })
+	if err := g.Wait(); err != nil {
 		return nil, err
 	}
 	return packed.Finish()
