@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
 // An automatic bump is the same number for every member, and only for Kubernetes, whose
@@ -297,5 +298,55 @@ func TestWhenAPlanCopiesItsSource(t *testing.T) {
 		if _, err := readForPlan(t.Context(), Source{Reader: strings.NewReader("data")}, &kept); err != nil || kept.File != nil {
 			t.Errorf("%s: got %v and %v, want the plan to continue without the copy", name, err, kept.File)
 		}
+	}
+}
+
+func TestOnlyUnappliedEntriesNeedMoreSpace(t *testing.T) {
+	t.Parallel()
+	for applied, want := range map[uint64]int64{5: 1000, 4: 1020} {
+		src := Source{Size: 1000, Log: &dbfile.LogState{Last: 5, Applied: applied, EntryBytes: 10}}
+		if got := src.spaceNeeded(); got != want {
+			t.Errorf("%d of 5 entries are applied: got %d bytes, want %d", applied, got, want)
+		}
+	}
+}
+
+func TestOnlyAFileInADataDirectoryMayLackItsChecksum(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string]error{"": ErrNoTrailer, "/var/lib/etcd": nil} {
+		if err := new(Copied).checkTrailer(FromFile(&dbfile.File{DataDir: dir}), false); !errors.Is(err, want) {
+			t.Errorf("data directory %q: got %v, want %v", dir, err, want)
+		}
+	}
+}
+
+// Entries of the write-ahead log add revisions, which a plan cannot count.
+func TestAPlanChecksTheRevisionUnlessEntriesAreApplied(t *testing.T) {
+	t.Parallel()
+	for entries, checks := range map[uint64]bool{0: true, 1: false} {
+		c := Copied{Replayed: &Replayed{Entries: entries}}
+		if err := c.planRevision(t.Context(), Source{At: strings.NewReader("")}, Options{ToRevision: 5}); (err != nil) != checks {
+			t.Errorf("%d entries and an empty database: %v", entries, err)
+		}
+	}
+}
+
+func TestStaleAPIServersAreSorted(t *testing.T) {
+	t.Parallel()
+	w := newKeyWatch()
+	for i := range byte(20) {
+		w.addLease(&mvccdb.Record{Key: []byte{'z' - i}})
+	}
+	if got := w.stale(); !slices.IsSorted(got) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// The number of a record must not wrap around, or the wrong records would be removed.
+func TestTooManyRevisionsAreRefused(t *testing.T) {
+	t.Parallel()
+	s := &survivors{count: math.MaxUint32}
+	if full, over := s.addAll(nil), s.addAll(make([]recordMark, 1)); full != nil || over == nil {
+		t.Errorf("at the limit: %v; above it: %v", full, over)
 	}
 }

@@ -33,7 +33,7 @@ func newKeyWatch() *keyWatch { return &keyWatch{leases: make(map[string]leaseKey
 
 // watch adds a batch. Several goroutines may call it at the same time.
 func (s *keyWatch) watch(b *mvccdb.Batch) {
-	if b.Bucket != mvccdb.KeyBucket || len(b.Records) == 0 {
+	if len(b.Records) == 0 { // only the key bucket has records
 		return
 	}
 	finder := keyspace.FindPrefixes(b)

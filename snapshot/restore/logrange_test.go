@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"testing"
 
@@ -64,5 +65,33 @@ func TestTheLogIsReadAgainOnlyWithoutRoomForACopy(t *testing.T) {
 		if left, _ := os.ReadDir(dir); len(left) > 0 {
 			t.Errorf("%s: the copy was not deleted", name)
 		}
+	}
+}
+
+func TestATruncatedCopyOfTheLogIsRefused(t *testing.T) {
+	t.Parallel()
+	const change = changeHeader + 1 + 4096
+	for size, want := range map[int64]error{change: ErrChanged, change + 5: io.ErrUnexpectedEOF, 2*change - 1: io.ErrUnexpectedEOF} {
+		s := newSurvivors(Options{ToRevision: 1})
+		if err := s.addLog(t.Context(), &countedLog{}, 0, t.TempDir()); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.changes.copy.Truncate(size); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.copyFromLog(t.Context(), nil); !errors.Is(err, want) { // only the last change would be written
+			t.Errorf("%d bytes: got %v, want %v", size, err, want)
+		}
+	}
+}
+
+func TestAFailedWriteEndsTheReadOfTheCopy(t *testing.T) {
+	t.Parallel()
+	s := newSurvivors(Options{ToRevision: 1})
+	if err := s.addLog(t.Context(), &countedLog{}, 0, t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.changes.readAgain(t.Context(), func(_, _ []byte) error { return io.ErrShortWrite }); !errors.Is(err, io.ErrShortWrite) {
+		t.Errorf("got %v, want the error of the write", err)
 	}
 }

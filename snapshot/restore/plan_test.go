@@ -138,7 +138,7 @@ type changesOf struct {
 func (changesOf) IsRemote() bool { return false }
 
 func (c changesOf) Each(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
-	err := errors.Join(lease(2, 60), lease(2, 0)) // it has expired meanwhile
+	err := errors.Join(lease(2, 90), lease(2, 0)) // it has expired meanwhile
 	for _, r := range snapshottest.Changes(c.t, c.db, after) {
 		if r.Rev.Main <= upTo {
 			err = errors.Join(err, change(r))
@@ -355,5 +355,37 @@ func TestABrokenLogEndsTheCopyOfTheSnapshot(t *testing.T) {
 	src.Reader, src.Revision, src.Changes, opts.ToRevision = io.MultiReader(src.Reader, rest), 294, brokenLog{}, 295
 	if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, errBroken) || rest.N == 0 {
 		t.Errorf("%v, with %d bytes unread; want the error of the log before the end of the copy", err, rest.N)
+	}
+}
+
+// failingDisk returns an error for everything after the meta pages.
+type failingDisk struct{ io.ReaderAt }
+
+func (d failingDisk) ReadAt(b []byte, offset int64) (int, error) {
+	if offset >= 2*4096 {
+		return 0, errBroken
+	}
+	return d.ReaderAt.ReadAt(b, offset)
+}
+
+// A plan must not guess the bump or the token. It can do without the stored members.
+func TestAPlanOfAnUnreadableDatabase(t *testing.T) {
+	t.Parallel()
+	b := snapshottest.Kubernetes()
+	for name, tc := range map[string]struct {
+		at   io.ReaderAt
+		opts restore.Options
+		want error
+	}{
+		"the bump":    {failingDisk{bytes.NewReader(b)}, restore.Options{Bump: restore.Bump{Auto: true}}, errBroken},
+		"a revision":  {failingDisk{bytes.NewReader(b)}, restore.Options{ToRevision: 290}, errBroken},
+		"the members": {failingDisk{bytes.NewReader(b)}, restore.Options{PlanState: true}, nil},
+		"only zeros":  {bytes.NewReader(make([]byte, len(b))), restore.Options{ToRevision: 290}, mvccdb.ErrDamaged},
+	} {
+		src := snapshottest.Source(b)
+		src.At = tc.at
+		if got, err := restore.Plan(t.Context(), src, tc.opts); !errors.Is(err, tc.want) || got.State != nil {
+			t.Errorf("%s: got %+v, %v; want no state, and %v", name, got, err, tc.want)
+		}
 	}
 }

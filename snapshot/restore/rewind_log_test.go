@@ -1,0 +1,207 @@
+package restore_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/lease/leasepb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// observedLog counts the reads of a log.
+type observedLog struct {
+	restore.ChangeLog
+	remote bool
+	before func() error // if set, it is called before each read, and can make it fail
+	reads  int
+}
+
+func (l *observedLog) IsRemote() bool { return l.remote }
+
+func (l *observedLog) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
+	if l.reads++; l.before != nil {
+		if err := l.before(); err != nil {
+			return err
+		}
+	}
+	return l.ChangeLog.Each(ctx, after, upTo, change, lease)
+}
+
+// pathBelow returns the path of a file with this name somewhere below dir, or "".
+func pathBelow(t *testing.T, dir, name string) (found string) {
+	t.Helper()
+	fail(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Base(path) == name {
+			found = path
+		}
+		return err
+	}))
+	return found
+}
+
+func TestABaseWithItsLogEqualsALaterSnapshot(t *testing.T) {
+	t.Parallel()
+	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	first, base := slices.Max(changeAtRandom(t, c, 4, 30)), snapshottest.Take(t, c)
+	last, later := slices.Max(changeAtRandom(t, c, 5, 40)), snapshottest.Take(t, c)
+	_, err := c.Compact(t.Context(), last, clientv3.WithCompactPhysical())
+	fail(t, err)
+	withHistory := map[bool]*mvccdb.Report{true: checked(t, later), false: checked(t, snapshottest.Take(t, c))}
+	for name, tc := range map[string]struct {
+		expected        int64
+		remote, history bool
+		reads           int
+	}{
+		"a local log":                 {expected: first, reads: 2},
+		"a remote log":                {expected: first, remote: true, reads: 1},
+		"with the history":            {expected: first, history: true, reads: 2},
+		"an unknown revision":         {remote: true, reads: 1},
+		"a revision that is too low":  {expected: first - 3, remote: true, reads: 2},
+		"a revision that is too high": {expected: first + 3, remote: true, reads: 2},
+	} {
+		log := &observedLog{ChangeLog: changesOf{t, later}, remote: tc.remote}
+		src, opts := snapshottest.Source(base), snapshottest.Single(t.TempDir())
+		src.Revision, src.Changes, opts.ToRevision, opts.KeepHistory = tc.expected, log, last, tc.history
+		r, err := restore.Run(t.Context(), src, opts)
+		fail(t, err)
+		got, want := r.Report, withHistory[tc.history]
+		if got.HashKV != want.HashKV || got.Revisions != want.Revisions || got.State.FinishedCompact != want.State.FinishedCompact {
+			t.Errorf("%s: restored %+v, but etcd has %+v", name, got, want)
+		}
+		if left := pathBelow(t, opts.DataDir, "db.old") + pathBelow(t, opts.DataDir, "changes"); left != "" || log.reads != tc.reads {
+			t.Errorf("%s: %d reads of the log, and %q is left; want %d and no temporary file", name, log.reads, left, tc.reads)
+		}
+	}
+}
+
+// A lease keeps its time to live from the base or from the log. Only other leases get the default.
+func TestWhichTimeToLiveALeaseGets(t *testing.T) {
+	t.Parallel()
+	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Lease: 1}, {Key: []byte("b"), Lease: 2}, {Key: []byte("c"), Lease: 3}, {Key: []byte("d"), Lease: 3}}
+	src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(t.TempDir())
+	opts.ToRevision, opts.SkipHashCheck, opts.UnknownLeaseTTL = 2, true, 10*restore.DefaultLeaseTTL
+	_, err := restore.Run(t.Context(), src, opts)
+	fail(t, err)
+	base, err := os.ReadFile(dbfile.PathIn(opts.DataDir)) // it contains lease 1
+	fail(t, err)
+
+	src, opts = snapshottest.Source(base), snapshottest.Single(t.TempDir())
+	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, database(t, puts)}, 5, true
+	r, err := restore.Run(t.Context(), src, opts)
+	fail(t, err)
+	if got, want := leasesIn(t, opts.DataDir), (map[int64]int64{1: 600, 2: 90, 3: 60}); !maps.Equal(got, want) {
+		t.Errorf("got the leases %v, want %v", got, want)
+	}
+	if want := (restore.UnknownTTLs{UnknownLeases: 1, UnknownLeaseKeys: 2}); r.Rewound.UnknownTTLs != want {
+		t.Errorf("got %+v, want %+v", r.Rewound.UnknownTTLs, want)
+	}
+}
+
+// leasesIn returns the time to live of each lease in a data directory.
+func leasesIn(t *testing.T, dir string) map[int64]int64 {
+	t.Helper()
+	db, err := bolt.Open(dbfile.PathIn(dir), 0o600, &bolt.Options{ReadOnly: true})
+	fail(t, err)
+	defer db.Close()
+	ttls := make(map[int64]int64)
+	fail(t, db.View(func(tx *bolt.Tx) error {
+		return tx.Bucket([]byte(mvccdb.LeaseBucket)).ForEach(func(_, value []byte) error {
+			var l leasepb.Lease
+			err := proto.Unmarshal(value, &l)
+			ttls[l.ID] = l.TTL
+			return err
+		})
+	}))
+	return ttls
+}
+
+// baseWithLog returns a snapshot of revision 2 and a log up to revision 3. Each contains a value of this size.
+func baseWithLog(t *testing.T, dir string, baseBytes, logBytes int) (restore.Source, restore.Options, *observedLog) {
+	t.Helper()
+	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, baseBytes)}, {Key: []byte("b"), Value: make([]byte, logBytes)}}
+	src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(filepath.Join(dir, "d"))
+	log := &observedLog{ChangeLog: changesOf{t, database(t, puts)}}
+	src.Changes, opts.ToRevision, opts.SkipHashCheck = log, 3, true
+	return src, opts, log
+}
+
+func TestALogThatFailsAtItsSecondReadLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
+	log.before = func() error { return map[int]error{2: errBroken}[log.reads] }
+	_, err := restore.Run(t.Context(), src, opts)
+	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
+		t.Errorf("got %v and %v, want the error of the log and no data directory", err, gone)
+	}
+}
+
+// The copy contains Secrets, and a plan has no folder of its own.
+func TestAPlanKeepsNoCopyOfTheLog(t *testing.T) {
+	t.Chdir(t.TempDir())
+	src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
+	log.remote = true
+	_, err := restore.Plan(t.Context(), src, opts)
+	if left, _ := os.ReadDir("."); err != nil || len(left) > 0 {
+		t.Errorf("got %v, and the files %v", err, left)
+	}
+}
+
+func TestARestoreSaysIfUsersChangedAfterItsBase(t *testing.T) {
+	t.Parallel()
+	for auth, want := range map[uint64]int64{0: 0, 1: 2} {
+		src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
+		src.AuthRevision = auth
+		r, err := restore.Run(t.Context(), src, opts)
+		if fail(t, err); r.Rewound.OldUsers != want {
+			t.Errorf("revision %d of the users: got %d, want %d", auth, r.Rewound.OldUsers, want)
+		}
+	}
+}
+
+// Without a copy of a stream, a plan cannot know where the log begins, so its token would be wrong.
+func TestAPlanWithoutRoomForACopyRefusesOnlyALog(t *testing.T) {
+	t.Parallel()
+	for _, log := range []restore.ChangeLog{nil, brokenLog{}} {
+		src := restore.Source{Reader: bytes.NewReader(snapshottest.Kubernetes()), Size: 1 << 60, Changes: log}
+		_, err := restore.Plan(t.Context(), src, restore.Options{ToRevision: 290})
+		if (err != nil) != (log != nil) || err != nil && !strings.Contains(err.Error(), "temporary copy") {
+			t.Errorf("with the log %T: %v", log, err)
+		}
+	}
+}
+
+// A restore takes the revision of a snapshot from its last page. bbolt never leaves this page empty.
+func TestAnEmptyLastPageDoesNotMoveTheStartOfTheLog(t *testing.T) {
+	t.Parallel()
+	var puts []*mvccpb.KeyValue
+	for i := range 12 {
+		puts = append(puts, &mvccpb.KeyValue{Key: []byte{'k', byte(i)}, Value: bytes.Repeat([]byte{'a' + byte(i)}, 900)})
+	}
+	whole := database(t, puts)
+	base, page := slices.Clone(whole), os.Getpagesize()
+	const countOffset = 10 // in the header of a page
+	clear(base[bytes.Index(base, puts[11].Value)/page*page:][countOffset:page])
+	src, opts := snapshottest.Source(base), snapshottest.Single(t.TempDir())
+	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, whole}, 13, true
+	if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, mvccdb.ErrDamaged) {
+		t.Errorf("got %v, want damage", err)
+	}
+}
