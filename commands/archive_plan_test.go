@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 )
 
 // lineChecker returns a function that runs a command line against an endpoint, and checks its exit code and output.
@@ -137,6 +138,28 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	do(0, "snapshot restore DIR/repo/@5 --plan", "by 1000000000 is not enough")
+}
+
+// Members with different bumps would form a cluster that looks healthy.
+func TestAnotherBumpGetsAnotherToken(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/db", snapshottest.Kubernetes(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	do, token := lineChecker(t, dir, "127.0.0.1:1"), regexp.MustCompile(`etcdkit-[0-9a-f]{12}[-\w]*`)
+	for _, moment := range []string{"", " --to-revision 290"} {
+		restore := "snapshot restore DIR/db -w json" + moment + " --data-dir "
+		automatic := token.FindString(do(0, restore+t.TempDir(), ""))
+		for bump, suffix := range map[string]string{"1000000000 --mark-compacted": "", "none": "-bump-0", "500 --mark-compacted": "-bump-500"} {
+			line := restore + t.TempDir() + " --move-aside --bump-revision " + bump
+			do(0, restoresIn(t, do(0, line+" --plan", ""))[0], automatic+suffix+`\s`)
+			if suffix != "" {
+				do(1, line+" --initial-cluster-token "+automatic, "another --bump-revision")
+				do(1, restore+"DIR/new --initial-cluster-token "+automatic+suffix, "another --bump-revision")
+			}
+		}
+	}
 }
 
 // restoresIn returns the restore commands of a plan in JSON.

@@ -47,7 +47,7 @@ snapshot and with the same --initial-cluster; --plan prints the commands for all
 members. If the snapshot is from Kubernetes, the revision is bumped by one
 billion and older revisions are compacted, which makes clients discard their
 caches (--bump-revision). The default --initial-cluster-token is derived from
-the snapshot, which keeps members of the old cluster from joining.
+the snapshot and the bump, which keeps members with other data from joining.
 
 --to-revision, --to-time and the SOURCE REPO/@MOMENT restore an earlier state. If
 SOURCE is a repository with a log of changes, every revision and every second in
@@ -212,7 +212,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if err := src.later.confirm(t, o); err != nil {
 		return errors.Join(err, src.close())
 	}
-	opts.Accept = src.accept(opts.Accept)
+	opts.Accept = src.accept
 	defer func() { t.warn(src.warnings) }()
 	for _, note := range src.notes {
 		t.Note("%s", note)
@@ -313,7 +313,7 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 	if err != nil {
 		return opts, err
 	}
-	opts.Bump, opts.MoveAside, opts.Accept = bump, o.moveAside, o.checkToken
+	opts.Bump, opts.MoveAside, opts.CheckToken = bump, o.moveAside, true
 	if err := o.point.apply(&opts, t.Now()); err != nil {
 		return opts, err
 	}
@@ -326,18 +326,6 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 		return opts, cli.Usage(hint.With(err, "--name must be one of the names in --initial-cluster, with the same peer URLs"))
 	}
 	return opts, nil
-}
-
-// checkToken returns an error if --initial-cluster-token was derived from another
-// snapshot: members restored from two snapshots would form one cluster with
-// different data.
-func (o *restoreOptions) checkToken(c restore.Copied) error {
-	own := c.Token()
-	if o.token == own || !restore.IsToken(o.token) {
-		return nil
-	}
-	return hint.With(fmt.Errorf("--initial-cluster-token %s belongs to another snapshot; the token of this snapshot is %s", o.token, own),
-		"restore every member from the same snapshot")
 }
 
 func (o *restoreOptions) common(t *tree) restore.Options {

@@ -197,6 +197,9 @@ func (s *restoreSource) warnSmallBump(t *tree, revision int64, by uint64) {
 // adviseOthers names the source that gives the other members the same data and the same token.
 func (s *restoreSource) adviseOthers(t *tree, o restoreOptions) {
 	source := strings.Join(append([]string{s.pinned}, o.point.args()...), " ")
+	if o.bumpText != "auto" {
+		source += " with the same --bump-revision"
+	}
 	if s.provisional {
 		t.Warn("the log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
 			"so restore the other members from %s", s.revision, source)

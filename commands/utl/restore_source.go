@@ -98,28 +98,26 @@ func openRestoreSource(ctx context.Context, t *tree, sources Sources, name strin
 	return src, nil
 }
 
-// accept returns the check that the snapshot must pass before it is restored.
-func (s *restoreSource) accept(before func(restore.Copied) error) func(restore.Copied) error {
-	return func(c restore.Copied) error {
-		if s.manifest != nil && s.plain {
-			err := s.manifest.Describes(c)
-			if outdated := s.signing.Outdated(s.Name, c); err != nil && outdated != "" {
-				s.warnings = append(s.warnings, outdated)
-				s.manifest = nil
-				return before(c)
-			}
-			if err != nil {
-				return hint.With(fmt.Errorf("%s: %w", s.Name, err),
-					"if another program has replaced the file, rename %s.json and retry; the restore then checks the SHA-256 in the file", s.Name)
-			}
+// accept compares the snapshot with its manifest, before it is restored.
+func (s *restoreSource) accept(c restore.Copied) error {
+	if s.manifest != nil && s.plain {
+		err := s.manifest.Describes(c)
+		if outdated := s.signing.Outdated(s.Name, c); err != nil && outdated != "" {
+			s.warnings = append(s.warnings, outdated)
+			s.manifest = nil
+			return nil
 		}
-		if s.manifest != nil && c.Report != nil {
-			if err := s.manifest.Agrees(c.Report); err != nil {
-				return fmt.Errorf("%s: %w", s.Name, err)
-			}
+		if err != nil {
+			return hint.With(fmt.Errorf("%s: %w", s.Name, err),
+				"if another program has replaced the file, rename %s.json and retry; the restore then checks the SHA-256 in the file", s.Name)
 		}
-		return before(c)
 	}
+	if s.manifest != nil && c.Report != nil {
+		if err := s.manifest.Agrees(c.Report); err != nil {
+			return fmt.Errorf("%s: %w", s.Name, err)
+		}
+	}
+	return nil
 }
 
 // openPipe opens a pipe or a device.

@@ -93,14 +93,30 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	if opts.PlanState && src.At != nil {
 		f.State = planState(ctx, src, c.FileSize)
 	}
-	if f.Token == "" {
-		f.Token = c.Token()
-	}
-	if !f.Bump.Auto || opts.ToRevision > 0 || src.At == nil || c.Replayed != nil && c.Replayed.Entries > 0 {
-		return f, nil
-	}
-	f.Bump, err = planBump(ctx, src, c.FileSize)
+	err = f.setBumpAndToken(ctx, src, c, opts)
 	return f, err
+}
+
+// setBumpAndToken sets both values as far as they are known without a restore.
+func (f *Facts) setBumpAndToken(ctx context.Context, src Source, c *Copied, opts Options) (err error) {
+	onlyRestoreKnows := opts.ToRevision > 0 || src.At == nil || c.Replayed != nil && c.Replayed.Entries > 0
+	var automatic Bump
+	switch {
+	case !f.Bump.Auto && f.Bump.By != 0 && f.Bump.By != KubernetesBump: // cannot be the automatic bump
+	case onlyRestoreKnows && f.Bump.Auto:
+		automatic = f.Bump
+	case onlyRestoreKnows:
+		return c.checkTokenSource(opts)
+	default:
+		if automatic, err = planBump(ctx, src, c.FileSize); err != nil {
+			return err
+		}
+	}
+	if f.Bump.Auto {
+		f.Bump = automatic
+	}
+	f.Token, err = c.selectToken(opts, f.Bump.By, automatic.By)
+	return err
 }
 
 // Outline is what a manifest says about a snapshot. Unknown values are 0.

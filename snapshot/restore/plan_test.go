@@ -176,7 +176,7 @@ func TestWhichSourcesAPlanRefuses(t *testing.T) {
 	t.Parallel()
 	b := snapshottest.Kubernetes()
 	accept := func(err error) restore.Options {
-		return restore.Options{Accept: func(restore.Copied) error { return err }}
+		return restore.Options{Bump: restore.Bump{Auto: true}, Accept: func(restore.Copied) error { return err }}
 	}
 	for name, tc := range map[string]struct {
 		reader io.Reader
@@ -340,7 +340,7 @@ func TestAPlanReadsTheStateIfItCan(t *testing.T) {
 		"a stream too large to keep": {restore.Source{Reader: bytes.NewReader(b), Size: 1 << 60}, false},
 		"only zeros":                 {restore.Source{Reader: bytes.NewReader(make([]byte, 1<<14))}, false},
 	} {
-		got, err := restore.Plan(t.Context(), tc.src, restore.Options{PlanState: true, SkipHashCheck: true})
+		got, err := restore.Plan(t.Context(), tc.src, restore.Options{PlanState: true, SkipHashCheck: true, Bump: restore.Bump{By: 5}})
 		if err != nil || (got.State != nil) != tc.want {
 			t.Errorf("%s: got %+v, %v; want a state: %v", name, got, err, tc.want)
 		}

@@ -2,12 +2,9 @@ package restore
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"go.uber.org/zap"
@@ -25,13 +22,6 @@ import (
 // all must get the same revision. If it depended on the clock, members could
 // differ without an error.
 const KubernetesBump = 1_000_000_000
-
-// The default token is tokenPrefix and the first tokenDigits digits of the
-// snapshot's SHA-256.
-const (
-	tokenPrefix = "etcdkit-"
-	tokenDigits = 12
-)
 
 // Errors of a restore.
 var (
@@ -72,6 +62,7 @@ type Options struct {
 	PeerURLs       []string
 	InitialCluster string
 	Token          string // "" selects a token that is derived from the snapshot's SHA-256
+	CheckToken     bool   // refuse a Token that was derived from another snapshot, or for another bump
 
 	SkipHashCheck bool
 	// ToRevision, if set, restores the state at this revision: what was superseded
@@ -185,8 +176,8 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err
 	}
-	if r.Token = opts.Token; r.Token == "" {
-		r.Token = copied.Token()
+	if r.Token, err = copied.selectToken(opts, r.BumpedBy, automaticBump(r.Kubernetes).By); err != nil {
+		return nil, err
 	}
 	if err := m.build(t, r); err != nil {
 		return nil, err
@@ -214,26 +205,12 @@ func restoreNewest(ctx context.Context, src Source, t *stagedDir, opts Options) 
 	return c, opts.Accept(*c)
 }
 
-// Token returns the cluster token that a restore uses if Options.Token is empty.
-// It is derived from the database, from the entries of the log that were applied,
-// and from Options.ToRevision. All members that are restored from one snapshot get the same token. It
-// differs from the token of the old cluster, so a member that still has old data
-// cannot join.
-func (c *Copied) Token() string {
-	sum := c.DatabaseSHA256
-	if c.Replayed != nil && c.Replayed.Entries > 0 {
-		sum = sha256.Sum256(append(sum[:], c.Replayed.digest[:]...))
+// automaticBump returns the bump that Bump.Auto selects. kubernetes is the prefix of the keys of Kubernetes, or "".
+func automaticBump(kubernetes string) Bump {
+	if kubernetes == "" {
+		return Bump{}
 	}
-	if c.toRevision > 0 {
-		sum = sha256.Sum256(fmt.Appendf(sum[:], "to revision %d %x", c.toRevision, c.changes))
-	}
-	return tokenPrefix + hex.EncodeToString(sum[:])[:tokenDigits]
-}
-
-// IsToken reports whether token has the form that Copied.Token returns.
-func IsToken(token string) bool {
-	digits, ok := strings.CutPrefix(token, tokenPrefix)
-	return ok && len(digits) == tokenDigits && strings.Trim(digits, "0123456789abcdef") == ""
+	return Bump{By: KubernetesBump, Compacted: true}
 }
 
 // setRevision sets the new revision. It returns an error if the bump exceeds the
@@ -241,10 +218,7 @@ func IsToken(token string) bool {
 func (r *Restored) setRevision(b Bump) error {
 	r.SourceRevision = r.Report.Revision
 	if b.Auto {
-		b = Bump{}
-		if r.Kubernetes != "" {
-			b = Bump{By: KubernetesBump, Compacted: true}
-		}
+		b = automaticBump(r.Kubernetes)
 	}
 	const maxRevision = 1<<63 - 1
 	if b.By > maxRevision-uint64(r.SourceRevision) {
