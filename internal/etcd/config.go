@@ -112,6 +112,9 @@ func (c Config) Client() (clientv3.Config, error) {
 		f := &failFast{patience: giveUpAfter}
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary), grpc.WithChainStreamInterceptor(f.stream))
 	}
+	if c.Auth.Password != "" && len(c.Endpoints) == 1 { // with several endpoints, a hanging member would block the logins at the others
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(newSharedLogin().unary))
+	}
 	return *cfg, nil
 }
 
