@@ -118,3 +118,20 @@ func TestOnlyALogWithoutAProofNeedsANewBase(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverwrittenLockIsNotARollback(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	stop := start(t, r.Options)
+	r.awaitLog()
+	put, err := r.client.Put(t.Context(), r.segments()[0].Lock, "other", clientv3.WithIgnoreLease())
+	fail(t, err)
+	r.create("new", 2)
+	r.awaitArchived(r.revision())
+	fail(t, stop())
+	_, err = r.client.Compact(t.Context(), put.Header.GetRevision())
+	fail(t, err)
+	if r.once(); r.reported("lineage") {
+		t.Errorf("want the same lineage: %q", r.events)
+	}
+}

@@ -134,6 +134,9 @@ type segments struct {
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
 	s := &segments{Follower: f, end: at, leases: make(map[int64]bool), ttls: make(map[int64]int64), offset: at.RaftOffset, auth: at.AuthRevision}
+	if at.unreadLeases == nil {
+		s.end.unreadLeases = make(map[int64]bool)
+	}
 	if s.timing.After = at.First - 1; at.Timing != nil {
 		s.timing = *at.Timing
 	}
@@ -317,6 +320,9 @@ func (s *segments) seal(ctx context.Context) error {
 	if s.open == nil || s.open.IsEmpty() {
 		return nil
 	}
+	if err := s.retryLeases(ctx); err != nil {
+		return err
+	}
 	m, err := s.open.Seal()
 	if err != nil {
 		return err
@@ -332,8 +338,8 @@ func (s *segments) seal(ctx context.Context) error {
 		}
 		return fmt.Errorf("%w: %w", errStore, err)
 	}
-	mark := s.end.LastMark
+	before := s.end
 	s.end = AfterSegment(m)
-	s.end.LastMark, s.end.LastContent = mark, content
+	s.end.LastMark, s.end.LastContent, s.end.unreadLeases = before.LastMark, content, before.unreadLeases
 	return nil
 }

@@ -2,6 +2,8 @@ package follower
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +18,8 @@ const (
 	leaseTimeout = 5 * time.Second
 	maxLeases    = 100_000 // that are remembered, so they need not be read again
 	leaseReaders = 64      // requests at the same time
+	// leaseRetryTimeout is how long unread leases may delay a segment.
+	leaseRetryTimeout = 2 * time.Second
 	// leaseLookahead is the size of the waiting changes whose leases are read together, in bytes.
 	leaseLookahead = 1 << 20
 )
@@ -23,15 +27,39 @@ const (
 // hasNewLease reports whether the log lacks the lease of a change.
 func (s *segments) hasNewLease(r *mvccdb.Record) bool { return r.Lease != 0 && !s.leases[r.Lease] }
 
-// readLeases reads the new leases of changes into s.ttls. It reads several at the same time: otherwise, clients could
-// grant leases faster than a distant archiver reads them. If the cluster does not answer, no lease is read until the
-// next mark, and the next change with this lease tries again.
+// readLeases reads the new leases of changes into s.ttls. If the cluster does not answer, no lease is read until the
+// next mark.
 func (s *segments) readLeases(ctx context.Context, changes []*mvccdb.Record) {
-	var leases []archive.Lease
+	var ids []int64
 	for _, r := range changes {
-		if _, read := s.ttls[r.Lease]; !read && !s.silent && s.hasNewLease(r) {
-			s.ttls[r.Lease] = 0
-			leases = append(leases, archive.Lease{ID: r.Lease, TTL: -1})
+		if s.hasNewLease(r) {
+			ids = append(ids, r.Lease)
+		}
+	}
+	s.readTTLs(ctx, ids)
+}
+
+// retryLeases adds the leases that could not be read earlier, because their keys may never change again.
+func (s *segments) retryLeases(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, leaseRetryTimeout)
+	defer cancel()
+	ids := slices.Sorted(maps.Keys(s.end.unreadLeases))
+	s.readTTLs(ctx, ids)
+	for _, id := range ids {
+		if err := s.addLease(id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readTTLs reads several leases at the same time. Otherwise, clients could grant leases faster than a distant archiver reads them.
+func (s *segments) readTTLs(ctx context.Context, ids []int64) {
+	var leases []archive.Lease
+	for _, id := range ids {
+		if _, read := s.ttls[id]; !read && !s.silent {
+			s.ttls[id] = 0
+			leases = append(leases, archive.Lease{ID: id, TTL: -1})
 		}
 	}
 	if len(leases) == 0 {
@@ -64,12 +92,16 @@ func (s *segments) readLeases(ctx context.Context, changes []*mvccdb.Record) {
 	}
 }
 
-// addLease adds a lease if readLeases has just read it.
+// addLease adds a lease if it was just read. It remembers an unread one for retryLeases.
 func (s *segments) addLease(id int64) error {
 	ttl, read := s.ttls[id]
 	if !read {
+		if id != 0 && !s.leases[id] && len(s.end.unreadLeases) < maxLeases {
+			s.end.unreadLeases[id] = true
+		}
 		return nil
 	}
+	delete(s.end.unreadLeases, id)
 	delete(s.ttls, id)
 	if len(s.leases) == maxLeases {
 		clear(s.leases)

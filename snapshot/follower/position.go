@@ -62,6 +62,8 @@ type Position struct {
 	Timing          *archive.Timing      // nil if it is unknown
 	// BehindSince is since when the clock of the writer has been behind LastMark. It is zero if it is not.
 	BehindSince time.Time
+
+	unreadLeases map[int64]bool // of archived keys; only the run that has archived the keys knows them
 }
 
 // AfterSegment returns the position after a segment.

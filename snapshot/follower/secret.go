@@ -58,7 +58,7 @@ func (f *Follower) ProofOf(content string) (proof archive.ContentProof) {
 }
 
 // WithContent completes the position with the hash that an earlier run has encrypted. LastContent stays empty if the cluster
-// has deleted and compacted the secret. The error is ErrHistory if the cluster never contained the secret, and ErrCompacted if the
+// has compacted a deleted or overwritten secret. The error is ErrHistory if the cluster never contained the secret, and ErrCompacted if the
 // end of the log is compacted.
 func (p Position) WithContent(ctx context.Context, c Client) (Position, error) {
 	e := p.Proof.EncryptedContent
@@ -67,7 +67,7 @@ func (p Position) WithContent(ctx context.Context, c Client) (Position, error) {
 	}
 	secret, err := ReadSecret(ctx, c, e.Key, e.Revision)
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		if secret, err = ReadSecret(ctx, c, e.Key, p.First-1); err == nil && secret == nil {
+		if secret, err = ReadSecret(ctx, c, e.Key, p.First-1); err == nil && secret.GetModRevision() != e.Revision {
 			return p, nil
 		}
 	}

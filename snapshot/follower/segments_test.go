@@ -181,6 +181,32 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	}
 }
 
+// A key may never change again, and would be restored with a guessed time to live.
+func TestAnUnansweredLeaseIsReadAgain(t *testing.T) {
+	t.Parallel()
+	c, stored := &leaseClient{err: context.DeadlineExceeded}, ""
+	s := newSegments(Follower{Client: c, MaxBytes: 1, Store: func(_ context.Context, m *archive.Manifest, data []byte) error {
+		return m.Read(bytes.NewReader(data), nil, func(e archive.Entry) error {
+			if e.Lease != nil {
+				stored += fmt.Sprint(*e.Lease)
+			}
+			return nil
+		})
+	}})
+	s.addPuts(t, 5, 1)
+	s.addPuts(t, 6, 2)
+	if err := s.seal(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	c.err, s = nil, s.begin(s.end) // another member
+	for rev := range int64(3) {
+		s.addPuts(t, 7+rev, 0)
+	}
+	if want := "{1 60}{2 60}"; stored != want || c.asked.Load() != 3 {
+		t.Errorf("stored the leases %s after %d requests, want %s after 3", stored, c.asked.Load(), want)
+	}
+}
+
 // Two times with a reading of the monotonic clock are compared by it, so a wall clock that was set
 // back would go unnoticed, and its time would be refused later.
 func TestMarksHaveOnlyTheWallClock(t *testing.T) {
