@@ -230,7 +230,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	for _, l := range r.LeftAlone {
 		t.Warn("%s", l)
 	}
-	if damage := r.Report.SpareMetaDamage(); damage != nil {
+	if damage := r.MetaDamage; damage != nil {
 		t.Warn("%s: %v; restored from the other meta page; all other data is undamaged", arg, damage)
 	}
 	if at := r.Rewound; at != nil {

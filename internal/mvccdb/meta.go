@@ -60,6 +60,8 @@ func parseMeta(b []byte, index int) (m meta, wrong string) {
 		return m, fmt.Sprintf("meta page %d has an invalid page size of %d", index, m.pageSize)
 	case m.pages < 4 || m.root < 2 || m.root >= m.pages:
 		return m, fmt.Sprintf("meta page %d has its root at page %d of %d", index, m.root, m.pages)
+	case m.freelist < 2:
+		return m, fmt.Sprintf("meta page %d has its freelist at meta page %d", index, m.freelist)
 	}
 	return m, ""
 }
@@ -92,6 +94,16 @@ func IgnoreMetaDamage(d *Damage) error {
 		return d
 	}
 	return nil
+}
+
+// ClearSpareMeta returns a patch that clears the meta page that is not in use. If its checksum is valid, bbolt would trust
+// it despite other damage. The next transaction writes the page again.
+func (db *DB) ClearSpareMeta() Patch {
+	spare := Patch{Bytes: make([]byte, metaEnd)}
+	if db.metaAt == 0 {
+		spare.Offset = int64(db.PageSize())
+	}
+	return spare
 }
 
 // MetaPages returns both meta pages for a copy of the database that has another root page and

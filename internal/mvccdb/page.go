@@ -138,6 +138,9 @@ func (p *page) element(i int) element {
 // or do not match its parent: the first key must be equal to lower, and all
 // keys must be less than upper. A bound that is nil is not checked.
 func (p *page) checkKeys(lower, upper []byte) *fault {
+	if lower != nil && p.count == 0 { // bbolt removes an empty page from its parent
+		return faultf(10, "the page has no elements, but its parent page expects the key %s", show(lower))
+	}
 	var last []byte
 	for i := range int(p.count) {
 		e := p.element(i)

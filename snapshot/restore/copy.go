@@ -102,7 +102,7 @@ func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.Fi
 	if after, err := file.Stat(); err != nil || after.Size() != info.Size() || !after.ModTime().Equal(info.ModTime()) || c.FileSize != info.Size() {
 		return nil, nil, hint.With(fmt.Errorf("%s: %w", src.Name, ErrChanged), "restore from a file that no program writes to")
 	}
-	c.Report, c.patches, c.seen = checked.Report, checked.patches, checked.seen
+	c.Report, c.patches, c.seen, c.MetaDamage = checked.Report, checked.patches, checked.seen, checked.MetaDamage
 	return c, damage, nil
 }
 
@@ -147,6 +147,9 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64) error {
 	c.Report = report
 	releaseTables(report.Revisions)
 	c.patches, err = db.Freelist(report.Free)
+	if damage := report.SpareMetaDamage(); damage != nil {
+		c.MetaDamage, c.patches = damage, append(c.patches, db.ClearSpareMeta())
+	}
 	return err
 }
 

@@ -1,7 +1,10 @@
 package restore_test
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
+	"hash/fnv"
 	"io"
 	"os"
 	"path/filepath"
@@ -181,6 +184,46 @@ func withRecord(t *testing.T, b, key, value []byte) []byte {
 	return b
 }
 
+// withMetaField returns b with 8 other bytes in its first meta page, and a valid checksum.
+func withMetaField(b []byte, offset int, value uint64) []byte {
+	b = bytes.Clone(b)
+	binary.NativeEndian.PutUint64(b[offset:], value)
+	sum := fnv.New64a()
+	sum.Write(b[16:72])
+	binary.NativeEndian.PutUint64(b[72:], sum.Sum64())
+	return b
+}
+
+// bbolt trusts every meta page with a valid checksum, and can then panic.
+func TestAnInvalidMetaPageIsReportedAndNeverUsed(t *testing.T) {
+	t.Parallel()
+	const pageSize, freelist, pages = 24, 48, 56 // offsets
+	for _, field := range []int{pages, freelist, pageSize} {
+		for _, revision := range []int64{0, 290} {
+			opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))
+			opts.SkipHashCheck, opts.ToRevision = true, revision
+			r, err := restore.Run(t.Context(), snapshottest.Source(withMetaField(snapshottest.Kubernetes(), field, 1)), opts)
+			if err != nil || r.MetaDamage == nil {
+				t.Errorf("offset %d, revision %d: %v, want a restore that reports the damage", field, revision, err)
+			}
+		}
+	}
+}
+
+// The last leaf contains the newest revisions, so no gap shows that they are missing.
+func TestAnEmptiedLeafIsDamage(t *testing.T) {
+	t.Parallel()
+	b := bytes.Clone(snapshottest.Kubernetes())
+	db, err := mvccdb.Open(bytes.NewReader(b), int64(len(b)))
+	fail(t, err)
+	var last uint64
+	fail(t, mvccdb.Scan(t.Context(), db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
+		func(b *mvccdb.Batch) (uint64, error) { return b.Elements[len(b.Elements)-1].Page, nil },
+		func(page uint64) error { last = page; return nil }))
+	clear(b[last*4096:][10:4096]) // all but its number and its type
+	refusedCase{bytes: func() []byte { return b }, opts: func(o *restore.Options) { o.SkipHashCheck = true }, want: "has no elements"}.check(t)
+}
+
 // A database has two meta pages, and one of them may be damaged. Like upstream,
 // etcdkit restores such a file.
 func TestARestoreNeedsOneGoodMetaPage(t *testing.T) {
@@ -190,7 +233,7 @@ func TestARestoreNeedsOneGoodMetaPage(t *testing.T) {
 		opts := snapshottest.Single(filepath.Join(t.TempDir(), "d"))
 		opts.SkipHashCheck = true
 		r, err := restore.Run(t.Context(), snapshottest.Source(snapshottest.Flip(snapshottest.Kubernetes(), page*pageSize+40)), opts)
-		if err != nil || r.Report.SpareMetaDamage() == nil {
+		if err != nil || r.MetaDamage == nil {
 			t.Fatalf("meta page %d: %v, want a restore that reports the damage", page, err)
 		}
 		db, err := os.ReadFile(dbfile.PathIn(opts.DataDir))

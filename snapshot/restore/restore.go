@@ -95,8 +95,9 @@ type Copied struct {
 	DatabaseSHA256 [32]byte // of all bytes except the trailer
 	Trailer        []byte   // the SHA-256 at the end of the file, nil if there is none
 	Report         *mvccdb.Report
-	Replayed       *Replayed // nil if the source has no write-ahead log
-	Rewound        *Rewound  // nil without Options.ToRevision
+	MetaDamage     *mvccdb.Damage // of one meta page of the source, nil if both are valid
+	Replayed       *Replayed      // nil if the source has no write-ahead log
+	Rewound        *Rewound       // nil without Options.ToRevision
 
 	toRevision   int64          // that of the options
 	changes      []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
