@@ -153,7 +153,7 @@ func TestAnotherBumpGetsAnotherToken(t *testing.T) {
 		automatic := token.FindString(do(0, restore+t.TempDir(), ""))
 		for bump, suffix := range map[string]string{"1000000000 --mark-compacted": "", "none": "-bump-0", "500 --mark-compacted": "-bump-500"} {
 			line := restore + t.TempDir() + " --move-aside --bump-revision " + bump
-			do(0, restoresIn(t, do(0, line+" --plan", ""))[0], automatic+suffix+`\s`)
+			do(0, restoresIn(t, do(0, line+" --plan", ""))[0]+" -w json", automatic+suffix+`"`)
 			if suffix != "" {
 				do(1, line+" --initial-cluster-token "+automatic, "another --bump-revision")
 				do(1, restore+"DIR/new --initial-cluster-token "+automatic+suffix, "another --bump-revision")
