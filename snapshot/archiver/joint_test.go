@@ -112,6 +112,7 @@ func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 			r.create("old", 2)
 			replace := func() { rollBack(); r.create("new", 8) }
 			if tc.running {
+				r.holdUpload(".db") // a base is due, and could begin the new lineage before the comparison
 				during := r.holdUpload("/log/0")
 				start(t, r.Options)
 				during(replace)
