@@ -119,6 +119,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	examineAll(ctx, doors, given, probes, list, opts)
 	confirmQuorum(ctx, doors, probes, opts)
 	replicate(ctx, probes, opts)
+	hashes, hashGaps := hashAndRecheck(ctx, doors, probes, list, opts)
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
 	}
@@ -131,15 +132,24 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	}
 	facts.Cluster = summarize(facts.Members, list)
 	facts.Cluster.Replacing = replacing(ctx, probes, opts)
-	if opts.Hash {
-		var gaps []Gap
-		facts.Cluster.Hash, gaps = compareHashes(ctx, probes, facts.Cluster.Voters)
-		facts.Gaps = append(facts.Gaps, gaps...)
-	}
+	facts.Cluster.Hash, facts.Gaps = hashes, append(facts.Gaps, hashGaps...)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return facts, context.Cause(ctx) // members may be missing only because of the cancellation
 	}
 	return facts, nil
+}
+
+// hashAndRecheck compares the hashes if opts asks for it. That can take minutes, in which members can fail.
+func hashAndRecheck(ctx context.Context, doors Doors, probes []*probe, list *clientv3.MemberListResponse, opts Options) (*Hashes, []Gap) {
+	if !opts.Hash {
+		return nil, nil
+	}
+	hashes, gaps := compareHashes(ctx, probes, summarize(membersOf(probes), list).Voters)
+	if ctx.Err() == nil {
+		refreshStatus(ctx, doors, probes, opts)
+		confirmQuorum(ctx, doors, probes, opts)
+	}
+	return hashes, gaps
 }
 
 // examineAll examines each member, and again at its own URL if another member has answered for it.

@@ -146,6 +146,29 @@ func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
 	}
 }
 
+func TestCheckNoticesAQuorumThatIsLostWhileItHashes(t *testing.T) {
+	t.Parallel()
+	cluster := healthtest.Start(t, 3, nil)
+	endpoints, doors := cluster.Endpoints(), healthtest.Doors()
+	o := &outage{}
+	o.begin = sync.OnceFunc(func() {
+		cluster.Members[1].Stop()
+		cluster.Members[2].Stop()
+		o.begun.Store(true)
+	})
+	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		client, err := healthtest.Open(ctx, endpoint)
+		if err != nil {
+			return nil, err
+		}
+		return outageClient{client, o, func() {}, endpoint == endpoints[0]}, nil
+	}
+	got, err := health.Check(t.Context(), doors, endpoints, health.Options{Limits: healthtest.Lenient(), Timeout: time.Minute, Reads: 1, Hash: true})
+	if why, _ := health.LostQuorum(got.Facts); !errors.Is(err, health.ErrUnhealthy) || !strings.HasPrefix(why, "quorum is lost: 1 of 3") {
+		t.Errorf("%s, %v; want a lost quorum; %+v", got.Verdict, err, got.Problems)
+	}
+}
+
 // outage stops members after each client has read once.
 type outage struct {
 	reading sync.WaitGroup
@@ -169,6 +192,11 @@ func (c outageClient) Get(ctx context.Context, key string, opts ...clientv3.OpOp
 		defer cancel()
 	}
 	return c.Client.Get(ctx, key, opts...)
+}
+
+func (c outageClient) HashKV(context.Context, string, int64) (*clientv3.HashKVResponse, error) {
+	c.begin()
+	return nil, context.DeadlineExceeded
 }
 
 func (c outageClient) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
