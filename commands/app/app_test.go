@@ -143,6 +143,16 @@ func TestWhatIsConfirmed(t *testing.T) {
 	}
 }
 
+func TestALongQuestionLeavesRoomForTheAnswer(t *testing.T) {
+	t.Parallel()
+	asked := &question{}
+	a := app.New("etcdkit", cli.Native, &cli.Env{ErrWidth: 30, TTY: func() (cli.Terminal, error) { return asked, nil }})
+	const want = "delete 3 keys of\nthis cluster? [y/N] "
+	if err := a.Confirm("delete 3 keys of this cluster?"); err != nil || asked.String() != want {
+		t.Errorf("%v after %q, want %q", err, asked.String(), want)
+	}
+}
+
 // question is a terminal whose user says yes.
 type question struct{ strings.Builder }
 

@@ -24,7 +24,7 @@ func (a *App) Confirm(question string) error {
 		question = fmt.Sprintf("context %s: %s", name, question)
 	}
 	question = output.PrintableLines(question)
-	yes, err := a.Ask(question)
+	yes, err := a.Ask(wrapQuestion(question, a.ErrWidth))
 	switch {
 	case errors.Is(err, cli.ErrNoTerminal):
 		return Unconfirmed(question)
@@ -34,6 +34,16 @@ func (a *App) Confirm(question string) error {
 		return cli.Guard(errors.New("not confirmed, nothing was changed"))
 	}
 	return nil
+}
+
+// wrapQuestion breaks a question between words, and leaves room for the answer. A width of 0 means unknown.
+func wrapQuestion(question string, width int) string {
+	var wrapped strings.Builder
+	screen := output.Screen(&wrapped, max(0, width-len(" [y/N] yes")))
+	for line := range strings.SplitSeq(question, "\n") {
+		output.Text(screen, 0, line)
+	}
+	return strings.TrimSuffix(wrapped.String(), "\n")
 }
 
 // Unconfirmed returns the error for a question that nobody can answer.
