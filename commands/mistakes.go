@@ -188,8 +188,8 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 		return hint.With(err, "the repository is an argument or the variable ETCDKIT_REPOSITORY, for example:\n  etcdkit snapshot list REPO")
 	}
 	if letters := unknown.GetSpecifiedShortnames(); letters != "" {
-		if long, _, _ := strings.Cut(letters, "="); cmd.Flags().Lookup(long) != nil {
-			return hint.With(err, "did you mean --%s?", long)
+		if long := longFlagWithOneDash(cmd, line, letters); long != "" {
+			return hint.With(fmt.Errorf("unknown flag: -%s", long), "did you mean --%s?", long)
 		}
 		if strings.ContainsAny(name, "0123456789") {
 			return hint.With(err, "write -- before an argument that begins with a dash")
@@ -206,6 +206,18 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 		return hint.With(err, "did you mean --%s?", nearest)
 	}
 	return err
+}
+
+// longFlagWithOneDash returns the flag that a word such as -help means, or "". rest is the end of the word,
+// from its first letter that is not a short flag.
+func longFlagWithOneDash(cmd *cobra.Command, line []string, rest string) string {
+	for _, word := range line {
+		letters, isFlag := strings.CutPrefix(word, "-")
+		if long, _, _ := strings.Cut(letters, "="); isFlag && strings.HasSuffix(letters, rest) && cmd.Flags().Lookup(long) != nil {
+			return long
+		}
+	}
+	return ""
 }
 
 // explainFlagValue replaces pflag's errors about a missing or invalid value.
