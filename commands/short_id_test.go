@@ -74,6 +74,12 @@ func TestDeletingABackupAsksAndProtects(t *testing.T) {
 		do(5, "snapshot delete --yes DIR/ "+plain+" "+id, reason)
 	}
 	do(2, "snapshot delete --yes DIR/", "missing ID")
+	for _, line := range []string{"delete DIR/ deadbeef", "show DIR/ deadbeef", "show DIR/deadbeef"} {
+		do(1, "snapshot "+line, "etcdkit snapshot list '?/")
+	}
+	for _, suffix := range []string{".." + newest, ".json.minisig"} {
+		do(1, "snapshot delete --yes DIR/ "+plain+suffix, "no such backup")
+	}
 	do(5, "snapshot delete --force DIR/"+plain, "requires --yes")
 	do(0, "snapshot delete --dry-run DIR/"+plain, "would delete")
 	do(0, "snapshot delete --yes DIR/"+plain, "deleted backup "+plain)

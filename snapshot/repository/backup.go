@@ -234,7 +234,7 @@ func (l *Listing) Choose(ctx context.Context, c Choice) (*Backup, []*Backup, err
 			return nil, nil, err
 		}
 		b, err := Find(all, c.Name, c.AnyQuorum)
-		return b, all, err
+		return b, all, l.SuggestList(err)
 	}
 	l = l.withUnlisted(ctx)
 	if err := l.oneCluster(ctx); err != nil {

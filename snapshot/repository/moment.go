@@ -171,7 +171,7 @@ func (f *routeFinder) readBases(ctx context.Context) (err error) {
 		if err == nil && len(f.all) == 0 {
 			_, err = Find(nil, f.choice.Name, f.choice.AnyQuorum)
 		}
-		return err
+		return f.SuggestList(err)
 	}
 	f.all, err = f.Newest(ctx, FirstBatch, func(all []*Backup) bool {
 		n := 0

@@ -212,7 +212,8 @@ func NameAt(ctx context.Context, location string, open func(location string) (st
 	parent, id := filepath.Split(location)
 	place := ParsePlace(parent)
 	var all []*Backup
-	for _, o := range listingAt(ctx, place.Repository, place.Cluster, open).Manifests {
+	l := listingAt(ctx, place.Repository, place.Cluster, open)
+	for _, o := range l.Manifests {
 		all = append(all, &Backup{Manifest: Manifest{Name: o.Base}})
 	}
 	if len(all) == 0 {
@@ -220,7 +221,7 @@ func NameAt(ctx context.Context, location string, open func(location string) (st
 	}
 	b, err := findNamed(all, id)
 	if err != nil {
-		return "", err
+		return "", l.SuggestList(err)
 	}
 	return b.Name, nil
 }
@@ -235,6 +236,14 @@ func listingAt(ctx context.Context, location, cluster string, open func(string) 
 	return &Listing{}
 }
 
+// SuggestList adds the command that lists the repository to ErrNoBackup. It returns other errors as they are.
+func (l *Listing) SuggestList(err error) error {
+	if !errors.Is(err, ErrNoBackup) {
+		return err
+	}
+	return hint.With(err, "list the names:%s", hint.Command("etcdkit", "snapshot", "list", l.Repo.URL()))
+}
+
 // findNamed returns the only backup with a name or a short ID.
 func findNamed(all []*Backup, name string) (found *Backup, err error) {
 	for _, b := range all {
@@ -247,7 +256,7 @@ func findNamed(all []*Backup, name string) (found *Backup, err error) {
 		}
 	}
 	if found == nil {
-		return nil, hint.With(fmt.Errorf("find backup %s: %w", name, ErrNoBackup), "list the names:\n  etcdkit snapshot list REPO")
+		return nil, fmt.Errorf("find backup %s: %w", name, ErrNoBackup)
 	}
 	return found, nil
 }

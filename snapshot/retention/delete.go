@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -41,7 +42,7 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	}
 	p := &Pruned{DryRun: opts.DryRun, Leftovers: []Leftover{}}
 	if err := p.selectNamed(all, opts.Names); err != nil {
-		return nil, err
+		return nil, l.SuggestList(err)
 	}
 	now, unsure := repository.StorageNow(ctx, repo, opts.Now(), false)
 	if unsure != nil {
@@ -73,6 +74,10 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 		b, err := repository.Find(all, name, false)
 		if err != nil {
 			return err
+		}
+		// Find ignores what follows a dot, but a signature, a record or a range ID..ID does not name a backup.
+		if strings.Contains(name, ".") && name != b.Data && name != b.Name+".json" {
+			return fmt.Errorf("find backup %s: %w", name, repository.ErrNoBackup)
 		}
 		if slices.Contains(p.Backups(), b) {
 			continue
