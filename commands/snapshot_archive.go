@@ -52,7 +52,7 @@ you delete its old parts with "etcdkit snapshot prune REPO --keep-log 7d".
 ` + defaultRepositoryHelp + `
 
 Exit codes: 0 stopped, or with --once done; 1 failed; 2 wrong usage or
-configuration; 5 not confirmed, or with --once, another run is archiving.`,
+configuration; 5 with --once, another run archives the cluster.`,
 		Example: "  etcdkit snapshot archive s3://backups/prod/ --spool /var/lib/etcdkit/spool\n" +
 			"  etcdkit snapshot archive /backup/ --once",
 		Args: cobra.MaximumNArgs(1),
@@ -102,9 +102,6 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	}
 	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
 		return err
-	}
-	if err := confirmNewRepository(ctx, a, opts.Repository, target); errors.Is(err, cli.ErrGuard) {
-		return err // an archive also starts while its store is unreachable
 	}
 	conn, err := a.Connection()
 	if err != nil {

@@ -34,7 +34,7 @@ Without names, the logs of "snapshot archive" are copied, too, and each run adds
 what is new.
 
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
-configuration; 5 a new repository was not confirmed.`,
+configuration.`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -47,9 +47,6 @@ configuration; 5 a new repository was not confirmed.`,
 				return err
 			}
 			dst, err := to.openStore(ctx, a, location)
-			if err == nil {
-				err = confirmNewRepository(ctx, a, dst, location)
-			}
 			if err != nil {
 				return err
 			}

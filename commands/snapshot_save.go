@@ -50,7 +50,7 @@ Without TARGET, the default repository is used (see snapshot --help).
 
 Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
 wrong usage or configuration; 4 saved, but without quorum (--require-quorum); 5
-TARGET is a file that must not be replaced, or a question was not confirmed.`
+TARGET is a file that must not be replaced, or pruning was not confirmed.`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}

@@ -201,17 +201,12 @@ func TestALoadTestDoesNotFloodTheTerminal(t *testing.T) {
 	}
 }
 
-func TestATerminalAsksBeforeANewRepository(t *testing.T) {
+// A job can have a terminal too, and nobody would answer its question.
+func TestASaveToANewRepositoryAsksNothing(t *testing.T) {
 	t.Parallel()
-	endpoint, dir := etcdtest.Start(t, embedded.Options{}).Endpoints()[0], t.TempDir()
-	for _, command := range []string{"save", "archive --once", "copy ./"} {
-		cmd := program(t, "etcdkit", endpoint, "snapshot "+command+" typo/")
-		cmd.Dir = dir
-		term := pty.Start(t, 80, cmd)
-		term.Wait("create a new repository?")
-		term.Type("n\n")
-		term.Wait("nothing was changed")
-		term.End()
+	cmd := program(t, "etcdkit", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "snapshot save typo/")
+	cmd.Dir = t.TempDir()
+	if text := onTerminal(t, 80, cmd); !strings.Contains(text, "is a new repository") || !strings.Contains(text, "Saved") {
+		t.Errorf("want a warning and a backup:\n%s", text)
 	}
-	lineChecker(t, dir, endpoint)(1, "snapshot list DIR/typo/", "check the path")
 }
