@@ -135,7 +135,7 @@ func newConfigDeleteRepositoryCmd(a *app.App) *cobra.Command {
 		Short:       "Remove a repository from the file; its backups stay",
 		Long: `Removes a repository and its comments from the configuration file, and prints
 the settings that it had. Backups and key files are not changed. A repository
-cannot be removed while a context names it.` + editExitCodes,
+cannot be removed while a context uses it.` + editExitCodes,
 		Example: "  etcdkit config delete-repository offsite",
 		Args:    app.Named(cobra.ExactArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {

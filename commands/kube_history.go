@@ -33,7 +33,7 @@ etcd does not store who deleted an object, or when. The writes before and after 
 deletion limit its time; the audit log of the API server has the time and the user.
 
 Repeated updates of the same fields by the same manager are one line; --all shows
-each of them. -o json always has all.
+each of them. -o json omits nothing.
 
 Exit codes: 0 shown; 1 the object was not found; 2 wrong usage; 4 a source or a
 revision cannot be read.`

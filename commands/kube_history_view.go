@@ -130,7 +130,7 @@ func historyHeader(timeTitle string) []string {
 	return []string{"revision", "action", timeTitle, "manager", "changes"}
 }
 
-// briefTime returns the title and layout of the times on a narrow terminal. A zone that all share moves to the title.
+// briefTime returns the title and layout of the times on a narrow terminal. A shared time zone moves to the title.
 func (v *historyView) briefTime() (title, layout string) {
 	var zones []string
 	for _, e := range v.Events {

@@ -63,7 +63,7 @@ The command does not see your ETCDKIT_ and ETCDCTL_ variables or your
 configuration file, so it uses the playground and not a real cluster.
 
 Exit codes: 0 stopped by Ctrl-C; 1 the cluster did not start; 2 wrong usage; 3 the
-SOURCE is damaged; 4 the SOURCE is unreadable. A COMMAND passes on its exit code.`
+SOURCE is damaged; 4 the SOURCE is unreadable. The exit code of COMMAND is used.`
 
 func newPlaygroundCmd(a *app.App) *cobra.Command {
 	opts := playgroundOptions{dbFile: dbFile{a: a}}

@@ -126,7 +126,7 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 			return m.start(ctx, a)
 		}
 	}
-	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Type status to see which one leads, or help. Run other commands in a second terminal."
+	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Type status to see the leader, or type help. Run other commands in a second terminal."
 }
 
 // isCalled reports whether a word is the name of the member, or "leader" while it leads.

@@ -39,7 +39,7 @@ type repoFlags struct {
 	cmd       *cobra.Command
 	byDefault config.DefaultRepository // zero if the user has named the repository
 	asked     bool                     // etcd was asked for its cluster ID
-	running   string                   // the answer that selectedCluster got
+	running   string                   // cluster ID found by selectedCluster
 }
 
 // bindS3 defines the flags for access to a bucket. The flags of a second

@@ -122,7 +122,7 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd))
 }
 
-// selectedCluster returns the one of several clusters that --context or --endpoints selects, or "". A cluster that
+// selectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
 // needs a restore rarely answers, so the endpoints in the manifests decide then.
 func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
 	if err := f.askCluster(ctx, a, &f.running); err != nil || !f.asked {

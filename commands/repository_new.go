@@ -19,7 +19,7 @@ func (f *saveFlags) checkNewRepository(ctx context.Context, a *app.App, repo sto
 		return requireBackups(ctx, repo, location)
 	}
 	if _, err := os.Stat(location); !store.IsS3(location) && errors.Is(err, os.ErrNotExist) {
-		a.Warn("%s is a new repository; if it should exist already, check the path, and that its disk is mounted; to fail instead, add --no-create", location)
+		a.Warn("%s is a new repository; if this is unexpected, check the path and that its disk is mounted; to fail instead, add --no-create", location)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ snapshot list shows, or the name of a backup. To delete by age, use prune.
 
 Locked and unreadable backups are never deleted. These backups require --force:
 the newest good one and all after it, the newest verified one, those saved with
---keep, and those from which a log of changes starts. If one backup is refused,
+--keep, and those from which a log of changes starts. If any deletion is refused,
 nothing is deleted.
 
 ` + defaultRepositoryHelp + `
@@ -78,7 +78,7 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 	return storeKind(err)
 }
 
-// deleteConfirmed asks about a dry run. The deletion checks everything again, because the answer can take long.
+// deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.
 func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts retention.DeleteOptions) (*retention.Pruned, error) {
 	dry := opts
 	dry.DryRun = true

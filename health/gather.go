@@ -139,7 +139,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	return facts, nil
 }
 
-// hashAndRecheck compares the hashes if opts asks for it. That can take minutes, in which members can fail.
+// hashAndRecheck compares the hashes if opts asks for it. That can take minutes, and members can fail.
 func hashAndRecheck(ctx context.Context, doors Doors, probes []*probe, list *clientv3.MemberListResponse, opts Options) (*Hashes, []Gap) {
 	if !opts.Hash {
 		return nil, nil
@@ -269,7 +269,7 @@ func confirmQuorum(ctx context.Context, doors Doors, probes []*probe, opts Optio
 	old, agreed := LeaderID(members), followSameLeader(probes)
 	refreshStatus(ctx, doors, probes, opts)
 	silent := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && p.ID == old && !p.Reachable && p.Error != NotAsked })
-	if agreed || silent >= 0 { // otherwise the check has already waited in vain
+	if agreed || silent >= 0 { // otherwise the check has already timed out
 		awaitSameLeader(ctx, doors, probes, opts)
 	}
 	if silent >= 0 {

@@ -46,7 +46,7 @@ func (j *judge) reach() {
 	}
 }
 
-// noAnswer says where a member does not answer, and why. A cause that is silence itself is said only once.
+// noAnswer says where a member does not answer, and why. It avoids reporting the missing answer twice.
 func noAnswer(m Member) string {
 	for _, subject := range []string{"the port ", "it "} {
 		if rest, ok := strings.CutPrefix(m.Error, subject); ok && strings.HasSuffix(rest, "does not respond") {

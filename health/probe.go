@@ -111,7 +111,7 @@ func (p *probe) otherAnswered(e *OtherMemberError) {
 // markUnreachable marks a member that stopped answering as not reachable. Its earlier reads no longer prove a quorum.
 func (p *probe) markUnreachable() {
 	p.Reachable, p.identified, p.Status, p.Reads = false, false, nil, nil
-	p.gaps = nil // its silence explains them
+	p.gaps = nil // the outage explains the gaps
 }
 
 // status reads the member's status. It keeps a quota that is known from another source.

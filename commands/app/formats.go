@@ -48,15 +48,15 @@ func formats(cmd *cobra.Command) []output.Format {
 }
 
 // WatchHint says what to use in place of kubectl's --watch.
-const WatchHint = "to see live which objects are written:\n  etcdkit kube writers --watch\n" +
+const WatchHint = "to watch which objects are written:\n  etcdkit kube writers --watch\n" +
 	"to see how one object changed:\n  etcdkit kube history RESOURCE NAME -n NAMESPACE"
 
-// NoWatch returns the error for -w as kubectl understands it.
+// NoWatch returns the error for -w used as kubectl's --watch.
 func NoWatch() error {
 	return hint.With(errors.New("-w does not watch here: it sets the output format, like -o"), WatchHint)
 }
 
-// meansWatch reports whether -w has swallowed a word that is not meant as a format, as in "kube get -w pods".
+// meansWatch reports whether -w is followed by a word that is not a format, as in "kube get -w pods".
 func meansWatch(cmd *cobra.Command) bool {
 	flag := cmd.Flags().Lookup("write-out")
 	if !IsLikeKubectl(cmd) || flag == nil || !flag.Changed || cmd.Flags().Changed("output") {

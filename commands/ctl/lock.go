@@ -31,7 +31,7 @@ is 1.
 EOF on standard input is ignored.
 
 Exit codes: 1 failed, or the lock was lost; 2 wrong usage; 129, 130, 131, 143
-ended by a signal. A command that fails passes on its exit code.`
+ended by a signal. If the command fails, its exit code is used.`
 
 func newLockCmd(t *tree) *cobra.Command {
 	ttl := 10

@@ -24,7 +24,7 @@ type result struct {
 	table          func() (header []string, rows [][]string)
 	routine        bool     // a success without news, which --quiet hides natively
 	optional       []string // columns that a narrow terminal omits natively, the least important first
-	empty          string   // what a person reads in place of an empty list; see ifEmpty
+	empty          string   // note shown in place of an empty list; see ifEmpty
 }
 
 // print shows r on standard output in the format asked for.

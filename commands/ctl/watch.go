@@ -35,7 +35,7 @@ With --interactive, each line of standard input starts another watch ("watch
 [flags] key [range_end] [-- command]") or requests the progress ("progress").
 
 Exit codes: 1 failed, or the revision is compacted; 2 wrong usage; 129, 130,
-131, 143 ended by a signal. A command that fails passes on its exit code.`
+131, 143 ended by a signal. If the command fails, its exit code is used.`
 
 func newWatchCmd(t *tree) *cobra.Command {
 	var opts watchOptions

@@ -47,7 +47,7 @@ snapshot and with the same --initial-cluster; --plan prints the commands for all
 members. If the snapshot is from Kubernetes, the revision is bumped by one
 billion and older revisions are compacted, which makes clients discard their
 caches (--bump-revision). The default --initial-cluster-token is derived from
-the snapshot and the bump, which keeps members with other data from joining.
+the snapshot and the bump, so members with different data cannot join.
 
 --to-revision, --to-time and the SOURCE REPO/@MOMENT restore an earlier state. If
 SOURCE is a repository with a log of changes, every revision and every second in
@@ -56,7 +56,7 @@ it can be restored; snapshot list shows them. Each member must be restored to th
 compaction; db info prints that revision.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: the data directory
-is not empty or in use, or leaving out the log of changes was not confirmed.`
+is not empty or in use, or skipping the log of changes was not confirmed.`
 
 const (
 	defaultName    = "default"

@@ -173,7 +173,7 @@ func (o *restoreOptions) parseBump() (restore.Bump, error) {
 	return restore.Bump{By: by, Compacted: true}, nil
 }
 
-// checkBump returns an error if the bump of an earlier revision does not pass the newest revision in the repository.
+// checkBump returns an error if the bump of an earlier revision does not exceed the newest revision in the repository.
 // A pinned command, as in a plan, is accepted: it must work for the last member too, even if the log has grown.
 func (s *restoreSource) checkBump(opts restore.Options, pinned bool) error {
 	if pinned || opts.ToRevision == 0 {

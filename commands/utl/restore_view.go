@@ -154,7 +154,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 	step("Check the cluster" + etcd.AddTLS(v.start.Endpoints()) + ":")
 	output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(v.start.Endpoints(), ",")))
 	if v.backups != "" {
-		step("The cluster ID is new. Back up to a new repository, or name the ID in checks:")
+		step("The cluster ID is new. Back up to a new repository, or add the ID to checks:")
 		output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "snapshot", "age", v.backups))
 	}
 }

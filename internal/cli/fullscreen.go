@@ -32,7 +32,7 @@ type rawTerminal interface {
 // connection that hangs.
 const closeTime = time.Second
 
-// FullScreen is the user's terminal with a page of its own. The caller must Close it.
+// FullScreen is the user's terminal on the alternate screen. The caller must Close it.
 type FullScreen struct {
 	rawTerminal
 	restore   func() error // the settings from before the page was opened

@@ -51,7 +51,7 @@ func (t terminal) startRescue() (stop func()) {
 }
 
 // crashSockets returns a connection with very small buffers. A crash report therefore waits while the terminal
-// is restored, and its stack traces and the user's next prompt appear on the first page.
+// is restored, and its stack traces and the user's next prompt appear on the main screen.
 func crashSockets() (ours, theirs *os.File, err error) {
 	const bufferBytes = 64 // the kernel may round it up
 	syscall.ForkLock.RLock()

@@ -126,8 +126,8 @@ type segments struct {
 	pending []archive.Mark  // marks of revisions that were not received yet, and two before the next change
 	leases  map[int64]bool  // leases that the log contains
 	ttls    map[int64]int64 // of leases that were read, but not added yet
-	silent  bool            // the cluster did not answer the last question about a lease
-	offset  *int64          // the highest of raft's log, nil if it is unknown
+	silent  bool            // the cluster did not answer the last lease request
+	offset  *int64          // highest raft log offset, nil if unknown
 	auth    int64           // revision of users and roles, 0 if it is unknown
 }
 

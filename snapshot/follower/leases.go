@@ -16,8 +16,8 @@ import (
 
 const (
 	leaseTimeout = 5 * time.Second
-	maxLeases    = 100_000 // that are remembered, so they need not be read again
-	leaseReaders = 64      // requests at the same time
+	maxLeases    = 100_000 // leases cached to avoid repeated reads
+	leaseReaders = 64      // concurrent requests
 	// leaseRetryTimeout is how long unread leases may delay a segment.
 	leaseRetryTimeout = 2 * time.Second
 	// leaseLookahead is the size of the waiting changes whose leases are read together, in bytes.
@@ -80,7 +80,7 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64) {
 				failed.Store(true)
 				return err
 			}
-			leases[i].TTL = max(0, found.GrantedTTL) // 0 if it has ended
+			leases[i].TTL = max(0, found.GrantedTTL) // 0 if the lease is gone
 			return nil
 		})
 	}

@@ -53,7 +53,7 @@ type Client interface {
 // Position is the end of a log, where it continues.
 type Position struct {
 	archive.Origin                       // of the next segment
-	LastTransaction string               // that of the revision before First, "" if it is unknown
+	LastTransaction string               // fingerprint of the revision before First, "" if unknown
 	LastContent     string               // as in a Manifest; a running writer also knows that of an encrypted log
 	Proof           archive.ContentProof // LastContent as the repository contains it
 	LastMark        *archive.Mark        // nil if there is none

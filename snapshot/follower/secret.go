@@ -19,7 +19,7 @@ import (
 // encrypts the hash with a secret that is stored in the cluster. The next writer reads the secret from the cluster's history.
 
 // ReadSecret reads a key whose value is random, for Follower.Secret. It returns nil if the key is missing or has no value.
-// Revision 0 selects the present one.
+// Revision 0 selects the current value.
 func ReadSecret(ctx context.Context, c Client, key string, revision int64) (*mvccpb.KeyValue, error) {
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()

@@ -63,7 +63,7 @@ func (e *AmbiguousError) lastOf(cluster string) *Backup {
 }
 
 // SavedFrom returns the last backup of the only cluster that was last saved from one of these endpoints, or nil.
-// A loopback address means another cluster on each machine, so it counts only for backups that host has saved.
+// A loopback address means a different cluster on each machine, so it counts only for backups that host has saved.
 func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backup) {
 	for _, cluster := range e.Clusters {
 		b := e.lastOf(cluster)

@@ -142,7 +142,7 @@ func checkRange(src Source, compacted, newest int64, opts Options) error {
 		"choose one of these revisions, or use another backup")
 }
 
-// CheckPasses returns an error if a bump of a revision does not pass the newest revision of the
+// CheckPasses returns an error if a bump of a revision does not exceed the newest revision of the
 // source. Clients may know the newest revision, and would then mistake restored data for data
 // that they have already seen.
 func (b Bump) CheckPasses(rev, newest int64) error {

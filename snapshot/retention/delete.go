@@ -115,7 +115,7 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 	return lost, err
 }
 
-// protection returns why a backup is kept whatever the rules say, or "".
+// protection returns why a backup is kept regardless of the rules, or "".
 func protection(all []*repository.Backup, b *repository.Backup) string {
 	if b.Keep {
 		return "marked with --keep"
@@ -133,7 +133,7 @@ func protection(all []*repository.Backup, b *repository.Backup) string {
 		case b.Good():
 			return "the " + d.Reasons[0]
 		default:
-			return "not followed by a good backup"
+			return "newer than any good backup"
 		}
 	}
 	return ""
