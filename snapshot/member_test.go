@@ -9,6 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 func TestWhichMemberASaveSelects(t *testing.T) {
@@ -88,7 +90,7 @@ func TestAMemberBeingDefragmentedIsAskedAgain(t *testing.T) {
 }
 
 func TestASnapshotOfALearnerCausesAWarning(t *testing.T) {
-	s := &Saved{}
+	s := &Saved{Manifest: &repository.Manifest{}}
 	s.warn(&candidate{endpoint: "m1", status: &clientv3.StatusResponse{IsLearner: true}})
 	if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "learner") || strings.Contains(s.Warnings[0], "quorum") {
 		t.Errorf("warned %q, want that it is a learner", s.Warnings)

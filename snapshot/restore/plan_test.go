@@ -379,7 +379,7 @@ func TestAPlanOfAnUnreadableDatabase(t *testing.T) {
 	}{
 		"the bump":    {failingDisk{bytes.NewReader(b)}, restore.Options{Bump: restore.Bump{Auto: true}}, errBroken},
 		"a revision":  {failingDisk{bytes.NewReader(b)}, restore.Options{ToRevision: 290}, errBroken},
-		"the members": {failingDisk{bytes.NewReader(b)}, restore.Options{PlanState: true}, nil},
+		"the members": {failingDisk{bytes.NewReader(b)}, restore.Options{PlanState: true, Bump: restore.Bump{By: 5}}, nil},
 		"only zeros":  {bytes.NewReader(make([]byte, len(b))), restore.Options{ToRevision: 290}, mvccdb.ErrDamaged},
 	} {
 		src := snapshottest.Source(b)
