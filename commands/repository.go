@@ -194,6 +194,7 @@ func (f *repoFlags) openStore(ctx context.Context, a *app.App, location string) 
 		once.Do(func() { a.Note("retrying for up to %s: %v", output.Duration(opts.RetryFor), err) })
 	}
 	opts.MetadataEndpoint = a.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
+	opts.MetadataDisabled = strings.EqualFold(a.Getenv("AWS_EC2_METADATA_DISABLED"), "true")
 	signing, err := f.signing(a)
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ var (
 	errNoVariables = errors.New("AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set")
 	errNoKeys      = errors.New("the profile has no access key (credential_process is supported, role_arn is not)")
 	errNoRole      = errors.New("no credentials returned")
+	errDisabled    = errors.New("not asked, because AWS_EC2_METADATA_DISABLED is set")
 )
 
 // RetrieveWithCredContext asks the provider and keeps its error, which the
@@ -69,6 +70,9 @@ func (s *source) why() string {
 // wrong reason. If there are none, the error says why for each source.
 func findCredentials(ctx context.Context, opts S3Options, t *transport) (*credentials.Credentials, error) {
 	client, profile := t.metadataClient(opts.MetadataEndpoint), opts.Profile
+	if opts.MetadataDisabled {
+		client.Transport = withoutEC2Metadata{client.Transport}
+	}
 	files := &source{Provider: &credentials.FileAWSCredentials{Profile: profile}, name: "AWS configuration files"}
 	sources := []*source{
 		{Provider: &credentials.EnvAWS{}, name: "environment"},
@@ -121,6 +125,17 @@ func (t *transport) metadataClient(endpoint string) *http.Client {
 		return far.DialContext(ctx, network, address)
 	}
 	return &http.Client{Transport: next, Timeout: metadataTimeout}
+}
+
+// withoutEC2Metadata refuses requests for the role of the machine. The role of a pod or
+// of a container comes from other services, which have other paths.
+type withoutEC2Metadata struct{ next http.RoundTripper }
+
+func (w withoutEC2Metadata) RoundTrip(req *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(req.URL.Path, credentials.TokenPath) || strings.Contains(req.URL.Path, credentials.DefaultIAMSecurityCredsPath) {
+		return nil, errDisabled
+	}
+	return w.next.RoundTrip(req)
 }
 
 // isOwn reports whether an address is one at which a machine's own services

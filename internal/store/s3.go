@@ -42,6 +42,7 @@ type S3Options struct {
 	Profile            string // of the AWS configuration files; "" means the whole chain
 	Proxy              string // URL, or none; "" means what the environment says
 	MetadataEndpoint   string // of the machine's role credentials; "" means the well-known address
+	MetadataDisabled   bool   // never ask for the role of the machine
 
 	StallTimeout time.Duration // longest wait without a byte moving
 	RetryFor     time.Duration // longest time of retrying one request after its first failure

@@ -71,6 +71,24 @@ func TestRoleCredentialsComeFromIMDSv2(t *testing.T) {
 	}
 }
 
+func TestOnlyTheRoleOfTheMachineCanBeDisabled(t *testing.T) {
+	clearCredentials(t)
+	roles := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/container" {
+			t.Errorf("%s was requested", r.URL.Path)
+		}
+		fmt.Fprint(w, `{"AccessKeyId":"ROLEKEY","SecretAccessKey":"s"}`)
+	}))
+	defer roles.Close()
+	opts := store.S3Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: roles.URL, MetadataDisabled: true}
+	if _, err := store.Open(t.Context(), "s3://bkt/", opts); !strings.Contains(fmt.Sprint(err), "AWS_EC2_METADATA_DISABLED") {
+		t.Errorf("got %v, want an error with the name of the variable", err)
+	}
+	t.Setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", roles.URL+"/container")
+	opts.MetadataEndpoint = ""
+	open(t, "s3://bkt/", opts)
+}
+
 func TestMissingCredentialsAreToldAsSuch(t *testing.T) {
 	clearCredentials(t)
 	_, err := store.Open(t.Context(), "s3://bkt/", store.S3Options{Endpoint: "http://127.0.0.1:1", MetadataEndpoint: "http://127.0.0.1:1"})
