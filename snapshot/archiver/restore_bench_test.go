@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -28,7 +29,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
 const (
@@ -155,11 +158,11 @@ func highestHeap(fn func()) (highest uint64) {
 // the log alone, and sends a part of the changes to a live etcd, as other programs do it.
 func BenchmarkRestore(b *testing.B) {
 	dir := b.TempDir()
-	base, random := filepath.Join(dir, "base.db"), rand.NewChaCha8([32]byte{2})
-	fail(b, gendb.Write(b.Context(), base, gendb.Options{Keys: baseKeys, Object: func(i int) (string, []byte) { return pod(random, i) }}))
+	path, random := filepath.Join(dir, "base.db"), rand.NewChaCha8([32]byte{2})
+	fail(b, gendb.Write(b.Context(), path, gendb.Options{Keys: baseKeys, Object: func(i int) (string, []byte) { return pod(random, i) }}))
 	// etcd's metrics refer to the last store, whose index would make each garbage collection slow.
 	fail(b, gendb.Write(b.Context(), filepath.Join(dir, "small.db"), gendb.Options{Keys: 1}))
-	compressed := compressBase(b, base)
+	compressed, base := storeBase(b, path, "zstd"), storeBase(b, path, "")
 	b.Run("like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, compressed, likeKubernetes) })
 	b.Run("any-pod", func(b *testing.B) { benchmarkRestore(b, compressed, anyPod) })
 	b.Run("uncompressed-like-Kubernetes", func(b *testing.B) { benchmarkRestore(b, base, likeKubernetes) })
@@ -167,38 +170,43 @@ func BenchmarkRestore(b *testing.B) {
 	b.Run("live-etcd", func(b *testing.B) { benchmarkReplay(b, base) })
 }
 
-// compressBase writes a base as the archiver stores it by default, and returns its path.
-func compressBase(b *testing.B, base string) string {
-	b.Helper()
-	in, err := os.Open(base)
-	fail(b, err)
-	defer in.Close()
-	out, err := os.Create(base + ".zst")
-	fail(b, err)
-	w, err := codec.Codec{Compression: "zstd"}.NewWriter(out)
-	fail(b, err)
-	fail(b, errors.Join(codec.Copy(w, in), w.Close(), out.Close()))
-	return out.Name()
+// storedBase is a backup in a repository.
+type storedBase struct {
+	repository.Backup
+	repo store.Store
 }
 
-// restoreBase restores a base, and the changes after it.
-func restoreBase(b *testing.B, base string, opts restore.Options, changes restore.ChangeLog) {
+// storeBase stores a snapshot in a new repository.
+func storeBase(b *testing.B, path, compression string) *storedBase {
 	b.Helper()
-	f, err := os.Open(base)
+	f, err := os.Open(path)
 	fail(b, err)
 	defer f.Close()
-	src := restore.Source{Name: base, Reader: f, Changes: changes, Revision: baseKeys + 1}
-	if codec.IsEncoded(f) {
-		plain, _, err := codec.Decode(f, nil)
-		fail(b, err)
-		defer plain.Close()
-		src.Reader = plain
-	}
-	_, err = restore.Run(b.Context(), src, opts)
+	out, in := io.Pipe()
+	plain, stored := stream.NewCounted(f), stream.NewCounted(out)
+	w, err := codec.Codec{Compression: compression}.NewWriter(in)
+	fail(b, err)
+	go func() { in.CloseWithError(errors.Join(codec.Copy(w, plain), w.Close())) }()
+	base := &storedBase{repo: store.NewFolder(b.TempDir())}
+	base.Manifest = repository.Manifest{Name: "base", Data: "base.db", ClusterID: "00000000000000aa", Revision: baseKeys + 1}
+	_, err = base.repo.Put(b.Context(), base.Key(base.Data), stored, store.PutOptions{})
+	fail(b, err)
+	base.SnapshotBytes, base.SnapshotSHA256, base.StoredSHA256 = plain.N, plain.Sum(), stored.Sum()
+	return base
+}
+
+// restoreBase restores a base and the changes after it. It reads the base as snapshot restore does.
+func restoreBase(b *testing.B, base *storedBase, opts restore.Options, changes restore.ChangeLog) {
+	b.Helper()
+	opened, err := base.Open(b.Context(), base.repo, repository.OpenOptions{})
+	fail(b, err)
+	defer opened.Close()
+	opened.Changes = changes
+	_, err = restore.Run(b.Context(), opened.Source(), opts)
 	fail(b, err)
 }
 
-func benchmarkRestore(b *testing.B, base string, next changedKey) {
+func benchmarkRestore(b *testing.B, base *storedBase, next changedKey) {
 	dir := b.TempDir()
 	log := writeLog(b, store.NewFolder(filepath.Join(dir, "repo")), next)
 	restored := filepath.Join(dir, "restored")
@@ -210,7 +218,7 @@ func benchmarkRestore(b *testing.B, base string, next changedKey) {
 	}
 	var took, processor []float64
 	var heap uint64
-	for range 3 {
+	for range 5 {
 		opts := single(0)
 		plain := costOf(b, func() { restoreBase(b, base, opts, nil) })
 		reading := costOf(b, func() {
@@ -232,7 +240,7 @@ func benchmarkRestore(b *testing.B, base string, next changedKey) {
 }
 
 // benchmarkReplay sends changes to a live etcd that was restored from the base.
-func benchmarkReplay(b *testing.B, base string) {
+func benchmarkReplay(b *testing.B, base *storedBase) {
 	servers := etcdtest.NewServers(b, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=8000000000"}})
 	restoreBase(b, base, snapshottest.MemberOf(servers, 0), nil)
 	servers.Start()
