@@ -30,6 +30,11 @@ type CheckOptions struct {
 	// Watch, if set, is called with every batch, by several goroutines at the
 	// same time.
 	Watch func(*Batch)
+	// Collect, if set, is called like Watch. The functions that it returns are then called one
+	// after the other, in the order of the batches. An error ends the check.
+	Collect func(*Batch) func() error
+	// Reached, if set, receives the numbers of all pages in use.
+	Reached *PageSet
 }
 
 const (
@@ -89,7 +94,10 @@ func (r *Report) SpareMetaDamage() *Damage {
 // Check reads the complete file once, and returns a report. It returns an error
 // only if the file cannot be read. The report contains all damage.
 func (db *DB) Check(ctx context.Context, opts CheckOptions) (*Report, error) {
-	c := &checker{db: db, opts: opts}
+	c := &checker{db: db, opts: opts, reached: opts.Reached}
+	if c.reached == nil {
+		c.reached = new(PageSet)
+	}
 	if c.opts.MaxDamage == 0 {
 		c.opts.MaxDamage = defaultMaxDamage
 	}
@@ -118,7 +126,7 @@ type checker struct {
 	db      *DB
 	opts    CheckOptions
 	report  Report
-	reached PageSet
+	reached *PageSet
 	history *history
 	hash    segment
 }
@@ -143,7 +151,7 @@ func (c *checker) scan(ctx context.Context) error {
 	c.history = newHistory(state.CompactRevision(), 0)
 	c.history.trackVersions()
 	c.history.keys.Reserve(c.opts.Keys)
-	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Reached: &c.reached, Progress: c.opts.Progress}
+	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Reached: c.reached, Progress: c.opts.Progress}
 	if err := Scan(ctx, c.db, opts, c.digest, c.addDigest); err != nil {
 		return err
 	}
@@ -159,6 +167,7 @@ type batchDigest struct {
 	first   bool
 	hash    segment
 	history *digest
+	collect func() error // nil without CheckOptions.Collect
 }
 
 // digest computes the digest of a batch. Several goroutines call it at the same
@@ -168,6 +177,9 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 		c.opts.Watch(b)
 	}
 	d := &batchDigest{BucketInfo: BucketInfo{Name: b.Bucket, Elements: len(b.Elements), Pages: b.Pages}, first: b.First}
+	if c.opts.Collect != nil {
+		d.collect = c.opts.Collect(b)
+	}
 	if b.First {
 		d.hash.add([]byte(b.Bucket))
 	}
@@ -193,6 +205,11 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 
 // addDigest adds the digest of the next batch.
 func (c *checker) addDigest(d *batchDigest) error {
+	if d.collect != nil {
+		if err := d.collect(); err != nil {
+			return err
+		}
+	}
 	c.hash.join(d.hash)
 	if d.first {
 		c.report.Buckets = append(c.report.Buckets, BucketInfo{Name: d.Name})
@@ -220,7 +237,7 @@ func (c *checker) finish() error {
 	if h.gap != nil {
 		_ = c.damage(h.gap)
 	}
-	for run := range c.db.Unreachable(&c.reached) {
+	for run := range c.db.Unreachable(c.reached) {
 		if run.First < r.Pages {
 			run.Count = min(run.Count, r.Pages-run.First)
 			r.FreePages += run.Count
@@ -229,7 +246,7 @@ func (c *checker) finish() error {
 			}
 		}
 	}
-	wrong, err := c.db.freelistDamage(&c.reached)
+	wrong, err := c.db.freelistDamage(c.reached)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package repack copies an etcd database to a new file without free pages, and changes the key
+// Package repack rewrites an etcd database without free pages, and changes the key
 // bucket on the way. It writes each page once, in the order of the file. bbolt needs more than twice
 // as long to delete and add millions of records, and leaves pages that are half empty.
 package repack
@@ -11,14 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
-
-// Options are the options of Copy.
-type Options struct {
-	// Keep is called once for each record of the key bucket, in order. It reports whether the record stays.
-	Keep func() bool
-	// Release, if set, is called with pages of the old database that will not be read again.
-	Release func(mvccdb.Run)
-}
 
 // metaPages is the number of pages with which every database begins.
 const metaPages = 2
@@ -36,21 +28,20 @@ type bucket struct {
 	name string
 }
 
-// Copy begins to write a new database to out. Afterwards, the file of old may be closed. It returns an
-// error for damaged pages, except for one of the meta pages.
-func Copy(ctx context.Context, old *mvccdb.DB, out io.Writer, opts Options) (*Database, error) {
+// copyBuckets writes the pages of all buckets to out. It calls release with the leaves that it has read.
+func copyBuckets(ctx context.Context, old *mvccdb.DB, out io.Writer, keep func() bool, release func(mvccdb.Run)) (*Database, error) {
 	d := &Database{old: old, pages: &pageWriter{out: out, size: old.PageSize()}}
 	d.pages.next(metaPages * old.PageSize())
 	// A single worker gets the batches in order.
 	scan := mvccdb.Options{Workers: 1, Damage: mvccdb.IgnoreMetaDamage}
-	err := mvccdb.Scan(ctx, old, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, d.addBatch(b, opts) }, func(struct{}) error { return nil })
+	err := mvccdb.Scan(ctx, old, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, d.addBatch(b, keep, release) }, func(struct{}) error { return nil })
 	if err == nil && d.keys == nil {
 		err = errors.New("the database has no key bucket")
 	}
 	return d, err
 }
 
-func (d *Database) addBatch(b *mvccdb.Batch, opts Options) error {
+func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func(mvccdb.Run)) error {
 	if b.First {
 		d.buckets = append(d.buckets, &bucket{tree{pages: d.pages}, b.Bucket})
 	}
@@ -58,13 +49,11 @@ func (d *Database) addBatch(b *mvccdb.Batch, opts Options) error {
 	if b.Bucket == mvccdb.KeyBucket {
 		d.keys = to
 	}
-	if opts.Release != nil {
-		for _, leaves := range b.Leaves {
-			opts.Release(leaves)
-		}
+	for _, leaves := range b.Leaves {
+		release(leaves)
 	}
 	for _, e := range b.Elements {
-		if to != d.keys || opts.Keep() {
+		if to != d.keys || keep() {
 			to.put(e.RawKey, e.RawValue)
 		}
 	}

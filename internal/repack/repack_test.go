@@ -96,8 +96,8 @@ func (s *sample) content() map[[2]string]string {
 	return all
 }
 
-// open returns the database and its file, after a scan has found no damage.
-func (s *sample) open() (*os.File, *mvccdb.DB) {
+// open returns the database and its files, after a scan has found no damage.
+func (s *sample) open() (repack.Files, *mvccdb.DB) {
 	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	fail(s.T, err)
 	s.Cleanup(func() { f.Close() })
@@ -105,41 +105,48 @@ func (s *sample) open() (*os.File, *mvccdb.DB) {
 	fail(s.T, err)
 	db, err := mvccdb.Open(f, size)
 	fail(s.T, err)
-	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
-	return f, db
+	spare, err := os.Create(s.path + ".spare")
+	fail(s.T, err)
+	s.Cleanup(func() { spare.Close() })
+	files := repack.Files{Old: f, InUse: new(mvccdb.PageSet), Spare: spare}
+	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{Reached: files.InUse}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
+	return files, db
 }
 
 // repack keeps a percentage of the records and adds some. It returns the old and the new size.
 func (s *sample) repack(keep, add int) (before, after int64) {
 	want, rev := s.content(), 1
-	f, db := s.open()
-	destroy := func(r mvccdb.Run) {
-		_, err := f.WriteAt(make([]byte, int(r.Count)*s.pageSize), int64(r.First)*int64(s.pageSize))
+	files, db := s.open()
+	files.Release = func(f *os.File, offset, size int64) {
+		_, err := f.WriteAt(make([]byte, size), offset)
 		fail(s.T, err)
 	}
-	var out bytes.Buffer
-	packed, err := repack.Copy(s.Context(), db, &out, repack.Options{Release: destroy, Keep: func() bool {
+	out := io.NewOffsetWriter(files.Old, 0)
+	packed, err := repack.Overwrite(s.Context(), files, out, func() bool {
 		rev++
 		stays := s.random.IntN(100) < keep
 		if key, _ := s.record(rev); !stays {
 			delete(want, [2]string{"key", string(key)})
 		}
 		return stays
-	}})
-	fail(s.T, errors.Join(err, f.Close()))
+	})
+	fail(s.T, errors.Join(err, files.Spare.Close()))
 	for i := 1; i <= add; i++ {
 		key, value := s.record(rev + i)
 		want[[2]string{"key", string(key)}] = string(value)
 		fail(s.T, packed.Append(key, value))
 	}
 	meta, err := packed.Finish()
-	copy(out.Bytes(), meta)
-	fail(s.T, errors.Join(err, os.WriteFile(s.path, out.Bytes(), 0o600)))
+	fail(s.T, err)
+	after, err = out.Seek(0, io.SeekCurrent)
+	fail(s.T, err)
+	_, err = out.WriteAt(meta, 0)
+	fail(s.T, errors.Join(err, files.Old.Truncate(after)))
 	s.open()
 	if got := s.content(); !maps.Equal(got, want) {
 		s.Fatalf("bbolt reads %d elements that differ from the %d expected ones", len(got), len(want))
 	}
-	return db.Extent(), int64(out.Len())
+	return db.Extent(), after
 }
 
 func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
@@ -201,10 +208,10 @@ func (w *failingWriter) Write(b []byte) (int, error) {
 func TestEveryFailedWriteIsReported(t *testing.T) {
 	t.Parallel()
 	s := newSample(t, 600, 4096, 1000)
-	_, db := s.open()
 	for good := 0; ; good++ {
 		w := &failingWriter{good}
-		packed, err := repack.Copy(t.Context(), db, w, repack.Options{Keep: func() bool { return true }})
+		files, _ := s.open()
+		packed, err := repack.Overwrite(t.Context(), files, w, keepAll)
 		for rev := 1000; rev < 1600 && err == nil; rev++ {
 			err = packed.Append(s.record(rev))
 		}
@@ -218,5 +225,36 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 		if !errors.Is(err, io.ErrShortWrite) {
 			t.Fatalf("write %d failed, but the result is %v", good+1, err)
 		}
+	}
+}
+
+func keepAll() bool { return true }
+
+func TestAPageThatCannotBeSavedIsNotOverwritten(t *testing.T) {
+	t.Parallel()
+	files, _ := newSample(t, 600, 4096, 1000).open()
+	readOnly, err := os.Open(files.Spare.Name())
+	fail(t, err)
+	defer readOnly.Close()
+	files.Spare = readOnly
+	_, err = repack.Overwrite(t.Context(), files, io.NewOffsetWriter(files.Old, 0), keepAll)
+	if failed, ok := errors.AsType[*os.PathError](err); !ok || failed.Path != readOnly.Name() {
+		t.Errorf("got %v, want the error of the spare file", err)
+	}
+}
+
+func TestLeavesInTheOrderOfTheirRevisionsAreNotSaved(t *testing.T) {
+	t.Parallel()
+	s := newSample(t, 0, 4096, 4000)
+	_, size := s.repack(0, 3000)
+	files, _ := s.open()
+	released := map[*os.File]int64{}
+	files.Release = func(f *os.File, _, size int64) { released[f] += size }
+	_, err := repack.Overwrite(t.Context(), files, io.NewOffsetWriter(files.Old, 0), keepAll)
+	fail(t, err)
+	spare, err := os.ReadFile(files.Spare.Name())
+	fail(t, err)
+	if saved := int64(len(spare) - bytes.Count(spare, []byte{0})); saved > size/10 || released[files.Old] < size*9/10 {
+		t.Errorf("%d of %d bytes were saved, and %d released", saved, size, released[files.Old])
 	}
 }

@@ -107,37 +107,25 @@ func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.Fi
 }
 
 // checkSource checks the database of src in r. For a restore to a revision, it only opens the database, because the
-// check runs later, while the disk is busy. A write-ahead log is only applied to a checked database.
+// check runs later, with the search for survivors. A write-ahead log is only applied to a checked database.
 func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src Source, opts Options) error {
 	if opts.ToRevision == 0 || src.Log != nil {
-		return c.check(ctx, r, size)
+		return c.check(ctx, r, size, mvccdb.CheckOptions{})
 	}
 	_, err := mvccdb.Open(r, size)
 	return err
 }
 
-// checkCopy checks the copy of src at path, unless checkSource has done that.
-func (c *Copied) checkCopy(ctx context.Context, src Source, path string) error {
-	if c.Report != nil {
-		return nil
-	}
-	return withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
-		if err := c.check(ctx, f, db.FileSize()); err != nil {
-			return src.explainTruncation(f, db.FileSize(), fmt.Errorf("%s: %w", src.Name, err))
-		}
-		return nil
-	})
-}
-
 // check checks every page and every revision of the database in r, and stores
 // the results in c.
-func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64) error {
+func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, opts mvccdb.CheckOptions) error {
 	db, err := mvccdb.Open(r, size)
 	if err != nil {
 		return err
 	}
 	c.seen = newKeyWatch()
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: c.seen.watch, Keys: c.expectedKeys})
+	opts.SkipTrailer, opts.Watch = true, c.seen.watch
+	report, err := db.Check(ctx, opts)
 	if err != nil {
 		return err
 	}
@@ -171,14 +159,14 @@ func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options) 
 	if c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log); err != nil || c.Replayed.Entries == 0 {
 		return c, err
 	}
-	return c, c.recheck(ctx, t.database(), "applying the write-ahead log")
+	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", c.Report.LiveKeys)
 }
 
 // recheck checks the copied database after a change. change completes the
-// sentence "check the database after ...".
-func (c *Copied) recheck(ctx context.Context, path, change string) error {
+// sentence "check the database after ...". keys is about how many keys it has.
+func (c *Copied) recheck(ctx context.Context, path, change string, keys int) error {
 	err := withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
-		if err := c.check(ctx, f, db.FileSize()); err != nil {
+		if err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: keys}); err != nil {
 			return err
 		}
 		return writeFreelist(f, c.patches)

@@ -20,13 +20,16 @@ const waitingParts = 16
 type copyFile struct {
 	*os.File
 	cloned    bool          // the file shares the blocks of the source, so write writes nothing
-	temporary bool          // the file will be replaced, so it need not reach the disk
+	temporary bool          // the file will be overwritten, so it need not reach the disk
 	size      int64         // in bytes
 	waiting   chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
-func createCopy(path string) (*copyFile, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+func createCopy(path string) (*copyFile, error) { return openCopy(path, os.O_CREATE|os.O_EXCL) }
+
+// openCopy opens a file that is written from its beginning.
+func openCopy(path string, flags int) (*copyFile, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|flags, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
@@ -24,33 +25,38 @@ func smallDisk(t *testing.T, options string) string {
 	return disk
 }
 
-func TestARestoreSavesSpaceOnlyIfTheDiskMayBecomeFull(t *testing.T) {
+func TestALogIsCopiedOnlyIfTheDiskHasRoom(t *testing.T) {
 	t.Parallel()
 	const unit, writeAheadLog = 1 << 20, 128 << 20
 	for name, tc := range map[string]struct {
 		room, log int // in bytes; the base takes one unit
-		released  bool
 		downloads int
 	}{
-		"enough room":           {room: 3.5 * unit, log: 1, downloads: 1},
-		"little room":           {room: 2.5 * unit, log: 1, released: true, downloads: 1},
-		"little room for a log": {room: 3.5 * unit, log: unit, released: true, downloads: 2},
-		"room for its copy":     {room: 4.5 * unit, log: unit, released: true, downloads: 1},
+		"little room":           {room: 2.5 * unit, log: 1, downloads: 1},
+		"little room for a log": {room: 3.5 * unit, log: unit, downloads: 2},
+		"room for its copy":     {room: 4.5 * unit, log: unit, downloads: 1},
 	} {
 		src, opts, log := baseWithLog(t, smallDisk(t, fmt.Sprint("size=", writeAheadLog+tc.room)), unit*9/10, tc.log)
-		var old *os.File
-		log.remote, log.before = true, func() (err error) {
-			if old == nil {
-				old, err = os.Open(pathBelow(t, opts.DataDir, "db.old"))
-			}
-			return err
-		}
+		log.remote = true
 		r, err := restore.Run(t.Context(), src, opts)
-		fail(t, err)
-		var stat unix.Stat_t
-		fail(t, errors.Join(unix.Fstat(int(old.Fd()), &stat), old.Close()))
-		if released := stat.Blocks*512 < stat.Size/2; released != tc.released || log.reads != tc.downloads || r.Report.LiveKeys != 2 {
-			t.Errorf("%s: released %t, %d downloads, %d keys; want %+v and 2 keys", name, released, log.reads, r.Report.LiveKeys, tc)
+		if fail(t, err); log.reads != tc.downloads || r.Report.LiveKeys != 2 {
+			t.Errorf("%s: %d downloads, %d keys; want %+v and 2 keys", name, log.reads, r.Report.LiveKeys, tc)
+		}
+	}
+}
+
+func TestARestoreReleasesBlocksOnlyIfTheDiskMayBecomeFull(t *testing.T) {
+	t.Parallel()
+	const unit, writeAheadLog = 1 << 20, 128 << 20
+	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, unit*9/10)}, {Key: []byte("a")}}
+	for room, want := range map[int]bool{2.5 * unit: true, 3.5 * unit: false} {
+		src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(smallDisk(t, fmt.Sprint("size=", writeAheadLog+room)))
+		var stat unix.Stat_t // at the last read of the log, which follows that of the base
+		src.Changes = &observedLog{ChangeLog: changesOf{t, database(t, puts)}, before: func() error { return unix.Stat(pathBelow(t, opts.DataDir, "db"), &stat) }}
+		opts.ToRevision, opts.SkipHashCheck = 3, true
+		_, err := restore.Run(t.Context(), src, opts)
+		if fail(t, err); stat.Blocks*512 < stat.Size/2 != want {
+			t.Errorf("with %d bytes of room: %d blocks for %d bytes; want released blocks: %t", room, stat.Blocks, stat.Size, want)
 		}
 	}
 }

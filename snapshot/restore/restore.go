@@ -99,11 +99,10 @@ type Copied struct {
 	Replayed       *Replayed      // nil if the source has no write-ahead log
 	Rewound        *Rewound       // nil without Options.ToRevision
 
-	toRevision   int64          // that of the options
-	changes      []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
-	expectedKeys int            // at the next check, 0 if unknown
-	seen         *keyWatch      // the keys at the last check
-	patches      []mvccdb.Patch // the free list, to be written to the copy
+	toRevision int64          // that of the options
+	changes    []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
+	seen       *keyWatch      // the keys at the last check
+	patches    []mvccdb.Patch // the free list, to be written to the copy
 
 	unknownTTLs UnknownTTLs // only set by Plan
 	oldUsers    int64       // likewise

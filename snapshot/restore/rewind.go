@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,38 +38,33 @@ type Rewound struct {
 // restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
 // result is what etcd has after a compaction at this revision, if no later change follows.
 //
-// The disk is the slowest part, and it is idle until the survivors are known. So they are found
-// first, and the snapshot is checked while they are written.
+// The survivors overwrite the copy of the snapshot. A second file would take as much page cache again, and
+// the kernel would then write both files to the disk.
 func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options) (_ *Copied, err error) {
-	w := &rewinder{src: src, opts: opts, dir: t, old: t.database() + ".old", survivors: newSurvivors(opts)}
+	w := &rewinder{src: src, opts: opts, dir: t, survivors: newSurvivors(opts)}
 	defer func() { w.changes.dropCopy() }()
 	c, err := w.copySource(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w.checkOld = sync.OnceValue(func() error { return c.checkCopy(ctx, src, w.old) })
-	if err := withDatabase(w.old, func(_ *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, db) }); err != nil {
-		return nil, w.causeOf(ctx, err)
+	if err := withDatabase(t.database(), func(f *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, c, f, db) }); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	c.toRevision, c.changes, c.expectedKeys = w.at, w.changes.digest, min(w.keys.Len(), int(w.count-w.inLog))
+	c.toRevision, c.changes = w.at, w.changes.digest
+	if err := opts.Accept(*c); err != nil {
+		return nil, err
+	}
 	keys := w.keys.Len()
-	out, err := createCopy(t.database())
+	out, err := openCopy(t.database(), 0)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
-	r, err := w.writeSurvivors(ctx, out)
-	if err != nil {
-		return nil, w.causeOf(ctx, fmt.Errorf("restore revision %d: %w", w.at, err))
+	if c.Rewound, err = w.writeSurvivors(ctx, out); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), fmt.Errorf("restore revision %d: %w", w.at, err))
 	}
-	if c.Report.Revision != w.newest {
-		return nil, fmt.Errorf("%s: %w: its last page does not contain its last revision", src.Name, mvccdb.ErrDamaged)
-	}
-	if err := opts.Accept(*c); err != nil {
-		return nil, err
-	}
-	r.OldUsers, c.Rewound, c.expectedKeys = src.oldUsers(c.Report), r, min(keys, int(w.count)-r.Removed)
-	return c, c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", w.at))
+	c.Rewound.OldUsers = src.oldUsers(c.Report)
+	return c, c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", w.at), min(keys, int(w.count)-c.Rewound.Removed))
 }
 
 // rewinder is the state of a restore to a revision.
@@ -80,12 +74,11 @@ type rewinder struct {
 	opts Options
 	dir  *stagedDir
 
-	old      string       // path of the temporary copy of the snapshot
-	checkOld func() error // checks this copy once; later calls wait for the result
-	newest   int64        // revision of this copy
+	old   *mvccdb.Report // of the snapshot
+	inUse mvccdb.PageSet // its pages
 }
 
-// copySource copies the snapshot to w.old. If its revision is known, the log is read at the same time,
+// copySource copies the snapshot. If its revision is known, the log is read at the same time,
 // and the first error ends both.
 func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 	g, both := errgroup.WithContext(ctx)
@@ -99,30 +92,29 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 	if err := g.Wait(); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	return c, os.Rename(w.dir.database(), w.old)
+	return c, nil
 }
 
-// findSurvivors adds the records of the copy. It reads the log again if src.Revision was wrong.
-func (w *rewinder) findSurvivors(ctx context.Context, db *mvccdb.DB) error {
-	readable, err := db.Readable(ctx)
+// findSurvivors checks the copy, and adds its records in the same pass. If the log was not read from the
+// revision of the copy, it reads both again.
+func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db *mvccdb.DB) error {
+	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Reached: &w.inUse, Collect: func(b *mvccdb.Batch) func() error {
+		marks := w.marksOf(b)
+		return func() error { return w.addAll(marks) }
+	}})
 	if err != nil {
+		return w.src.explainTruncation(f, db.FileSize(), fmt.Errorf("%s: %w", w.src.Name, err))
+	}
+	w.old = c.Report
+	if err := checkRange(w.src, w.old.State.CompactRevision(), w.old.Revision, w.opts); err != nil {
 		return err
 	}
-	if err := checkRange(w.src, readable.First, readable.Last, w.opts); err != nil {
-		return err
+	if w.src.Changes == nil || w.src.Revision == w.old.Revision {
+		return nil
 	}
-	if w.newest = readable.Last; w.newest != w.src.Revision {
-		w.changes.dropCopy()
-		w.survivors = newSurvivors(w.opts)
-		return w.find(ctx, db, w.newest, w.src.Changes, w.dir.stage)
-	}
-	return w.addDatabase(ctx, db)
-}
-
-// causeOf returns the damage of the snapshot, which can cause any other error, or else err.
-func (w *rewinder) causeOf(ctx context.Context, err error) error {
-	damage := w.checkOld()
-	return cmp.Or(context.Cause(ctx), damage, err)
+	w.changes.dropCopy()
+	w.survivors = newSurvivors(w.opts)
+	return w.find(ctx, db, w.old.Revision, w.src.Changes, w.dir.stage)
 }
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if

@@ -188,7 +188,7 @@ func TestAPlanWithoutRoomForACopyRefusesOnlyALog(t *testing.T) {
 	}
 }
 
-// A restore takes the revision of a snapshot from its last page. bbolt never leaves this page empty.
+// The last page contains the revision of a snapshot. bbolt never leaves this page empty.
 func TestAnEmptyLastPageDoesNotMoveTheStartOfTheLog(t *testing.T) {
 	t.Parallel()
 	var puts []*mvccpb.KeyValue

@@ -16,25 +16,31 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/repack"
 )
 
-// writeSurvivors writes the surviving records to out, and marks the revision as compacted. It also checks
-// and deletes w.old. It does not sync out, because a later step does.
+// writeSurvivors writes the surviving records to out, and marks the revision as compacted. It does
+// not sync out, because a later step does.
 func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewound, err error) {
 	w.keys = nil
 	releaseTables(int(w.count))
-	r := &Rewound{Revision: w.at, Newest: max(w.newest, w.at), Applied: int(w.inLog)}
+	r := &Rewound{Revision: w.at, Newest: max(w.old.Revision, w.at), Applied: int(w.inLog)}
 	for _, word := range w.removed {
 		r.Removed += bits.OnesCount64(word)
 	}
 	var meta []byte
-	err = out.appendWith(func(pages *pieceWriter) (err error) {
-		meta, err = w.writePages(ctx, pages)
+	err = out.appendWith(func(pages *pieceWriter) error {
+		packed, err := w.copyFromDatabase(ctx, out.File, pages)
+		if err != nil {
+			return err
+		}
+		if err := w.copyFromLog(ctx, packed); err != nil {
+			return err
+		}
+		meta, err = packed.Finish()
 		return err
 	}, func(int64) {})
 	if err != nil {
@@ -62,46 +68,33 @@ func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewoun
 	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx, w.opts) })
 }
 
-// writePages writes a database with the surviving records, and returns its meta pages. It checks and deletes w.old
-// while it reads the log, which takes only one core.
-func (w *rewinder) writePages(ctx context.Context, out io.Writer) (meta []byte, err error) {
-	var packed *repack.Database
-	err = withDatabase(w.old, func(f *os.File, db *mvccdb.DB) (err error) {
-		packed, err = w.copyFromDatabase(ctx, f, db, out)
-		return err
-	})
+// copyFromDatabase begins a new database with the surviving records of the file that out overwrites.
+func (w *rewinder) copyFromDatabase(ctx context.Context, old *os.File, out io.Writer) (_ *repack.Database, err error) {
+	spare, err := createCopy(old.Name() + ".old")
 	if err != nil {
 		return nil, err
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return errors.Join(w.checkOld(), os.Remove(w.old)) })
-	g.Go(func() error { return w.copyFromLog(ctx, packed) })
-	if err := g.Wait(); err != nil {
-		return nil, err
+	defer func() { err = errors.Join(err, spare.Close(), os.Remove(spare.Name())) }()
+	files := repack.Files{Old: old, InUse: &w.inUse, Spare: spare.File}
+	if mayBecomeFull(w.dir.stage, w.old.Size) { // releasing blocks is slow on many filesystems
+		files.Release = releaseBlocks
 	}
-	return packed.Finish()
-}
-
-// copyFromDatabase begins a new database with the surviving records of db. It may destroy f, the file of db.
-func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (*repack.Database, error) {
 	next := w.inLog
-	opts := repack.Options{Keep: func() bool {
+	packed, err := repack.Overwrite(ctx, files, out, func() bool {
 		next++
 		return next <= w.count && !w.isRemoved(next-1)
-	}}
-	// Releasing blocks is slow on many filesystems, so it is only done if the disk may become full.
-	if free, err := freespace.Of(w.dir.stage); err != nil || int64(free) < 2*db.Size()+w.changes.size+walSpace {
-		if err := w.checkOld(); err != nil {
-			return nil, err
-		}
-		page := int64(db.PageSize())
-		opts.Release = func(r mvccdb.Run) { releaseBlocks(f, int64(r.First)*page, int64(r.Count)*page) }
-	}
-	packed, err := repack.Copy(ctx, db, out, opts)
+	})
 	if err == nil && next != w.count {
 		err = fmt.Errorf("the copy of the database: %w", ErrChanged)
 	}
 	return packed, err
+}
+
+// mayBecomeFull reports whether a folder lacks room for the saved pages of a database of this size, and for new
+// pages that are less full than the old ones.
+func mayBecomeFull(dir string, size int64) bool {
+	free, err := freespace.Of(dir)
+	return err != nil || int64(free) < 2*size+walSpace
 }
 
 // copyFromLog appends the surviving records of the log.

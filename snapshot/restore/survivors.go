@@ -39,11 +39,6 @@ func (s *survivors) find(ctx context.Context, db *mvccdb.DB, revision int64, log
 	if err := s.addLog(ctx, log, revision, copyDir); err != nil {
 		return err
 	}
-	return s.addDatabase(ctx, db)
-}
-
-// addDatabase adds the records of a database. Those of the log must be added first.
-func (s *survivors) addDatabase(ctx context.Context, db *mvccdb.DB) error {
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) { return s.marksOf(b), nil }, s.addAll)
 }
