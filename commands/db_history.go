@@ -82,7 +82,7 @@ func runDBHistory(ctx context.Context, a *app.App, o *kubeHistoryOptions, source
 		return err
 	}
 	if last := events[len(events)-1]; last.Action == objects.Deleted && last.Source == logSource {
-		noteBeforeDeletion(a, source, last.Revision)
+		noteBeforeDeletion(a, o.from, last.Revision)
 	}
 	return r.orIncomplete(nil)
 }

@@ -47,6 +47,9 @@ func runPrefixHistory(ctx context.Context, r *historyReader, source string, filt
 
 // readTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
 func (r *historyReader) readTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
+	if source, err = r.qualify(r.app, source); err != nil {
+		return nil, 0, unreachable(err)
+	}
 	if source, err = r.expandID(ctx, r.app, source); err != nil {
 		return nil, 0, unreachable(err)
 	}

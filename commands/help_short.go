@@ -123,7 +123,7 @@ func commonFlags(path string) string {
 		"kube describe":         "namespace all-namespaces selector from rev",
 		"kube diff":             "namespace resource summary patch rev to-rev",
 		"kube extract":          "namespace from rev clean include-secrets",
-		"kube get":              "namespace all-namespaces selector from rev output",
+		"kube get":              "namespace all-namespaces selector watch from rev output",
 		"kube history":          "namespace diff from rev limit",
 		"make-mirror":           "prefix dest-prefix checkpoint dest-cacert dest-cert dest-key",
 		"playground":            "members kubernetes from port quota",

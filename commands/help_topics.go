@@ -126,6 +126,8 @@ A SOURCE is one of
   REPO/@REVISION  the state at a revision
   REPO/@TIME      the state at a time, such as 2026-01-31T12:00:00Z
   REPO/@end       the newest state in the log of changes
+  latest, ID      a backup in the default repository; snapshot list shows IDs
+  @MOMENT         a revision, a time or end, in the default repository
   live            the live cluster, in db diff and kube diff
 
 A REPO is one of

@@ -42,10 +42,15 @@ func (p *prompt) mayOpenSource(ctx context.Context) bool {
 			return info.Mode().IsRegular() && info.Size() <= maxCompletedSource
 		}
 	}
+	f := p.readingFlags()
+	source, err := f.qualify(p.App, source)
+	if err != nil {
+		return false
+	}
 	if _, moment, err := splitMoment(source, p.Now()); err != nil || moment.IsSet() {
 		return false
 	}
-	backup, err := p.readingFlags().openSource(ctx, p.App, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})
+	backup, err := f.openSource(ctx, p.App, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})
 	if err != nil {
 		return false
 	}

@@ -21,11 +21,13 @@ const kubeGetHelp = `Shows the objects that Kubernetes stores in etcd. The argum
 kubectl get. RESOURCE can also be a custom resource, several resources with commas
 between them, or all. An etcd key selects the object that it stores.
 
-The table has the columns of kubectl, and the size of the stored value, the revision of
-its last change, and the field manager that wrote last. A narrow terminal shows fewer
-columns, and -o wide shows all. In a backup, AGE is the age at its time.
+The table has the columns of kubectl. -o wide adds the size of the stored value, the
+revision of its last change, and the field manager that wrote last. In a backup, AGE
+is the age at its time.
 --sort-by sorts by a column, such as size, or by a JSONPath. A table of Events
 is sorted by time, oldest first.
+
+--watch, or -w without a format, then prints each change until Ctrl-C.
 
 The values in Secrets, and their annotations, are replaced by their size. YAML and JSON
 omit metadata.managedFields unless you use --show-managed-fields.
@@ -50,6 +52,7 @@ type kubeGetOptions struct {
 	showKind      bool
 	ignoreMissing bool
 	describe      bool
+	watch         objectWatch
 	shownFields
 
 	targets    []objects.Target // from the arguments
@@ -79,6 +82,7 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&o.showKind, "show-kind", false, "show the kind before each name, such as pod/web")
 	fs.BoolVar(&o.ignoreMissing, "ignore-not-found", false, "exit with 0 and without a message if an object does not exist")
 	config.Filled(fs, "sort-by")
+	o.watch.bind(cmd)
 	o.shownFields.bind(cmd)
 	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
 }
@@ -133,6 +137,9 @@ func (o *kubeGetOptions) parse(a *app.App, args []string) (err error) {
 	case o.showLabels && !isTable:
 		return errors.New("--show-labels adds a column to a table, and cannot be used with -o " + string(a.Format))
 	}
+	if err := o.watch.parse(o.from); err != nil {
+		return err
+	}
 	if o.allNamespaces {
 		o.namespace = ""
 	}
@@ -174,22 +181,17 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 	if err != nil {
 		return err
 	}
+	query := objects.Query{Selections: selections, Labels: o.labels, Fields: o.fields}
+	if o.watch.enabled {
+		return o.runWatch(ctx, a, s, query, view)
+	}
 	if a.Format == nameFormat && len(o.labels)+len(o.fields) == 0 && o.sortBy == "" {
 		for i := range selections {
 			selections[i].KeysOnly = true
 		}
 	}
-	found, err := s.Get(ctx, objects.Query{Selections: selections, Labels: o.labels, Fields: o.fields}, view.Add, skip)
-	if o.ignoreMissing && errors.Is(err, objects.ErrNotFound) {
-		err = nil
-	}
-	if err == nil || errors.Is(err, objects.ErrNotFound) {
-		err = errors.Join(err, view.End())
-	}
-	for _, path := range o.fields.Missing() {
-		a.Warn("no object has the field %s; check its spelling in --field-selector", path)
-	}
-	switch {
+	found, err := s.Get(ctx, query, view.Add, skip)
+	switch err := o.endList(a, view, err); {
 	case err != nil:
 		return s.adviseMissing(ctx, err)
 	case skipped > 0:
@@ -199,6 +201,20 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 		a.Note("%s", o.explainEmpty(ctx, s, selections))
 	}
 	return nil
+}
+
+// endList completes the output of a list whose reading has ended with err.
+func (o *kubeGetOptions) endList(a *app.App, view objectsWriter, err error) error {
+	if o.ignoreMissing && errors.Is(err, objects.ErrNotFound) {
+		err = nil
+	}
+	if err == nil || errors.Is(err, objects.ErrNotFound) {
+		err = errors.Join(err, view.End())
+	}
+	for _, path := range o.fields.Missing() {
+		a.Warn("no object has the field %s; check its spelling in --field-selector", path)
+	}
+	return err
 }
 
 // explainEmpty says whether the selectors or the namespace caused an empty result.

@@ -19,7 +19,8 @@ type objectList struct {
 	written int
 	decoder *objects.Decoder
 	shown   shownFields
-	skip    func(error) // for a value that cannot be read
+	watch   *objectWatch // may be nil
+	skip    func(error)  // for a value that cannot be read
 }
 
 // listFormat is how a list is written.
@@ -48,6 +49,19 @@ func newObjectList(a *app.App, single bool) *objectList {
 	return l
 }
 
+// newObjectStream returns a list without an end, in which each object is a document.
+func newObjectStream(a *app.App, watch *objectWatch) *objectList {
+	l := newObjectList(a, true)
+	l.watch, l.format.between = watch, "---\n"
+	if a.Format == output.JSON {
+		l.format = listFormat{object: func(o *objects.Object) ([]byte, error) {
+			text, err := indentedJSON(o.Fields, "")
+			return append(text, '\n'), err
+		}}
+	}
+	return l
+}
+
 // indentedObject returns a function that formats an object as kubectl does. The prefix
 // precedes every line but the first.
 func indentedObject(prefix string) func(*objects.Object) ([]byte, error) {
@@ -71,6 +85,7 @@ func (l *objectList) Add(i *objects.Item) error {
 		return nil
 	}
 	l.shown.apply(o)
+	l.watch.wrap(o)
 	text, err := l.format.object(o)
 	if err != nil { // YAML cannot have every object
 		l.skip(fmt.Errorf("print %s/%s: %w", i.GroupResource(), i.ShownName(), err))

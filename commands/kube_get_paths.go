@@ -62,10 +62,10 @@ func parseColumns(template string) (all []pathColumn, err error) {
 
 // newPathWriter returns the writer for a format with a template, or nil for another format.
 func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error)) (objectsWriter, error) {
-	plain := plainObjects{objects.NewDecoder(), o.shownFields, skip}
+	plain := plainObjects{objects.NewDecoder(), o.shownFields, &o.watch, skip}
 	if template, ok := templateOf(a.Format, jsonPathFormat); ok {
 		path, err := parsePath(template)
-		return &objectPath{plainObjects: plain, out: a.Out, path: path, single: single, newline: a.OutTTY}, err
+		return &objectPath{plainObjects: plain, out: a.Out, path: path, single: single || o.watch.enabled, newline: a.OutTTY}, err
 	}
 	template, ok := templateOf(a.Format, columnsFormat)
 	if !ok {
@@ -85,6 +85,7 @@ func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error))
 type plainObjects struct {
 	decoder *objects.Decoder
 	shown   shownFields
+	watch   *objectWatch
 	skip    func(error) // for a value that cannot be read
 }
 
@@ -95,6 +96,7 @@ func (p plainObjects) decode(i *objects.Item) (object any, ok bool) {
 		return nil, false
 	}
 	p.shown.apply(o)
+	p.watch.wrap(o)
 	return columns.Plain(o.Fields), true
 }
 
@@ -108,20 +110,24 @@ type objectPath struct {
 }
 
 func (p *objectPath) Add(i *objects.Item) error {
-	if object, ok := p.decode(i); ok {
+	object, ok := p.decode(i)
+	switch {
+	case ok && p.single:
+		return p.print(object)
+	case ok:
 		p.all = append(p.all, object)
 	}
 	return nil
 }
 
 func (p *objectPath) End() error {
-	var input any = map[string]any{"apiVersion": "v1", "kind": "List", "items": append([]any{}, p.all...)}
-	switch {
-	case p.single && len(p.all) == 0:
+	if p.single {
 		return nil
-	case p.single:
-		input = p.all[0]
 	}
+	return p.print(map[string]any{"apiVersion": "v1", "kind": "List", "items": append([]any{}, p.all...)})
+}
+
+func (p *objectPath) print(input any) error {
 	if err := p.path.Execute(p.out, input); err != nil {
 		return cli.Usage(fmt.Errorf("evaluate the JSONPath: %w", err))
 	}

@@ -110,6 +110,7 @@ func (e *eventsByTime) End() error {
 	if e.bytes > maxSortedEvents {
 		e.a.Note("the Events are not sorted by time, because they take %s; to sort them in memory, add --sort-by 'last seen'", output.Bytes(int64(e.bytes)))
 	}
+	e.bytes = 0
 	return err
 }
 

@@ -39,17 +39,17 @@ func TestKubeGetOfAFile(t *testing.T) {
 		out  string // its spaces match any number of spaces
 		err  string
 	}{
-		"a table":                   {"ns", 0, "NAME STATUS AGE SIZE REVISION LAST WRITER\ndefault Active ", ""},
-		"with namespaces":           {"secrets -A", 0, "NAMESPACE NAME TYPE DATA AGE SIZE REVISION LAST WRITER\npayments gcm-1 (encrypted) - ", ""},
+		"a table":                   {"ns", 0, "NAME STATUS AGE\ndefault Active ", ""},
+		"with namespaces":           {"secrets -A", 0, "NAMESPACE NAME TYPE DATA AGE\npayments gcm-1 (encrypted) - ", ""},
 		"wide":                      {"svc -n default -o wide", 0, "PORT(S) AGE SELECTOR SIZE REVISION LAST WRITER\nkubernetes ClusterIP ", ""},
 		"a category":                {"all -A -o name", 0, "service/kubernetes\ndeployment.apps/web\n", ""},
 		"no managed fields":         {"ns/default -o yaml", 0, "kubernetes.io/metadata.name: default\n name: default\n uid:", ""},
 		"managed fields":            {"ns/default -o yaml --show-managed-fields", 0, "managedFields:", ""},
 		"managed fields in a table": {"ns --show-managed-fields", 2, "", "--show-managed-fields requires -o yaml or -o json"},
 		"a similar namespace":       {"pods -n team-aa", 1, "", "did you mean team-a?"},
-		"an encrypted value":        {"secrets -n team-b", 0, " (encrypted by aescbc with key key1)\n", ""},
+		"an encrypted value":        {"secrets -n team-b -o wide", 0, " (encrypted by aescbc with key key1)\n", ""},
 		"decrypted":                 {"secrets -n team-b -o yaml --encryption-config " + mixedConfig, 0, "    name: cbc-8\n", ""},
-		"several resources":         {"deploy,widgets -n team-a", 0, " 1.0 KiB 242 kubectl-create\n\nNAME AGE ", ""},
+		"several resources":         {"deploy,widgets -n team-a", 0, "\n\nNAME AGE\nwidget.example.com/w1 ", ""},
 		"names":                     {"deploy,widgets -n team-a -o name", 0, "deployment.apps/web\nwidget.example.com/w1\nwidget.example.com/w2\n", ""},
 		"one object":                {"ns/default -o json", 0, "{\n \"kind\": \"Namespace\",\n \"apiVersion\": \"v1\",\n \"metadata\": {\n \"name\": \"default\"", ""},
 		"a list":                    {"ns default team-a -o json", 0, "{\n \"apiVersion\": \"v1\",\n \"kind\": \"List\",\n \"items\": [\n {\n \"kind\": \"Namespace\"", ""},
@@ -107,7 +107,7 @@ func TestKubeGetSortsNumbers(t *testing.T) {
 	t.Parallel()
 	code, out, errs := kubeGet(t, "secrets", "-A", "--sort-by", "revision", "--from", mixedKeyspace)
 	var revisions []int
-	for _, m := range regexp.MustCompile(`(?m) (?:B|KiB) +(\d+) `).FindAllStringSubmatch(out, -1) {
+	for _, m := range regexp.MustCompile(`(?m) (\d+)$`).FindAllStringSubmatch(out, -1) {
 		n, _ := strconv.Atoi(m[1])
 		revisions = append(revisions, n)
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/etcdkit/etcdkit/objects/columns"
 )
 
-// objectsWriter prints objects while they arrive. Its errors are those of the output.
+// objectsWriter prints objects while they arrive. Its errors are those of the output. A watch calls End
+// after the list and after each change.
 type objectsWriter interface {
 	Add(*objects.Item) error
 	End() error
@@ -40,11 +41,15 @@ func newObjectsWriter(a *app.App, s *kubeSource, selections []objects.Selection,
 		view = &objectNames{bufio.NewWriter(a.Out), names}
 	case a.Format == output.YAML, a.Format == output.JSON:
 		l := newObjectList(a, single)
+		if o.watch.enabled {
+			l = newObjectStream(a, &o.watch)
+		}
 		l.shown, l.skip = o.shownFields, skip
 		view = l
 	default:
 		t := newObjectTable(a, s, selections, names, skip)
 		t.noHeaders, t.withLabels, t.labelColumns, t.withType = o.noHeaders, o.showLabels, o.labelColumns, t.withType || o.showKind
+		t.watch, t.sortBy = &o.watch, strings.ToLower(o.sortBy)
 		if _, hasEvents := names["events"]; hasEvents && o.sortBy == "" {
 			return newEventsByTime(a, t), nil
 		}
@@ -109,29 +114,34 @@ func (n *objectNames) End() error { return n.w.Flush() }
 type objectTable struct {
 	out   io.Writer
 	wide  bool
-	now   time.Time // at which ages end
+	now   *time.Time // at which ages end; a watch advances it
+	watch *objectWatch
 	names resourceNames
 	skip  func(error)
 
 	withPrefix, withNamespace, withType bool
-	withLabels, noHeaders               bool
+	withLabels, noHeaders, byKey        bool
+	sortBy                              string
 	labelColumns                        []string
 	canOpen                             bool // encrypted values should be readable
 
-	resource string // of the current table
-	table    *columns.Table
-	stored   int // the place of the columns about the stored value
-	rows     *output.Rows
+	resource   string // of the current table
+	namespaced bool   // it has a column for the namespace
+	table      *columns.Table
+	stored     int // the place of the columns about the stored value
+	rows       *output.Rows
 }
 
 func newObjectTable(a *app.App, s *kubeSource, selections []objects.Selection, names resourceNames, skip func(error)) *objectTable {
 	t := &objectTable{
-		out: a.Screen(a.Out), wide: a.Wide(), now: s.Taken, names: names, skip: skip,
+		out: a.Screen(a.Out), wide: a.Wide(), now: &s.Taken, names: names, skip: skip,
 		withPrefix: len(s.Prefixes) > 1, canOpen: s.Opener != nil, withType: len(names) > 1,
 	}
 	for _, sel := range selections {
-		t.withNamespace = t.withNamespace || sel.Key != "" || sel.Resource.Namespaced && (sel.Namespace == "" || sel.Namespace != selections[0].Namespace)
-		t.withType = t.withType || sel.Key != ""
+		t.withNamespace = t.withNamespace || sel.Resource.Namespaced && (sel.Namespace == "" || sel.Namespace != selections[0].Namespace)
+		if sel.Key != "" {
+			t.withType, t.byKey = true, true
+		}
 	}
 	return t
 }
@@ -148,38 +158,53 @@ func (t *objectTable) begin(r objects.Resource) error {
 		fmt.Fprintln(t.out)
 	}
 	t.resource, t.table = r.GroupResource.String(), columns.NewTable(r, t.wide)
-	var header []string
-	var minor []columns.Column
-	if t.withPrefix {
-		header = append(header, "prefix")
-	}
-	if t.withNamespace {
-		header = append(header, "namespace")
-	}
+	t.namespaced = t.withNamespace && r.Namespaced || t.byKey
+	header := t.leading("event", "prefix", "namespace")
 	for _, c := range t.table.Columns {
-		if header = append(header, c.Title); c.Minor > 0 {
-			minor = append(minor, c)
-		}
+		header = append(header, c.Title)
 	}
 	t.stored = len(header)
-	if header[t.stored-1] == "message" { // long text comes last
+	out := output.AllColumns(t.out)      // as in kubectl, the width of the terminal changes neither columns nor names
+	if header[t.stored-1] == "message" { // long text comes last, and is wrapped
 		t.stored--
+		if !t.withLabels && len(t.labelColumns) == 0 {
+			out = t.out
+		}
 	}
-	header = slices.Insert(header, t.stored, storedColumns()...)
-	for _, label := range t.labelColumns { // capitals keep a label such as size apart from the optional column
-		header = append(header, strings.ToUpper(path.Base(label)))
+	header = slices.Insert(header, t.stored, t.shownStored(storedColumns()...)...)
+	for _, label := range t.labelColumns {
+		header = append(header, path.Base(label))
 	}
 	if t.withLabels {
 		header = append(header, "labels")
 	}
-	t.rows = output.NewRows(t.out, header...)
-	t.rows.NoHeader, t.rows.Optional = t.noHeaders, storedColumns()
-	slices.SortFunc(minor, func(a, b columns.Column) int { return cmp.Compare(b.Minor, a.Minor) })
-	for _, c := range minor {
-		t.rows.Optional = append(t.rows.Optional, c.Title)
-	}
-	t.rows.MayTighten = true // keeps names whole, because people copy them
+	t.rows = output.NewRows(out, header...)
+	t.rows.NoHeader = t.noHeaders
 	return nil
+}
+
+// leading returns the cells that the table shows before the name.
+func (t *objectTable) leading(event, prefix, namespace string) (cells []string) {
+	if t.watch.withEvents {
+		cells = append(cells, fmt.Sprintf("%-*s", len(objects.WatchModified), event))
+	}
+	if t.withPrefix {
+		cells = append(cells, prefix)
+	}
+	if t.namespaced {
+		cells = append(cells, namespace)
+	}
+	return cells
+}
+
+// shownStored selects among the cells of the storedColumns: all in a wide table, otherwise the one that sorts the table.
+func (t *objectTable) shownStored(cells ...string) (shown []string) {
+	for i, title := range storedColumns() {
+		if t.wide || title == t.sortBy {
+			shown = append(shown, cells[i])
+		}
+	}
+	return shown
 }
 
 func (t *objectTable) Add(i *objects.Item) error {
@@ -193,15 +218,8 @@ func (t *objectTable) Add(i *objects.Item) error {
 		t.skip(err)
 		return nil
 	}
-	var row []string
-	if t.withPrefix {
-		row = append(row, i.Prefix)
-	}
-	if t.withNamespace {
-		row = append(row, cmp.Or(i.Namespace, "-"))
-	}
-	row = append(row, cells...)
-	row = slices.Insert(row, t.stored, output.Bytes(int64(i.Stored)), strconv.FormatInt(i.ModRevision, 10), cmp.Or(writer, "-"))
+	row := append(t.leading(t.watch.event, i.Prefix, cmp.Or(i.Namespace, "-")), cells...)
+	row = slices.Insert(row, t.stored, t.shownStored(output.Bytes(int64(i.Stored)), strconv.FormatInt(i.ModRevision, 10), cmp.Or(writer, "-"))...)
 	for _, label := range t.labelColumns {
 		row = append(row, labelOf(i, label))
 	}
@@ -236,7 +254,7 @@ func labelsOf(i *objects.Item) string {
 // cells returns the cells of the resource's own columns, and who wrote the object last. An
 // encrypted object has a row, too.
 func (t *objectTable) cells(i *objects.Item) (cells []string, writer string, err error) {
-	row := columns.Row{Name: i.ShownName(), Now: t.now}
+	row := columns.Row{Name: i.ShownName(), Now: *t.now}
 	if t.withType {
 		row.Name = t.names.typeAndName(i)
 	}
@@ -269,7 +287,9 @@ func (t *objectTable) End() error {
 		return nil
 	}
 	err := t.rows.Flush()
-	writeRowsFooter(t.out, "", t.rows)
+	if !t.watch.enabled {
+		writeRowsFooter(t.out, "", t.rows)
+	}
 	return err
 }
 

@@ -21,8 +21,9 @@ import (
 )
 
 const kubeHistoryHelp = `Shows every revision of an object that is still stored: when it was created, updated
-and deleted, by which field manager, and which fields changed. --diff shows the
-changes as unified diffs of the YAML. The values in Secrets are never shown.
+and deleted, by which field manager, and the old and new value of each changed
+field. -o wide includes long values, and --diff shows unified diffs of the YAML.
+The values in Secrets are never shown.
 
 API servers compact etcd every five minutes, so a live cluster has few revisions.
 With --from, history also reads the write-ahead log of a data directory, or all
@@ -102,7 +103,7 @@ func (o *kubeHistoryOptions) run(ctx context.Context, a *app.App, target objects
 	err := v.unread(r.unread)
 	v.all = o.all || o.diff || a.Format == output.JSON || a.Format == output.YAML
 	v.shorten(o.limit)
-	return errors.Join(a.Print(v.result()), adviseEncrypted(err, v.encrypted, o.config))
+	return errors.Join(a.Print(v.result(a)), adviseEncrypted(err, v.encrypted, o.config))
 }
 
 // historyReader reads the revisions of an object from one source or several.
@@ -121,7 +122,10 @@ type historyReader struct {
 }
 
 // readAll reads the source, or all backups if it is a repository.
-func (r *historyReader) readAll(ctx context.Context) error {
+func (r *historyReader) readAll(ctx context.Context) (err error) {
+	if r.from, err = r.qualify(r.app, r.from); err != nil {
+		return unreachable(err)
+	}
 	if r.walDir != "" {
 		if kind, err := r.kind(r.from); r.from == "" || err == nil && kind != dataDirSource {
 			return cli.Usagef("--wal-dir requires a data directory in --from")

@@ -26,19 +26,29 @@ const minFolded = 3
 func (v *historyView) runs() (all []historyRun) {
 	for begin := 0; begin < len(v.Events); {
 		run := historyRun{historyEvent: v.Events[begin], begin: begin, updates: 1}
-		end := begin + 1
+		end, newest := begin+1, run.Changes
 		for !v.all && end < len(v.Events) && run.repeats(&v.Events[end]) {
 			if !v.Events[end].Rewritten {
 				run.updates++
+				newest = v.Events[end].Changes
 			}
 			end++
 		}
 		if end-begin < minFolded {
 			run.updates, end = 1, begin+1
 		} else {
-			run.last = v.Events[end-1].Revision
+			run.last, run.Changes = v.Events[end-1].Revision, spanChanges(run.Changes, newest)
 		}
 		all, begin = append(all, run), end
+	}
+	return all
+}
+
+// spanChanges combines the old values of the first update with the new values of the last update of the same fields.
+func spanChanges(first, last []objects.FieldChange) (all []objects.FieldChange) {
+	for i, c := range first {
+		c.New, c.Hidden = last[i].New, c.Hidden || last[i].Hidden
+		all = append(all, c)
 	}
 	return all
 }

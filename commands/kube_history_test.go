@@ -110,3 +110,16 @@ func TestKubeHistory(t *testing.T) {
 		t.Errorf("an object that never existed: exit code %d: %s", code, errs)
 	}
 }
+
+func TestKubeHistoryShowsValuesExceptSecrets(t *testing.T) {
+	t.Parallel()
+	s := newSession(t)
+	s.putSecret("a", "web")
+	s.putSecret("a", "db")
+	for format, want := range map[string]string{"simple": "metadata.labels.app: web -> db", "wide": "stringData.password (values hidden)", "json": `"old":"web","new":"db"`} {
+		got := s.run("kube", "history", "secret/a", "--etcd-prefix", "/registry", "-o", format)
+		if got.code != 0 || !strings.Contains(got.out, want) || strings.Contains(got.out, "MARKER") {
+			t.Errorf("%s: got %+v, want %q", format, got, want)
+		}
+	}
+}

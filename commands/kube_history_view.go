@@ -10,13 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 )
-
-// maxFields is how many changed fields a line of kube history names.
-const maxFields = 4
 
 // historyView is what kube history shows.
 type historyView struct {
@@ -48,6 +46,8 @@ type historyEvent struct {
 	MayMiss     bool       `json:"mayMiss"`        // further revisions may be missing before this one
 	Diff        string     `json:"diff,omitempty"` // with --diff
 	Problem     string     `json:"problem,omitempty"`
+
+	Changes []objects.FieldChange `json:"changes,omitempty"` // the changed fields with their values
 }
 
 func historyOf(events []objects.Event, diff bool) *historyView {
@@ -56,7 +56,7 @@ func historyOf(events []objects.Event, diff bool) *historyView {
 		h := historyEvent{
 			Action: string(e.Action), Revision: e.Revision, After: e.After, LogIndex: e.LogIndex, Source: e.Source,
 			Time: timeOrNil(e.Time), ValueBytes: e.Size, Fields: append([]string{}, e.Fields...), Before: e.Before,
-			Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss,
+			Rewritten: e.Rewritten, Missing: e.Missing, MayMiss: e.MayMiss, Changes: e.Changes,
 		}
 		if e.Action == objects.Deleted {
 			h.Earliest, h.Latest = timeOrNil(e.Earliest), timeOrNil(e.Latest)
@@ -101,27 +101,19 @@ func (v *historyView) unread(sources int) error {
 	return nil
 }
 
-func (v *historyView) result() output.Result {
+func (v *historyView) result(a *app.App) output.Result {
 	runs := v.runs()
 	r := output.Result{JSON: v, After: v.footnotes, Table: func() ([]string, [][]string) {
 		rows := make([][]string, len(runs))
 		for i, e := range runs {
-			rows[i] = []string{e.revision(), e.Action, e.timeCell(output.TimeLayout), e.who(), e.repeated(e.details())}
+			rows[i] = []string{e.revision(), e.Action, e.timeCell(output.TimeLayout), e.who(), e.repeated(e.details(describeChanges(e.Changes, a.Wide())...))}
 		}
 		return historyHeader("time"), rows
-	}, Brief: func() ([]string, [][]string) {
-		title, layout := v.briefTime()
-		rows := make([][]string, len(runs))
-		for i, e := range runs {
-			rows[i] = e.brief(layout)
-			if rows[i][4] = e.repeated(rows[i][4]); e.last > 0 { // the range would take the room of the other columns
-				rows[i][4] += fmt.Sprintf(", up to %d", e.last)
-			}
-		}
-		return historyHeader(title), rows
 	}}
 	if v.diff {
 		r.Simple = v.diffs
+	} else if a.Width > 0 && !a.Wide() {
+		r.Simple = func(w io.Writer) { v.timeline(w, a.Width) }
 	}
 	return r
 }
@@ -130,7 +122,7 @@ func historyHeader(timeTitle string) []string {
 	return []string{"revision", "action", timeTitle, "manager", "changes"}
 }
 
-// briefTime returns the title and layout of the times on a narrow terminal. A shared time zone moves to the title.
+// briefTime returns the title and layout of the times on a terminal. A shared time zone moves to the title.
 func (v *historyView) briefTime() (title, layout string) {
 	var zones []string
 	for _, e := range v.Events {
@@ -157,7 +149,7 @@ func (v *historyView) footnotes(w io.Writer) {
 // diffs writes a unified diff for each event, after a line that says what it is.
 func (v *historyView) diffs(w io.Writer) {
 	for _, e := range v.Events {
-		output.Heading(w, fmt.Sprintf("# revision %s, %s, %s, by %s: %s", e.revision(), e.Action, e.when(), e.who(), e.details()))
+		output.Heading(w, fmt.Sprintf("# revision %s, %s, %s, by %s: %s", e.revision(), e.Action, e.when(), e.who(), e.details(e.Fields...)))
 		output.Patch(w, e.Diff)
 	}
 	v.older(w)
@@ -201,15 +193,6 @@ func (e *historyEvent) who() string {
 	return e.Manager
 }
 
-// brief returns a row for a narrow terminal, with only the last part of the names of the changed fields.
-func (e *historyEvent) brief(timeLayout string) []string {
-	who := cmp.Or(e.Manager, "unknown")
-	if e.Action == string(objects.Deleted) {
-		who = e.who()
-	}
-	return []string{e.revision(), e.Action, e.timeCell(timeLayout), who, e.briefChanges()}
-}
-
 // at returns the time of an event, a bound of the time of a deletion, or nil.
 func (e *historyEvent) at() *time.Time { return cmp.Or(e.Time, e.Earliest, e.Latest) }
 
@@ -224,50 +207,17 @@ func (e *historyEvent) timeCell(layout string) string {
 	return e.Time.Local().Format(layout)
 }
 
-// briefChanges names the changed fields in few words, such as "image, replicas".
-func (e *historyEvent) briefChanges() string {
-	var names []string
-	for _, path := range e.Fields {
-		name := "status"
-		if !strings.HasPrefix(path, "status.") {
-			name = lastName(path)
-		}
-		if !slices.Contains(names, name) {
-			names = append(names, name)
-		}
+// details joins the changes and the remarks of an event.
+func (e *historyEvent) details(changes ...string) string {
+	parts := e.remarks()
+	if len(changes) > 0 {
+		parts = slices.Insert(parts, 0, strings.Join(changes, ", "))
 	}
-	switch {
-	case e.Problem != "":
-		return "unreadable"
-	case len(names) > 0:
-		return strings.Join(names, ", ")
-	case e.Rewritten:
-		return "none"
-	}
-	return "-"
+	return cmp.Or(strings.Join(parts, "; "), "-")
 }
 
-// lastName returns the name of a field from its path: that of spec.containers[web].image is
-// image.
-func lastName(path string) string {
-	for {
-		before, inner, found := strings.Cut(path, "[")
-		_, after, closed := strings.Cut(inner, "]")
-		if !found || !closed {
-			return path[strings.LastIndexByte(path, '.')+1:]
-		}
-		path = before + after
-	}
-}
-
-// details names the changed fields and what is missing.
-func (e *historyEvent) details() string {
-	var parts []string
-	if n := len(e.Fields); n > maxFields {
-		parts = append(parts, fmt.Sprintf("%s and %d more", strings.Join(e.Fields[:maxFields], ", "), n-maxFields))
-	} else if n > 0 {
-		parts = append(parts, strings.Join(e.Fields, ", "))
-	}
+// remarks says what is unusual about an event, or missing before it.
+func (e *historyEvent) remarks() (parts []string) {
 	if e.Rewritten {
 		parts = append(parts, "written again with the same content")
 	}
@@ -283,8 +233,5 @@ func (e *historyEvent) details() string {
 	if e.MayMiss {
 		parts = append(parts, "earlier revisions may be missing")
 	}
-	if parts == nil {
-		return "-"
-	}
-	return strings.Join(parts, "; ")
+	return parts
 }

@@ -33,7 +33,7 @@ func TestKubeCommandsOfAnAPIServer(t *testing.T) {
 			t.Errorf("kube get %s found %q, want %q", resource, got, want)
 		}
 	}
-	if table := squeeze(live("get", "replicasets", "-n", "shop")); !strings.Contains(table, "kube-controller-manager") {
+	if table := squeeze(live("get", "replicasets", "-n", "shop", "-o", "wide")); !strings.Contains(table, "kube-controller-manager") {
 		t.Errorf("the last writer is missing in\n%s", table)
 	}
 	history := live("history", "deployment", "web", "-n", "shop")

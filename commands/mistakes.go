@@ -143,7 +143,7 @@ func flagOfOthers(line string) string {
 	switch line {
 	case "db get --prefix":
 		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
-	case "kube get --watch", "kube get --watch-only":
+	case "kube describe --watch", "kube history --watch":
 		return app.WatchHint
 	case "snapshot restore --target":
 		return "--data-dir names the directory to restore to"

@@ -56,6 +56,14 @@ func (f *repoFlags) backupOrDefault(a *app.App, args []string) (string, error) {
 	return strings.TrimSuffix(repo, "/") + "/" + args[0], err
 }
 
+// qualify adds the default repository to a SOURCE that names only a backup or a moment.
+func (f *repoFlags) qualify(a *app.App, source string) (string, error) {
+	if f.byDefault.Location != "" && lacksRepository(a, source) { // a second SOURCE: the repository has been announced
+		return strings.TrimSuffix(f.byDefault.Location, "/") + "/" + source, nil
+	}
+	return f.backupOrDefault(a, []string{source})
+}
+
 // lacksRepository reports whether arg is only latest, @MOMENT, or the ID or name of a backup. Files, configured
 // repositories and backups in the current folder take precedence.
 func lacksRepository(a *app.App, arg string) bool {

@@ -36,7 +36,7 @@ func Main(ctx context.Context, args []string, env *cli.Env) int {
 	if p.root.Name() == "etcdkit" && len(line) == 1 && line[0] == "--version" { // a habit of other tools
 		line = []string{"version"}
 	}
-	p.root.SetArgs(line)
+	p.root.SetArgs(expandWatchFlag(p.root, line))
 	if !p.killed {
 		var stop context.CancelFunc
 		ctx, stop = env.EndOn(ctx)

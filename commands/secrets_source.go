@@ -81,6 +81,10 @@ func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Option
 	if source == "" {
 		return f.scanCluster(ctx, a, opts)
 	}
+	source, err := f.qualify(a, source)
+	if err != nil {
+		return nil, err
+	}
 	report, err := f.scanStored(ctx, a, opts, source)
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func (s *restoreSources) Open(ctx context.Context, source string, opts repositor
 
 // Qualify adds the default repository to a source that is only a backup.
 func (s *restoreSources) Qualify(source string) (string, error) {
-	return s.repo.backupOrDefault(s.a, []string{source})
+	return s.repo.qualify(s.a, source)
 }
 
 // Split splits a source REPO/@MOMENT.

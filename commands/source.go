@@ -29,7 +29,8 @@ import (
 const sourceHelp = `SOURCE is a snapshot or database file, a data directory (its member may be
 running), or a backup: REPO/NAME, or a repository for its latest backup. If the
 repository has a log of changes, REPO/@MOMENT is any earlier state: MOMENT is a
-revision, a time such as 2026-01-31T12:00:00Z, 5m for 5 minutes ago, or end.`
+revision, a time such as 2026-01-31T12:00:00Z, 5m for 5 minutes ago, or end.
+For the default repository, write only latest, the ID of a backup, or @MOMENT.`
 
 // sourceFlags are the flags of commands that read a SOURCE: a snapshot or database
 // file, a data directory, or a backup.
@@ -145,6 +146,9 @@ func (f *sourceFlags) decode(ctx context.Context, a *app.App, source string) (fi
 // database opens the database of a SOURCE. taken is when its data was current. For a
 // file without a manifest, that is the time of its last change.
 func (f *sourceFlags) database(ctx context.Context, a *app.App, source string) (db *dbfile.File, taken time.Time, err error) {
+	if source, err = f.qualify(a, source); err != nil {
+		return nil, taken, err
+	}
 	repo, moment, err := splitMoment(source, a.Now())
 	if err != nil {
 		return nil, taken, err

@@ -34,10 +34,20 @@ func (f Fields) without(path []string) Fields {
 // ChangedFields returns the paths of the fields that differ between two revisions of an
 // object, such as spec.replicas and spec.containers[web].image. It compares the exact
 // values, but the paths contain nothing that [Object.Mask] hides.
-func ChangedFields(before, after *Object) []string {
-	var c comparison
+func ChangedFields(before, after *Object) []string { return compareObjects(before, after, false).paths }
+
+// FieldChange is a changed field with its values as text. A value is "" if the field is missing or hidden.
+type FieldChange struct {
+	Path   string `json:"path"`
+	Old    string `json:"old,omitempty"`
+	New    string `json:"new,omitempty"`
+	Hidden bool   `json:"hidden,omitempty"` // [Object.Mask] hides a part of one of the values
+}
+
+func compareObjects(before, after *Object, withValues bool) comparison {
+	c := comparison{withValues: withValues}
 	c.compare("", before.twin(), after.twin())
-	return c.paths
+	return c
 }
 
 // Patch returns a unified diff of two revisions of an object in YAML, as [Object.Mask]
@@ -88,7 +98,33 @@ func deepClone(value any) any {
 }
 
 // comparison collects the paths of values that differ.
-type comparison struct{ paths []string }
+type comparison struct {
+	withValues bool
+	paths      []string
+	changes    []FieldChange // only with values
+}
+
+// add records a difference. A missing value is the zero twin.
+func (c *comparison) add(path string, a, b twin) {
+	path = strings.TrimPrefix(path, ".")
+	c.paths = append(c.paths, path)
+	switch {
+	case !c.withValues:
+	case equalValues(a.exact, a.shown) && equalValues(b.exact, b.shown):
+		c.changes = append(c.changes, FieldChange{Path: path, Old: valueText(a.shown), New: valueText(b.shown)})
+	default:
+		c.changes = append(c.changes, FieldChange{Path: path, Hidden: true})
+	}
+}
+
+// valueText returns a value as JSON, a single word without quotes, and "" for nil.
+func valueText(value any) string {
+	if word, _ := value.(string); value == nil || word != "" && !strings.ContainsAny(word, " \t\r\n") {
+		return word
+	}
+	text, _ := appendJSON(nil, value) // Patch reports values that cannot be encoded
+	return string(text)
+}
 
 func (c *comparison) compare(path string, a, b twin) {
 	if equalValues(a.exact, b.exact) {
@@ -99,7 +135,7 @@ func (c *comparison) compare(path string, a, b twin) {
 		c.compareChildren(path, left, right)
 	}
 	if len(c.paths) == before {
-		c.paths = append(c.paths, strings.TrimPrefix(path, "."))
+		c.add(path, a, b)
 	}
 }
 
@@ -111,7 +147,7 @@ func (c *comparison) compareChildren(path string, a, b []child) {
 	for _, one := range a {
 		other, ok := others[one.step]
 		if !ok {
-			c.paths = append(c.paths, strings.TrimPrefix(path+one.step, "."))
+			c.add(path+one.step, one.twin, twin{})
 			continue
 		}
 		delete(others, one.step)
@@ -119,7 +155,7 @@ func (c *comparison) compareChildren(path string, a, b []child) {
 	}
 	for _, other := range b {
 		if _, added := others[other.step]; added {
-			c.paths = append(c.paths, strings.TrimPrefix(path+other.step, "."))
+			c.add(path+other.step, twin{}, other.twin)
 		}
 	}
 }

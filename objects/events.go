@@ -38,7 +38,8 @@ type Event struct {
 	// changes, if they are known.
 	Earliest, Latest time.Time
 
-	Fields []string // paths of the changed fields
+	Fields  []string      // paths of the changed fields
+	Changes []FieldChange // the same fields with their values
 	// Rewritten is true if the content is the same as before, as after a change of the
 	// encryption.
 	Rewritten bool
@@ -188,7 +189,8 @@ func (t *teller) compare(e *Event, v *version) {
 		}
 	}
 	if t.object != nil && object != nil {
-		e.Fields = ChangedFields(t.object.withoutManagers(), object.withoutManagers())
+		c := compareObjects(t.object.withoutManagers(), object.withoutManagers(), true)
+		e.Fields, e.Changes = c.paths, c.changes
 		e.Rewritten = len(e.Fields) == 0
 	}
 	if t.object != nil || object != nil {

@@ -48,24 +48,21 @@ func formats(cmd *cobra.Command) []output.Format {
 }
 
 // WatchHint says what to use in place of kubectl's --watch.
-const WatchHint = "to watch which objects are written:\n  etcdkit kube writers --watch\n" +
-	"to see how one object changed:\n  etcdkit kube history RESOURCE NAME -n NAMESPACE"
+const WatchHint = "to watch objects:\n  etcdkit kube get RESOURCE --watch\n" +
+	"to watch who writes most:\n  etcdkit kube writers --watch"
 
 // NoWatch returns the error for -w used as kubectl's --watch.
 func NoWatch() error {
 	return hint.With(errors.New("-w does not watch here: it sets the output format, like -o"), WatchHint)
 }
 
-// meansWatch reports whether -w is followed by a word that is not a format, as in "kube get -w pods".
+// meansWatch reports whether -w is followed by another flag, as in "kube describe pods -w -A".
 func meansWatch(cmd *cobra.Command) bool {
 	flag := cmd.Flags().Lookup("write-out")
 	if !IsLikeKubectl(cmd) || flag == nil || !flag.Changed || cmd.Flags().Changed("output") {
 		return false
 	}
-	word := flag.Value.String()
-	_, err := output.Parse(word, append(output.Standard(), formats(cmd)...))
-	isResource := cmd.Name() == "get" && !strings.Contains(word, "=") && config.Nearest(word, FormatNames(cmd)) == ""
-	return err != nil && (strings.HasPrefix(word, "-") || isResource)
+	return strings.HasPrefix(flag.Value.String(), "-")
 }
 
 // adviseFormat adds a hint to the error about a format that cmd does not support.

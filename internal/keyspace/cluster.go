@@ -275,7 +275,7 @@ func (c *Cluster) Follow(ctx context.Context, r Range, fn func(*Record) error) e
 // requests the watch's progress regularly, and fails if the watch sends nothing for
 // the time in Stall. The watch has a stream of its own, because etcd's client passes the
 // progress of a stream to all its watches, also to one that has not sent older changes yet.
-func (c *Cluster) watch(ctx context.Context, r Range, from int64, visit func(clientv3.WatchResponse) (done bool, err error)) error {
+func (c *Cluster) watch(ctx context.Context, r Range, from int64, visit func(clientv3.WatchResponse) (done bool, err error), opts ...clientv3.OpOption) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	watcher := clientv3.NewWatcher(c.Client)
 	defer func() {
@@ -283,8 +283,8 @@ func (c *Cluster) watch(ctx context.Context, r Range, from int64, visit func(cli
 		_ = watcher.Close() // it returns the error of ctx
 	}()
 	req := request(r)
-	responses := watcher.Watch(ctx, string(req.Key), clientv3.WithRange(string(req.RangeEnd)),
-		clientv3.WithRev(from), clientv3.WithProgressNotify(), clientv3.WithFragment())
+	opts = append(opts, clientv3.WithRange(string(req.RangeEnd)), clientv3.WithRev(from), clientv3.WithProgressNotify(), clientv3.WithFragment())
+	responses := watcher.Watch(ctx, string(req.Key), opts...)
 	ask := time.NewTicker(progressEvery)
 	defer ask.Stop()
 	heard := time.Now()

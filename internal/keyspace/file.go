@@ -118,7 +118,7 @@ func (f *File) History(ctx context.Context, r Range, fn func(*Record) error) (co
 				some.past = true
 				break
 			}
-			if !r.contains(rec.Key) || len(rec.Key) == 0 {
+			if !r.Contains(rec.Key) || len(rec.Key) == 0 {
 				continue
 			}
 			kept := recordOf(rec)

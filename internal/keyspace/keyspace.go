@@ -42,7 +42,8 @@ type Range struct {
 	Needed []mvccdb.RevisionRange
 }
 
-func (r Range) contains(key []byte) bool {
+// Contains reports whether a key is in the range.
+func (r Range) Contains(key []byte) bool {
 	if r.Exact {
 		return string(key) == r.Prefix
 	}

@@ -32,7 +32,7 @@ func (s *search) digest(b *mvccdb.Batch) (found foundKeys, err error) {
 	for i := range b.Records {
 		rec := &b.Records[i]
 		found.newest = rec.Rev.Main
-		if len(rec.Key) > 0 && s.contains(rec.Key) && (s.Revision == 0 || rec.Rev.Main <= s.Revision) {
+		if len(rec.Key) > 0 && s.Contains(rec.Key) && (s.Revision == 0 || rec.Rev.Main <= s.Revision) {
 			found.positions = append(found.positions, position{string(rec.Key), rec.Rev, rec.Offset, rec.Tombstone})
 			found.ids = append(found.ids, s.places.ID(rec.Key))
 		}

@@ -19,9 +19,6 @@ type Column struct {
 	Title string
 	// Wide is true for a column that kubectl shows only with -o wide.
 	Wide bool
-	// Minor is more than 0 for a column that a narrow terminal omits. The one with the highest
-	// number goes first.
-	Minor int
 
 	path    string   // of the value, such as "status.phase"; without cell
 	missing string   // what the cell contains if there is no value

@@ -83,12 +83,9 @@ func compareCells(t *testing.T, input string, want printed) {
 	for i, c := range table.Columns {
 		got[c.Title], wide[c.Title] = cells[i], c.Wide
 	}
-	if last := got["last restart"]; r.Kind == "Pod" && last != "-" {
-		got["restarts"] += " (" + last + ")"
-	}
 	for _, cell := range want.Cells {
 		title := strings.ToLower(cell.Column)
-		if text, ok := got[title]; !ok || text != cell.Text || wide[title] != cell.Wide && title != "node" {
+		if text, ok := got[title]; !ok || text != cell.Text || wide[title] != cell.Wide {
 			t.Errorf("%s %s: column %q is %q, want %q (there: %v, wide: %v)", r.Kind, name, title, text, cell.Text, ok, cell.Wide)
 		}
 	}

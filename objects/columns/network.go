@@ -18,7 +18,7 @@ func ofNetwork(resource string) []Column {
 			{Title: "type", path: "spec.type"},
 			{Title: "cluster-ip", missing: none, needs: []string{"spec.clusterIPs", "spec.clusterIP"}, cell: clusterIP},
 			{
-				Title: "external-ip", Minor: 1, cell: externalIP,
+				Title: "external-ip", cell: externalIP,
 				needs: []string{"spec.type", "spec.externalIPs", "spec.externalName", "status.loadBalancer.ingress"},
 			},
 			{Title: "port(s)", missing: none, needs: []string{"spec.ports"}, cell: servicePorts},

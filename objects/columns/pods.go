@@ -33,8 +33,7 @@ func podColumns() []Column {
 		name(),
 		{Title: "ready", needs: state, cell: func(r *Row) string { return fmt.Sprintf("%d/%d", r.podState().ready, r.podState().containers) }},
 		{Title: "status", cell: func(r *Row) string { return r.podState().status }},
-		{Title: "restarts", cell: func(r *Row) string { return fmt.Sprint(r.podState().restarts) }},
-		{Title: "last restart", Minor: 2, missing: "-", cell: lastRestart},
+		{Title: "restarts", cell: restarts},
 		age(),
 		{Title: "ip", Wide: true, missing: none, needs: []string{"status.podIPs"}, cell: func(r *Row) string {
 			for _, ip := range itemsAt(r.fields, "status", "podIPs") {
@@ -42,19 +41,19 @@ func podColumns() []Column {
 			}
 			return ""
 		}},
-		{Title: "node", Minor: 1, path: "spec.nodeName", missing: none},
+		{Title: "node", Wide: true, path: "spec.nodeName", missing: none},
 		{Title: "nominated node", Wide: true, path: "status.nominatedNodeName", missing: none},
 		{Title: "readiness gates", Wide: true, missing: none, needs: []string{"spec.readinessGates"}, cell: readinessGates},
 	}
 }
 
-// lastRestart returns when a container restarted last. kubectl adds this to the number of
-// restarts.
-func lastRestart(r *Row) string {
-	if p := r.podState(); p.restarts > 0 && !p.lastRestart.IsZero() {
-		return r.since(p.lastRestart) + " ago"
+// restarts returns how often the containers have restarted, and when.
+func restarts(r *Row) string {
+	p := r.podState()
+	if p.restarts > 0 && !p.lastRestart.IsZero() {
+		return fmt.Sprintf("%d (%s ago)", p.restarts, r.since(p.lastRestart))
 	}
-	return ""
+	return fmt.Sprint(p.restarts)
 }
 
 func readinessGates(r *Row) string {

@@ -57,7 +57,7 @@ func ofAdmission(resource string) []Column {
 			name(), age(),
 			{Title: "signername", path: "spec.signerName", missing: none},
 			{Title: "requestor", path: "spec.username"},
-			{Title: "requestedduration", Minor: 1, missing: none, needs: []string{"spec.expirationSeconds"}, cell: func(r *Row) string {
+			{Title: "requestedduration", missing: none, needs: []string{"spec.expirationSeconds"}, cell: func(r *Row) string {
 				if r.fields.Get("spec", "expirationSeconds") == nil {
 					return ""
 				}

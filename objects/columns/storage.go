@@ -10,8 +10,8 @@ import (
 
 // ofStorage returns the columns of volumes and their claims.
 func ofStorage(resource string) []Column {
-	attributes := Column{Title: "volumeattributesclass", Minor: 5, path: "spec.volumeAttributesClassName", missing: unset}
-	class := Column{Title: "storageclass", Minor: 1, path: "spec.storageClassName", cell: func(r *Row) string {
+	attributes := Column{Title: "volumeattributesclass", path: "spec.volumeAttributesClassName", missing: unset}
+	class := Column{Title: "storageclass", path: "spec.storageClassName", cell: func(r *Row) string {
 		return cmp.Or(r.Meta.Annotations["volume.beta.kubernetes.io/storage-class"], textAt(r.fields, "spec", "storageClassName"))
 	}}
 	mode := Column{Title: "volumemode", Wide: true, path: "spec.volumeMode", missing: unset}
@@ -26,8 +26,8 @@ func ofStorage(resource string) []Column {
 		return []Column{
 			name(),
 			{Title: "capacity", path: "spec.capacity.storage", missing: "0"},
-			{Title: "access modes", Minor: 2, needs: []string{"spec.accessModes"}, cell: func(r *Row) string { return accessModes(r.fields, "spec") }},
-			{Title: "reclaim policy", Minor: 3, path: "spec.persistentVolumeReclaimPolicy"},
+			{Title: "access modes", needs: []string{"spec.accessModes"}, cell: func(r *Row) string { return accessModes(r.fields, "spec") }},
+			{Title: "reclaim policy", path: "spec.persistentVolumeReclaimPolicy"},
 			status,
 			{Title: "claim", needs: []string{"spec.claimRef"}, cell: func(r *Row) string {
 				claim, _ := r.fields.Get("spec", "claimRef").(objects.Fields)
@@ -37,7 +37,7 @@ func ofStorage(resource string) []Column {
 				return textAt(claim, "namespace") + "/" + textAt(claim, "name")
 			}},
 			class, attributes,
-			{Title: "reason", Minor: 4, path: "status.reason"},
+			{Title: "reason", path: "status.reason"},
 			age(), mode,
 		}
 	case "persistentvolumeclaims":
@@ -47,7 +47,7 @@ func ofStorage(resource string) []Column {
 			{Title: "capacity", needs: []string{"status.capacity"}, cell: ifBound(func(r *Row) string {
 				return cmp.Or(textAt(r.fields, "status", "capacity", "storage"), "0")
 			})},
-			{Title: "access modes", Minor: 2, needs: []string{"status.accessModes"}, cell: ifBound(func(r *Row) string { return accessModes(r.fields, "status") })},
+			{Title: "access modes", needs: []string{"status.accessModes"}, cell: ifBound(func(r *Row) string { return accessModes(r.fields, "status") })},
 			class, attributes, age(), mode,
 		}
 	}
@@ -63,7 +63,7 @@ func ofStorageDriver(resource string) []Column {
 			{Title: "provisioner", path: "provisioner"},
 			{Title: "reclaimpolicy", path: "reclaimPolicy", missing: "Delete"},
 			{Title: "volumebindingmode", path: "volumeBindingMode", missing: "Immediate"},
-			{Title: "allowvolumeexpansion", Minor: 1, path: "allowVolumeExpansion", missing: "false"},
+			{Title: "allowvolumeexpansion", path: "allowVolumeExpansion", missing: "false"},
 			age(),
 		}
 	case "volumeattachments.storage.k8s.io":

@@ -28,7 +28,7 @@ func ofWorkload(resource string) []Column {
 			name(), number("desired", "status.desiredNumberScheduled"), number("current", "status.currentNumberScheduled"),
 			number("ready", "status.numberReady"), number("up-to-date", "status.updatedNumberScheduled"),
 			number("available", "status.numberAvailable"),
-			{Title: "node selector", Minor: 1, needs: []string{"spec.template.spec.nodeSelector"}, cell: func(r *Row) string {
+			{Title: "node selector", needs: []string{"spec.template.spec.nodeSelector"}, cell: func(r *Row) string {
 				return labelsAt(r.fields, "spec", "template", "spec", "nodeSelector")
 			}},
 			age(),
@@ -52,7 +52,7 @@ func ofBatch(resource string) []Column {
 		return append([]Column{
 			name(),
 			{Title: "schedule", path: "spec.schedule"},
-			{Title: "timezone", Minor: 1, path: "spec.timeZone", missing: none},
+			{Title: "timezone", path: "spec.timeZone", missing: none},
 			{Title: "suspend", missing: unset, needs: []string{"spec.suspend"}, cell: func(r *Row) string { return capital(textAt(r.fields, "spec", "suspend")) }},
 			counted("active", "status.active"),
 			{Title: "last schedule", needs: []string{"status.lastScheduleTime"}, cell: func(r *Row) string {
