@@ -105,6 +105,11 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 	dir, begun := path.Split(p.typed)
 	l := p.listing(ctx, dir)
 	if len(l.Manifests) == 0 {
+		if p.typed != "" && strings.HasPrefix("latest", p.typed) && p.Global.File != nil {
+			if _, err := p.Global.DefaultRepository(p.Env); err == nil {
+				others = append(others, "latest")
+			}
+		}
 		return offerFilesOr(append(affixed("", p.repositoryNames(), "/"), others...)...)(ctx, p)
 	}
 	entries := p.entriesOf(l)

@@ -106,6 +106,8 @@ func valuesOf(flag string) string {
 		return "auto crc32c sha256 md5 none"
 	case "s3-sse":
 		return "s3 kms: c:"
+	case "types":
+		return "Normal Warning"
 	case "target-version":
 		return "3.5 3.6 3.7"
 	}

@@ -114,6 +114,7 @@ func TestDamagedSourcesHaveOneExitCode(t *testing.T) {
 	}
 	for command, want := range map[string]int{
 		"db info SOURCE": 3, "db keys SOURCE": 3, "db get SOURCE k": 3, "db du SOURCE": 3,
+		"kube events --from SOURCE":        3,
 		"kube api-resources --from SOURCE": 3,
 		"kube get pods --from SOURCE":      3, "kube describe pods --from SOURCE": 3, "kube du --from SOURCE": 3, "kube extract OUT --from SOURCE": 3,
 		"playground --from SOURCE -- true": 3, "snapshot verify SOURCE --no-record": 3,

@@ -122,6 +122,7 @@ func commonFlags(path string) string {
 		"health":                "endpoints watch strict hash upgrade-to write-out",
 		"kube describe":         "namespace all-namespaces selector from rev",
 		"kube diff":             "namespace resource summary patch rev to-rev",
+		"kube events":           "namespace all-namespaces for types watch from",
 		"kube extract":          "namespace from rev clean include-secrets",
 		"kube get":              "namespace all-namespaces selector watch from rev output",
 		"kube history":          "namespace diff from rev limit",

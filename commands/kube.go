@@ -10,7 +10,7 @@ import (
 // newKubeCmd returns the group of commands that read Kubernetes' objects.
 func newKubeCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("kube", "Read the objects that Kubernetes stores in etcd",
-		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeResourcesCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a),
+		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeEventsCmd(a), newKubeResourcesCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a),
 		newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
 	cmd.Annotations = app.LikeKubectl()
 	cmd.Long = `Reads the objects that Kubernetes stores in etcd, without an API server. Nothing
@@ -30,8 +30,6 @@ func kubectlCommandHint(name string) string {
 	case "edit", "delete", "patch", "scale", "set", "label", "annotate", "cordon", "uncordon", "drain", "taint", "run", "expose":
 		return "the kube commands only read, because a write to etcd would bypass validation and finalizers; use kubectl " + name +
 			". If the API server fails, check etcd first:\n  etcdkit health"
-	case "events":
-		return "use:\n  etcdkit kube get events -A"
 	case "rollout":
 		return "to see how an object changed:\n  etcdkit kube history deployment NAME -n NAMESPACE"
 	case "top":
@@ -47,6 +45,10 @@ func kubectlFlagHint(name string) string {
 	switch name {
 	case "kubeconfig", "server":
 		return "the kube commands read etcd, not the API server. Select a cluster with --endpoints or --context, or a backup with --from"
+	case "verbs":
+		return "omit --verbs: every resource that etcd stores can be listed"
+	case "chunk-size":
+		return "omit --chunk-size: large lists are always read in parts"
 	case "template":
 		return "to select fields, use kube get with -o jsonpath='{.items[*].metadata.name}'"
 	}

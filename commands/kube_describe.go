@@ -43,6 +43,7 @@ func newKubeDescribeCmd(a *app.App) *cobra.Command {
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return o.run(ctx, a, args) }),
 	}
 	o.bindSelection(cmd)
+	cmd.Flags().BoolVar(&o.showEvents, "show-events", true, "show the Events of each object; =false omits them")
 	return app.Formats(cmd, output.Simple, output.Wide)
 }
 
@@ -70,7 +71,7 @@ func (o *kubeGetOptions) newDescriptions(ctx context.Context, a *app.App, s *kub
 		selections[n].Partial = !exists
 	}
 	d := &descriptions{Describer: describe.New(s.Taken), a: a, names: namesOf(selections), skip: skip}
-	d.source = utl.AccessFlags(o.set)
+	d.source, d.SkipEvents = utl.AccessFlags(o.set), !o.showEvents
 	for _, name := range []string{"from", "rev", "encryption-config"} {
 		if o.set.Changed(name) {
 			d.source = append(d.source, "--"+name, o.set.Lookup(name).Value.String())

@@ -52,6 +52,7 @@ type kubeGetOptions struct {
 	showKind      bool
 	ignoreMissing bool
 	describe      bool
+	showEvents    bool
 	watch         objectWatch
 	shownFields
 
@@ -229,6 +230,11 @@ func (o *kubeGetOptions) explainEmpty(ctx context.Context, s *kubeSource, select
 	}
 	if o.fieldSelector != "" {
 		flags = append(flags, "--field-selector") // without its values, which may be guesses of a secret
+	}
+	for _, name := range []string{"for", "types"} {
+		if o.set.Changed(name) {
+			flags = append(flags, "--"+name)
+		}
 	}
 	compared := 0
 	for _, selection := range selections {

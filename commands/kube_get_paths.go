@@ -95,6 +95,7 @@ func (p plainObjects) decode(i *objects.Item) (object any, ok bool) {
 		p.skip(err)
 		return nil, false
 	}
+	o.SetResourceVersion(i.ModRevision)
 	p.shown.apply(o)
 	p.watch.wrap(o)
 	return columns.Plain(o.Fields), true

@@ -26,6 +26,8 @@ type sortedObjects struct {
 	value func(*objects.Item) (sortValue, error)
 	all   []sortedObject
 	order map[string]int // of the resources
+
+	warnMissing func() // nil once an object has the path
 }
 
 type sortedObject struct {
@@ -58,6 +60,9 @@ func (s *sortedObjects) Add(i *objects.Item) error {
 }
 
 func (s *sortedObjects) End() error {
+	if s.warnMissing != nil && len(s.all) > 1 {
+		defer s.warnMissing()
+	}
 	if err := s.flush(); err != nil {
 		return err
 	}
@@ -127,7 +132,7 @@ func byLastSeen() func(*objects.Item) (sortValue, error) {
 }
 
 // newSortedObjects returns a writer that sorts by a path, such as .metadata.creationTimestamp, or by a column.
-func newSortedObjects(w objectsWriter, by string, names resourceNames, now time.Time) (objectsWriter, error) {
+func newSortedObjects(a *app.App, w objectsWriter, by string, names resourceNames, now time.Time) (objectsWriter, error) {
 	s := &sortedObjects{objectsWriter: w, order: map[string]int{}}
 	if _, hasEvents := names["events"]; hasEvents && strings.EqualFold(by, "last seen") {
 		s.value = byLastSeen()
@@ -142,15 +147,20 @@ func newSortedObjects(w objectsWriter, by string, names resourceNames, now time.
 		return nil, err
 	}
 	decoder := objects.NewDecoder()
+	s.warnMissing = func() { a.Warn("no object has the field %s; check its spelling in --sort-by", by) }
 	s.value = func(i *objects.Item) (sortValue, error) {
 		o, err := i.Decode(decoder)
 		if err != nil {
 			return sortValue{}, nil // the writer reports it
 		}
+		o.SetResourceVersion(i.ModRevision)
 		o.Mask() // the order reveals values, and errors of a path contain them
 		text, err := textAt(path, columns.Plain(o.Fields))
 		if err != nil {
 			return sortValue{}, cli.Usage(fmt.Errorf("--sort-by: %w", err))
+		}
+		if text != "" {
+			s.warnMissing = nil
 		}
 		return sortValueOf(text), nil
 	}

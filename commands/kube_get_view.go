@@ -58,7 +58,7 @@ func newObjectsWriter(a *app.App, s *kubeSource, selections []objects.Selection,
 	if o.sortBy == "" {
 		return view, nil
 	}
-	return newSortedObjects(view, o.sortBy, names, s.Taken)
+	return newSortedObjects(a, view, o.sortBy, names, s.Taken)
 }
 
 // resourceNames are the resources of the selected objects, by their names with the group.

@@ -88,8 +88,12 @@ func (o *kubeGetOptions) runWatch(ctx context.Context, a *app.App, s *kubeSource
 	return w.Run(ctx)
 }
 
-// expandWatchFlag replaces -w by --watch in a command line of kube get, unless a format follows.
+// expandWatchFlag replaces -w by --watch in a command line of kube get or kube events, unless a format follows.
 func expandWatchFlag(root *cobra.Command, line []string) []string {
+	start := 0
+	if len(line) > 0 && strings.HasPrefix(line[0], cobra.ShellCompRequestCmd) {
+		start = 1
+	}
 	for i, word := range line {
 		expanded := []string{"--watch"}
 		if word == "-Aw" || word == "-wA" {
@@ -97,8 +101,11 @@ func expandWatchFlag(root *cobra.Command, line []string) []string {
 		} else if word != "-w" {
 			continue
 		}
-		cmd, _, err := root.Find(line[:i])
-		if err != nil || cmd.CommandPath() != "etcdkit kube get" || slices.Contains(line[:i], "--") {
+		if start > 0 && i+2 >= len(line) { // a shell completes -w itself, or a format
+			break
+		}
+		cmd, _, err := root.Find(line[start:i])
+		if err != nil || cmd.Flags().Lookup("watch-only") == nil || slices.Contains(line[:i], "--") {
 			continue
 		}
 		if i+1 == len(line) || !isFormatOf(cmd, line[i+1]) {

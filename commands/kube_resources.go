@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"sort"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -25,16 +27,19 @@ the SOURCE is damaged; 4 the SOURCE is unreadable, or has no Kubernetes objects.
 
 func newKubeResourcesCmd(a *app.App) *cobra.Command {
 	var f kubeFlags
-	var all, namespaced bool
-	var group string
+	var all, namespaced, noHeaders bool
+	var group, sortBy string
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().FlagTakes("api-group", app.ArgText),
+		Annotations: app.ChangesNothing().FlagTakes("api-group", app.ArgText).FlagTakes("sort-by", app.ArgText),
 		Use:         "api-resources", Short: "List the stored resources and their short names", Long: kubeResourcesHelp,
 		Example: "  etcdkit kube api-resources\n  etcdkit kube api-resources --namespaced -o name --from backup.db",
 		Args:    cobra.NoArgs,
 	}
 	fs := cmd.Flags()
 	cmd.RunE = a.Run(func(ctx context.Context, _ []string) error {
+		if sortBy != "" && sortBy != "name" && sortBy != "kind" {
+			return cli.Usagef("invalid --sort-by %q: want name or kind", sortBy)
+		}
 		return f.with(ctx, a, f.from, func(s *kubeSource) error {
 			found, err := s.Resources(ctx, func(err error) { a.Warn("%v", err) })
 			if err != nil {
@@ -49,15 +54,15 @@ func newKubeResourcesCmd(a *app.App) *cobra.Command {
 					})
 				}
 			}
-			return a.Print(output.Result{
-				JSON: v, Table: v.table, Optional: []string{"kind", "apiversion"}, Other: map[output.Format]func(io.Writer) error{nameFormat: v.names},
-			})
+			return a.Print(v.result(sortBy, noHeaders))
 		})
 	})
 	f.bind(cmd, true)
 	fs.BoolVar(&all, "all", false, "also list resources without objects")
 	fs.BoolVar(&namespaced, "namespaced", false, "list only resources in namespaces; with =false, only the others")
 	fs.StringVar(&group, "api-group", "", "list only resources of this group, such as apps")
+	fs.StringVar(&sortBy, "sort-by", "", "sort by name or kind (default by group)")
+	fs.BoolVar(&noHeaders, "no-headers", false, "omit the titles of the columns")
 	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat)
 }
 
@@ -74,6 +79,23 @@ type resourceView struct {
 	ShortNames []string `json:"shortNames"`
 	Namespaced bool     `json:"namespaced"`
 	Objects    int      `json:"objects"`
+}
+
+// result sorts the resources. Its table has all columns on every terminal, as in kubectl.
+func (v resourcesView) result(sortBy string, noHeaders bool) output.Result {
+	sort.SliceStable(v.Resources, func(i, j int) bool {
+		a, b := v.Resources[i], v.Resources[j]
+		return sortBy == "name" && a.Name < b.Name || sortBy == "kind" && a.Kind < b.Kind
+	})
+	return output.Result{JSON: v, Table: v.table, Other: map[output.Format]func(io.Writer) error{nameFormat: v.names}, Simple: func(w io.Writer) {
+		header, all := v.table()
+		rows := output.NewRows(output.AllColumns(w), header...)
+		rows.NoHeader = noHeaders
+		for _, row := range all {
+			_ = rows.Add(row) // w keeps its first error
+		}
+		_ = rows.Flush()
+	}}
 }
 
 func (v resourcesView) table() (header []string, rows [][]string) {

@@ -55,6 +55,7 @@ func commandsThatShowText(dir, repo, file string) [][]string {
 		{"kube", "get", "widgets,namespaces,customresourcedefinitions", "-A", "--from", file},
 		{"kube", "history", "widgets", hostileText, "-n", hostileText},
 		{"kube", "describe", "widgets", "-A"},
+		{"kube", "events", "-A"},
 		{"kube", "api-resources"},
 		{"kube", "du", "--by", "object"},
 		{"kube", "du", "--by", "manager", "--from", file},

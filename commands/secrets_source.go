@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -94,6 +96,9 @@ func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Option
 }
 
 func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
+	if repo, moment, _ := splitMoment(source, a.Now()); moment.IsSet() {
+		return nil, cli.Usage(hint.With(errors.New("a scan reads stored bytes, so SOURCE cannot be a moment"), "scan a backup, such as %slatest", repo))
+	}
 	kind, err := f.kind(source)
 	if err != nil {
 		return nil, fmt.Errorf("scan: %w", err)

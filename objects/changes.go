@@ -19,6 +19,12 @@ func (o *Object) RemoveServerFields() {
 	}
 }
 
+// SetResourceVersion adds the revision to the metadata, as an API server does when it reads an object.
+func (o *Object) SetResourceVersion(revision int64) {
+	metadata, _ := o.Fields.Get("metadata").(Fields)
+	o.Fields = o.Fields.with("metadata", metadata.with("resourceVersion", strconv.FormatInt(revision, 10)))
+}
+
 func (f Fields) without(path []string) Fields {
 	if len(path) == 1 {
 		return slices.DeleteFunc(f, func(field Field) bool { return field.Name == path[0] })

@@ -32,6 +32,11 @@ func ParseFieldSelector(text string) (all FieldSelector, err error) {
 	return all, nil
 }
 
+// And returns the selector with the further condition that a field has a value.
+func (s FieldSelector) And(path, value string) FieldSelector {
+	return append(s, fieldCondition{path: path, value: value})
+}
+
 // Matches reports whether the fields meet all conditions. It records their paths for Missing.
 func (s FieldSelector) Matches(f Fields) bool {
 	all := true

@@ -29,6 +29,8 @@ const none = "<none>"
 type Describer struct {
 	// Unread counts the Events and related objects that could not be decoded, by resource.
 	Unread map[string]int
+	// SkipEvents omits the Events, and saves reading them.
+	SkipEvents bool
 
 	now     time.Time
 	decoder *objects.Decoder
@@ -59,7 +61,9 @@ func (d *Describer) Describe(i *objects.Item, r objects.Resource) (objects.Field
 		d.addRelated(p, i, r.Kind, meta, allocatable)
 	}
 	p.add("In etcd", storedFields(i, meta))
-	p.add("Events", d.table(eventRelation(), d.relatives(i, "events", r.Kind, meta)))
+	if !d.SkipEvents {
+		p.add("Events", d.table(eventRelation(), d.relatives(i, "events", r.Kind, meta)))
+	}
 	return p.shown, err
 }
 

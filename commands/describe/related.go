@@ -87,6 +87,9 @@ func (d *Describer) ReadRelated(ctx context.Context, r *objects.Reader, selectio
 			}
 		}
 	}
+	if d.SkipEvents {
+		return nil
+	}
 	return d.readEach(ctx, r, "events", selections, func(i *objects.Item) error { return d.keepEvent(i, selections) })
 }
 

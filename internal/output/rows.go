@@ -68,6 +68,9 @@ func (r *Rows) Flush() error {
 		r.widen(rows, room+r.saved)
 		if first && !r.NoHeader {
 			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))
+			if r.below {
+				fmt.Fprintf(&text, "%*s%s\n", belowIndent, "", strings.ToUpper(r.header[len(r.columns)]))
+			}
 		}
 		for _, row := range rows {
 			r.line(&text, row, room)
