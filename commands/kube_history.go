@@ -103,7 +103,7 @@ func (o *kubeHistoryOptions) run(ctx context.Context, a *app.App, target objects
 	err := v.unread(r.unread)
 	v.all = o.all || o.diff || a.Format == output.JSON || a.Format == output.YAML
 	v.shorten(o.limit)
-	return errors.Join(a.Print(v.result(a)), adviseEncrypted(err, v.encrypted, o.config))
+	return errors.Join(a.Print(v.result(a.Wide())), adviseEncrypted(err, v.encrypted, o.config))
 }
 
 // historyReader reads the revisions of an object from one source or several.

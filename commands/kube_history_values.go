@@ -44,7 +44,7 @@ func (v *historyView) timeline(w io.Writer, width int) {
 	title, layout := v.briefTime()
 	rows := make([][]string, len(runs))
 	for i, e := range runs {
-		rows[i] = []string{e.revision(), e.Action, e.timeCell(layout), e.who()}
+		rows[i] = []string{e.revision(), e.Action, e.timeCell(layout), output.Printable(e.who())}
 		if e.last > 0 {
 			rows[i][1] = output.Count(e.updates, "update")
 		}
@@ -60,7 +60,6 @@ func (v *historyView) timeline(w io.Writer, width int) {
 			fmt.Fprintln(w, indent+strings.Join(wrapChange(output.Printable(text), room), "\n"+hanging))
 		}
 	}
-	v.footnotes(w)
 }
 
 // wrapChange breaks a long change after its path, which keeps the two values together.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -101,19 +100,17 @@ func (v *historyView) unread(sources int) error {
 	return nil
 }
 
-func (v *historyView) result(a *app.App) output.Result {
+func (v *historyView) result(wide bool) output.Result {
 	runs := v.runs()
-	r := output.Result{JSON: v, After: v.footnotes, Table: func() ([]string, [][]string) {
+	r := output.Result{JSON: v, After: v.footnotes, Fitted: v.timeline, Table: func() ([]string, [][]string) {
 		rows := make([][]string, len(runs))
 		for i, e := range runs {
-			rows[i] = []string{e.revision(), e.Action, e.timeCell(output.TimeLayout), e.who(), e.repeated(e.details(describeChanges(e.Changes, a.Wide())...))}
+			rows[i] = []string{e.revision(), e.Action, e.timeCell(output.TimeLayout), e.who(), e.repeated(e.details(describeChanges(e.Changes, wide)...))}
 		}
 		return historyHeader("time"), rows
 	}}
 	if v.diff {
 		r.Simple = v.diffs
-	} else if a.Width > 0 && !a.Wide() {
-		r.Simple = func(w io.Writer) { v.timeline(w, a.Width) }
 	}
 	return r
 }

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"io"
+	"strconv"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func TestScreens(t *testing.T) {
 		"disk-check-table":        {Table: func() ([]string, [][]string) { return diskTable(sampleDisk()) }},
 		"secrets-scan":            {Simple: func(w io.Writer) { printSecrets(w, sampleSecrets(), 10) }},
 		"kube-writers":            {Simple: sampleWriters().simple},
-		"kube-history":            historyOf(sampleEvents(), false).result(),
+		"kube-history":            historyOf(sampleEvents(), false).result(false),
 		"kube-du":                 {Simple: sampleUsage().simple},
 		"db-rank":                 {Simple: sampleRanking().simple},
 		"snapshot-copy":           copiedResult([]snapshot.CopiedBackup{{Name: sampleBackups()[0].Name, Copied: true, Bytes: 9 << 20}}, nil),
@@ -181,7 +182,7 @@ func sampleWriters() writersView {
 func sampleEvents() []objects.Event {
 	at := time.Date(2026, 11, 29, 20, 22, 39, 0, time.UTC)
 	kubectl, controller := &objects.Manager{Name: "kubectl-client-side-apply"}, &objects.Manager{Name: "kube-controller-manager", Subresource: "status"}
-	return []objects.Event{
+	events := []objects.Event{
 		{Action: objects.Created, Revision: 57, Time: at, Writer: kubectl},
 		{Action: objects.Updated, Revision: 59, Time: at.Add(time.Second), Writer: controller, Fields: []string{"status.observedGeneration", "status.replicas"}},
 		{
@@ -193,6 +194,12 @@ func sampleEvents() []objects.Event {
 		{Action: objects.Updated, Revision: 10063, Time: at.Add(time.Hour + 3*time.Second), Writer: controller, Fields: []string{"status.lastProbe"}},
 		{Action: objects.Deleted, Revision: 10107, Earliest: at.Add(2 * time.Hour), Latest: at.Add(2*time.Hour + 2*time.Second)},
 	}
+	for i, e := range events {
+		for _, path := range e.Fields {
+			events[i].Changes = append(events[i].Changes, objects.FieldChange{Path: path, Old: strconv.Itoa(i), New: strconv.Itoa(i + 1)})
+		}
+	}
+	return events
 }
 
 func sampleUsage() kubeUsage {

@@ -42,7 +42,8 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"snapshot age backups/ --max 1h", "newest backup"},
 		{"snapshot prune backups/ --keep-last 1 --dry-run", "keep"},
 		{"db du backups/", "/registry/"},
-		{"kube get pods -A", "CrashLoopBackOff"},
+		{"kube get pods -n payments", "CrashLoopBackOff"}, // with -A, whole names need more than 80 columns, as in kubectl
+		{"kube events -A", "MESSAGE"},
 		{"kube history deployment web -n shop", "kubectl"},
 		{"kube du", "pods"},
 		{"secrets scan", "next steps"},

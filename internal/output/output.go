@@ -53,8 +53,8 @@ type Result struct {
 	Table  func() (header []string, rows [][]string) // also shown for simple when Simple is nil
 	Other  map[Format]func(io.Writer) error          // forms that only this command has
 
-	// Brief is the table of a terminal that has no room for the columns of Table.
-	Brief func() (header []string, rows [][]string)
+	// Fitted replaces Table on a terminal with this many columns, unless the user has asked for a wide table.
+	Fitted func(w io.Writer, columns int)
 	// Optional lists the columns of the table that a narrow terminal omits: first numbers that only etcd needs, then
 	// addresses, then measurements. Names, states, ages and reasons always remain, because people come for them.
 	Optional []string
@@ -121,19 +121,13 @@ func printTable(out *sticky, r Result) error {
 	return out.err
 }
 
-// columns writes the table, or the brief one if wrapping the last column is not enough.
+// columns writes the table, or what replaces it on a terminal.
 func (r Result) columns(w io.Writer) {
-	header, rows := r.Table()
-	if room := tableRoom(w); r.Brief != nil && room > 0 {
-		fitted := fit(header, rows, r.Optional, room)
-		columns := widths(fitted.header, fitted.rows)
-		if excess := columnsWidth(columns) - room; excess > 0 && columns[len(columns)-1]-excess < narrowestText {
-			header, rows = r.Brief()
-			writeColumns(w, header, rows, narrowest)
-			Remark(w, "-o wide shows everything")
-			return
-		}
+	if room := tableRoom(w); r.Fitted != nil && room > 0 {
+		r.Fitted(w, room)
+		return
 	}
+	header, rows := r.Table()
 	Columns(w, header, rows, r.Optional...)
 }
 

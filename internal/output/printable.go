@@ -122,7 +122,7 @@ func (r Result) ForPeople() Result {
 		return r
 	}
 	r.Simple, r.After = guarded(r.Simple), guarded(r.After)
-	r.Table, r.Brief = printableTable(r.Table), printableTable(r.Brief)
+	r.Table = printableTable(r.Table)
 	return r
 }
 

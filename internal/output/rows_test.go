@@ -68,7 +68,7 @@ func TestTextWithoutRoomIsBelowItsRow(t *testing.T) {
 	if err := rows.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	want := "LAST SEEN  OBJECT\n5m         pod/web-6d4b75cb6d-hwd2p\n    Back-off restarting failed container\n    web\n2h         node/a\n    Starting\n"
+	want := "LAST SEEN  OBJECT\n    MESSAGE\n5m         pod/web-6d4b75cb6d-hwd2p\n    Back-off restarting failed container\n    web\n2h         node/a\n    Starting\n"
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
