@@ -23,8 +23,9 @@ etcd does not store when a key was written. A log of changes (see "etcdkit
 snapshot archive") contains these times, accurate to about a second. Without a
 log, a change is only known to be older than the backup that contains it.
 
-` + sourceHelp + ` With a repository, the
-history of all its backups and of its log is shown. "live" is the live cluster.
+` + sourceHelp + `
+With a repository, the history of all its backups and of its log is shown.
+"live" is the live cluster.
 
 Exit codes: 0 shown; 1 the key was not found; 2 wrong usage; 4 a source or a
 revision cannot be read.`

@@ -23,7 +23,7 @@ encrypted or damaged, or the SOURCE is unreadable.`
 type kubeEventsOptions struct {
 	kubeGetOptions
 	subject string
-	types   []string
+	types   string
 }
 
 func newKubeEventsCmd(a *app.App) *cobra.Command {
@@ -39,7 +39,7 @@ func newKubeEventsCmd(a *app.App) *cobra.Command {
 	o.watch.bind(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&o.subject, "for", "", "show only the Events of this object, such as pod/web")
-	fs.StringSliceVar(&o.types, "types", nil, "show only Events of these types: Normal, Warning")
+	fs.StringVar(&o.types, "types", "", "show only Events of these types: Normal, Warning")
 	fs.BoolVar(&o.noHeaders, "no-headers", false, "omit the titles of the columns")
 	config.Filled(fs, "for")
 	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
@@ -50,14 +50,14 @@ func (o *kubeEventsOptions) runEvents(ctx context.Context, a *app.App) error {
 	if err := o.parse(a, []string{"events"}); err != nil {
 		return cli.Usage(err)
 	}
-	switch types := strings.Join(o.types, ","); strings.ToLower(types) {
+	switch strings.ToLower(o.types) {
 	case "normal":
 		o.fields = o.fields.And("type", "Normal")
 	case "warning":
 		o.fields = o.fields.And("type", "Warning")
 	case "", "normal,warning", "warning,normal":
 	default:
-		return cli.Usagef("invalid --types %q: want Normal, Warning or both", types)
+		return cli.Usagef("invalid --types %q: want Normal, Warning or both", o.types)
 	}
 	resource, name, _ := strings.Cut(o.subject, "/")
 	if o.subject != "" && (resource == "" || name == "") {

@@ -44,7 +44,10 @@ func (v *historyView) timeline(w io.Writer, width int) {
 	title, layout := v.briefTime()
 	rows := make([][]string, len(runs))
 	for i, e := range runs {
-		rows[i] = []string{e.revision(), e.Action, e.timeCell(layout), output.Printable(e.who())}
+		rows[i] = []string{e.revision(), e.Action, e.timeCell(layout), e.who()}
+		if e.Subresource == "status" { // the paths below show it
+			rows[i][3] = cmp.Or(e.Manager, "unknown")
+		}
 		if e.last > 0 {
 			rows[i][1] = output.Count(e.updates, "update")
 		}

@@ -64,7 +64,7 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 		"snapshot copy REPO DIR/copy/ latest", "snapshot copy REPO/latest DIR/other/", "snapshot restore REPO --data-dir DIR/1", "snapshot restore REPO/latest --data-dir DIR/2",
 		"snapshot restore REPO/@end --data-dir DIR/3", "snapshot restore REPO --to-revision end --data-dir DIR/4", "snapshot restore REPO/@end --plan --data-dir DIR/5",
 		"db history REPO /registry/configmaps/shop/app", "db get REPO /registry/configmaps/shop/app", "db get REPO/@end /registry/configmaps/shop/app", "db keys REPO/latest", "db info REPO",
-		"kube events --from REPO",
+		"kube events -A --from REPO",
 		"kube api-resources --from REPO",
 		"kube describe configmaps -n shop --from REPO", "kube get configmaps -n shop --from REPO", "kube get configmaps -n shop --from REPO/@end", "kube history configmap app -n shop --from REPO", "kube diff REPO/@end REPO/@end",
 		"kube extract DIR/objects -n shop --from REPO",

@@ -55,16 +55,11 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 // enough, each row becomes a block of "name: value" lines. A table of names and values
 // is left as it is: blocks would not read better.
 func Columns(w io.Writer, header []string, rows [][]string, optional ...string) {
-	writeColumns(w, header, rows, narrowestText, optional...)
-}
-
-// writeColumns is Columns with another limit to which the last column can be narrowed.
-func writeColumns(w io.Writer, header []string, rows [][]string, least int, optional ...string) {
 	header, rows = printableRow(header), printableRows(rows)
 	room := tableRoom(w)
 	fitted := fit(header, rows, optional, room)
 	columns := widths(fitted.header, fitted.rows)
-	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room, least) {
+	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room, narrowestText) {
 		var c canvas
 		c.blocks(header, rows)
 		c.flush(w)
