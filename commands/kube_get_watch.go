@@ -57,6 +57,7 @@ func (o *kubeGetOptions) runWatch(ctx context.Context, a *app.App, s *kubeSource
 	if len(namesOf(q.Selections)) != 1 {
 		return cli.Usage(hint.With(errors.New("--watch accepts only one resource"), "to watch which objects of any resource are written:\n  etcdkit kube writers --watch"))
 	}
+	a.Endless()
 	s.Live.Stall = objectWatchStall
 	w := &objects.Watch{
 		Reader: s.Reader, Cluster: s.Live, Query: q,

@@ -48,7 +48,7 @@ func TestKubeGetWatches(t *testing.T) {
 			}
 		}()
 		got := s.runIn(ctx, &out, strings.Fields("kube get --rev 2 --etcd-prefix /registry secrets "+args)...)
-		if got.code != 130 || !regexp.MustCompile(want).MatchString(squeeze(got.out)) || strings.Contains(got.out+got.err, "MARKER") || strings.Contains(got.err, "warning") {
+		if got.code != 130 || !regexp.MustCompile(want).MatchString(squeeze(got.out)) || strings.Contains(got.out+got.err, "MARKER") || strings.Contains(got.err, "error") {
 			t.Errorf("%s: got %+v, want %q", args, got, want)
 		}
 	}
