@@ -95,8 +95,8 @@ func (r *Rows) layOut(rows [][]string, room int) {
 		r.saved = last
 		return
 	}
-	if room > 0 && !narrow(r.columns, r.header, room, narrowestText) {
-		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room, narrowestText)
+	if room > 0 && !narrow(r.columns, r.header, room) {
+		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room)
 		r.blocks = !r.below
 	}
 	for _, row := range chosenCells(rows, r.kept) { // a long word would run over the edge
@@ -114,7 +114,7 @@ func (r *Rows) widen(rows [][]string, room int) {
 	for i, width := range widths(r.header, rows) {
 		r.needed[i] = max(r.needed[i], width)
 	}
-	if columns := slices.Clone(r.needed[:len(r.columns)]); room == 0 || narrow(columns, r.header, room, narrowestText) {
+	if columns := slices.Clone(r.needed[:len(r.columns)]); room == 0 || narrow(columns, r.header, room) {
 		r.columns = columns
 	}
 }

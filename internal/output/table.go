@@ -59,7 +59,7 @@ func Columns(w io.Writer, header []string, rows [][]string, optional ...string) 
 	room := tableRoom(w)
 	fitted := fit(header, rows, optional, room)
 	columns := widths(fitted.header, fitted.rows)
-	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room, narrowestText) {
+	if room > 0 && len(fitted.header) > 2 && len(rows) > 0 && !narrow(columns, fitted.header, room) {
 		var c canvas
 		c.blocks(header, rows)
 		c.flush(w)
@@ -86,9 +86,9 @@ func widths(header []string, rows [][]string) []int {
 	return columns
 }
 
-// narrow shrinks the last column, but not below least, or the widest one until the table
+// narrow shrinks the last column, but not below narrowestText, or the widest one until the table
 // fits the room. It reports whether the table fits.
-func narrow(columns []int, header []string, room, least int) bool {
+func narrow(columns []int, header []string, room int) bool {
 	excess := columnsWidth(columns) - room
 	if excess <= 0 {
 		return true
@@ -99,7 +99,7 @@ func narrow(columns []int, header []string, room, least int) bool {
 			widest = i
 		}
 	}
-	if columns[last]-excess >= least {
+	if columns[last]-excess >= narrowestText {
 		columns[last] -= excess
 		return true
 	}
