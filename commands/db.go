@@ -59,7 +59,7 @@ func (d *dbFile) meter(job string) (update progress.Func, done func()) {
 	if d.a.Global.Quiet {
 		return progress.Discard, func() {}
 	}
-	m := progress.To(d.a.Err, d.a.Live, d.a.Now, job)
+	m := progress.To(d.a.Err, d.a.Redraws(), d.a.Now, job)
 	return m.Update, m.Done
 }
 

@@ -114,7 +114,7 @@ func runDiskCheck(ctx context.Context, a *app.App, f diskFlags, args []string) e
 
 // measureDisk measures the disk and shows the progress.
 func measureDisk(ctx context.Context, a *app.App, opts disk.Options) (*disk.Report, error) {
-	meter := progress.To(a.Err, a.Live, a.Now, "measuring "+opts.Dir)
+	meter := progress.To(a.Err, a.Redraws(), a.Now, "measuring "+opts.Dir)
 	defer meter.Done()
 	if !a.Global.Quiet {
 		opts.Progress = meter.Update

@@ -69,7 +69,7 @@ func newHealthCmd(a *app.App) *cobra.Command {
 the next step, and one verdict at the end. One reachable endpoint is enough to find all
 members. The checks cover reachability, leader, quorum, read latency, raft lag,
 versions, database size and quota, alarms, certificates, and disk and network
-latency.
+latency. -o wide adds the endpoint, lag and disk latency of each member.
 
 If reachability, leader, quota or alarms cannot be checked, the verdict is
 UNKNOWN. Other missing evidence is listed, and changes the verdict only with

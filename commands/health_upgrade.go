@@ -79,7 +79,7 @@ func storedMembers(ctx context.Context, a *app.App, path string) (stored *upgrad
 	defer func() { err = errors.Join(err, f.Close()) }()
 	update := progress.Func(progress.Discard)
 	if !a.Global.Quiet {
-		meter := progress.To(a.Err, a.Live, a.Now, "reading "+path)
+		meter := progress.To(a.Err, a.Redraws(), a.Now, "reading "+path)
 		defer meter.Done()
 		update = meter.Update
 	}

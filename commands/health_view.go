@@ -34,7 +34,8 @@ func healthView(r health.Report) output.Result {
 		}
 		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "lag", "fsync p99", "commit p99"}, rows
 	}
-	view.Optional = []string{"commit p99", "fsync p99", "endpoint", "in use", "lag", "version", "quota used", "reads", "db size"}
+	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
+	view.Optional = []string{"in use", "version", "quota used", "reads", "db size"}
 	return view
 }
 

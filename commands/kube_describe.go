@@ -162,7 +162,7 @@ func writeDescribedTable(w io.Writer, margin string, t describe.Table) {
 		}
 	}
 	rows := output.NewRows(w, append([]string{margin + t.Header[0]}, t.Header[1:used]...)...)
-	rows.Optional, rows.MayTighten = t.Optional, true
+	rows.Optional = t.Optional
 	for _, row := range t.Rows {
 		cells := make([]string, used)
 		for n := range cells {

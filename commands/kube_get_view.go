@@ -296,9 +296,9 @@ func (t *objectTable) End() error {
 // writeRowsFooter reports what a table has omitted or shortened.
 func writeRowsFooter(w io.Writer, margin string, rows *output.Rows) {
 	if len(rows.Omitted) > 0 && !rows.NoHeader {
-		output.Remark(w, margin+"-o wide also shows: "+strings.Join(rows.Omitted, ", "))
+		output.WideRemark(w, margin+"-o wide also shows: "+strings.Join(rows.Omitted, ", "))
 	}
 	if rows.Shortened {
-		output.Remark(w, margin+"-o wide shows the shortened cells in full")
+		output.WideRemark(w, margin+"-o wide shows the shortened cells in full")
 	}
 }

@@ -40,7 +40,7 @@ func (r *outcomeReport) follow(tools *maintain.Tools) {
 		r.print(func(w io.Writer) { writePlan(w, title, plan) })
 	}
 	tools.Starting = func(action, member string) {
-		r.meter = progress.To(r.a.Err, r.a.Live, r.a.Now, app.Running(action, member))
+		r.meter = progress.To(r.a.Err, r.a.Redraws(), r.a.Now, app.Running(action, member))
 		r.meter.Show("")
 	}
 	tools.Done = func(step maintain.Step) {

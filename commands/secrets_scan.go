@@ -123,7 +123,7 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		return cli.Usage(err)
 	}
 	closePlugins := f.plugins(ctx, a, &opts)
-	meter := progress.To(a.Err, a.Live, a.Now, "scanning "+source)
+	meter := progress.To(a.Err, a.Redraws(), a.Now, "scanning "+source)
 	if !a.Global.Quiet && source != "" {
 		opts.Progress = meter.Update
 	}

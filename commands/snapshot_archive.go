@@ -177,7 +177,7 @@ func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) 
 
 // showArchive keeps a line on the terminal that says how far the archive is, until stop is called.
 func showArchive(a *app.App, last *atomic.Pointer[archiver.Status]) (stop func()) {
-	if !a.Live || a.Global.Quiet {
+	if !a.Redraws() || a.Global.Quiet {
 		return func() {}
 	}
 	line, terminal := progress.NewLine(a.Err), a.Err

@@ -101,7 +101,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 	if err != nil {
 		return err
 	}
-	meter := progress.To(a.Err, a.Live, a.Now, "verifying")
+	meter := progress.To(a.Err, a.Redraws(), a.Now, "verifying")
 	if !a.Global.Quiet {
 		opts.Progress = meter.Update
 	}

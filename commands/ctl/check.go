@@ -176,7 +176,7 @@ func (t *tree) cleanUp(ctx context.Context, client *clientv3.Client, o checkOpti
 	if err != nil {
 		return err
 	}
-	if t.Live {
+	if t.Redraws() {
 		meter := progress.To(t.Err, true, t.Now, "cleaning up")
 		defer meter.Done()
 		tools.Starting = func(action, member string) { meter.Show(app.Running(action, member)) }
@@ -190,7 +190,7 @@ func (t *tree) cleanUp(ctx context.Context, client *clientv3.Client, o checkOpti
 
 // showProgress redraws a line with the progress of a check, on a terminal, until stop is called.
 func (t *tree) showProgress(progressed func() string) (stop func()) {
-	if !t.Live || t.Global.Quiet {
+	if !t.Redraws() || t.Global.Quiet {
 		return func() {}
 	}
 	meter, ended, done := progress.To(t.Err, true, t.Now, "writing"), make(chan struct{}), make(chan struct{})

@@ -105,7 +105,7 @@ func (t *tree) meter(job string) (update progress.Func, done func()) {
 	if t.upstream() || t.Global.Quiet {
 		return progress.Discard, func() {}
 	}
-	m := progress.To(t.Err, t.Live, t.Now, job)
+	m := progress.To(t.Err, t.Redraws(), t.Now, job)
 	return m.Update, m.Done
 }
 

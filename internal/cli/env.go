@@ -20,7 +20,8 @@ import (
 type Env struct {
 	In       io.Reader
 	Out, Err io.Writer
-	Live     bool // Err is a terminal, so progress may redraw its line
+	Live     bool // Err is a terminal
+	Piped    bool // Out leads to another program, which may write to the same terminal
 	OutTTY   bool // Out is a terminal, so binary data must not go there
 	OneTTY   bool // Out and Err are the same terminal
 	InTTY    bool // In is a terminal, so a person types what is read
@@ -58,6 +59,7 @@ func System() *Env {
 	env := &Env{
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		Live:     term.IsTerminal(int(os.Stderr.Fd())) && os.Getenv("TERM") != "dumb",
+		Piped:    isPipe(os.Stdout),
 		OutTTY:   term.IsTerminal(int(os.Stdout.Fd())),
 		OneTTY:   sameTerminal(os.Stdout, os.Stderr),
 		InTTY:    term.IsTerminal(int(os.Stdin.Fd())),
@@ -72,6 +74,15 @@ func System() *Env {
 		env.Editor = openEditor
 	}
 	return env
+}
+
+// Redraws reports whether progress may redraw a line on Err. The output of the next program
+// in a pipe would begin in the middle of that line.
+func (e *Env) Redraws() bool { return e.Live && !e.Piped }
+
+func isPipe(f *os.File) bool {
+	info, err := f.Stat()
+	return err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
 }
 
 // sameTerminal reports whether two files are the same terminal.

@@ -11,7 +11,6 @@ import (
 type canvas struct {
 	bytes.Buffer
 	spans []span
-	tight bool // one space separates columns
 }
 
 type span struct {

@@ -15,7 +15,7 @@ type fitted struct {
 }
 
 // fit returns the whole table if room is 0. Otherwise it removes optional columns: those
-// that are empty or say the same of the whole cluster in every row, and as many others as
+// that are blank or name the same cluster or backup in every row, and as many others as
 // necessary, beginning with the first one of the list.
 func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	f := fitted{header: header, rows: rows}
@@ -25,10 +25,10 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	kept := make([]bool, len(header))
 	for i, title := range header {
 		value, same := commonValue(rows, i)
-		empty := value == "" || value == "-" || value == "false" && isSharedColumn(title)
-		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isSharedColumn(title)
+		empty := value == "" || value == "false" && isRareState(title) || value == "-" && isIdentity(title)
+		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isIdentity(title)
 		if !kept[i] && !empty {
-			f.same = append(f.same, sharedFact(strings.ToLower(title), value))
+			f.same = append(f.same, strings.ToLower(title)+" "+value)
 		}
 	}
 	f.omitted = makeRoom(header, widths(header, rows), kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
@@ -56,33 +56,40 @@ func makeRoom(header []string, columns []int, kept []bool, optional []string, fi
 	return omitted
 }
 
-// isSharedColumn reports whether the cells of a column usually describe the whole cluster.
-// A measurement that happens to be equal stays in its column, where a reader expects it.
-func isSharedColumn(title string) bool {
-	switch strings.ToLower(title) {
-	case "cluster", "version", "storage version", "is learner", "raft term", "downgrade enabled", "backup":
-		return true
-	}
-	return false
+// isIdentity reports whether a column names what the whole table is about. Other values
+// that happen to be equal stay in their column, where a reader expects them.
+func isIdentity(title string) bool {
+	return strings.EqualFold(title, "cluster") || strings.EqualFold(title, "backup")
 }
 
-// sharedFact states the value that a column has in every row, such as "etcd 3.6.4".
-func sharedFact(title, value string) string {
-	switch {
-	case title == "version":
-		return "etcd " + value
-	case title == "is learner":
-		return "all are learners"
-	case value == "true":
-		return title
-	}
-	return title + " " + value
+// isRareState reports whether a column matters only if it is true in some row.
+func isRareState(title string) bool {
+	return strings.EqualFold(title, "is learner") || strings.EqualFold(title, "downgrade enabled")
 }
 
-// commonValue returns the cell that a column has in every row of at least two.
+// DefaultColumns removes the columns that a terminal shows only with -o wide.
+func DefaultColumns(w io.Writer, header []string, rows [][]string, wideOnly ...string) ([]string, [][]string) {
+	if tableRoom(w) == 0 || len(wideOnly) == 0 {
+		return header, rows
+	}
+	kept := make([]bool, len(header))
+	for i, title := range header {
+		kept[i] = !slices.Contains(wideOnly, title)
+	}
+	return onlyKept(header, kept), chosenCells(rows, kept)
+}
+
+// WideRemark writes a remark about -o wide, unless this [Screen] already has one.
+func WideRemark(w io.Writer, text string) {
+	if done := screenOf(w).wideRemarked; done == nil || !done.Swap(true) {
+		Remark(w, text)
+	}
+}
+
+// commonValue returns the cell that a column has in every row.
 func commonValue(rows [][]string, column int) (value string, same bool) {
 	value = rows[0][column]
-	return value, len(rows) > 1 && !slices.ContainsFunc(rows, func(row []string) bool { return row[column] != value })
+	return value, !slices.ContainsFunc(rows, func(row []string) bool { return row[column] != value })
 }
 
 // onlyKept returns the elements that are kept.
@@ -115,7 +122,7 @@ func (f fitted) above(w io.Writer) {
 // below names the columns without room.
 func (f fitted) below(w io.Writer) {
 	if len(f.omitted) > 0 {
-		Remark(w, "-o wide also shows: "+strings.Join(f.omitted, ", "))
+		WideRemark(w, "-o wide also shows: "+strings.Join(f.omitted, ", "))
 	}
 }
 

@@ -11,23 +11,23 @@ import (
 func members() output.Result {
 	return output.Result{
 		Table: func() ([]string, [][]string) {
-			return []string{"name", "url", "status", "version", "lag", "note"}, [][]string{
-				{"m1", "https://10.0.0.1:2379", "ok", "3.7.3", "0", "-"},
-				{"m2", "https://10.0.0.2:2379", "critical", "3.7.3", "12", "-"},
+			return []string{"name", "url", "status", "cluster", "lag", "note"}, [][]string{
+				{"m1", "https://10.0.0.1:2379", "ok", "c0ffe", "0", ""},
+				{"m2", "https://10.0.0.2:2379", "critical", "c0ffe", "12", ""},
 			}
 		},
-		Optional: []string{"note", "version", "url", "lag"},
+		Optional: []string{"note", "cluster", "url", "lag"},
 		After:    func(w io.Writer) { output.Text(w, 0, "UNHEALTHY: m2") },
 	}
 }
 
 func TestANarrowTerminalOmitsOptionalColumns(t *testing.T) {
 	const (
-		same  = "etcd 3.7.3\n"
+		same  = "cluster c0ffe\n"
 		after = "UNHEALTHY: m2\n"
-		whole = "NAME  URL                    STATUS    VERSION  LAG  NOTE\n" +
-			"m1    https://10.0.0.1:2379  ok        3.7.3    0    -\n" +
-			"m2    https://10.0.0.2:2379  critical  3.7.3    12   -\n"
+		whole = "NAME  URL                    STATUS    CLUSTER  LAG  NOTE\n" +
+			"m1    https://10.0.0.1:2379  ok        c0ffe    0    \n" +
+			"m2    https://10.0.0.2:2379  critical  c0ffe    12   \n"
 	)
 	for name, tc := range map[string]struct {
 		columns int
@@ -74,7 +74,7 @@ func TestStatesAreColored(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := strings.ReplaceAll(out.String(), " ", "")
-		for _, want := range []string{green + "ok" + end, red + "critical" + end, red + "UNHEALTHY" + end + ":m2\n", "3.7.3"} {
+		for _, want := range []string{green + "ok" + end, red + "critical" + end, red + "UNHEALTHY" + end + ":m2\n", "c0ffe"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s: no %q in %q", format, want, text)
 			}
@@ -112,5 +112,34 @@ func TestALongNameIsShortenedInItsMiddle(t *testing.T) {
 	})
 	if want := "NAME             STATUS\nmetrics…2-drdgt  Running\n"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestColumnsDoNotDependOnMeasurements(t *testing.T) {
+	for _, rows := range [][][]string{
+		{{"m1", "3.7.3", "-", "a"}},
+		{{"m1", "3.7.3", "-", "a"}, {"m2", "3.7.3", "-", "b"}},
+		{{"m1", "3.7.3", "1", "a"}, {"m2", "-", "-", "b"}},
+	} {
+		r := output.Result{
+			Table:    func() ([]string, [][]string) { return []string{"name", "version", "lag", "url"}, rows },
+			Optional: []string{"version", "lag"}, WideOnly: []string{"url"},
+		}
+		for format, want := range map[output.Format]string{output.Simple: "NAME  VERSION  LAG\n", output.Wide: "NAME  VERSION  LAG  URL\n"} {
+			if got := on(80, func(w io.Writer) { _ = format.Print(w, r) }); !strings.HasPrefix(got, want) || strings.Contains(got, "wide") {
+				t.Errorf("%s: got\n%s", format, got)
+			}
+		}
+	}
+}
+
+func TestSeveralTablesMentionWideOnce(t *testing.T) {
+	got := on(40, func(w io.Writer) {
+		for range 2 {
+			_ = output.Simple.Print(w, members().ForPeople())
+		}
+	})
+	if strings.Count(got, "-o wide") != 1 {
+		t.Errorf("got\n%s", got)
 	}
 }

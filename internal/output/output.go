@@ -55,6 +55,8 @@ type Result struct {
 
 	// Fitted replaces Table on a terminal with this many columns, unless the user has asked for a wide table.
 	Fitted func(w io.Writer, columns int)
+	// WideOnly lists the columns that a terminal shows only with -o wide. The others should fit 80 columns.
+	WideOnly []string
 	// Optional lists the columns of the table that a narrow terminal omits: first numbers that only etcd needs, then
 	// addresses, then measurements. Names, states, ages and reasons always remain, because people come for them.
 	Optional []string
@@ -128,6 +130,7 @@ func (r Result) columns(w io.Writer) {
 		return
 	}
 	header, rows := r.Table()
+	header, rows = DefaultColumns(w, header, rows, r.WideOnly...)
 	Columns(w, header, rows, r.Optional...)
 }
 

@@ -17,9 +17,8 @@ const rowsAtOnce = 100
 // becomes wider from there on. A terminal shortens the cells of the widest column to make room.
 // A terminal without room for the last column shows its cells below the rows.
 type Rows struct {
-	Optional   []string // columns that a narrow terminal omits, the least important first
-	NoHeader   bool     // omits the titles
-	MayTighten bool     // allows one space between columns, if all cells then fit
+	Optional []string // columns that a narrow terminal omits, the least important first
+	NoHeader bool     // omits the titles
 
 	Shortened bool     // a printed cell is incomplete
 	Omitted   []string // the titles of the columns without room
@@ -31,7 +30,6 @@ type Rows struct {
 	needed  []int // the widths of the longest cells so far
 	below   bool  // the cells of the last column have lines of their own
 	blocks  bool  // the terminal is too narrow for columns
-	saved   int   // the spaces that a tight table saves in each line
 	waiting [][]string
 }
 
@@ -57,7 +55,7 @@ func (r *Rows) Flush() error {
 	if first {
 		r.layOut(rows, room)
 	}
-	rows, text.tight = chosenCells(rows, r.kept), r.saved > 0
+	rows = chosenCells(rows, r.kept)
 	switch {
 	case r.blocks:
 		if !first {
@@ -65,7 +63,7 @@ func (r *Rows) Flush() error {
 		}
 		text.blocks(r.header, rows)
 	default:
-		r.widen(rows, room+r.saved)
+		r.widen(rows, room)
 		if first && !r.NoHeader {
 			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))
 			if r.below {
@@ -91,10 +89,6 @@ func (r *Rows) layOut(rows [][]string, room int) {
 	r.header, r.columns = onlyKept(r.header, r.kept), onlyKept(columns, r.kept)
 	r.needed = slices.Clone(r.columns)
 	last := len(r.columns) - 1
-	if excess := columnsWidth(r.columns) - room; r.MayTighten && excess > 0 && excess <= last {
-		r.saved = last
-		return
-	}
 	if room > 0 && !narrow(r.columns, r.header, room) {
 		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room)
 		r.blocks = !r.below

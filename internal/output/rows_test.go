@@ -107,13 +107,3 @@ func TestRowsShowStatesInColour(t *testing.T) {
 		t.Errorf("got %q", out.String())
 	}
 }
-
-func TestColumnsMoveTogetherBeforeANameIsShortened(t *testing.T) {
-	var out strings.Builder
-	rows := output.NewRows(output.Screen(&out, 28), "name", "status", "age", "size")
-	rows.MayTighten, rows.Optional = true, []string{"size"}
-	err := errors.Join(rows.Add([]string{"web-6d4b75-hwd2p", "Running", "10d", "1 KiB"}), rows.Flush())
-	if want := "NAME             STATUS  AGE\nweb-6d4b75-hwd2p Running 10d\n"; err != nil || out.String() != want || fmt.Sprint(rows.Omitted) != "[size]" {
-		t.Errorf("got %v, omitted %v, and\n%s", err, rows.Omitted, out.String())
-	}
-}

@@ -1,6 +1,9 @@
 package output
 
-import "io"
+import (
+	"io"
+	"sync/atomic"
+)
 
 // A screen is a writer that knows what its reader sees. This goes with the writer, so
 // that no view has to pass it on.
@@ -10,12 +13,14 @@ type screen struct {
 	columns    int  // 0 if unknown
 	allColumns bool // of tables, however wide they are
 	colors     bool
+
+	wideRemarked *atomic.Bool // shared by the writers that derive from one [Screen]
 }
 
 // Screen returns a writer to a terminal of this many columns, 0 where the width
 // is unknown. Tables are made to fit it, and JSON is indented.
 func Screen(w io.Writer, columns int) io.Writer {
-	return screen{Writer: w, terminal: true, columns: max(columns, 0)}
+	return screen{Writer: w, terminal: true, columns: max(columns, 0), wideRemarked: new(atomic.Bool)}
 }
 
 // AllColumns returns a writer like w on which tables show all their columns.

@@ -50,7 +50,7 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 // Columns writes a table as plain columns, for people and for line-based tools
 // alike. Cells are made [Printable], and states are coloured. A [Screen] shows
 // optional columns, the least important first, only if it has room for them, and
-// those that say the same in every row once above the table. Of the rest, one wide
+// a cluster or backup that all rows share once above the table. Of the rest, one wide
 // column is narrowed, whose longer cells get a line of their own; where that is not
 // enough, each row becomes a block of "name: value" lines. A table of names and values
 // is left as it is: blocks would not read better.
@@ -127,10 +127,6 @@ func wrapCell(cell string, width int) (lines []string) {
 // follows a cell that is wider than its column begins on the next line, in its place.
 // The last cell is broken between its words if its column is narrower.
 func (c *canvas) line(columns []int, header, row []string) {
-	space := gap
-	if c.tight {
-		space = 1
-	}
 	start := 0 // where the cell's column begins
 	for i, cell := range row {
 		tone := Strong
@@ -148,9 +144,9 @@ func (c *canvas) line(columns []int, header, row []string) {
 		if free < 0 && strings.Join(row[i+1:], "") == "" {
 			break // a heading
 		}
-		start += columns[i] + space
+		start += columns[i] + gap
 		if free >= 0 {
-			fmt.Fprintf(c, "%*s", free+space, "")
+			fmt.Fprintf(c, "%*s", free+gap, "")
 		} else {
 			fmt.Fprintf(c, "\n%*s", start, "")
 		}
