@@ -21,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
 )
 
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, and for each
@@ -168,6 +169,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			})
 		},
 		Panels: o.panels(a, panels),
+		Object: func(w *objects.Written) top.Feed { return o.object(a, panels, w) },
 	}, nil
 }
 

@@ -55,6 +55,34 @@ func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	}
 }
 
+func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	client := etcdtest.Client(t, endpoint)
+	cmd := program(t, "etcdkit", endpoint, "top --interval 500ms --command-timeout 10s --etcd-prefix /registry")
+	term := pty.Start(t, 80, cmd)
+	shows(t, term, "1 of 1 voter")
+	n := 0
+	for _, step := range [][2]string{
+		{"3", "  secrets"}, {"/secrets\r\r", "  shop/db"}, {"\r", "last change"}, {"\x1b", "secrets > 1 key"}, {"\x1b", "filter: secrets"},
+		{"/not\r\r", "  /app/db"}, {"\r", "REVISION"},
+	} {
+		term.Type(step[0])
+		etcdtest.Until(t, step[1]+" on the screen", func(ctx context.Context) bool {
+			n++
+			value := `{"kind":"Secret","apiVersion":"v1","metadata":{"name":"db"},"data":{"password":"aHVudGVy` + strings.Repeat("AAAA", n%2) + `"}}`
+			_, _ = client.Put(ctx, "/registry/secrets/shop/db", value)
+			_, _ = client.Put(ctx, "/app/db", value)
+			return strings.Contains(strings.Join(term.Screen(), "\n"), step[1])
+		})
+	}
+	term.Type("q")
+	term.End()
+	if err := cmd.Wait(); err != nil || strings.Contains(term.Raw(), "aHVudGVy") || strings.Contains(term.Raw(), "hunter") {
+		t.Errorf("top showed the value or failed: %v", err)
+	}
+}
+
 // If nobody answers, the last values stay on the screen with their age. When the members are there again, the view goes on.
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()

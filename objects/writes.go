@@ -49,6 +49,16 @@ type Rate struct {
 	Created int
 	Deleted int
 	Bytes   int64 // size of the keys and values
+
+	Object *Written // nil unless the group is one object or key
+}
+
+// Written locates an object or key that was written.
+type Written struct {
+	Key                 string // in etcd; it may contain a token
+	Revision            int64  // the newest one at which it is known to exist
+	Resource, Namespace string
+	Managers            []string // that wrote it
 }
 
 // Rates are the changes in a period. Each list begins with the group that was written
@@ -89,13 +99,17 @@ func (w *Writes) Add(r *keyspace.Record) {
 	w.total.add(r)
 	if !ok {
 		w.at(writtenResource, []byte(OtherKeys)).add(r)
-		w.at(writtenObject, []byte(kube.ShownKey(r.Key))).add(r)
+		w.at(writtenObject, []byte(kube.ShownKey(r.Key))).addToObject(r, OtherKeys, "")
 		return
 	}
-	w.at(writtenResource, []byte(key.GroupResource())).add(r)
-	w.at(writtenNamespace, []byte(key.Namespace)).add(r)
-	w.at(writtenObject, []byte(ObjectName(key))).add(r)
-	w.at(writtenBy, manager).add(r)
+	resource, namespace, by := w.at(writtenResource, []byte(key.GroupResource())), w.at(writtenNamespace, []byte(key.Namespace)), w.at(writtenBy, manager)
+	resource.add(r)
+	namespace.add(r)
+	by.add(r)
+	o := w.at(writtenObject, []byte(ObjectName(key))).addToObject(r, resource.Name, namespace.Name)
+	if !slices.Contains(o.Managers, by.Name) {
+		o.Managers = append(o.Managers, by.Name)
+	}
 }
 
 func (w *Writes) at(group writeGroup, name []byte) *Rate {
@@ -116,6 +130,18 @@ func (r *Rate) add(change *keyspace.Record) {
 	case change.Version == 1:
 		r.Created++
 	}
+}
+
+// addToObject is add for the rate of one object.
+func (r *Rate) addToObject(change *keyspace.Record, resource, namespace string) *Written {
+	r.add(change)
+	if r.Object == nil {
+		r.Object = &Written{Key: string(change.Key), Resource: resource, Namespace: namespace}
+	}
+	if r.Object.Revision = change.ModRevision; change.Deleted {
+		r.Object.Revision--
+	}
+	return r.Object
 }
 
 // Take returns the rates of the period, and begins a new one.
@@ -140,7 +166,11 @@ func (w *Writes) rates(now time.Time) *Rates {
 		writtenResource: &r.Resources, writtenNamespace: &r.Namespaces, writtenObject: &r.Objects, writtenBy: &r.Managers,
 	} {
 		for _, rate := range w.groups[group] {
-			*list = append(*list, *rate)
+			copied := *rate
+			if rate.Object != nil { // Add goes on changing it
+				copied.Object = new(*rate.Object)
+			}
+			*list = append(*list, copied)
 		}
 		slices.SortFunc(*list, func(x, y Rate) int {
 			return cmp.Or(cmp.Compare(y.Writes, x.Writes), cmp.Compare(y.Bytes, x.Bytes), strings.Compare(x.Name, y.Name))

@@ -2,6 +2,7 @@ package top
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -58,7 +59,13 @@ func (v View) choices() []line {
 // footer shows the keys for which there is room.
 func (v View) footer(width int) line {
 	keys := []string{"q quit", "? help", "Enter details", "/ filter", "s sort", "space pause", "c context", "up/down select"}
-	if v.help || v.opened {
+	switch {
+	case v.scope != nil:
+		keys = slices.Insert(keys, 2, "Esc back")
+	case v.Panel == Writers:
+		keys = slices.Insert(keys, 3, "g group")
+	}
+	if v.showsPage() {
 		keys = []string{"q quit", "Esc back", "up/down scroll"}
 	}
 	if v.menu != nil {
@@ -83,7 +90,7 @@ func helpLines() (all []line) {
 	for _, row := range [][2]string{
 		{"1 to 6", "select a panel; Tab and the arrow keys select the next one"},
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
-		{"Enter", "show everything about the selected row; Esc closes it"},
+		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
 		{"space", "pause all panels, or continue"},
 		{"s, S", "sort the list of the selected row by the next or the previous column"},
 		{"/", "show only rows that contain a text"},

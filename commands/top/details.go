@@ -1,7 +1,6 @@
 package top
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/objects"
 )
 
 // fact is a line of details.
@@ -64,34 +62,6 @@ func (d Data) memberDetail(i int) detail {
 		others := func(p health.Problem) bool { return p.Member != m.Label() }
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)
-		}
-		return all
-	}
-}
-
-// writerDetail returns what is known of a group of writes, and the objects in it that are written
-// most.
-func writerDetail(r *objects.Rates, by group, w objects.Rate) detail {
-	return func(width int) []line {
-		share := 100 * float64(w.Writes) / float64(max(1, r.Total.Writes))
-		all := factLines([]fact{
-			{by.title(), cmp.Or(w.Name, "(no namespace)")},
-			{"writes", fmt.Sprintf("%d in %s, %.0f%% of all", w.Writes, output.Duration(r.Period), share)},
-			{"created", fmt.Sprint(w.Created)},
-			{"deleted", fmt.Sprint(w.Deleted)},
-			{"written", output.Bytes(w.Bytes)},
-		}, width)
-		first := line{{"written most", strong}}
-		for _, o := range r.Objects {
-			resource, name, _ := strings.Cut(o.Name, " ")
-			namespace, _, inNamespace := strings.Cut(name, "/")
-			if by == byResource && resource != w.Name || by == byNamespace && (!inNamespace || namespace != w.Name) || by == byManager || by == byObject {
-				continue
-			}
-			if first != nil {
-				all, first = append(all, nil, first), nil
-			}
-			all = append(all, text(fmt.Sprintf("%8d  %s", o.Writes, o.Name)))
 		}
 		return all
 	}

@@ -2,6 +2,7 @@ package top
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/live"
@@ -17,6 +18,7 @@ type Data struct {
 	Last      *live.Tick    // the last one in which a member answered
 	Silence   time.Duration // since the last measurement, if the next one is late; since Last if nobody answers
 	Writers   *objects.Rates
+	Object    *Object
 	Leases    *live.LeaseList
 	Failed    [panels]error // why a panel has no new data
 }
@@ -56,6 +58,9 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	v = v.selectIn(keys, len(members))
 	v.opened = v.opened && v.cursor.key != ""
+	if name, ok := strings.CutPrefix(v.cursor.key, writerKey); ok && v.opened {
+		return Draw(d, v.entered(d.Writers, name), s)
+	}
 	if head = slices.Concat(head, v.listed(members, s.Columns)); d.Tick != nil {
 		head = append(head, nil)
 	}
@@ -65,6 +70,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return s.fill(slices.Concat(summary, v.menu.lines(s.Columns, s.Rows-len(summary)-1)), v.footer(s.Columns)), v
 	case v.help:
 		head, rows = summary, helpLines()
+	case v.object != nil:
+		head, rows = summary, d.objectLines(v, s.Columns)
 	case v.opened:
 		head, rows = summary, items[v.cursor.at].detail(s.Columns)
 	default:
@@ -76,7 +83,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if len(rows) > all { // the last line says how many are missing
 		room = max(0, all-1)
 	}
-	if !v.help && !v.opened {
+	if !v.showsPage() {
 		v.offset = v.follow(body.items, room)
 	}
 	v.offset = min(v.offset, max(0, len(rows)-room))

@@ -73,7 +73,11 @@ func cluster() Data {
 			Total:      objects.Rate{Writes: 320, Bytes: 900000},
 			Resources:  []objects.Rate{{Name: "leases.coordination.k8s.io", Writes: 210, Bytes: 100000}, {Name: "events", Writes: 110, Created: 90, Deleted: 20, Bytes: 800000}},
 			Namespaces: []objects.Rate{{Name: "kube-node-lease", Writes: 200}, {Name: "", Writes: 4}},
-			Managers:   []objects.Rate{{Name: "kubelet", Writes: 205}},
+			Objects: []objects.Rate{
+				{Name: "leases.coordination.k8s.io kube-node-lease/node-1", Writes: 210, Object: &objects.Written{Resource: "leases.coordination.k8s.io"}},
+				{Name: "events shop/web.17", Writes: 110, Object: &objects.Written{Resource: "events"}},
+			},
+			Managers: []objects.Rate{{Name: "kubelet", Writes: 205}},
 		},
 		Leases: &live.LeaseList{Total: 412, First: []live.Lease{
 			{ID: 0x70cc, Remaining: 7 * time.Second, TTL: time.Hour, Keys: 3, Key: "events shop/web\x1b[2J.17"},
@@ -410,6 +414,15 @@ func TestSpark(t *testing.T) {
 	} {
 		if got := spark(tc.series, tc.width, 4, bars); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestAMemberWithoutWritesIsIdle(t *testing.T) {
+	t.Parallel()
+	for measured, want := range map[bool]string{true: "idle", false: "-"} {
+		if got := strings.TrimSpace(timingCell(nil, measured, minSpark, fullFsync, Screen{}).plain()); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

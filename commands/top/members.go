@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	minSpark = 5
+	minSpark = 4
 	maxSpark = 24
 	// Durations for which a bar is full, as health warns above them.
 	fullFsync, fullCommit = 0.010, 0.025
@@ -29,7 +29,7 @@ func memberColumns() []column {
 		words("MEMBER", 0), words("STATE", 0), numberColumn("LAG", 1),
 		{title: "FSYNC P99", rank: 2},
 		{title: "COMMIT P99", rank: 3},
-		numberColumn("READS/S", 4), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7), numberColumn("DB SIZE", 6), numberColumn("IN USE", 8),
+		numberColumn("READS/S", 6), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7), numberColumn("DB SIZE", 4), numberColumn("IN USE", 8),
 		{title: "VERSION", rank: 9},
 	}
 }
@@ -59,7 +59,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 			textCell(m.Label()),
 			state,
 			lag,
-			timingCell(load.Fsync, bars, fullFsync, s), timingCell(load.Commit, bars, fullCommit, s),
+			timingCell(load.Fsync, load.Measured, bars, fullFsync, s), timingCell(load.Commit, load.Measured, bars, fullCommit, s),
 			reads, writes, trip, size, inUse, version,
 		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i)})
 	}
@@ -102,10 +102,13 @@ func lookOfSeverity(s health.Severity) look {
 }
 
 // timingCell shows the newest value of a series and its trend. A value from before the last update is dimmed.
-func timingCell(series []float64, bars int, full float64, s Screen) cell {
+func timingCell(series []float64, measured bool, bars int, full float64, s Screen) cell {
 	now, l, value := "-", plain, 0.0
+	if measured { // without a value, nothing was written
+		now, l = "idle", faint
+	}
 	if at := lastValueIndex(series); at >= 0 {
-		now, value = secondsOrDash(&series[at]), series[at]
+		now, l, value = secondsOrDash(&series[at]), plain, series[at]
 		switch {
 		case at < len(series)-1:
 			l = faint

@@ -6,12 +6,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/objects"
 )
 
 // content is what a panel shows: lines that stay, and items that scroll.
@@ -71,8 +69,8 @@ func (d Data) panel(v View, width int) content {
 		if d.Writers == nil {
 			return sentence("Counting writes. The first time, top also reads some keys to find those of Kubernetes.", plain, width)
 		}
-		note, t.rows = writers(d.Writers, v.group)
-		if empty = "Nothing was written."; d.Writers.Total.Writes > 0 {
+		note, t.rows = writers(d.Writers, v)
+		if empty = "Nothing was written."; d.Writers.Total.Writes > 0 && v.scope == nil {
 			empty = "Only keys outside Kubernetes were written. Press g to list them."
 		}
 	case Leases:
@@ -230,23 +228,6 @@ func stepLines(next string) (all []stepLine) {
 		}
 	}
 	return all
-}
-
-func writers(r *objects.Rates, by group) (note string, rows []row) {
-	if by == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys {
-		by = byObject // there is nothing of Kubernetes to group by
-	}
-	period := max(r.Period.Seconds(), 1)
-	for _, w := range by.of(r) {
-		writes, bytes := float64(w.Writes)/period, float64(w.Bytes)/period
-		rows = append(rows, row{[]cell{
-			numberCell(perSecond(writes), writes), numberCell(output.Bytes(int64(bytes)), bytes),
-			numberCell(fmt.Sprint(w.Created), float64(w.Created)), numberCell(fmt.Sprint(w.Deleted), float64(w.Deleted)),
-			textCell(cmp.Or(w.Name, "(no namespace)")),
-		}, "writer " + w.Name, writerDetail(r, by, w)})
-	}
-	total := float64(r.Total.Writes) / period
-	return fmt.Sprintf("%s writes/s in the last %s, by %s (g: next group)", perSecond(total), output.Duration(r.Period.Round(time.Second)), by.title()), rows
 }
 
 func (d Data) leases() (note string, rows []row) {

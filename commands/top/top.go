@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/objects"
 )
 
 // Terminal is a terminal in raw mode.
@@ -30,9 +31,10 @@ type Feed func(ctx context.Context, send func(change func(*Data))) error
 // Source measures one cluster.
 type Source struct {
 	Endpoints string
-	Context   string         // of the configuration file, "" without one
-	Cluster   Feed           // its failure ends the program
-	Panels    map[Panel]Feed // feeds that run only while their panel is shown
+	Context   string                      // of the configuration file, "" without one
+	Cluster   Feed                        // its failure ends the program
+	Panels    map[Panel]Feed              // feeds that run only while their panel is shown
+	Object    func(*objects.Written) Feed // runs while the page of this object is open
 }
 
 // Program is a running view.
@@ -71,6 +73,9 @@ type session struct {
 	stop   context.CancelFunc      // ends the feed of the panel
 	leave  context.CancelFunc      // ends the feed of the cluster
 	fail   context.CancelCauseFunc // ends the program
+
+	followed *objects.Rate      // the object whose feed runs
+	unfollow context.CancelFunc // ends that feed
 }
 
 // Run shows the view until the user quits, ctx ends or the cluster can no longer be measured.
@@ -79,7 +84,7 @@ func (p *Program) Run(ctx context.Context) error {
 	defer cancel(nil)
 	s := &session{
 		Program: p, changes: make(chan func(*Data)), opened: make(chan func()),
-		painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, fail: cancel,
+		painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
 	defer func() { s.stop() }()
 	typed := make(chan string)
@@ -114,6 +119,7 @@ func (p *Program) Run(ctx context.Context) error {
 		if quit || err != nil {
 			return err
 		}
+		s.followObject(ctx)
 		if err := s.paint(); err != nil {
 			return err
 		}
@@ -215,6 +221,9 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 		if s.view, quit = s.view.Press(key); quit {
 			return true, nil
 		}
+		if s.view.opened && s.Screen.Columns > 0 { // the next key applies to what Enter has opened
+			_, s.view = Draw(s.shown, s.view, s.Screen)
+		}
 		if s.view.Panel != panel {
 			s.startFeed(ctx)
 		}
@@ -233,13 +242,18 @@ func (s *session) startFeed(ctx context.Context) {
 		return
 	}
 	ctx, s.stop = context.WithCancel(ctx)
+	s.keepFeeding(ctx, feed, func(d *Data, err error) { d.Failed[panel] = err })
+}
+
+// keepFeeding runs a feed until ctx ends, and restarts it after a failure. report receives the failure, or nil with new data.
+func (s *session) keepFeeding(ctx context.Context, feed Feed, report func(*Data, error)) {
 	send := s.sender(ctx)
 	s.start(func() {
 		for ctx.Err() == nil {
 			err := feed(ctx, func(change func(*Data)) {
-				send(func(d *Data) { change(d); d.Failed[panel] = nil })
+				send(func(d *Data) { change(d); report(d, nil) })
 			})
-			send(func(d *Data) { d.Failed[panel] = err })
+			send(func(d *Data) { report(d, err) })
 			_ = sleep.For(ctx, retryPause) // the loop sees the end of ctx
 		}
 	})

@@ -59,7 +59,9 @@ type View struct {
 	group   group
 	offset  int // lines scrolled away
 	cursor  cursor
-	menu    *contextMenu // nil unless it is open
+	scope   *scope        // nil unless the objects of one group of writers are listed
+	object  *objects.Rate // nil unless the page of an object is open
+	menu    *contextMenu  // nil unless it is open
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
@@ -91,7 +93,7 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case key == " ":
 		v.Paused = !v.Paused
 		return v, false
-	case v.help || v.opened:
+	case v.showsPage():
 		return v.read(key), false
 	}
 	switch key {
@@ -103,19 +105,32 @@ func (v View) Press(key string) (_ View, quit bool) {
 		v = v.chosenAgain()
 		v.typing, v.filter = true, ""
 	case "esc":
-		v = v.chosenAgain()
-		v.filter, v.sorted[v.Panel], v.members = "", 0, 0
+		v = v.escaped()
 	case "s":
 		v = v.sortedNext(1)
 	case "S":
 		v = v.sortedNext(-1)
 	case "g":
 		v = v.chosenAgain()
-		v.group = (v.group + 1) % groups
+		v.group, v.scope = (v.group+1)%groups, nil
 	default:
 		v = v.moved(key)
 	}
 	return v, false
+}
+
+// showsPage reports whether help or details replace the lists.
+func (v View) showsPage() bool { return v.help || v.opened || v.object != nil }
+
+// escaped returns from the objects of a group to the groups, or resets the filter and the order.
+func (v View) escaped() View {
+	v = v.chosenAgain()
+	if v.scope != nil && v.filter == "" {
+		v.cursor, v.filter, v.scope = v.scope.cursor, v.scope.filter, nil
+		return v
+	}
+	v.filter, v.sorted[v.Panel], v.members = "", 0, 0
+	return v
 }
 
 // sortedNext sorts the list of the selected row by another column. The list of problems has no columns.
@@ -136,7 +151,7 @@ func (v View) read(key string) View {
 		v.offset = max(0, v.offset+by)
 		return v
 	}
-	v.help, v.opened, v.offset = false, false, 0
+	v.help, v.opened, v.object, v.offset = false, false, nil, 0
 	return v
 }
 
@@ -177,7 +192,7 @@ func (v View) moved(key string) View {
 	}
 	if panel != v.Panel {
 		v = v.chosenAgain()
-		v.Panel = panel
+		v.Panel, v.scope = panel, nil
 	}
 	v.cursor.moves += stepsOfKey(key)
 	return v

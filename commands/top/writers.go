@@ -1,0 +1,166 @@
+package top
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
+)
+
+// Object is what was read about one object or key.
+type Object struct {
+	Key     string      // identifies it; never shown, because it may contain a token
+	Facts   [][2]string // names and values
+	Header  []string    // of Changes
+	Changes [][]string  // the newest first
+	Patch   string      // unified diff of the newest change, without secrets
+	Err     error       // why it could not be read
+}
+
+// scope is a group of writes whose objects are listed.
+type scope struct {
+	name   string
+	cursor cursor // in the list of groups
+	filter string // of that list
+}
+
+func groupName(name string) string { return cmp.Or(name, "(no namespace)") }
+
+// contains reports whether an object belongs to the group with this name.
+func (g group) contains(name string, o *objects.Written) bool {
+	switch g {
+	case byResource:
+		return o.Resource == name
+	case byNamespace:
+		return o.Resource != objects.OtherKeys && o.Namespace == name
+	}
+	return slices.Contains(o.Managers, name)
+}
+
+// writers returns the groups of writes, or the objects of the group that the user has entered.
+func writers(r *objects.Rates, v View) (note string, rows []row) {
+	by := v.listedGroup(r)
+	period, last := max(r.Period.Seconds(), 1), output.Duration(r.Period.Round(time.Second))
+	for _, w := range by.of(r) {
+		name := groupName(w.Name)
+		if v.scope != nil {
+			if !v.group.contains(v.scope.name, w.Object) {
+				continue
+			}
+			name = strings.TrimPrefix(name, v.scope.name+" ")
+		}
+		writes, bytes := float64(w.Writes)/period, float64(w.Bytes)/period
+		rows = append(rows, row{cells: []cell{
+			numberCell(perSecond(writes), writes), numberCell(output.Bytes(int64(bytes)), bytes),
+			numberCell(fmt.Sprint(w.Created), float64(w.Created)), numberCell(fmt.Sprint(w.Deleted), float64(w.Deleted)),
+			textCell(name),
+		}, key: writerKey + w.Name})
+	}
+	if v.scope != nil {
+		return fmt.Sprintf("%s > %s written in the last %s", groupName(v.scope.name), output.Count(len(rows), "key"), last), rows
+	}
+	return fmt.Sprintf("%s writes/s in the last %s, by %s (g: next group)", perSecond(float64(r.Total.Writes)/period), last, by.title()), rows
+}
+
+// writerKey begins the keys of the rows of writers.
+const writerKey = "writer "
+
+// entered returns the view after Enter on a row of writers: the objects of a group, or one object.
+func (v View) entered(r *objects.Rates, name string) View {
+	v.opened = false
+	if v.listedGroup(r) == byObject {
+		for i := range r.Objects {
+			if r.Objects[i].Name == name {
+				v.object = &r.Objects[i]
+			}
+		}
+		return v
+	}
+	v.scope, v.filter = &scope{name, v.cursor, v.filter}, ""
+	return v.chosenAgain()
+}
+
+// listedGroup returns what the rows of writers are. Without Kubernetes there are no resources to group by.
+func (v View) listedGroup(r *objects.Rates) group {
+	if v.scope != nil || v.group == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys {
+		return byObject
+	}
+	return v.group
+}
+
+// objectLines returns the page of the opened object.
+func (d Data) objectLines(v View, width int) []line {
+	all, o := wrap(v.object.Name, strong, 0, width), d.Object
+	switch missing := o == nil || o.Key != v.object.Object.Key; {
+	case missing && v.Paused:
+		return append(all, text("Press space to end the pause and read its changes."))
+	case missing:
+		return append(all, text("Reading its changes."))
+	case o.Err != nil:
+		return append(all, wrap(o.Err.Error(), warning, 0, width)...)
+	}
+	var facts []line
+	for _, f := range o.Facts {
+		facts = append(facts, line{styled(f[0]+" ", faint), styled(f[1], plain)})
+	}
+	all = slices.Concat(all, flow(facts, width), o.changeLines(width))
+	if o.Patch != "" {
+		all = append(all, nil, line{{"last change", strong}})
+	}
+	for l := range strings.Lines(o.Patch) {
+		tone := plain
+		switch l[0] {
+		case '+':
+			tone = good
+		case '-':
+			tone = bad
+		case '@':
+			tone = faint
+		}
+		all = append(all, line{styled(strings.TrimSuffix(l, "\n"), tone)})
+	}
+	return all
+}
+
+// changeLines returns the table of changes below an empty line.
+func (o *Object) changeLines(width int) []line {
+	if len(o.Changes) == 0 {
+		return nil
+	}
+	var t table
+	for _, title := range o.Header {
+		t.columns = append(t.columns, words(title, 0))
+	}
+	for _, change := range o.Changes {
+		var r row
+		for _, s := range change {
+			r.cells = append(r.cells, textCell(s))
+		}
+		t.rows = append(t.rows, r)
+	}
+	titles, items := t.draw(width)
+	return append([]line{nil, titles}, View{}.listed(items, width)...)
+}
+
+// followObject reads the opened object, and stops when its page is closed.
+func (s *session) followObject(ctx context.Context) {
+	if s.followed == s.view.object {
+		return
+	}
+	s.unfollow()
+	if s.followed, s.fresh.Object = s.view.object, nil; s.followed == nil {
+		return
+	}
+	ctx, s.unfollow = context.WithCancel(ctx)
+	o := s.followed.Object
+	s.keepFeeding(ctx, s.source.Object(o), func(d *Data, err error) {
+		if err != nil {
+			d.Object = &Object{Key: o.Key, Err: err}
+		}
+	})
+}

@@ -1,0 +1,110 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/top"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/objects"
+)
+
+// shownChanges is how many changes of an object top shows.
+const shownChanges = 5
+
+// object sends the recent changes of an object or key.
+func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written) top.Feed {
+	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
+		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, keys.Close()) }()
+		for seen := w.Revision; ; {
+			records, err := recentRevisions(ctx, keys.Live, w.Key, 0)
+			exists := len(records) > 0
+			if exists {
+				seen = records[0].ModRevision
+			} else if err == nil {
+				records, err = recentRevisions(ctx, keys.Live, w.Key, seen)
+			}
+			if err != nil {
+				return err
+			}
+			page := &top.Object{Key: w.Key, Facts: [][2]string{{"state", "deleted"}}}
+			if exists {
+				page.Facts = recordFacts(records[0])
+			}
+			addChanges(ctx, page, &objects.Reader{Prefixes: prefixes}, records)
+			send(func(d *top.Data) { d.Object = page })
+			if err := sleep.For(ctx, o.interval); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// recentRevisions reads a key backwards from a revision, 0 for the newest. It returns one revision more than top shows,
+// for the comparison. A watch from the past would make etcd read the history of all keys.
+func recentRevisions(ctx context.Context, c *keyspace.Cluster, key string, revision int64) (all []*keyspace.Record, err error) {
+	for len(all) <= shownChanges {
+		resp, err := c.Get(ctx, key, clientv3.WithRev(revision))
+		if errors.Is(err, rpctypes.ErrCompacted) || err == nil && len(resp.Kvs) == 0 {
+			break
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the key: %w", err)
+		}
+		kv := resp.Kvs[0]
+		all = append(all, &keyspace.Record{
+			Key: kv.Key, Value: kv.Value, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version, Lease: kv.Lease,
+		})
+		revision = kv.ModRevision - 1
+	}
+	return all, nil
+}
+
+func recordFacts(r *keyspace.Record) [][2]string {
+	facts := [][2]string{
+		{"size", output.Bytes(int64(len(r.Value)))}, {"written", output.Count(int(r.Version), "time")}, {"created at revision", fmt.Sprint(r.CreateRevision)},
+	}
+	if r.Lease != 0 {
+		facts = append(facts, [2]string{"lease", output.ID(uint64(r.Lease))})
+	}
+	return facts
+}
+
+// addChanges describes the revisions as kube history does, which hides the values of Secrets. Keys outside
+// Kubernetes and encrypted objects show only their sizes.
+func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, records []*keyspace.Record) {
+	key, ok := kube.Locate(r.Prefixes, []byte(page.Key))
+	h := objects.History{Opaque: !ok || key.Prefix == "" || key.ShownName() != key.Name} // a diff would show a name that is a token
+	if len(records) > 0 && kube.Classify(records[0].Value).Format == kube.Encrypted {
+		h.Opaque, page.Facts = true, append(page.Facts, [2]string{"value", "encrypted"})
+	}
+	for _, record := range records {
+		h.AddChange(ctx, "live", r, record, time.Time{}, time.Time{})
+	}
+	events := historyOf(h.Events("object"), !h.Opaque).Events
+	if page.Header = []string{"REVISION", "ACTION", "SIZE"}; !h.Opaque {
+		page.Header = append(page.Header, "TIME", "MANAGER", "CHANGES")
+	}
+	for i := len(events) - 1; i >= max(0, len(events)-shownChanges); i-- {
+		e := &events[i]
+		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.TimeOnly), e.who(), e.briefChanges()}
+		page.Changes = append(page.Changes, cells[:len(page.Header)])
+		if page.Patch == "" { // a write may have changed nothing
+			_, page.Patch, _ = strings.Cut(e.Diff, " @@\n") // without the names of files
+		}
+	}
+}
