@@ -87,10 +87,14 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	}
 	addLocalSpace(a, opts.Defrag.DiskFree)
 	report := newOutcomeReport(a)
+	report.dryRun = opts.DryRun
 	report.follow(&tools)
 	if report.prints {
 		opts.Surveyed = func(c content.Usage) {
 			report.clear()
+			if a.OutTTY && !a.Wide() {
+				c.Prefixes = mainPrefixes(c)
+			}
 			report.print(func(w io.Writer) { writeContent(w, c) })
 		}
 	}
@@ -117,6 +121,22 @@ func recoveryResult(report *outcomeReport, r *maintain.Recovery, err error) outp
 		}
 	}
 	return view
+}
+
+// mainPrefixes sums up the prefixes below 1% of the used space, which would push the plan off the screen.
+func mainPrefixes(c content.Usage) []content.PrefixUse {
+	n := 1
+	for n < len(c.Prefixes) && c.Prefixes[n].Bytes*100 >= c.InUseBytes {
+		n++
+	}
+	if len(c.Prefixes) <= n+1 {
+		return c.Prefixes
+	}
+	rest := content.PrefixUse{Prefix: "(others)"}
+	for _, p := range c.Prefixes[n:] {
+		rest.Bytes, rest.Keys = rest.Bytes+p.Bytes, rest.Keys+p.Keys
+	}
+	return append(c.Prefixes[:n:n], rest)
 }
 
 // writeContent shows what fills the database.

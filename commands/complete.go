@@ -178,6 +178,15 @@ func offerLive(question func(context.Context, completions.Cluster) ([]string, er
 	}
 }
 
+// offerMembers offers names, and IDs after the beginning of one.
+func offerMembers(ctx context.Context, p *prompt) []string {
+	all := offerLive(completions.Members)(ctx, p)
+	if len(all) == 0 || slices.ContainsFunc(all, func(s string) bool { return strings.HasPrefix(s, p.typed) }) {
+		return all
+	}
+	return offerLive(completions.MemberIDs)(ctx, p)
+}
+
 func offerKeys(ctx context.Context, p *prompt) []string {
 	return p.askCluster(ctx, func(c *clientv3.Client) ([]string, error) { return completions.Keys(ctx, c, p.typed) })
 }

@@ -44,7 +44,7 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 		app.ArgKey:                offerKeys,
 		app.ArgLearner:            offerLive(completions.Learners),
 		app.ArgLease:              offerLive(completions.Leases),
-		app.ArgMember:             offerLive(completions.Members),
+		app.ArgMember:             offerMembers,
 		app.ArgMemberCount:        offerWords("1", "2", "3", "4", "5"),
 		app.ArgMemberFolder:       offerMemberValue(offerFolderNames),
 		app.ArgNamespaces:         offerList(offerNamespaces),

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,10 +28,10 @@ func newConfigViewCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
 		Use:         "view",
-		Short:       "Show all settings and where they come from",
-		Long: `Shows the value of every setting and its source: a flag, an environment
-variable, the configuration file or the default. Passwords and tokens are
-hidden.
+		Short:       "Show what is set, and where",
+		Long: `Shows each setting that comes from a flag, an environment variable or the
+configuration file. -o wide and -o json also show the defaults. Passwords and
+tokens are hidden.
 
 Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
 		Example: "  etcdkit config view\n  etcdkit config view --context prod -w json",
@@ -61,11 +62,13 @@ func settingsResult(a *app.App, settings []config.Setting) output.Result {
 	slices.Sort(v.Contexts)
 	slices.Sort(v.Repositories)
 	table := func() ([]string, [][]string) {
-		rows := make([][]string, len(settings))
-		for i, s := range settings {
-			rows[i] = []string{s.Name, s.Value, s.Source}
+		var rows [][]string
+		for _, s := range settings {
+			if s.Source != "default" || a.Wide() {
+				rows = append(rows, []string{s.Name, s.Source, listWords(s.Value)})
+			}
 		}
-		return []string{"setting", "value", "source"}, rows
+		return []string{"setting", "source", "value"}, rows
 	}
 	return output.Result{JSON: v, Table: table, Simple: func(w io.Writer) {
 		fmt.Fprintf(w, "configuration file: %s\n", orNone(v.File))
@@ -78,8 +81,21 @@ func settingsResult(a *app.App, settings []config.Setting) output.Result {
 		}
 		fmt.Fprintln(w)
 		header, rows := table()
-		output.Columns(w, header, rows)
+		if len(rows) > 0 {
+			output.Columns(w, header, rows)
+		}
+		if n := len(settings) - len(rows); n > 0 {
+			output.Remark(w, "-o wide also shows "+output.Count(n, "default"))
+		}
 	}}
+}
+
+// listWords turns the [a,b] of a list flag into words that a table can wrap.
+func listWords(value string) string {
+	if !strings.HasPrefix(value, "[") || !strings.HasSuffix(value, "]") {
+		return value
+	}
+	return strings.ReplaceAll(value[1:len(value)-1], ",", ", ")
 }
 
 func orNone(s string) string {

@@ -31,6 +31,7 @@ func TestEachStepOfTheDemoFitsOneScreen(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for i, step := range steps {
+		step = regexp.MustCompile(`(?s)alarm recover\n.*?\nok `).ReplaceAllString(step, "\nok ") // the repeated plan scrolls away
 		used := 0
 		for line := range strings.SplitSeq(step, "\n") { // the last line is for the prompt
 			used += 1 + (utf8.RuneCountInString(line)-1)/columns

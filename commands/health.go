@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -159,9 +160,14 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	watched := a.OneTTY && a.Format == output.Simple
+	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {
+		p := report.Problems[0] // one error says everything
+		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, p.Member, p.Evidence), "%s", p.Next)))
+	}
 	// Print the report even if the verdict is an error.
 	printErr := a.Print(healthView(report))
-	if printErr == nil && a.OneTTY && a.Format == output.Simple && isShown(report, err) {
+	if printErr == nil && watched && isShown(report, err) {
 		return &cli.ChildExit{Code: app.ExitVerdict} // the report is on the same terminal
 	}
 	return errors.Join(printErr, app.Judged(err))
@@ -194,6 +200,9 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	answers := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable })
 	if tried := a.DefaultEndpoint(); err != nil && !answers && tried != "" {
 		err = fmt.Errorf("%w: no endpoint is set, and %s does not answer", health.ErrUnknown, tried)
+		if next := a.UnselectedContexts(); next != "" {
+			err = hint.Append(err, next)
+		}
 	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {

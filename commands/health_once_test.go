@@ -1,6 +1,8 @@
 package commands_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +36,28 @@ func TestHealthSaysTheReasonOnceOnATerminal(t *testing.T) {
 		})
 		if code != 3 || !strings.Contains(out.String(), "NOSPACE") || strings.Contains(errs.String(), "error: the cluster is not healthy") == terminal {
 			t.Errorf("one terminal: %v: exit code %d, want 3\n%s\nstandard error:\n%s", terminal, code, out.String(), errs.String())
+		}
+	}
+}
+
+func TestFirstAttemptsGetOneErrorWithTheNextStep(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(file, []byte("contexts:\n  lab: {endpoints: [127.0.0.1:1]}\n  prod: {endpoints: [127.0.0.1:2]}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"health --context lab":      "connection refused",
+		"health localhost:1":        "etcdkit health --endpoints localhost:1",
+		"playground -d":             "etcdkit playground -- bash",
+		"playground -d --members 3": "etcdkit playground -- bash",
+	} {
+		var out, errs strings.Builder
+		code := commands.Main(t.Context(), append([]string{"etcdkit", "--config", file}, strings.Fields(line)...), &cli.Env{
+			In: strings.NewReader(""), Out: &out, Err: &errs, Now: time.Now, OutTTY: true, OneTTY: true,
+		})
+		if code == 0 || out.Len() > 0 || strings.Count(errs.String(), want) != 1 {
+			t.Errorf("%s: exit code %d\n%s%s", line, code, out.String(), errs.String())
 		}
 	}
 }

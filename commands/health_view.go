@@ -19,7 +19,7 @@ import (
 func healthView(r health.Report) output.Result {
 	view := output.Result{JSON: r, After: func(w io.Writer) { healthWords(w, r) }}
 	view.Routine = r.Verdict == health.Healthy && (r.Upgrade == nil || r.Upgrade.Ready)
-	if len(r.Members) == 0 {
+	if foundNoCluster(r) {
 		view.Simple, view.After = view.After, nil
 		return view
 	}
@@ -37,6 +37,11 @@ func healthView(r health.Report) output.Result {
 	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
 	view.Optional = []string{"in use", "version", "quota used", "reads", "db size"}
 	return view
+}
+
+// foundNoCluster reports whether no member answers or is known. A table would contain only dashes.
+func foundNoCluster(r health.Report) bool {
+	return !slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable || m.ID != 0 })
 }
 
 // healthFleet shows the health of several clusters.

@@ -145,6 +145,8 @@ func flagOfOthers(line string) string {
 		return "list the keys with a prefix:\n  etcdkit db keys SOURCE --prefix PREFIX"
 	case "kube describe --watch", "kube history --watch":
 		return app.WatchHint
+	case "playground --detach", "playground --daemon", "playground --background":
+		return backgroundHint
 	case "snapshot restore --target":
 		return "--data-dir names the directory to restore to"
 	case "snapshot save --tag":
@@ -230,6 +232,9 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 	err = fmt.Errorf("--%s requires a value", flag.Name)
 	if missing.GetSpecifiedName() == "w" && app.IsLikeKubectl(cmd) {
 		return app.NoWatch()
+	}
+	if missing.GetSpecifiedName() == "d" && pathOf(cmd) == "playground" {
+		return refuseDetach()
 	}
 	_, usage := pflag.UnquoteUsage(flag)
 	return hint.With(err, "--%s: %s", flag.Name, usage)

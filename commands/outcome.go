@@ -3,6 +3,7 @@ package commands
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 // part as soon as it is known, and only once.
 type outcomeReport struct {
 	a      *app.App
+	dryRun bool
 	prints bool // while the command runs
 	plans  int  // that were printed
 	steps  int  // that were printed
@@ -103,10 +105,42 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 				output.Text(w, 4, "not started: "+strings.Join(o.Leftover, ", "))
 			}
 			writeProblems(w, o.Problems)
+			if r.dryRun && err == nil {
+				output.Text(w, 2, dryRunConclusion(o.Plan))
+			}
 		},
 		Optional: []string{"took"},
 		Table:    func() ([]string, [][]string) { return outcomeTable(o) },
 	}
+}
+
+// dryRunConclusion sums up a plan that was not run.
+func dryRunConclusion(plan []maintain.Action) string {
+	steps, freed := 0, int64(0)
+	for _, action := range plan {
+		if action.Action != "skip" {
+			steps, freed = steps+1, freed+action.ReclaimBytes
+		}
+	}
+	switch {
+	case steps == 0:
+		return "dry run: nothing to do"
+	case freed > 0:
+		return "dry run: nothing was changed; omit --dry-run to free about " + output.Bytes(freed)
+	}
+	return "dry run: nothing was changed; omit --dry-run to run this plan"
+}
+
+// mergeDisarms joins neighbouring steps that disarm the same alarm.
+func mergeDisarms(plan []maintain.Action) (merged []maintain.Action) {
+	for _, action := range plan {
+		if last := len(merged) - 1; last >= 0 && action.Action == "disarm" && merged[last].Action == "disarm" && merged[last].Detail == action.Detail {
+			merged[last].Member, merged[last].MemberIDHex = merged[last].Member+", "+action.Member, ""
+			continue
+		}
+		merged = append(merged, action)
+	}
+	return merged
 }
 
 func outcomeTable(o *maintain.Outcome) (header []string, rows [][]string) {
@@ -121,6 +155,9 @@ func outcomeTable(o *maintain.Outcome) (header []string, rows [][]string) {
 
 func writePlan(w io.Writer, title string, plan []maintain.Action) {
 	output.Heading(w, title)
+	if output.IsScreen(w) {
+		plan = mergeDisarms(plan)
+	}
 	for i, action := range plan {
 		words := fmt.Sprintf("  %d. %s", i+1, actionWords(action))
 		what, _, _ := strings.Cut(words, ": ")
@@ -171,9 +208,12 @@ func actionWords(a maintain.Action) string {
 	if a.Action != "defrag" {
 		return words
 	}
-	pause := output.Seconds(a.PauseSeconds)
+	pause := "under 1 s" // the estimate is too rough for fractions
+	if a.PauseSeconds >= 1 {
+		pause = "about " + output.Seconds(math.Round(a.PauseSeconds))
+	}
 	if a.ReclaimBytes > 0 { // unknown to alarm recover before the compaction
 		words += fmt.Sprintf("; frees about %s", output.Bytes(a.ReclaimBytes))
 	}
-	return fmt.Sprintf("%s; pauses for about %s; needs %s of disk space (%s)", words, pause, output.Bytes(a.NeedBytes), a.Disk)
+	return fmt.Sprintf("%s; pauses for %s; needs %s of disk space (%s)", words, pause, output.Bytes(a.NeedBytes), a.Disk)
 }

@@ -85,8 +85,18 @@ func newPlaygroundCmd(a *app.App) *cobra.Command {
 	return cmd
 }
 
+const backgroundHint = "use a second terminal, or open a shell whose exit stops the cluster:\n  etcdkit playground -- bash"
+
+// refuseDetach answers -d, which other tools accept, but which means --discovery-srv here.
+func refuseDetach() error {
+	return hint.With(errors.New("the playground has no -d: it runs in the foreground"), backgroundHint)
+}
+
 // argsAfterDash accepts arguments only after a "--".
 func argsAfterDash(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("discovery-srv") {
+		return refuseDetach()
+	}
 	if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 		return hint.With(fmt.Errorf("unexpected argument %q", args[0]), "put \"--\" before the command to run")
 	}

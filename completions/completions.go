@@ -69,14 +69,21 @@ func MemberNames(ctx context.Context, c Cluster) ([]string, error) {
 	})
 }
 
-// Members returns the names of the members, followed by their IDs.
+// Members returns each member once: its name, or its ID if the name is missing or ambiguous.
 func Members(ctx context.Context, c Cluster) ([]string, error) {
-	names, err := MemberNames(ctx, c)
-	if err != nil {
-		return nil, err
+	uses := map[string]int{}
+	all, err := members(ctx, c, func(m *pb.Member) []string {
+		uses[m.GetName()]++
+		return Offer(fmt.Sprintf("%x", m.GetID()), m.GetName())
+	})
+	for i, offer := range all {
+		id, name, _ := strings.Cut(offer, "\t")
+		if named := Offer(name, id); len(named) == 1 && uses[name] == 1 {
+			all[i] = named[0]
+		}
 	}
-	ids, err := MemberIDs(ctx, c)
-	return append(names, ids...), err
+	slices.Sort(all)
+	return all, err
 }
 
 // Learners returns the names of the learners that have started.

@@ -48,7 +48,7 @@ func TestCompletionsOfACluster(t *testing.T) {
 	}{
 		"member ids":                 {completions.MemberIDs, []string{id + "\tm1"}},
 		"member names":               {completions.MemberNames, []string{"m1\t" + id}},
-		"members by name and id":     {completions.Members, []string{"m1\t" + id, id + "\tm1"}},
+		"each member once":           {completions.Members, []string{"m1\t" + id}},
 		"endpoints":                  {completions.Endpoints, []string{cluster.Endpoints()[0] + "\tm1"}},
 		"the first part of all keys": {keys(""), []string{"/", "config"}},
 		"the beginning of a part":    {keys("/reg"), []string{"/registry/", "/regular"}},

@@ -147,7 +147,10 @@ func (a *App) explain(ctx context.Context, err error) error {
 // the user gave no endpoint.
 func (a *App) NameDefault(err error) error {
 	if tried := a.DefaultEndpoint(); err != nil && tried != "" {
-		return fmt.Errorf("%w (no endpoint given; tried %s)", err, tried)
+		err = fmt.Errorf("%w (no endpoint given; tried %s)", err, tried)
+		if next := a.UnselectedContexts(); next != "" {
+			return hint.Append(err, next)
+		}
 	}
 	return err
 }

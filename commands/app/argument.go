@@ -3,6 +3,7 @@ package app
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -65,12 +66,23 @@ func ExplainArguments(check cobra.PositionalArgs) cobra.PositionalArgs {
 		case !isAboutNumber(err):
 			return err
 		}
+		if len(args) == 1 && isEndpointOf(cmd, args[0]) {
+			return hint.With(fmt.Errorf("unexpected argument %q", args[0]), "name the cluster with --endpoints:%s",
+				hint.Command(append(strings.Fields(cmd.CommandPath()), "--endpoints", args[0])...))
+		}
 		if missing := MissingArgument(cmd, args); missing != nil {
 			return missing
 		}
 		required, optional := placeholders(cmd.Use)
 		return fmt.Errorf("%w: %s", TooManyArguments(cmd, len(required)+optional, len(args)), strings.Join(args, " "))
 	}
+}
+
+// isEndpointOf reports whether a command connects to a cluster, accepts no arguments, and got a list of endpoints.
+func isEndpointOf(cmd *cobra.Command, arg string) bool {
+	required, optional := placeholders(cmd.Use)
+	line := regexp.MustCompile(`^etcdkit (` + connecting + `)( [\w-]+)? ((https?://)?[\w.:\[\]-]+:\d+,?)+$`)
+	return len(required)+optional == 0 && line.MatchString(cmd.CommandPath()+" "+arg)
 }
 
 // refuseEmptySource returns an error for an unset shell variable in place of a source. It would select the

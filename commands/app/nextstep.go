@@ -1,6 +1,7 @@
 package app
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -74,4 +75,13 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 	line = command.ReplaceAllString(line, "etcdkit "+flags+" $1$2")
 	scan := regexp.MustCompile(`\betcdkit (secrets scan)($| -)`) // without a SOURCE, which it would read instead
 	return scan.ReplaceAllString(line, "etcdkit "+flags+" $1$2")
+}
+
+// UnselectedContexts returns a next step if the configuration file has contexts but selects none, else "".
+func (a *App) UnselectedContexts() string {
+	if a.Global.File == nil || len(a.Global.File.Contexts) == 0 || a.Global.ContextInUse() != "" {
+		return ""
+	}
+	names := slices.Sorted(maps.Keys(a.Global.File.Contexts))
+	return "no context is selected (available: " + strings.Join(names, ", ") + "); select one:" + hint.Command("etcdkit", "config", "use-context", names[0])
 }

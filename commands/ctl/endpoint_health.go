@@ -275,6 +275,9 @@ func (t *tree) healthResult(all []endpointHealth) result {
 		table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, h := range all {
+				if !t.forScripts() {
+					h.Took = t.tookOf(h)
+				}
 				rows = append(rows, []string{h.Endpoint, strconv.FormatBool(h.Health), h.Took, h.Error})
 			}
 			return []string{"endpoint", "health", "took", "error"}, rows

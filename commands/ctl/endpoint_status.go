@@ -164,6 +164,9 @@ func (t *tree) statusTable(all []endpointStatus) ([]string, [][]string) {
 		if s.Error != "" {
 			row := make([]string, len(header))
 			row[0], row[13] = s.Endpoint, s.Error
+			if !t.forScripts() && !t.Wide() { // the cause follows the table
+				row[13] = "failed"
+			}
 			rows = append(rows, row)
 			continue
 		}

@@ -44,6 +44,11 @@ func With(err error, format string, args ...any) error {
 	return &hinted{error: err, next: fmt.Sprintf(format, args...)}
 }
 
+// Append returns err with more lines after its next step.
+func Append(err error, lines string) error {
+	return &hinted{error: err, next: strings.TrimPrefix(Of(err)+"\n"+lines, "\n")}
+}
+
 // Of returns the next step that err carries anywhere in its chain, or "".
 func Of(err error) string {
 	if h, ok := errors.AsType[*hinted](err); ok {

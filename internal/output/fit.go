@@ -25,13 +25,20 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	kept := make([]bool, len(header))
 	for i, title := range header {
 		value, same := commonValue(rows, i)
-		empty := value == "" || value == "false" && isRareState(title) || value == "-" && isIdentity(title)
+		if isRareState(title) && !slices.ContainsFunc(rows, func(row []string) bool { return row[i] == "true" }) {
+			value, same = "", true
+		}
+		empty := value == "" || value == "-" && isIdentity(title)
 		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isIdentity(title)
 		if !kept[i] && !empty {
 			f.same = append(f.same, strings.ToLower(title)+" "+value)
 		}
 	}
-	f.omitted = makeRoom(header, widths(header, rows), kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
+	columns := widths(header, rows)
+	if last := len(header) - 1; header[last] == "problem" || header[last] == "error" { // a message wraps, and the columns stay
+		columns[last] = min(columns[last], narrowestText)
+	}
+	f.omitted = makeRoom(header, columns, kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })
 	f.header, f.rows = onlyKept(header, kept), chosenCells(rows, kept)
 	return f
 }
