@@ -208,12 +208,12 @@ func actionWords(a maintain.Action) string {
 	if a.Action != "defrag" {
 		return words
 	}
-	pause := "under 1 s" // the estimate is too rough for fractions
+	pause := "< 1 s" // the estimate is too rough for fractions
 	if a.PauseSeconds >= 1 {
 		pause = "about " + output.Seconds(math.Round(a.PauseSeconds))
 	}
 	if a.ReclaimBytes > 0 { // unknown to alarm recover before the compaction
 		words += fmt.Sprintf("; frees about %s", output.Bytes(a.ReclaimBytes))
 	}
-	return fmt.Sprintf("%s; pauses for %s; needs %s of disk space (%s)", words, pause, output.Bytes(a.NeedBytes), a.Disk)
+	return fmt.Sprintf("%s; pauses %s; needs %s on disk (%s)", words, pause, output.Bytes(a.NeedBytes), a.Disk)
 }
