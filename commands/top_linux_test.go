@@ -64,8 +64,13 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 	shows(t, term, "1 of 1 voter")
 	n := 0
 	for _, step := range [][2]string{
-		{"3", "  secrets"}, {"/secrets\r\r", "  shop/db"}, {"\r", "last change"}, {"\x1b", "secrets > 1 key"}, {"\x1b", "filter: secrets"},
-		{"/not\r\r", "  /app/db"}, {"\r", "REVISION"},
+		{"3", "  secrets"},
+		{"/secrets\r\r", "  shop/db"},
+		{"\r", "last change"},
+		{"\x1b", "secrets > 1 key"},
+		{"\x1b", "filter: secrets"},
+		{"/not\r\r", "  /app/db"},
+		{"\r", "REVISION"},
 	} {
 		term.Type(step[0])
 		etcdtest.Until(t, step[1]+" on the screen", func(ctx context.Context) bool {
