@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,7 +102,8 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 	}
 	for i := len(events) - 1; i >= max(0, len(events)-shownChanges); i-- {
 		e := &events[i]
-		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.TimeOnly), e.who(), e.briefChanges()}
+		changed := cmp.Or(strings.Join(e.Fields, ", "), "-")
+		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.TimeOnly), cmp.Or(e.Manager, "unknown"), changed}
 		page.Changes = append(page.Changes, cells[:len(page.Header)])
 		if page.Patch == "" { // a write may have changed nothing
 			_, page.Patch, _ = strings.Cut(e.Diff, " @@\n") // without the names of files
