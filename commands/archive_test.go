@@ -223,3 +223,20 @@ func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 		t.Errorf("restore: %s", errs)
 	}
 }
+
+func TestATimeFromTheHistoryIncludesItsChange(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for _, value := range []string{"old", "new"} {
+		do(0, "put key "+value, "")
+		do(0, "snapshot archive DIR/ --once", "")
+	}
+	row := regexp.MustCompile(`updated .*(\d{4}-\d\d-\d\d ).*(\d\d:\d\d:\d\d \S+)`).FindStringSubmatch(do(0, "db history DIR/ key", ""))
+	if row == nil {
+		t.Fatal("the history has no time")
+	}
+	if _, out, errs := kit(t, "db", "get", dir+"/@"+row[1]+row[2], "key"); out != "new" {
+		t.Errorf("%s: got %q, want the new value\n%s", row[0], out, errs)
+	}
+}

@@ -91,7 +91,7 @@ func offerRepositories(ctx context.Context, p *prompt) []string {
 func offerBackupPaths(ctx context.Context, p *prompt) []string {
 	dir, _ := path.Split(p.typed)
 	if l := p.listing(ctx, dir); len(l.Manifests) > 0 {
-		return affixed(dir, p.entriesOf(l), "")
+		return affixed(dir, p.entriesOf(ctx, l), "")
 	}
 	return offerTargets(ctx, p)
 }
@@ -112,7 +112,7 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 		}
 		return offerFilesOr(append(affixed("", p.repositoryNames(), "/"), others...)...)(ctx, p)
 	}
-	entries := p.entriesOf(l)
+	entries := p.entriesOf(ctx, l)
 	switch {
 	case len(l.Logs) == 0, len(l.Clusters()) > 1, p.cmd.Name() == "scan":
 	case strings.HasPrefix(begun, "@"):
@@ -125,10 +125,10 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 }
 
 // entriesOf returns what can follow REPO/: the backups, or the clusters if there are several.
-func (p *prompt) entriesOf(l *repository.Listing) []string {
+func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string {
 	p.directive = cobra.ShellCompDirectiveKeepOrder // with files: the shell has expanded a ~, and then no candidate fits
-	if clusters := l.Clusters(); len(clusters) > 1 {
-		return affixed("", clusters, "/")
+	if len(l.Clusters()) > 1 {
+		return affixed("", describedClusters(ctx, l), "/")
 	}
 	return backupNames(l)
 }
@@ -169,7 +169,18 @@ func offerBackups(ctx context.Context, p *prompt) []string {
 }
 
 func offerClusterIDs(ctx context.Context, p *prompt) []string {
-	return p.listing(ctx, p.firstArgument()).Clusters()
+	return describedClusters(ctx, p.listing(ctx, p.firstArgument()))
+}
+
+// describedClusters returns the IDs of the clusters, each with its origin as the description.
+func describedClusters(ctx context.Context, l *repository.Listing) []string {
+	clusters := l.Clusters()
+	for _, b := range l.LastOfEach(ctx) {
+		if i := slices.Index(clusters, b.ClusterID); i >= 0 && b.Schema != 0 {
+			clusters[i] += "\t" + b.Origin()
+		}
+	}
+	return clusters
 }
 
 func offerLineages(ctx context.Context, p *prompt) []string {

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -58,18 +60,13 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 
 // storable checks a location and the typed flags, and returns them as a repository.
 func (f *repoFlags) storable(a *app.App, location string, unset []string) (r config.Repository, err error) {
-	if !store.IsS3(location) {
-		if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") {
-			return r, errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
-		}
-		if err := store.CheckPath(location); err != nil {
-			return r, err
-		}
-		if location, err = filepath.Abs(location); err != nil {
-			return r, err
-		}
-	} else if bucket, _, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/"); bucket == "" || strings.ContainsAny(bucket, ":@") {
-		return r, errors.New("invalid URL: want s3://BUCKET/PREFIX/, without credentials")
+	if store.IsS3(location) {
+		err = checkBucketURL(a, location)
+	} else {
+		location, err = absoluteFolder(location)
+	}
+	if err != nil {
+		return r, err
 	}
 	if _, err := f.recipients(a); err != nil {
 		return r, err
@@ -91,6 +88,36 @@ func (f *repoFlags) storable(a *app.App, location string, unset []string) (r con
 	r.URL = strings.TrimSuffix(location, "/") + "/"
 	r.Settings, err = config.RepositoryChanges(f.set, unset)
 	return r, err
+}
+
+// checkBucketURL checks the URL of a repository without contacting the store.
+func checkBucketURL(a *app.App, location string) error {
+	bucket, _, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/")
+	if bucket == "" || strings.ContainsAny(bucket, ":@") {
+		return errors.New("invalid URL: want s3://BUCKET/PREFIX/, without credentials")
+	}
+	if _, _, err := store.ParseS3(location); err != nil {
+		return err
+	}
+	err := store.CheckBucketName(bucket)
+	if err == nil && (bucket != strings.ToLower(bucket) || strings.Contains(bucket, "_")) { // old buckets have such names
+		a.Warn("most S3 services reject the bucket name %s, because it has capital letters or underscores", bucket)
+	}
+	return err
+}
+
+// absoluteFolder checks the folder of a repository, which need not exist, and returns its absolute path.
+func absoluteFolder(location string) (string, error) {
+	if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") {
+		return "", errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
+	}
+	if err := store.CheckPath(location); err != nil {
+		return "", err
+	}
+	if info, err := os.Stat(location); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
+		return "", hint.With(fmt.Errorf("%s is not a folder", location), "name a folder or s3://BUCKET/PREFIX/; the first save creates the folder")
+	}
+	return filepath.Abs(location)
 }
 
 func setRepository(ctx context.Context, a *app.App, name string, changes config.Repository) error {

@@ -21,7 +21,8 @@ deleted, and the sizes of its values, never the values. For a Kubernetes object,
 
 etcd does not store when a key was written. A log of changes (see "etcdkit
 snapshot archive") contains these times, accurate to about a second. Without a
-log, a change is only known to be older than the backup that contains it.
+log, a change is only known to be older than the backup that contains it. As
+REPO/@TIME, a time from the log selects a state that includes its change.
 
 ` + sourceHelp + `
 With a repository, the history of all its backups and of its log is shown.
@@ -127,9 +128,10 @@ func keyHistoryResult(key string, events []objects.Event) output.Result {
 	return output.Result{JSON: view, Table: func() ([]string, [][]string) { return []string{"revision", "action", "time", "size", "notes"}, rows }}
 }
 
-// between describes a time that is between two others, which are zero if they are unknown.
+// between describes a time that is between two others, which are zero if they are unknown. The later one is
+// rounded up, so it includes the change if it is used as a moment.
 func between(earliest, latest time.Time) string {
-	from, to := output.Time(earliest), output.Time(latest)
+	from, to := output.Time(earliest), output.Time(archive.RoundUp(latest))
 	switch {
 	case earliest.IsZero() && latest.IsZero():
 		return "unknown"
@@ -137,7 +139,7 @@ func between(earliest, latest time.Time) string {
 		return "before " + to
 	case latest.IsZero():
 		return "after " + from
-	case latest.Sub(earliest) < 2*time.Second: // as exact as the log is
+	case latest.Sub(earliest) < objects.LogPrecision:
 		return to
 	case from[:len(time.DateOnly)] == to[:len(time.DateOnly)]:
 		return from[:len(time.DateTime)] + " to" + to[len(time.DateOnly):]

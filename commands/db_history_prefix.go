@@ -73,7 +73,7 @@ func (r *historyReader) readTransactions(ctx context.Context, source string, fil
 		return nil, 0, cli.Usage(repository.AdviseCluster(err, source))
 	}
 	if len(found.Windows) == 0 {
-		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:\n  etcdkit db diff REPO/NAME REPO/latest"))
+		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", place.Repository+"ID", place.Repository+"latest")))
 	}
 	for _, w := range r.windowsOf(found) {
 		for _, gap := range gapsOf(w) {

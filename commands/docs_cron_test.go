@@ -132,6 +132,9 @@ func TestDocumentedCronJobsWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newCronMachine(t, c.bin, endpoint, c.repo, c.keys)
+			first := jobs[0] // the guides take the first backup by hand
+			first.command = strings.ReplaceAll(first.command, " --no-create", "")
+			m.run(t, first, c.repo)
 			for _, job := range jobs {
 				if mail := m.run(t, job, c.repo); mail != "" {
 					t.Errorf("%s: cron sends a mail:\n%s", job.where, mail)

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // historyView is what kube history shows.
@@ -59,6 +60,9 @@ func historyOf(events []objects.Event, diff bool) *historyView {
 		}
 		if e.Action == objects.Deleted {
 			h.Earliest, h.Latest = timeOrNil(e.Earliest), timeOrNil(e.Latest)
+		}
+		if !e.Logged.IsZero() { // as a moment, the time in the object would select the state before the change
+			h.Time = new(archive.RoundUp(e.Logged))
 		}
 		if e.Writer != nil {
 			h.Manager, h.Operation, h.Subresource = e.Writer.Name, e.Writer.Operation, e.Writer.Subresource

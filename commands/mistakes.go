@@ -149,6 +149,14 @@ func flagOfOthers(line string) string {
 		return backgroundHint
 	case "snapshot restore --target":
 		return "--data-dir names the directory to restore to"
+	case "snapshot age --max-age", "snapshot age --older-than":
+		return "did you mean --max?"
+	case "snapshot restore --at", "snapshot restore --time", "snapshot restore --timestamp", "snapshot restore --target-time":
+		return "use --to-time, with a time such as 2026-01-31T12:00:00Z, or 5m for 5 minutes ago"
+	case "snapshot restore --rev", "snapshot restore --revision":
+		return "did you mean --to-revision?"
+	case "snapshot verify --read-data":
+		return "verify always reads the whole backup; --all verifies every backup"
 	case "snapshot save --tag":
 		return "use --label KEY=VALUE"
 	case "snapshot restore --dry-run":

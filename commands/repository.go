@@ -294,13 +294,15 @@ func (f *repoFlags) places(ctx context.Context, a *app.App, location string, clu
 
 // openSource opens the snapshot named source, with the keys given by the flags.
 func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, opts repository.OpenOptions) (*repository.Opened, error) {
+	source, err := f.expandID(ctx, a, source)
+	if err != nil {
+		return nil, err
+	}
 	location, err := f.locate(a, source, "")
 	if err != nil {
 		return nil, err
 	}
-	if location, err = f.expandID(ctx, a, location); err != nil {
-		return nil, err
-	}
+	opts.Typed = repository.ParsePlace(source)
 	if opts.Identities, err = f.identities(a); err != nil {
 		return nil, err
 	}

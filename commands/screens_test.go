@@ -30,7 +30,7 @@ func TestScreens(t *testing.T) {
 		"health":                  healthView(healthyCluster()),
 		"health-problem":          healthView(degradedCluster()),
 		"check-consistency-table": {Table: consistencyView(sampleHashes()).Table, Optional: consistencyView(sampleHashes()).Optional},
-		"snapshot-list":           listResult(&repository.Contents{Backups: sampleBackups(), Windows: sampleWindows()}, time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
+		"snapshot-list":           listResult(&repository.Contents{Backups: sampleBackups(), Windows: sampleWindows()}, "@main", time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
 		"defrag-all":              newOutcomeReport(a).result(sampleOutcome(), nil),
 		"snapshot-show":           {Table: func() ([]string, [][]string) { return manifestTable(&sampleBackups()[0].Manifest) }},
 		"snapshot-age":            ageResult(sampleAge()),

@@ -89,6 +89,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
 	f.warnUnencrypted(a, target)
+	f.Target = target
 	target, err = f.locate(a, target, "")
 	if err != nil {
 		return err
@@ -126,16 +127,16 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		archiver.UploadSpool(ctx, opts)
 	}
 	done()
-	return explainArchive(err)
+	return explainArchive(err, f.Target)
 }
 
 // explainArchive adds the exit code and the next step to the error of a run.
-func explainArchive(err error) error {
+func explainArchive(err error, location string) error {
 	if etcd.Is(err, rpctypes.ErrPermissionDenied) {
 		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", archiver.LockKey)
 	}
 	if errors.Is(err, archiver.ErrActive) {
-		return cli.Guard(hint.With(err, "only one run can archive a cluster; to keep a second archive, copy the first one:\n  etcdkit snapshot copy REPO OTHER"))
+		return cli.Guard(hint.With(err, "only one run can archive a cluster; to keep a second archive, copy the first one:%s", hint.Command("etcdkit", "snapshot", "copy", "FIRST", location)))
 	}
 	return storeKind(err)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -32,7 +33,8 @@ first, with the state of each (good, without quorum, damaged or incomplete) and
 its newest verification. If REPO has a log of changes, its windows follow: spans
 of time in which snapshot restore --to-time can restore every second.
 
-The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME.
+The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME. If REPO
+has several clusters, --context or --endpoints selects one of them.
 
 ` + defaultRepositoryHelp + `
 
@@ -49,7 +51,7 @@ usage or configuration.`,
 			if err != nil {
 				return err
 			}
-			found, err := repository.ReadContents(ctx, repo, cluster)
+			found, err := f.readSelected(ctx, a, repo, cluster)
 			if found == nil {
 				return storeKind(err)
 			}
@@ -59,13 +61,31 @@ usage or configuration.`,
 			if len(found.Backups) == 0 {
 				a.Note("no backups in %s", location)
 			}
-			return errors.Join(a.Print(listResult(found, a.Now())), unreadBackups(found.Backups), storeKind(err))
+			return errors.Join(a.Print(listResult(found, location, a.Now())), unreadBackups(found.Backups), storeKind(err))
 		}),
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
 	bindCluster(cmd.Flags(), &cluster, "list only backups of this cluster")
 	return cmd
+}
+
+// readSelected reads a repository. Of several clusters, it reads only the one that the command line selects, if any.
+func (f *repoFlags) readSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
+	found, err := repository.ReadContents(ctx, repo, cluster)
+	if found == nil || !a.Global.ClusterTyped() {
+		return found, err
+	}
+	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))
+	if !ok {
+		return found, err
+	}
+	cluster, askErr := f.selectedCluster(ctx, a, several)
+	if cluster == "" {
+		a.Note("listing the backups of all clusters")
+		return found, cmp.Or(askErr, err)
+	}
+	return repository.ReadContents(ctx, repo, cluster)
 }
 
 // unreadBackups returns an error if some backups could not be read.
@@ -89,7 +109,7 @@ type listedBackup struct {
 	Good bool `json:"good"`
 }
 
-func listResult(found *repository.Contents, now time.Time) output.Result {
+func listResult(found *repository.Contents, location string, now time.Time) output.Result {
 	all := found.Backups
 	list := make([]listedBackup, len(all))
 	for i, b := range all {
@@ -104,20 +124,36 @@ func listResult(found *repository.Contents, now time.Time) output.Result {
 			if len(all) == 0 {
 				return
 			}
-			header, rows := listTable(all, now)
-			if output.IsScreen(w) { // a pipe has room for the name
-				header, rows = withShortIDs(header, rows)
-				header, rows = withLabels(header, rows, all)
-			}
-			output.Columns(w, header, rows, optionalInList(all)...)
 			if output.IsScreen(w) {
-				output.Text(w, 2, listTotal(all))
+				writeBackupsByCluster(w, all, now)
+			} else { // a pipe has room for the name
+				header, rows := listTable(all, now)
+				output.Columns(w, header, rows, optionalInList(all)...)
 			}
-			writeWindows(w, found.Windows, now)
+			writeWindows(w, found.Windows, location, now)
 		},
-		After:    func(w io.Writer) { writeWindows(w, found.Windows, now) },
+		After:    func(w io.Writer) { writeWindows(w, found.Windows, location, now) },
 		Optional: optionalInList(all),
 		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
+	}
+}
+
+// writeBackupsByCluster writes a table for each cluster.
+func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time) {
+	for i, cluster := range repository.Clusters(all) {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		own := slices.DeleteFunc(slices.Clone(all), func(b *repository.Backup) bool { return b.ClusterID != cluster })
+		output.Text(w, 2, "cluster "+repository.DescribeCluster(own, cluster))
+		header, rows := withShortIDs(listTable(own, now))
+		header, rows = withLabels(header, rows, own)
+		column := slices.Index(header, "cluster")
+		for i, row := range rows {
+			rows[i] = slices.Delete(row, column, column+1)
+		}
+		output.Columns(w, slices.Delete(header, column, column+1), rows, optionalInList(own)...)
+		output.Text(w, 2, listTotal(own))
 	}
 }
 
@@ -171,7 +207,7 @@ func isEncryptedBackup(m *repository.Manifest) bool {
 }
 
 // writeWindows describes what can be restored from the logs, and how.
-func writeWindows(w io.Writer, windows []archive.Window, now time.Time) {
+func writeWindows(w io.Writer, windows []archive.Window, location string, now time.Time) {
 	if len(windows) == 0 {
 		return
 	}
@@ -186,7 +222,7 @@ func writeWindows(w io.Writer, windows []archive.Window, now time.Time) {
 			output.Text(w, 4, fmt.Sprintf("  cluster %s, lineage %s", window.ClusterID, window.Lineage))
 		}
 	}
-	output.Text(w, 2, "to read or restore a moment, use REPO/@REVISION, REPO/@TIME or REPO/@end")
+	output.Text(w, 2, "to read or restore a moment, use "+endOfLogIn(location)+", or @REVISION or @TIME")
 }
 
 // windowDetails returns a line for each fact about a window.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -157,8 +158,13 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 		return "", err
 	}
 	if advice := missingAtSign(a, target); advice != "" {
+		if !isRepository(target) {
+			return "", cli.Usage(hint.With(fmt.Errorf("ambiguous target %s: a configured repository has this name", target),
+				"write @%s for the repository, or ./%[1]s for a single file", target))
+		}
 		a.Remind("%s", advice)
 	}
+	f.Target = target
 	if !isRepository(target) {
 		return target, nil
 	}
@@ -174,7 +180,11 @@ func (f *saveFlags) printSaved(a *app.App, done outcome) error {
 	if done.target == "-" {
 		return nil
 	}
-	return a.Print(savedResult(done))
+	err := a.Print(savedResult(done))
+	if !isRepository(done.target) && filepath.Ext(done.target) == "" {
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, end the name with a slash", done.target)
+	}
+	return err
 }
 
 // options converts the flags to options.
@@ -210,6 +220,7 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	}
 	opts.LimitUpload, opts.PartSize = int64(f.limit), int64(f.partSize)
 	opts.StaleAfter, opts.Runs = time.Duration(f.stale), repository.Runs{Dir: runsDir(a)}
+	opts.Context = a.Global.ConnectedContext()
 	opts.Host, _ = os.Hostname()
 	opts.Now, opts.ToolVersion = a.Now, toolversion.String()
 	return opts, nil

@@ -54,6 +54,9 @@ func savedResult(o outcome) output.Result {
 			if output.IsScreen(w) { // the ID replaces the path, which is longer than a line
 				where = o.target
 			}
+			if output.IsScreen(w) && !isRepository(o.target) {
+				where = "the file " + where
+			}
 			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
 			output.Text(w, 2, savedDetails(o.target, m))
 			if o.pruned != nil {

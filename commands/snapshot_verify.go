@@ -50,7 +50,8 @@ one of these levels:
 to the next one, and compares all keys.
 
 The result is recorded beside the backup, for list, show and age. Without an
-identity, an encrypted backup is verified only to level stored.
+identity, an encrypted backup is verified only to level stored, with a warning.
+With --level decoded or --drill, a missing identity is an error.
 
 ` + defaultRepositoryHelp + `
 
@@ -269,8 +270,9 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 
 // reportVerified prints the results and returns an error for the worst result.
 func reportVerified(a *app.App, results []*repository.Verification) error {
-	bad, unknown := 0, 0
+	bad, unknown, needsIdentity := 0, 0, false
 	for _, v := range results {
+		needsIdentity = needsIdentity || v.NeedsIdentity
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)
 		}
@@ -289,9 +291,33 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 	case bad > 0:
 		return errors.Join(err, cli.Verdict(fmt.Errorf("%d of %s damaged", bad, output.Count(len(results), "backup"))))
 	case unknown > 0:
-		return errors.Join(err, cli.CannotTell(fmt.Errorf("%d of %s could not be verified", unknown, output.Count(len(results), "backup"))))
+		cause := fmt.Errorf("%d of %s could not be verified", unknown, output.Count(len(results), "backup"))
+		if len(results) == 1 {
+			cause = errors.New("the backup could not be verified")
+		}
+		if needsIdentity {
+			cause = hint.With(cause, "pass the secret key of the backup with --identity FILE")
+		}
+		return errors.Join(err, cli.CannotTell(cause))
+	case needsIdentity:
+		a.Warn("the stored bytes are intact, but the encrypted content was NOT verified: add --identity FILE. " +
+			"Without a key, --level decoded fails, and --level stored hides this warning")
 	}
 	return err
+}
+
+// writeVerifiedHeading writes the verdict on one backup.
+func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
+	verdict, tone, level := strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result)), "no level verified"
+	if v.OK && v.NeedsIdentity {
+		verdict, tone = "PARTLY VERIFIED", output.Warning
+	}
+	if v.Level != "" {
+		level = "level: " + string(v.Level)
+	}
+	fmt.Fprintf(w, "%s: ", v.Name)
+	output.Paint(w, tone, verdict)
+	fmt.Fprintf(w, " (%s)\n", level)
 }
 
 func verifyResult(results []*repository.Verification) output.Result {
@@ -302,13 +328,7 @@ func verifyResult(results []*repository.Verification) output.Result {
 		Routine: !slices.ContainsFunc(results, func(v *repository.Verification) bool { return v.Result != repository.ResultOK }),
 		Simple: func(w io.Writer) {
 			for _, v := range results {
-				level := "no level verified"
-				if v.Level != "" {
-					level = "level: " + string(v.Level)
-				}
-				fmt.Fprintf(w, "%s: ", v.Name)
-				output.State(w, strings.ToUpper(string(v.Result)))
-				fmt.Fprintf(w, " (%s)\n", level)
+				writeVerifiedHeading(w, v)
 				for _, c := range v.Checks {
 					output.Text(w, 20, fmt.Sprintf("  %-8s %-8s %s%s", c.Result, c.Name, c.Detail, output.Took(c.TookSeconds)))
 				}

@@ -121,8 +121,7 @@ func (f *sourceFlags) decode(ctx context.Context, a *app.App, source string) (fi
 		a.Note("%s", note)
 	}
 	if end, ok := backup.LaterChanges(ctx); ok {
-		a.Note("reading the latest backup, of revision %d; for the end of the log (revision %d), use %s%s/@end",
-			backup.Manifest.LatestRevision(), end.Revision, backup.Repository(source), backup.Manifest.ClusterID)
+		f.warnLaterChanges(a, source, backup.Manifest.LatestRevision(), end.Revision)
 	}
 	if backup.Manifest != nil {
 		taken = backup.Manifest.CreatedAt

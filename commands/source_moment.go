@@ -1,16 +1,21 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -71,4 +76,23 @@ func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, m
 		db.Rebuilt = backup.Manifest != nil
 	}
 	return db, backup.Taken(), err
+}
+
+// endOfLogIn returns the SOURCE for the newest state of REPO or REPO/latest.
+func endOfLogIn(source string) string {
+	if parent, last := filepath.Split(source); last == "latest" {
+		source = cmp.Or(parent, ".")
+	}
+	return strings.TrimSuffix(source, "/") + "/@end"
+}
+
+// warnLaterChanges says that a command reads the latest backup, although the log is newer.
+func (f *sourceFlags) warnLaterChanges(a *app.App, source string, backup, end int64) {
+	next := "use " + endOfLogIn(source)
+	args := slices.Clone(f.set.Args())
+	if i := slices.Index(args, source); i >= 0 {
+		args[i] = endOfLogIn(source)
+		next = "run:" + hint.Command(slices.Concat(strings.Fields(f.cmd.CommandPath()), args, utl.OwnFlags(f.cmd))...)
+	}
+	a.Remind("reading the latest backup (revision %d), but the log continues to revision %d; for the newest state, %s", backup, end, next)
 }

@@ -16,6 +16,9 @@ const (
 	Deleted Action = "deleted"
 )
 
+// LogPrecision is how exact the times in a log of changes are while its archiver runs.
+const LogPrecision = 2 * time.Second
+
 // Event is a change of an object.
 type Event struct {
 	Action Action
@@ -37,6 +40,9 @@ type Event struct {
 	// Earliest and Latest bound the time of a deletion, and that of a revision of an opaque key or from a log of
 	// changes, if they are known.
 	Earliest, Latest time.Time
+	// Logged is the first time for which a log of changes contains the revision. It is zero unless it is
+	// within LogPrecision of the write.
+	Logged time.Time
 
 	Fields  []string      // paths of the changed fields
 	Changes []FieldChange // the same fields with their values
@@ -116,7 +122,7 @@ type teller struct {
 
 // version adds a revision.
 func (t *teller) version(v *version) {
-	e := Event{Action: Updated, Revision: v.ModRevision, Source: v.source, Size: v.Stored, Earliest: v.earliest, Latest: v.latest}
+	e := Event{Action: Updated, Revision: v.ModRevision, Source: v.source, Size: v.Stored, Earliest: v.earliest, Latest: v.latest, Logged: v.logged}
 	continues := t.last != nil && !t.last.Deleted && t.last.CreateRevision == v.CreateRevision
 	switch {
 	case v.Deleted:

@@ -41,6 +41,7 @@ type version struct {
 	compacted int64 // last compaction of the source
 
 	earliest, latest time.Time // bound the time of a deletion, or of any revision from a log
+	logged           time.Time // see Event
 	index            uint64    // of a request in the log
 	after            int64     // newest revision that is older than a request
 }
@@ -107,7 +108,11 @@ func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Re
 // unknown.
 func (h *History) AddChange(ctx context.Context, source string, r *Reader, rec *keyspace.Record, after, before time.Time) {
 	if item, ok := h.item(ctx, r, rec); ok {
-		h.add(&version{Item: item, stored: rec.Value, source: source, earliest: after, latest: before})
+		v := &version{Item: item, stored: rec.Value, source: source, earliest: after, latest: before}
+		if before.Sub(after) < LogPrecision {
+			v.logged = before
+		}
+		h.add(v)
 	}
 }
 
@@ -135,6 +140,9 @@ func (h *History) add(v *version) {
 	if !known {
 		h.versions = slices.Insert(h.versions, at, v)
 		return
+	}
+	if !v.logged.IsZero() {
+		h.versions[at].logged = v.logged
 	}
 	if old := h.versions[at]; old.earliest.IsZero() && !v.earliest.IsZero() {
 		old.earliest, old.latest = v.earliest, v.latest

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -55,13 +56,20 @@ func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) 
 
 // warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
 // They cannot follow the new cluster: its content does not distinguish a successor from a clone.
-func (k *keeper) warnNewCluster(id string) {
-	if len(k.clusters) == 0 || slices.Contains(k.clusters, id) {
+func (k *keeper) warnNewCluster(ctx context.Context, m *repository.Manifest) {
+	if len(k.clusters) == 0 || slices.Contains(k.clusters, m.ClusterID) {
 		return
 	}
-	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s, and the repository also has backups of %s. "+
-		"From now on, snapshot age and snapshot verify exit 4 unless they name a cluster. "+
-		"If this cluster replaces the old one, add this flag to scheduled checks:\n  --cluster-id %s", id, strings.Join(k.clusters, ", "), id))
+	var others []string
+	last := k.listing.LastOfEach(ctx)
+	for _, id := range k.clusters {
+		others = append(others, repository.DescribeCluster(last, id))
+	}
+	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
+		"If this is the wrong repository, delete the new backup:%s\n"+
+		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster. For the new cluster, add:\n  --cluster-id %[1]s",
+		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
+		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force")))
 }
 
 func (k *keeper) sink(ctx context.Context) sink {

@@ -312,7 +312,7 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	case m.Unproven != "":
 		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s. "+
 			"This backup begins the new lineage %s, and pruning keeps all earlier backups. If it is the same cluster, "+
-			"delete old backups:%s", m.Unproven, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", "REPO", "--lineage", before, "--keep-last", "1")))
+			"delete old backups:%s", m.Unproven, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
 	case wrong != "":
 		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
 			"If two clusters save here, give each its own folder or prefix. If this cluster was restored or reinstalled, no action is needed. "+

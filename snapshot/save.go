@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,9 @@ type SaveOptions struct {
 
 	examineFile bool // examine the stored file instead of the stream
 
+	Target  string // as the user has named it, for the commands in warnings
+	Context string // see repository.Writer
+
 	Host, ToolVersion string
 	Now               func() time.Time
 	Progress          progress.Func
@@ -116,6 +120,7 @@ type Saved struct {
 	Notes     []string
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 
+	target string   // see SaveOptions
 	after  position // of the cluster, after the snapshot
 	apart  []string // lineages whose logs of changes contradict the snapshot
 	logged string   // lineage whose log of changes leads to the snapshot
@@ -128,6 +133,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	if err != nil {
 		return nil, err
 	}
+	opts.Target = cmp.Or(opts.Target, repo.URL())
 	_, folder := repository.FolderOf(repo)
 	opts.examineFile = folder && opts.Plain()
 	k := &keeper{repo: repo, opts: opts}
@@ -159,7 +165,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		err = errors.Join(k.extendLock(ctx, saved.Manifest), k.recordSeen(ctx, saved.Manifest))
 	default:
 		if err = k.finish(ctx, saved); err == nil {
-			k.warnNewCluster(saved.Manifest.ClusterID)
+			k.warnNewCluster(ctx, saved.Manifest)
 		}
 	}
 	if err != nil {
@@ -177,6 +183,7 @@ func SaveTo(ctx context.Context, src Source, w io.Writer, opts SaveOptions) (*Sa
 	if err != nil {
 		return nil, err
 	}
+	opts.Target = "FILE" // where the stream ends is unknown
 	written := stream.NewCounted(nil)
 	return src.capture(ctx, opts, repository.NewRun(), sink{
 		put: func(ctx context.Context, _ *repository.Manifest, r io.Reader, _ int64) error {
@@ -211,7 +218,7 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(usable)) }()
-	saved = &Saved{}
+	saved = &Saved{target: opts.Target}
 	for _, c := range failed {
 		saved.Failed = append(saved.Failed, s.memberError(ctx, c.endpoint, c.err))
 	}
@@ -228,7 +235,7 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 			saved.Manifest, saved.after = m, c.after
 			saved.warn(c)
 			if c.unexamined != "" {
-				saved.Warnings = append(saved.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:\n  etcdkit snapshot verify REPO", c.unexamined))
+				saved.Warnings = append(saved.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", opts.Target)))
 			}
 			return saved, nil
 		}
@@ -274,7 +281,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		ClusterID: output.ID(c.status.Header.GetClusterId()), MemberID: output.ID(c.status.Header.GetMemberId()), MemberName: c.name(ctx),
 		Endpoint: c.endpoint, Quorum: c.quorum, EtcdVersion: c.status.Version, StorageVersion: c.status.StorageVersion,
 		RevisionBefore: c.revision, Compression: opts.Compression, Recipients: opts.RecipientNames(), Labels: maps.Clone(opts.Labels), Keep: opts.Keep,
-		Writer: repository.Writer{Host: opts.Host, Run: run}, ToolVersion: opts.ToolVersion,
+		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run}, ToolVersion: opts.ToolVersion,
 		RaftTerm: c.status.RaftTerm, AppliedIndex: c.status.RaftAppliedIndex,
 	}
 	m.Name = repository.BaseName(start, c.status.Header.GetMemberId(), run)

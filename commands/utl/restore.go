@@ -110,10 +110,10 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	cmd.Use = "restore SOURCE [--data-dir DIR]"
 	return t.native(cmd, restoreHelp, `  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd
   etcdkit snapshot restore latest --data-dir /var/lib/etcd
-  etcdkit snapshot restore s3://backups/prod/latest --data-dir /var/lib/etcd
+  etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
-  etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
+  etcdkit snapshot restore s3://backups/prod/latest --data-dir /var/lib/etcd
   etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --plan \
     --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`, func(cmd *cobra.Command, args []string) error {
 		return cobra.ExactArgs(1)(cmd, joinBackup(args))

@@ -93,6 +93,14 @@ func (f *Flags) connectsTo(settings Context) bool {
 	return settings != nil && !overridden("discovery-srv") && (!overridden("endpoints") || f.isSubset("endpoints", contextChoice{settings: settings}))
 }
 
+// ConnectedContext returns the name of the context whose cluster this run uses, or "". Call Fill first.
+func (f *Flags) ConnectedContext() string {
+	if name := f.ContextInUse(); f.connectsTo(f.File.Contexts[name]) {
+		return name
+	}
+	return ""
+}
+
 // ClusterTyped reports whether the command line selects a cluster. Call Fill first.
 func (f *Flags) ClusterTyped() bool {
 	return f.sources["context"] == sourceFlag || f.sources["endpoints"] == sourceFlag

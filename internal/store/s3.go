@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/regular"
@@ -51,6 +52,14 @@ type S3Options struct {
 	Retrying func(err error)
 	// FlagPrefix is put before the flag names in hints, such as "to-".
 	FlagPrefix string
+}
+
+// CheckBucketName returns an error for a name that no request can use.
+func CheckBucketName(name string) error {
+	if s3utils.CheckValidBucketName(name) != nil {
+		return fmt.Errorf("invalid bucket name %q: want 3 to 63 lowercase letters, digits, dots and dashes", name)
+	}
+	return nil
 }
 
 // S3 is a Store in a bucket.

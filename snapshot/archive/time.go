@@ -113,3 +113,6 @@ func Later(a, b time.Time) time.Time {
 	}
 	return b
 }
+
+// RoundUp returns the first whole second that is not before t. As a moment, it includes what was written by t.
+func RoundUp(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second) }

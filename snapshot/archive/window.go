@@ -52,7 +52,7 @@ func (w Window) Break() string {
 
 // FirstSecond returns the first whole second in the window. Rounding From down would give a time outside the window.
 func (w Window) FirstSecond() time.Time {
-	if up := w.From.Add(time.Second - 1).Truncate(time.Second); !up.After(w.To) {
+	if up := RoundUp(w.From); !up.After(w.To) {
 		return up
 	}
 	return w.From

@@ -43,18 +43,52 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 	if len(clusters) < 2 {
 		return nil
 	}
+	return &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx)}
+}
+
+// LastOfEach returns the last backup of each cluster, or nil if they cannot be read.
+func (l *Listing) LastOfEach(ctx context.Context) []*Backup {
 	var last []Object
-	for _, cluster := range clusters {
+	for _, cluster := range l.Clusters() {
 		own := l.Of(cluster).Manifests
 		last = append(last, own[max(0, len(own)-1):]...)
 	}
 	backups, _ := l.ReadEach(ctx, last) // without them, the clusters are only described by their IDs
-	return &AmbiguousError{Clusters: clusters, backups: backups}
+	return backups
+}
+
+// Origin describes the cluster of a backup for people: by its context, or else by a member and its address.
+func (m *Manifest) Origin() string {
+	if m.Writer.Context != "" {
+		return output.Printable("context " + m.Writer.Context)
+	}
+	origin := path.Base(m.Endpoint)
+	if isLocal(origin) && m.Writer.Host != "" {
+		origin += " on " + m.Writer.Host
+	}
+	if m.MemberName != "" {
+		origin = m.MemberName + " at " + origin
+	}
+	return output.Printable(origin)
+}
+
+// isLocal reports whether an address means a different server on each machine.
+func isLocal(address string) bool {
+	name, _, _ := net.SplitHostPort(address)
+	return name == "" || name == "localhost" || net.ParseIP(name).IsLoopback()
+}
+
+// DescribeCluster returns the ID of a cluster with the origin of its last backup, if that is known.
+func DescribeCluster(all []*Backup, cluster string) string {
+	if b := lastOf(all, cluster); b != nil {
+		return cluster + " (" + b.Origin() + ")"
+	}
+	return cluster
 }
 
 // lastOf returns the last backup of a cluster, or nil if it is unknown.
-func (e *AmbiguousError) lastOf(cluster string) *Backup {
-	for _, b := range slices.Backward(e.backups) {
+func lastOf(all []*Backup, cluster string) *Backup {
+	for _, b := range slices.Backward(all) {
 		if b.ClusterID == cluster && b.Schema != 0 {
 			return b
 		}
@@ -66,7 +100,7 @@ func (e *AmbiguousError) lastOf(cluster string) *Backup {
 // A loopback address means a different cluster on each machine, so it counts only for backups that host has saved.
 func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backup) {
 	for _, cluster := range e.Clusters {
-		b := e.lastOf(cluster)
+		b := lastOf(e.backups, cluster)
 		if b == nil {
 			return nil
 		}
@@ -74,9 +108,7 @@ func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backu
 		if !slices.ContainsFunc(endpoints, func(endpoint string) bool { return path.Base(endpoint) == address }) {
 			continue
 		}
-		name, _, _ := net.SplitHostPort(address)
-		local := name == "" || name == "localhost" || net.ParseIP(name).IsLoopback()
-		if only != nil || local && b.Writer.Host != host {
+		if only != nil || isLocal(address) && b.Writer.Host != host {
 			return nil
 		}
 		only = b
@@ -102,8 +134,11 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 	}
 	for _, cluster := range ambiguous.Clusters {
 		about := "the last backup is unreadable:"
-		if b := ambiguous.lastOf(cluster); b != nil {
+		if b := lastOf(ambiguous.backups, cluster); b != nil {
 			about = fmt.Sprintf("last saved %s ago from %s on host %s:", output.Age(max(0, time.Since(b.CreatedAt))), b.Endpoint, cmp.Or(b.Writer.Host, "unknown"))
+			if b.Writer.Context != "" {
+				about = b.Origin() + ", " + about
+			}
 		}
 		lines = append(lines, output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
 	}

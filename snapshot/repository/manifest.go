@@ -91,8 +91,9 @@ type Manifest struct {
 
 // Writer identifies the run that saved a backup.
 type Writer struct {
-	Host string `json:"host,omitempty"`
-	Run  string `json:"run"` // random, 8 hex digits
+	Host    string `json:"host,omitempty"`
+	Context string `json:"context,omitempty"` // name of the cluster in the configuration file of Host
+	Run     string `json:"run"`               // random, 8 hex digits
 }
 
 // EarliestRevision returns the lowest revision that the backup can have.

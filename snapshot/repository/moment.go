@@ -90,6 +90,7 @@ func (r *route) describe() string {
 type routeFinder struct {
 	*Listing
 	Moment
+	location   string // for hints; ends with a slash
 	choice     Choice
 	identities []age.Identity
 	coarseOK   bool      // a time may be found in the manifests alone
@@ -100,7 +101,7 @@ type routeFinder struct {
 // findRoute finds the newest backup from before a moment from which the log leads to it, so that it stays the same
 // while new backups arrive. It returns nil if the repository has no log, and only a backup can contain the revision.
 func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions) (*route, error) {
-	m := opts.Moment
+	m, location := opts.Moment, cmp.Or(opts.Typed.Repository, strings.TrimSuffix(repo.URL(), "/")+"/")
 	l, err := ReadListing(ctx, repo, c.Cluster)
 	if err != nil {
 		return nil, err
@@ -111,11 +112,14 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 	switch {
 	case len(l.Logs) > 0:
 	case m.RequiresLog():
-		return nil, hint.With(fmt.Errorf("find a moment: %w", ErrNoLog), "select a revision that a backup contains; to restore any revision in future, archive the cluster:\n  etcdkit snapshot archive REPO")
+		return nil, hint.With(fmt.Errorf("find a moment: %w", ErrNoLog), "select a revision that a backup contains; to restore any revision in future, archive the cluster:%s", hint.Command("etcdkit", "snapshot", "archive", location))
 	default:
 		return nil, nil
 	}
-	f := &routeFinder{Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
+	if opts.Typed.Cluster != "" {
+		location += opts.Typed.Cluster + "/"
+	}
+	f := &routeFinder{location: location, Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
 	if err := f.readBases(ctx); err != nil {
 		return nil, err
 	}
@@ -166,8 +170,7 @@ func (f *routeFinder) isBefore(b *Backup) bool {
 // readBases reads the named backup, or the newest ones down to some from before the moment.
 func (f *routeFinder) readBases(ctx context.Context) (err error) {
 	if !isLatest(f.choice.Name) {
-		base, _, _ := strings.Cut(f.choice.Name, ".")
-		f.all, err = f.Read(ctx, slices.DeleteFunc(slices.Clone(f.Manifests), func(o Object) bool { return o.Base != base }))
+		f.all, err = f.Read(ctx, slices.DeleteFunc(slices.Clone(f.Manifests), func(o Object) bool { return !isCalled(o.Base, f.choice.Name) }))
 		if err == nil && len(f.all) == 0 {
 			_, err = Find(nil, f.choice.Name, f.choice.AnyQuorum)
 		}
@@ -233,10 +236,11 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 		return nil
 	}
 	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
-	found, next, err := log.At(ctx, h, base, f.Time)
+	at := roundedToEnd(f.Time, h, idle)
+	found, next, err := log.At(ctx, h, base, at)
 	if f.coarseOK && errors.Is(err, codec.ErrNoIdentity) {
 		log.Coarse = true
-		found, next, err = log.At(ctx, h, base, f.Time)
+		found, next, err = log.At(ctx, h, base, at)
 		r.notes = append(r.notes, "the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
 	}
 	if err != nil && after != nil && after.EarliestRevision() == h.Last && after.LatestRevision() == h.Last && f.Time.Before(after.CreatedAt) {
@@ -253,29 +257,6 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	}
 	r.notes = append(r.notes, note)
 	return nil
-}
-
-// leadToEnd selects the last revision of a history. idle, which can be nil, shows whether the log was once longer.
-func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
-	r.revision, r.at = h.Last, lastTime(h)
-	note := fmt.Sprintf("the log ends at revision %d", h.Last)
-	if !r.at.IsZero() {
-		note += fmt.Sprintf(" (%s)", formatMillisecond(r.at))
-	}
-	r.notes = append(r.notes, note)
-	if idle != nil && idle.Revision > h.Last {
-		r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To)))
-	}
-}
-
-// lastTime returns the time of the last mark in a history, or zero.
-func lastTime(h *archive.History) time.Time {
-	for _, m := range slices.Backward(h.Segments) {
-		if m.LastMark != nil {
-			return m.LastMark.To
-		}
-	}
-	return time.Time{}
 }
 
 // formatMillisecond formats a time so that two marks within a second differ.
@@ -344,7 +325,8 @@ func (f *routeFinder) bases() (bases []*Backup) {
 // refuse returns an error that names what can be restored.
 func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if archive.IsDamage(cause) { // the windows trust the names of segments
-		return hint.With(cause, "select a revision from before the damage with REPO/@REVISION; to check the whole log, run:\n  etcdkit snapshot verify REPO --chain")
+		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole log, run:%s",
+			f.location, hint.Command("etcdkit", "snapshot", "verify", f.location, "--chain"))
 	}
 	all, err := f.Backups(ctx)
 	if err != nil {
@@ -362,7 +344,7 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		}
 	}
 	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
-		text += "\nfor the newest state, use REPO/@end"
+		text += "\nfor the newest state, use " + f.location + "@end"
 	}
 	return hint.With(cmp.Or(explainOutside(windows, f.Time), cause), "%s", text)
 }

@@ -261,7 +261,7 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 	checkMoments(t, map[string]momentCase{
 		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before its beginning", omits: "@end"},
 		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after its end", omits: "earlier history"},
-		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "REPO/@end"},
+		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "/@end"},
 		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revisions 10 to 40, 1999-12-31T23:10:00Z to 1999-12-31T23:40:00Z\nfor the newest state"},
 		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revisions 10 to 15", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
 		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},

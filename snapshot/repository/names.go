@@ -193,9 +193,13 @@ func ShortID(name string) string { return name[strings.LastIndex(name, "-")+1:] 
 // IsShortID reports whether s has the form of a short ID.
 func IsShortID(s string) bool { return isHex(s, RunDigits) }
 
-// isCalled reports whether name is the short ID of the backup base, or its name with any extension.
+// isCalled reports whether name is the short ID of the backup base, its name, or that of its data or manifest.
+// A signature, a record or a range ID..ID does not name a backup.
 func isCalled(base, name string) bool {
-	name, _, _ = strings.Cut(name, ".")
+	data := strings.TrimSuffix(strings.TrimSuffix(name, codec.AgeSuffix), codec.ZstdSuffix)
+	if data == base+DataSuffix || name == base+ManifestSuffix {
+		return true
+	}
 	return base == name || IsShortID(name) && ShortID(base) == name
 }
 

@@ -100,6 +100,8 @@ func (o *Opened) LaterChanges(ctx context.Context) (end archive.Mark, ok bool) {
 	}
 	end = *cmp.Or(newest.NewestMark(), &archive.Mark{To: o.backup.CompletedAt()})
 	end.Revision = newest.Last
+	log := &archive.Log{Repository: o.latest, ClusterID: o.backup.ClusterID, Lineage: o.backup.Lineage}
+	end.To = completeUntil(end.To, end.Revision, log.LastIdle(ctx))
 	return end, true
 }
 
@@ -113,6 +115,7 @@ func (o *Opened) Taken() time.Time {
 
 // OpenOptions says how to open a SOURCE.
 type OpenOptions struct {
+	Typed      Place // as the user has named it, for hints
 	Identities []age.Identity
 	AnyQuorum  bool     // latest may select a backup that was taken without quorum
 	OlderOK    bool     // latest may select a backup that is older than an unusable one

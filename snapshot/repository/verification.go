@@ -22,6 +22,7 @@ const (
 	ResultOK      Result = "ok"
 	ResultBad     Result = "bad"
 	ResultUnknown Result = "unknown" // the check was not possible
+	ResultSkipped Result = "skipped" // only of a Check: it was not required, and did not run
 )
 
 // Level is the depth of a verification.
@@ -50,6 +51,8 @@ type Verification struct {
 	CompactRevision *int64  `json:"compactRevision,omitempty"`
 	ToolVersion     string  `json:"toolVersion,omitempty"`
 
+	// NeedsIdentity means that the content was not checked, because it could not be decrypted.
+	NeedsIdentity bool `json:"-"`
 	// LeftAlone are folders that look like those of killed drills, but were not removed
 	// because they may be something else.
 	LeftAlone []scratch.Left `json:"-"`

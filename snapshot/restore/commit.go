@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -46,7 +47,7 @@ func (t *stagedDir) commit(opts Options) error {
 	if err := t.syncDirs(); err != nil {
 		return err
 	}
-	now := opts.Now().UTC().Format(asideTime)
+	now := t.freeAsideTime(opts.Now())
 	var undo []func() error
 	for _, m := range t.moves() {
 		back, err := t.place(m, now, opts.MoveAside)
@@ -67,6 +68,22 @@ func (t *stagedDir) commit(opts Options) error {
 		return wholefile.SyncDir(filepath.Dir(t.dir))
 	}
 	return nil
+}
+
+// freeAsideTime returns the time for the names of what is moved aside. It adds a number if an earlier
+// restore has used the same second.
+func (t *stagedDir) freeAsideTime(now time.Time) string {
+	second := now.UTC().Format(asideTime)
+	for name, n := second, 2; ; name, n = fmt.Sprintf("%s-%d", second, n), n+1 {
+		taken := false
+		for _, m := range t.moves() {
+			_, err := m.to.Lstat(m.toName + asideInfix + name)
+			taken = taken || err == nil
+		}
+		if !taken {
+			return name
+		}
+	}
 }
 
 // place makes a move. If the place is taken, it first moves aside what is there,

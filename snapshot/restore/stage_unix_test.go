@@ -36,9 +36,6 @@ func stageBesideMember(t *testing.T) (*stagedDir, Options) {
 func TestAFailedLastStepKeepsTheOldMember(t *testing.T) {
 	t.Parallel()
 	for want, disturb := range map[string]func(*stagedDir, *Options) error{
-		"move the member into place": func(s *stagedDir, _ *Options) error {
-			return os.Mkdir(filepath.Join(s.dir, "member.old-19700101T000000Z"), 0o700)
-		},
 		"set the owner: lstat": func(s *stagedDir, opts *Options) error {
 			opts.Owner = &owner.IDs{UID: os.Getuid(), GID: os.Getgid()}
 			return os.RemoveAll(filepath.Join(s.stage, "member"))
@@ -60,6 +57,23 @@ func TestAFailedLastStepKeepsTheOldMember(t *testing.T) {
 		}
 		if _, err := os.Stat(filepath.Join(stage.dir, "member", "old")); err != nil {
 			t.Errorf("%s: the old member is not in its place: %v", want, err)
+		}
+	}
+}
+
+func TestTwoRestoresInOneSecondKeepBothOldMembers(t *testing.T) {
+	t.Parallel()
+	stage, opts := stageBesideMember(t)
+	first := filepath.Join(stage.dir, "member.old-19700101T000000Z")
+	if err := os.Mkdir(first, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := stage.commit(opts); err != nil {
+		t.Fatal(err)
+	}
+	for _, kept := range []string{first, first + "-2/old"} {
+		if _, err := os.Stat(kept); err != nil {
+			t.Error(err)
 		}
 	}
 }

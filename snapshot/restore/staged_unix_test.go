@@ -134,7 +134,11 @@ func TestAFailedMoveIsUndone(t *testing.T) {
 		root, opts := stagedIn(t, "wal", tc.before)
 		opts.MoveAside = tc.moveAside
 		d := stageMember(t, opts)
-		writeFiles(t, root, tc.during)
+		core, _ := observer.New(zapcore.DebugLevel)
+		opts.Log = zap.New(core, zap.Hooks(func(zapcore.Entry) error { // after the first move
+			writeFiles(t, root, tc.during)
+			return nil
+		}))
 		err := errors.Join(d.commit(opts), d.close())
 		if got, want := filesIn(t, root), strings.TrimSpace(tc.during+" "+tc.before); !errors.Is(err, tc.want) || got != want {
 			t.Errorf("%s: got %v and %q, want %v and %q", name, err, got, tc.want, want)

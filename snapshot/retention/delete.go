@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -74,10 +73,6 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 		b, err := repository.Find(all, name, false)
 		if err != nil {
 			return err
-		}
-		// Find ignores what follows a dot, but a signature, a record or a range ID..ID does not name a backup.
-		if strings.Contains(name, ".") && name != b.Data && name != b.Name+".json" {
-			return fmt.Errorf("find backup %s: %w", name, repository.ErrNoBackup)
 		}
 		if slices.Contains(p.Backups(), b) {
 			continue

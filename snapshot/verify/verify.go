@@ -228,7 +228,7 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 		return false, nil
 	}
 	if errors.Is(decodeErr, codec.ErrNoIdentity) {
-		v.withoutIdentity(opts.Level != "" || len(opts.Identities) > 0, decodeErr)
+		v.withoutIdentity(opts)
 		return false, nil
 	}
 	return v.checkSnapshot(s.manifest, plain, orNotDatabase(to, decodeErr), opts.Now().Sub(start)), nil
@@ -275,14 +275,18 @@ func (v verifier) checkStored(m *repository.Manifest, stored *stream.Counted, to
 	}
 }
 
-// withoutIdentity ends a verification that cannot decrypt the data. The result is unknown
-// if a level was requested or an identity was given that does not match, else ok.
-func (v verifier) withoutIdentity(asked bool, err error) {
-	result := repository.ResultOK
-	if asked || v.Level == "" {
+// withoutIdentity ends a verification that cannot decrypt the data. The check is unknown
+// if a level was requested or an identity was given that does not match, else skipped.
+func (v verifier) withoutIdentity(opts Options) {
+	result, detail := repository.ResultSkipped, "the backup is encrypted, and no identity was given"
+	switch {
+	case len(opts.Identities) > 0:
+		result, detail = repository.ResultUnknown, "no matching identity: it is encrypted for another key"
+	case opts.Level != "" || v.Level == "":
 		result = repository.ResultUnknown
 	}
-	v.add("decoded", result, "not checked: "+err.Error(), 0)
+	v.NeedsIdentity = true
+	v.add("decoded", result, detail, 0)
 }
 
 // checkSnapshot checks the end of the decoded snapshot, and reports whether the database
