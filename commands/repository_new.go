@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -15,6 +16,9 @@ import (
 // checkNewRepository refuses or warns before a save creates a repository. It never asks, because a job can have a
 // terminal too, as with ssh -t, and a backup in the wrong place is better than no backup.
 func (f *saveFlags) checkNewRepository(ctx context.Context, a *app.App, repo store.Store, location string) error {
+	if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() && !store.IsS3(location) {
+		return hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another folder")
+	}
 	if f.noCreate {
 		return requireBackups(ctx, repo, location)
 	}

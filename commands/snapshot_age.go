@@ -141,7 +141,7 @@ func ageFleet() app.Fleet {
 				if seconds == nil {
 					return "-"
 				}
-				return output.Duration(time.Duration(*seconds * float64(time.Second)).Round(time.Second))
+				return output.Duration(time.Duration(*seconds * float64(time.Second)).Truncate(time.Second))
 			}
 			return [][]string{{age(f.AgeSeconds), age(f.VerifiedAgeSeconds), cmp.Or(f.Newest, "none")}}, nil
 		},
@@ -164,7 +164,7 @@ func ageResult(f *repository.Freshness) output.Result {
 			case age == nil:
 				return []string{what, name, output.Time(at), "unknown"}
 			}
-			return []string{what, name, output.Time(at), output.Duration(time.Duration(*age * float64(time.Second)).Round(time.Second))}
+			return []string{what, name, output.Time(at), output.Duration(time.Duration(*age * float64(time.Second)).Truncate(time.Second))}
 		}
 		return [][]string{line("newest", f.Newest, f.NewestAt, f.AgeSeconds), line("verified", f.Verified, f.VerifiedAt, f.VerifiedAgeSeconds)}
 	}
@@ -181,7 +181,7 @@ func ageResult(f *repository.Freshness) output.Result {
 				}
 				if i == 0 && f.LogRevision > 0 { // the newest backup is as old as the end of the log
 					output.Text(w, 2, fmt.Sprintf("archive: complete up to %s ago, revision %d (%s)", row[3], f.LogRevision, output.Time(f.LogEnd)))
-					output.Text(w, 2, fmt.Sprintf("newest backup: %s, which the archive continues", f.Newest))
+					output.Text(w, 2, fmt.Sprintf("newest backup: %s, which the archive continues", row[1]))
 					continue
 				}
 				if row[3] == "" {

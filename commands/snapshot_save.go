@@ -182,7 +182,7 @@ func (f *saveFlags) printSaved(a *app.App, done outcome) error {
 	}
 	err := a.Print(savedResult(done))
 	if !isRepository(done.target) && filepath.Ext(done.target) == "" {
-		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, end the name with a slash", done.target)
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target)
 	}
 	return err
 }

@@ -88,6 +88,10 @@ func endOfLogIn(source string) string {
 
 // warnLaterChanges says that a command reads the latest backup, although the log is newer.
 func (f *sourceFlags) warnLaterChanges(a *app.App, source string, backup, end int64) {
+	if f.cmd.Name() == "scan" { // it reads stored bytes, and accepts no moment
+		a.Note("scanning the latest backup (revision %d); the log, which continues to revision %d, is not scanned", backup, end)
+		return
+	}
 	next := "use " + endOfLogIn(source)
 	args := slices.Clone(f.set.Args())
 	if i := slices.Index(args, source); i >= 0 {

@@ -290,11 +290,14 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 		return
 	}
 	m.Lineage = newLineage()
-	before, wrong := "LINEAGE", ""
+	before, wrong, cause := "LINEAGE", "", ""
 	for _, b := range slices.Backward(heads(all)) {
 		found, why := s.relationTo(b, answers)
 		if found == unproven {
-			m.Unproven, before = b.Name, b.Lineage
+			m.Unproven, before, cause = b.Name, b.Lineage, ""
+			if b.Encrypted() {
+				cause = ", which is encrypted and has too few distinctive keys to compare"
+			}
 			continue
 		}
 		if m.Unproven == "" {
@@ -310,9 +313,9 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	}
 	switch {
 	case m.Unproven != "":
-		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s. "+
+		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s%s. "+
 			"This backup begins the new lineage %s, and pruning keeps all earlier backups. If it is the same cluster, "+
-			"delete old backups:%s", m.Unproven, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
+			"delete old backups:%s", m.Unproven, cause, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
 	case wrong != "":
 		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
 			"If two clusters save here, give each its own folder or prefix. If this cluster was restored or reinstalled, no action is needed. "+
