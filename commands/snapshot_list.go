@@ -61,6 +61,9 @@ usage or configuration.`,
 			if len(found.Backups) == 0 {
 				a.Note("no backups in %s", location)
 			}
+			for _, lost := range found.LostBases() {
+				a.Warn("%s", lost)
+			}
 			return errors.Join(a.Print(listResult(found, location, a.Now())), unreadBackups(found.Backups), storeKind(err))
 		}),
 	}

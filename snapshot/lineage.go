@@ -7,9 +7,12 @@ import (
 	"slices"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -47,6 +50,7 @@ type earlier struct {
 	err     error                           // why the backups could not be read
 	answers map[string]answer               // answers of the member, by name of the backup
 	logged  string                          // see loggedLineage
+	forked  string                          // see forkedLineage
 	more    func() []*repository.Backup     // reads more backups, of other lineages
 	named   func(string) *repository.Backup // reads one backup; nil if it is not usable
 }
@@ -74,6 +78,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 	if k.opts.Continues == nil && len(k.logs[m.ClusterID]) > 0 && e.answers[first[0].Name].relation == unproven {
 		e.logged = k.loggedLineage(ctx, c, m)
 	}
+	e.forked = k.forkedLineage(ctx, c, m)
 	if before := first[0].Unproven; before != "" {
 		if b := e.named(before); b != nil {
 			e.ask(ctx, c, k.repo, m, []*repository.Backup{b})
@@ -98,19 +103,37 @@ func (e *earlier) ask(ctx context.Context, c *candidate, repo store.Store, m *re
 	return found
 }
 
-// loggedLineage returns the lineage of a log whose archiver holds its lock in this cluster, or "". The key of a lock
+// loggedLineage returns the lineage of a log whose archiver holds or held its lock in this cluster, or "". The key of a lock
 // is unique, so this also proves the lineage of encrypted backups whose keys prove nothing.
 func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
-	lineage, lock := archive.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
+	lineage, lock, end := archive.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
 	if lock == "" {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if found, err := c.client.Get(ctx, lock); err != nil || found.Count == 0 {
+	for _, revision := range []int64{0, end} {
+		if found, err := c.client.Get(ctx, lock, clientv3.WithRev(revision)); err == nil && found.Count > 0 {
+			return lineage
+		}
+	}
+	return ""
+}
+
+// forkedLineage returns the lineage of a log that ends at the revision of the cluster, but with another transaction, or "".
+// A restore of this revision would prefer the log to the new backup.
+func (k *keeper) forkedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
+	client, ok := c.client.(follower.Client)
+	if !ok || !m.Quorum {
 		return ""
 	}
-	return lineage
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	end := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], m.EarliestRevision()-1)
+	if end == nil || !errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
+		return ""
+	}
+	return end.Lineage
 }
 
 // contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
@@ -118,6 +141,9 @@ func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.
 func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) (lineages []string) {
 	if k.opts.Apart != "" {
 		lineages = append(lineages, k.opts.Apart)
+	}
+	if k.earlier.forked != "" {
+		lineages = append(lineages, k.earlier.forked)
 	}
 	if !m.Quorum {
 		return lineages

@@ -19,14 +19,27 @@ func (db *DB) Readable(ctx context.Context) (RevisionRange, error) {
 	}
 	oldest := max(1, state.CompactRevision())
 	readable := RevisionRange{oldest, oldest}
+	err = db.eachOnLastPage(ctx, func(r *Record) { readable.Last = max(readable.Last, r.Rev.Main) })
+	return readable, err
+}
+
+// LastRecord returns the newest record of the key bucket, or nil if the bucket is empty.
+func (db *DB) LastRecord(ctx context.Context) (last *Record, err error) {
+	err = db.eachOnLastPage(ctx, func(r *Record) {
+		last = new(*r)
+		last.Element, last.Key, last.Value = Element{}, slices.Clone(r.Key), slices.Clone(r.Value) // a batch is reused
+	})
+	return last, err
+}
+
+func (db *DB) eachOnLastPage(ctx context.Context, fn func(*Record)) error {
 	lastPage := Options{Buckets: []string{KeyBucket}, Revisions: []RevisionRange{{math.MaxInt64, math.MaxInt64}}, Workers: 1, Damage: IgnoreMetaDamage}
-	err = Scan(ctx, db, lastPage, func(b *Batch) (struct{}, error) {
+	return Scan(ctx, db, lastPage, func(b *Batch) (struct{}, error) {
 		for i := range b.Records {
-			readable.Last = max(readable.Last, b.Records[i].Rev.Main)
+			fn(&b.Records[i])
 		}
 		return struct{}{}, nil
 	}, func(struct{}) error { return nil })
-	return readable, err
 }
 
 // overlap reports whether one of the ranges, which are in ascending order, may have a

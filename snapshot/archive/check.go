@@ -1,12 +1,15 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -50,6 +53,25 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 	return size, nil
 }
 
+// Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.
+// It returns false if this part of the log is missing or damaged, because a base must make the log before it unnecessary.
+func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) (bool, error) {
+	h, err := l.History(ctx, last.Rev.Main-1, base+1)
+	if err != nil || h.Broken != nil || len(h.Segments) == 0 {
+		return false, err
+	}
+	found := false
+	err = l.Each(ctx, last.Rev.Main-1, last.Rev.Main, func(r *mvccdb.Record) error {
+		found = found || r.Rev == last.Rev && r.Tombstone == last.Tombstone && r.Version == last.Version && r.Lease == last.Lease &&
+			r.CreateRevision == last.CreateRevision && bytes.Equal(r.Key, last.Key) && bytes.Equal(r.Value, last.Value)
+		return nil
+	}, func(int64, int64) error { return nil })
+	if IsDamage(err) || errors.Is(err, ErrGap) || errors.Is(err, codec.ErrNoIdentity) || errors.Is(err, store.ErrArchived) {
+		return false, nil
+	}
+	return err == nil && !found, err
+}
+
 // Beyond returns the newest segment in a listing that contains a later revision than the given one. It returns nil if
 // there is no such segment, or if its manifest cannot be read.
 func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) *Manifest {
@@ -62,15 +84,15 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 	return nil
 }
 
-// LastLock returns the lineage and the Lock of the last writer in a listing. Both are "" if they are unknown.
-func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string) {
+// LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
+func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string, revision int64) {
 	if hasIdle(clusterID, objects) {
 		if i := readIdle(ctx, repo, clusterID); i != nil {
-			return i.Lineage, i.Lock
+			return i.Lineage, i.Lock, i.Until.Revision
 		}
 	}
 	if m := Beyond(ctx, repo, clusterID, objects, 0); m != nil {
-		return m.Lineage, m.Lock
+		return m.Lineage, m.Lock, m.Last
 	}
-	return "", ""
+	return "", "", 0
 }

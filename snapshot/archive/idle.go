@@ -30,9 +30,9 @@ type Idle struct {
 	ContentProof
 }
 
-// IdleBefore returns the Idle of the revision before a segment, or nil.
-func IdleBefore(ctx context.Context, repo store.Store, next Origin) *Idle {
-	if i := readIdle(ctx, repo, next.ClusterID); i.continues(next.Lineage, next.First-1) {
+// ResumableIdle returns the Idle of a cluster if it contains the proof that a writer needs to continue there, else nil.
+func ResumableIdle(ctx context.Context, repo store.Store, clusterID string) *Idle {
+	if i := readIdle(ctx, repo, clusterID); i != nil && i.LastTransaction != "" && i.continues(i.Lineage, i.Until.Revision) {
 		return i
 	}
 	return nil

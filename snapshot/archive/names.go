@@ -92,3 +92,13 @@ func LastListed(clusterID string, objects []store.Object) (last int64) {
 	}
 	return last
 }
+
+// LastOutside returns the highest revision in the log of a cluster that is outside all windows, or 0. It trusts the names of the objects.
+func LastOutside(clusterID string, objects []store.Object, windows []Window) (last int64) {
+	for _, s := range spansOf(clusterID, objects) {
+		if s.listed && !slices.ContainsFunc(windows, func(w Window) bool { return w.First <= s.last && s.last <= w.Last }) {
+			last = max(last, s.last)
+		}
+	}
+	return last
+}

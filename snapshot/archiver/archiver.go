@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -29,6 +30,9 @@ const (
 
 // ErrLost means that this run no longer holds the lock, so another one may be active.
 var ErrLost = errors.New("lost the lock of the archive")
+
+// ErrNoBase means that a run was stopped between a gap and the next base.
+var ErrNoBase = errors.New("stopped before a new base was saved: the changes after the gap cannot be restored")
 
 // Client is the part of *clientv3.Client that an archiver uses. It is connected to one endpoint.
 type Client interface {
@@ -110,7 +114,10 @@ type archiver struct {
 	fresh     bool               // end is the end of a base that was just saved
 	nextBase  time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
 	basePause time.Duration      // before nextBase, if the log was refused after the last base
-	unsure    bool               // end is the end of an earlier backup, and nothing proves that the cluster continues it
+	unsure    bool               // nothing proves that the cluster continues end, so the log begins again after a new base
+	baseFirst string             // why a base is needed before the log continues at end, "" if it is not
+	lastBase  string             // name of the last base for a backlog or for baseFirst; it never requires another one
+	absent    bool               // a watch has failed, so a backup may have been saved in another history since
 	member    int                // index of the endpoint to watch
 	begun     bool               // something was archived, so every failure counts as transient
 	behind    bool               // the clock is behind the last time in the log, which was reported
@@ -181,6 +188,9 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 	a.state.setActive(false)
 	if errors.Is(context.Cause(active), ErrLost) {
 		err = errors.Join(err, ErrLost)
+	}
+	if ctx.Err() != nil && a.state.awaitsBase() {
+		err = errors.Join(err, hint.With(ErrNoBase, "run the command again; it saves the base"))
 	}
 	if releaseErr := lock.release(ctx); releaseErr != nil && !errors.Is(err, ErrLost) {
 		a.warn("%v; it expires by itself", releaseErr)

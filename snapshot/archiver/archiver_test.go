@@ -21,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -306,12 +307,15 @@ func TestADamagedSegmentInTheSpoolIsAGap(t *testing.T) {
 			damaged := spooled(".json")[0]
 			fail(t, damage(strings.TrimSuffix(damaged, ".json")+".log.zst"))
 			repo.down.Store(false)
+			r.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
 			start(t, r.Options)
 			r.awaitArchived(r.write(5))
 			if _, err := os.Stat(damaged); err != nil || !r.reported("gap in the log") {
 				t.Errorf("%v; want the damaged segment in the spool, and a report: %q", err, r.events)
 			}
-			etcdtest.Until(t, "a base after the gap", func(context.Context) bool { return r.reported("the last part of the log has no base") })
+			etcdtest.Until(t, "a base after the gap", func(context.Context) bool {
+				return r.reported("the last part of the log has no base") && r.reported("saved a base")
+			})
 		})
 	}
 }

@@ -75,7 +75,7 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 		return nil, err
 	}
 	if a.Saved != nil {
-		a.Saved(saved)
+		defer a.Saved(saved)
 	}
 	if !saved.Manifest.Quorum {
 		return nil, fmt.Errorf("save a base: %w with quorum", snapshot.ErrNoMember)
@@ -90,8 +90,8 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 	if err != nil {
 		return err
 	}
-	a.continueAt(positionAfter(base))
-	a.fresh, a.begun = true, true
+	a.continueAfter(base)
+	a.begun = true
 	return nil
 }
 
@@ -101,30 +101,32 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	defer c.close()
 	from := a.Save.Now()
 	base, err := a.save(ctx, reason, c)
-	a.fresh = false
-	if err != nil {
+	if err != nil && a.baseFirst != "" { // the log continues without it, because the changes could be lost meanwhile
+		a.state.renew(reason)
+	}
+	if a.fresh, a.baseFirst = false, ""; err != nil {
 		return err
 	}
-	a.begun = true
-	if a.unsure && base.Lineage != a.end.Lineage { // there was no log, so this is not a gap
-		a.continueAt(positionAfter(base))
-		a.fresh = true
-		return nil
-	}
-	a.unsure = false
+	a.begun, a.lastBase = true, base.Name
 	to := a.Save.Now()
 	db, err := c.openDatabase()
-	if err != nil || base.Lineage != a.end.Lineage {
-		a.state.addGap()
-		if err == nil {
-			err = fmt.Errorf("base %s has another lineage, so it may have another history", base.Name)
+	switch {
+	case base.Lineage != a.end.Lineage:
+		err = fmt.Errorf("base %s has another lineage, so it may have another history", base.Name)
+	case err == nil:
+		if err = a.fill(ctx, f, db, from, to); !errors.Is(err, follower.ErrCompacted) {
+			return err
 		}
-		a.warn("gap in the log: it ends at revision %d, and continues after revision %d: %v%s", a.end.First-1, revisionOf(base), err, timeOf(a.end))
-		a.continueAt(positionAfter(base))
-		a.fresh = true
+	case revisionOf(base)-a.end.First < a.MaxBacklog: // a watch can read these changes
 		return nil
 	}
-	return a.fill(ctx, f, db, from, to)
+	if a.state.addGap(); errors.Is(err, follower.ErrCompacted) {
+		a.reportCompacted(err)
+	} else {
+		a.warn("gap in the log: it ends at revision %d, and continues after revision %d: %v%s", a.end.First-1, revisionOf(base), err, timeOf(a.end))
+	}
+	a.continueAfter(base)
+	return nil
 }
 
 // fill continues the log with the changes in a base that was saved between two times.
@@ -132,11 +134,6 @@ func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB
 	segments := a.state.current().Segments
 	end, err := f.Fill(ctx, *a.end, db, from, to)
 	a.end = &end
-	if errors.Is(err, follower.ErrCompacted) {
-		a.skip(err)
-		end, err = f.Fill(ctx, *a.end, db, from, to)
-		a.end = &end
-	}
 	a.fresh = err == nil
 	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {
 		a.basePause = 0
@@ -220,7 +217,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 		if time.Since(failed) < wait {
 			continue
 		}
-		if err := a.saveIfDue(ctx); err != nil && ctx.Err() == nil {
+		if _, err := a.saveIfDue(ctx); err != nil && ctx.Err() == nil {
 			a.warn("%v", err)
 			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)
 		} else {
@@ -230,14 +227,16 @@ func (a *archiver) keepBases(ctx context.Context) {
 }
 
 // saveIfDue saves a new base if one is due. If the base begins a new lineage, the log continues after it.
-func (a *archiver) saveIfDue(ctx context.Context) error {
+func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
+	a.saving.Lock() // a base that is being saved can make this one unnecessary
 	reason := a.state.due(a.Save.Now(), a.BaseEvery)
+	a.saving.Unlock()
 	if reason == "" {
-		return nil
+		return false, nil
 	}
 	base, err := a.save(ctx, reason, nil)
 	if err == nil {
 		a.state.switchTo(base)
 	}
-	return err
+	return err == nil, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 const (
@@ -43,7 +44,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		wg.Go(func() { a.keepBases(background) })
 		wg.Go(func() { a.keepIdle(background) })
 	}
-	retry, failures, reported := pause{}, 0, ""
+	retry, failures, reported, finished := pause{}, 0, "", false
 	for {
 		started := time.Now()
 		done, err := a.step(ctx)
@@ -51,10 +52,10 @@ func (a *archiver) archive(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ignoreEnd(ctx, err)
 		case done:
-			if err := a.finish(ctx); err != nil || !a.state.hasSwitch() {
+			if saved, err := a.finish(ctx, !finished); err != nil || !saved {
 				return err
 			}
-			a.BaseEvery = max(a.BaseEvery, DefaultBaseEvery) // the log of the new lineage begins, without a further base
+			finished = true // the log must reach the new base, or the next run would need another one
 			continue
 		case err == nil:
 			continue
@@ -75,12 +76,15 @@ func (a *archiver) archive(ctx context.Context) error {
 }
 
 // finish ends a single run. It fails if the changes are only in the spool, which is lost with this machine.
-func (a *archiver) finish(ctx context.Context) error {
+func (a *archiver) finish(ctx context.Context, maintain bool) (savedBase bool, err error) {
 	if err := a.out.flush(ctx); err != nil {
-		return err
+		return false, err
 	}
 	if err := a.storeIdle(ctx); err != nil {
 		a.warn("%v", err)
+	}
+	if !maintain {
+		return false, nil
 	}
 	a.merge(ctx)
 	a.checkRestorable(ctx)
@@ -136,8 +140,7 @@ func readRevision(ctx context.Context, client Client) (*clientv3.GetResponse, er
 // the log is complete and the run is to end.
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	if base := a.state.takeSwitch(); base != nil {
-		a.continueAt(positionAfter(base))
-		a.fresh = true
+		a.continueAfter(base)
 	}
 	if err := a.out.checkRoom(); err != nil && a.end != nil { // the changes would be received again and again
 		return false, err
@@ -153,9 +156,10 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 			return false, err
 		}
 	}
-	if a.end == nil {
+	if a.end == nil || a.unsure {
 		return a.saveAndWatch(ctx, client, now, "a new log begins")
 	}
+	a.checkAbsence(ctx)
 	switch behind := now.Header.GetRevision() - a.end.First + 1; {
 	case behind > a.MaxBacklog && a.Once && !a.nextBase.IsZero(): // the base contains all changes from before this run
 		return true, nil
@@ -163,8 +167,8 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, sleep.For(ctx, time.Until(a.nextBase))
 	case behind > a.MaxBacklog:
 		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
-	case a.unsure:
-		return a.saveAndWatch(ctx, client, now, "the latest backup has no log")
+	case a.baseFirst != "":
+		return a.saveAndWatch(ctx, client, now, a.baseFirst)
 	case a.fresh && a.end.LastTransaction == "":
 		a.learnLastTransaction(ctx, client)
 	}
@@ -182,7 +186,7 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		a.member++
 		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
 	}
-	if a.end == nil {
+	if a.end == nil || a.unsure {
 		err = a.begin(ctx, reason)
 	} else {
 		err = a.catchUp(ctx, f, reason)
@@ -229,6 +233,7 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, errStore) {
+		a.absent = true
 		a.member++
 		err = fmt.Errorf("%s: %w", a.state.watched(), err)
 	}
@@ -256,7 +261,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
-			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.segmentLock()
+			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
@@ -287,11 +292,11 @@ func (a *archiver) repair(err error) bool {
 	case a.end == nil:
 		return false
 	case errors.Is(err, follower.ErrHistory):
-		a.state.addGap()
 		a.warn("%v; the log of lineage %s ends at revision %d%s, and a new one begins with a new base", err, a.end.Lineage, a.end.First-1, timeOf(a.end))
 		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
+		a.state.lose()
 		return true
 	case errors.Is(err, follower.ErrCompacted):
 		a.skip(err)
@@ -300,34 +305,31 @@ func (a *archiver) repair(err error) bool {
 	return false
 }
 
-// skip continues the log after changes that the cluster has compacted. If only the proof is compacted, the log continues
-// after a new base: segments directly after its end would look like a part of its window.
+// skip ends the log before changes that the cluster has compacted. The log only continues after a new base, because
+// nothing proves that an earlier backup has the same history as the changes after the gap.
 func (a *archiver) skip(err error) {
-	next := *a.end
-	a.state.addGap()
-	a.state.setGapped()
-	compacted, ok := errors.AsType[*follower.CompactedError](err)
-	if !ok || compacted.Revision < next.First {
-		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", next.First-1)
-		a.end = nil
-		a.state.forget()
-		return
-	}
-	a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", next.First, compacted.Revision, timeOf(a.end))
-	next.First = compacted.Revision + 1
-	a.continueAt(next)
+	a.reportCompacted(err)
+	a.unsure = true
+	a.state.forget()
+	a.state.lose()
 }
 
-// continueAt begins a new part of the log.
-func (a *archiver) continueAt(next follower.Position) {
-	next.Previous, next.LastTransaction, next.LastContent, next.Proof = "", "", "", archive.ContentProof{}
-	if a.end == nil || next.First != a.end.First {
-		next.Timing = nil
+func (a *archiver) reportCompacted(err error) {
+	compacted, ok := errors.AsType[*follower.CompactedError](err)
+	if !ok || compacted.Revision < a.end.First {
+		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", a.end.First-1)
+		return
 	}
-	if a.end != nil && next.LastMark == nil {
+	a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", a.end.First, compacted.Revision, timeOf(a.end))
+}
+
+// continueAfter begins a new part of the log after a base that this run has just saved.
+func (a *archiver) continueAfter(base *repository.Manifest) {
+	next := positionAfter(base)
+	if a.end != nil {
 		next.LastMark = a.end.LastMark // times never decrease
 	}
-	a.end, a.unsure = &next, false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent = &next, false, true, "", false
 	a.state.begin(next)
 }
 

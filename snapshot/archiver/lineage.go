@@ -7,24 +7,10 @@ package archiver
 func (s *state) continued() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.following || s.gapped {
+	if !s.following {
 		return ""
 	}
 	return s.lineage
-}
-
-// provingLock returns the value for Manifest.Lock. The caller holds s.mu.
-func (s *state) provingLock() string {
-	if s.gapped {
-		return ""
-	}
-	return s.lock
-}
-
-func (s *state) segmentLock() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.provingLock()
 }
 
 func (s *state) lockKey() string {
@@ -43,12 +29,6 @@ func (s *state) setFollowing(following bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.following = following
-}
-
-func (s *state) setGapped() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.gapped = true
 }
 
 func (s *state) setApart(lineage string) {

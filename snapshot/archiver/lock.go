@@ -12,11 +12,12 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 )
 
 // LockKey is the prefix of the lock in etcd. It is outside the prefix of Kubernetes. The key of each
 // run has a random value, which is the secret of its follower.
-const LockKey = "etcdkit/lock/archive"
+const LockKey = follower.LockKey
 
 const (
 	// lockTTL is how long a run that was killed keeps the lock.

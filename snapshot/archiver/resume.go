@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -13,7 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// resume finds the end of the log. Without a log, it continues after the latest backup.
+// resume finds the end of the log. Without a log, a new one begins after a new base.
 func (a *archiver) resume(ctx context.Context) error {
 	client, now, err := a.connect(ctx)
 	if err != nil {
@@ -28,7 +27,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
 	known := a.end
-	a.end, a.unsure, a.fresh = nil, false, false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent = nil, false, false, "", false
 	a.state.forget()
 	if newest != nil {
 		end := follower.AfterSegment(newest)
@@ -37,30 +36,74 @@ func (a *archiver) resume(ctx context.Context) error {
 		}
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
-	if base != nil && (newest == nil || base.Lineage != newest.Lineage) {
-		end := positionAfter(base).WithIdle(ctx, a.Repository)
-		if newest == nil || end.LastTransaction != "" || slices.Contains(base.Apart, newest.Lineage) {
-			a.end, a.unsure = &end, end.LastTransaction == ""
-		}
+	if base != nil {
+		a.resumeAtBase(ctx, base, newest)
 	}
-	if damaged && (a.end == nil || a.unsure) {
+	if damaged && (a.end == nil || a.unsure || base != nil && a.end.First <= revisionOf(base)) {
 		a.warn("gap in the log: %v", err)
-		a.state.addGap()
+		a.state.lose()
 		a.end = nil
 	}
 	if a.end == nil {
 		return nil
 	}
 	a.state.resume(*a.end, base)
+	if a.unsure {
+		a.state.forget()
+		return nil
+	}
+	a.checkLatest(base)
 	a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	return a.recoverContent(ctx, client, now.Header.GetRevision())
+}
+
+// resumeAtBase moves the end of the log if its last part has a base, but no segment yet. newest can be nil.
+func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest, newest *archive.Manifest) {
+	if newest != nil && newest.Lineage == latest.Lineage && newest.Last >= revisionOf(latest) {
+		return
+	}
+	end := positionAfter(latest)
+	if newest == nil || slices.Contains(latest.Apart, newest.Lineage) {
+		a.end, a.unsure = &end, true
+	}
+	idle := archive.ResumableIdle(ctx, a.Repository, latest.ClusterID)
+	switch {
+	case idle == nil, slices.Contains(latest.Apart, idle.Lineage):
+	case idle.Until.Revision > revisionOf(latest): // its segments are lost, or it belongs to newest
+	case a.unsure, idle.Until.Revision > newest.Last, idle.Lineage == latest.Lineage && idle.Lineage != newest.Lineage:
+		a.end, a.unsure = new(follower.AfterIdle(idle)), false
+		if a.end.Origin == end.Origin {
+			a.end.RaftOffset = end.RaftOffset
+		}
+	}
+}
+
+// checkLatest requires a new base if the latest backup, which can be nil, is not a part of the log. The cluster may have been
+// rolled back since that backup, and restores would begin with it.
+func (a *archiver) checkLatest(latest *repository.Manifest) {
+	if latest != nil && latest.Name != a.lastBase && (latest.Lineage != a.end.Lineage || revisionOf(latest) >= a.end.First) {
+		a.baseFirst = fmt.Sprintf("the log does not lead to backup %s, which may have another history", latest.Name)
+	}
+}
+
+// checkAbsence looks for a backup that was saved while this run did not watch the cluster. The log must continue even if the
+// repository is unreachable.
+func (a *archiver) checkAbsence(ctx context.Context) {
+	if !a.absent {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	if listing, err := repository.ReadListing(ctx, a.Repository, a.end.ClusterID); err == nil {
+		a.absent = false
+		a.checkLatest(listing.LatestBase(ctx))
+	}
 }
 
 // recoverContent decrypts the hash of the last transaction in the log. If there is no hash, a new base is due, so later
 // restores do not depend on the log before it.
 func (a *archiver) recoverContent(ctx context.Context, client Client, revision int64) (err error) {
-	// With any other key, a forged manifest could test a guess of its value.
-	if e := a.end.Proof.EncryptedContent; e != nil && strings.HasPrefix(e.Key, LockKey+"/") {
+	if a.end.HasLockSecret() {
 		*a.end, err = a.end.WithContent(ctx, client)
 	}
 	behind := revision - a.end.First + 1
@@ -70,9 +113,9 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 	case errors.Is(err, follower.ErrCompacted): // the next step reports the gap
 	case err != nil:
 		return err
-	case a.unsure, behind < 0, behind > a.MaxBacklog: // the next steps save a base
+	case behind < 0, behind > a.MaxBacklog: // the next steps save a base
 	case a.end.LastContent == "" && (behind > 0 || !a.Once):
-		a.state.renew("the last change in the log cannot be compared with the cluster")
+		a.baseFirst = "the last change in the log cannot be compared with the cluster"
 	}
 	return nil
 }

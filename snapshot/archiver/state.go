@@ -61,7 +61,6 @@ type state struct {
 	// For the proof that a new backup belongs to the lineage.
 	lock      string // key of this run's lock
 	following bool   // the cluster continues the end of the log
-	gapped    bool   // changes were compacted, and no base has proven the lineage since
 
 	// For the decision whether a new base is due.
 	base     *repository.Manifest // nil if there is none from which the log can be applied
@@ -124,7 +123,7 @@ func (s *state) begin(end follower.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lineage != end.Lineage {
-		s.live, s.since, s.auth, s.gapped = archive.Mark{}, archive.Mark{}, 0, false
+		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, 0
 	}
 	s.lastTxn, s.proof, s.timing = end.LastTransaction, end.Proof, end.Timing
 	s.notify()
@@ -138,7 +137,6 @@ func (s *state) begin(end follower.Position) {
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gapped = s.gapped && base.Lineage != s.lineage
 	s.base, s.why, s.logBytes, s.baseAuth = base, "", 0, cmp.Or(int64(base.AuthRevision), s.auth)
 }
 
@@ -197,7 +195,7 @@ func (s *state) idle() *archive.Idle {
 		return nil
 	}
 	return &archive.Idle{
-		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.provingLock(), Timing: s.timing,
+		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.lock, Timing: s.timing,
 		ContentProof: s.proof,
 	}
 }
@@ -217,11 +215,18 @@ func (s *state) lose() {
 	s.why = noBase
 }
 
+// awaitsBase reports whether the base after a gap is still missing.
+func (s *state) awaitsBase() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.why == noBase
+}
+
 // renew makes a new base due, and stores the reason.
 func (s *state) renew(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.why = why
+	s.why = cmp.Or(s.why, why)
 }
 
 func (s *state) setReached(revision int64) {
@@ -275,12 +280,6 @@ func (s *state) switchTo(base *repository.Manifest) {
 	if s.interrupt != nil {
 		s.interrupt()
 	}
-}
-
-func (s *state) hasSwitch() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.next != nil
 }
 
 // takeSwitch returns the base after which the log is to continue, or nil.

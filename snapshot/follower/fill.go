@@ -22,10 +22,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		return at, err
 	}
 	last := at.First - 1
-	if compacted := state.CompactRevision(); compacted > last {
-		return at, &CompactedError{compacted}
-	} else if compacted == last {
-		at.LastTransaction = "" // a part of it may be missing
+	if compacted := state.CompactRevision(); compacted > last || compacted == last && at.LastTransaction != "" && !at.IsIn(ctx, db) {
+		return at, &CompactedError{compacted} // a compaction at the last revision can remove a part of the proof
 	}
 	storing, cancel := withGrace(ctx)
 	defer cancel()

@@ -18,7 +18,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -257,10 +256,10 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 	return &r, err
 }
 
-// WithIdle completes the position after a backup with what an earlier run has stored about this revision.
-func (p Position) WithIdle(ctx context.Context, repo store.Store) Position {
-	if i := archive.IdleBefore(ctx, repo, p.Origin); i != nil {
-		p.LastTransaction, p.LastContent, p.Proof = i.LastTransaction, i.LastContent, i.ContentProof
+// AfterIdle returns the position at the end of a log that has no segment after its base.
+func AfterIdle(i *archive.Idle) Position {
+	return Position{
+		Origin:          archive.Origin{ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1},
+		LastTransaction: i.LastTransaction, LastContent: i.LastContent, Proof: i.ContentProof,
 	}
-	return p
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -17,6 +18,16 @@ import (
 
 // A hash of a transaction would let readers of the repository guess its values. The writer of an encrypted log therefore
 // encrypts the hash with a secret that is stored in the cluster. The next writer reads the secret from the cluster's history.
+
+// LockKey is the prefix of the keys whose values are such secrets.
+const LockKey = "etcdkit/lock/archive"
+
+// HasLockSecret reports whether the hash is encrypted with the value of a lock. With any other key, a forged manifest could
+// test a guess of its value.
+func (p Position) HasLockSecret() bool {
+	e := p.Proof.EncryptedContent
+	return e != nil && strings.HasPrefix(e.Key, LockKey+"/")
+}
 
 // ReadSecret reads a key whose value is random, for Follower.Secret. It returns nil if the key is missing or has no value.
 // Revision 0 selects the current value.

@@ -222,3 +222,19 @@ func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
 	}
 	return p
 }
+
+// Check returns ErrHistory if a cluster contradicts the end of a log.
+func (p Position) Check(ctx context.Context, c Client) (err error) {
+	if p.HasLockSecret() {
+		if p, err = p.WithContent(ctx, c); err != nil {
+			return err
+		}
+	}
+	w, err := (&Follower{Client: c}).openWatch(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer w.Close()
+	_, err = w.seek(ctx, c, &p)
+	return err
+}

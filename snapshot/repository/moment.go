@@ -23,6 +23,7 @@ import (
 var (
 	ErrNoLog  = errors.New("the repository contains no log of changes")
 	ErrMoment = errors.New("the log does not contain this moment")
+	ErrBase   = errors.New("the base of the log cannot be used")
 )
 
 // Moment selects a state of a cluster in the past. The zero value selects the newest backup.
@@ -44,6 +45,7 @@ const baseTries = 3
 // route leads to a moment: a backup, and the log after it.
 type route struct {
 	base     *Backup
+	spare    string       // source to suggest if base has another history than the log
 	revision int64        // to restore
 	log      *archive.Log // nil if the backup contains the revision
 	at       time.Time    // when the cluster had certainly reached revision, zero if that is unknown
@@ -63,14 +65,14 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 	o.Revision, o.At, o.AuthRevision, o.Notes = r.revision, r.at, uint64(r.auth), r.notes
 	o.Reached, o.Provisional = r.reached, r.provisional
 	if r.log != nil {
-		o.Changes = r.log
+		o.Changes, o.checkBase = r.log, r.checkBase
 	}
 	return o.withQuorumNote(), nil
 }
 
 // Source returns the snapshot and its log for a restore.
 func (o *Opened) Source() restore.Source {
-	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, AuthRevision: o.AuthRevision}
+	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, CheckBase: o.checkBase, AuthRevision: o.AuthRevision}
 	if o.Manifest != nil {
 		src.Revision = o.Manifest.Revision
 	}
@@ -131,6 +133,9 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 	}
 	if err := f.chooseBase(ctx, r); err != nil {
 		return nil, err
+	}
+	if r.spare = f.spareBase(r); !m.RequiresLog() {
+		f.noteUnconnected(ctx, r)
 	}
 	cluster := r.base.ClusterID
 	logged := archive.LastListed(cluster, l.Logs[cluster])
@@ -217,8 +222,11 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	if before == nil {
 		return f.refuse(ctx, fmt.Errorf("%w: all backups are newer", ErrMoment))
 	}
+	if f.Time.IsZero() {
+		return f.resolveEnd(ctx, r, before)
+	}
 	upTo := int64(archive.End)
-	if after != nil && !f.Time.IsZero() {
+	if after != nil {
 		upTo = after.LatestRevision() + 1 // the next segment can begin with a mark
 	}
 	f.lineage = before.Lineage
@@ -227,13 +235,6 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	h, err := log.History(ctx, before.LatestRevision(), upTo)
 	if err != nil {
 		return err
-	}
-	if f.Time.IsZero() {
-		if h.Broken != nil {
-			return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
-		}
-		r.leadToEnd(h, idle)
-		return nil
 	}
 	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
 	at := roundedToEnd(f.Time, h, idle)
@@ -270,7 +271,7 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 	bases := f.bases()
 	var broken error
 	tries := 0
-	for _, b := range bases {
+	for _, b := range newestFirst(bases) {
 		if b.LatestRevision() >= r.revision || tries == baseTries {
 			continue
 		}
@@ -333,7 +334,15 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		return cause
 	}
 	windows, err := f.Windows(ctx, all)
-	if err != nil || len(windows) == 0 {
+	if err != nil {
+		return cause
+	}
+	if lost := f.lostBase(all, windows); lost != nil {
+		cause = fmt.Errorf("%w: %s", ErrBase, lost.fault())
+	} else if len(windows) > 0 {
+		cause = cmp.Or(explainOutside(windows, f.Time), cause)
+	}
+	if len(windows) == 0 {
 		return cause
 	}
 	text := "the repository can restore:"
@@ -343,10 +352,10 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 			text += fmt.Sprintf("\n%[1]s%[1]s(an earlier history: select a time, or the backup %[2]s)", hint.Indent, w.Bases[0])
 		}
 	}
-	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
+	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
 		text += "\nfor the newest state, use " + f.location + "@end"
 	}
-	return hint.With(cmp.Or(explainOutside(windows, f.Time), cause), "%s", text)
+	return hint.With(cause, "%s", text)
 }
 
 // explainOutside says where a time is if it is before, between or after intact windows. Otherwise it returns nil.

@@ -315,3 +315,37 @@ func TestTheLogCountsForTheAge(t *testing.T) {
 		})
 	}
 }
+
+func (l *timeline) loseData(n int64) {
+	delete(l.Objects, repositorytest.ClusterID+"/"+l.backup(n).Data)
+}
+
+func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
+	end := atRevision(archive.End)
+	checkMoments(t, map[string]momentCase{
+		"an unproven backup":          {moment: end, base: 30, revision: 40, says: "the log is newer", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
+		"a backup after a rollback":   {moment: end, base: 35, revision: 35, change: func(l *timeline) { l.backup(35).Lineage, l.backup(35).Apart = "new", []string{"l"} }},
+		"before a gap":                {moment: atRevision(13), base: 10, says: "earlier history", change: func(l *timeline) { l.loseSegments(26) }},
+		"without a gap":               {moment: atRevision(13), base: 10, omits: "earlier history"},
+		"a lost base":                 {moment: atRevision(13), err: repository.ErrBase, says: "19991231T231000Z", change: func(l *timeline) { l.loseData(10) }},
+		"a lost base, by time":        {moment: during(13), err: repository.ErrBase, change: func(l *timeline) { l.loseData(10) }},
+		"all bases are lost":          {moment: end, err: repository.ErrBase, change: func(l *timeline) { l.loseData(10); l.loseData(20); l.loseData(30) }},
+		"the log replaces a base":     {moment: end, base: 20, revision: 40, change: func(l *timeline) { l.loseData(30) }},
+		"a lost backup after the log": {moment: end, err: repository.ErrYounger, change: func(l *timeline) { l.loseData(50) }},
+		"an older state is allowed":   {moment: end, base: 30, revision: 40, says: "cannot be used", change: func(l *timeline) { l.loseData(50); l.opts.OlderOK = true }},
+	})
+}
+
+func TestALostBaseIsListed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newTimeline(t)
+		l.loseData(10)
+		l.loseData(30) // the log replaces it
+		found, err := repository.ReadContents(t.Context(), l, "")
+		l.must(err)
+		if lost := found.LostBases(); len(lost) != 1 || !strings.Contains(lost[0], l.backup(10).Name) {
+			t.Errorf("%q, want the first base", lost)
+		}
+	})
+}

@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -53,6 +54,8 @@ type Opened struct {
 	OlderOK bool
 	// WithoutIdentity means that OpenOptions.IdentityOptional applies: there is a manifest, and no identity was given.
 	WithoutIdentity bool
+
+	checkBase func(context.Context, *mvccdb.DB) error // see restore.Source
 
 	latest   store.Store // the repository if the source selects its latest backup, else nil
 	older    *Backup     // the newest good one before this backup, nil if it is not known

@@ -109,6 +109,9 @@ func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db 
 	if err := checkRange(w.src, w.old.State.CompactRevision(), w.old.Revision, w.opts); err != nil {
 		return err
 	}
+	if err := w.src.checkBase(ctx, db); err != nil {
+		return err
+	}
 	if w.src.Changes == nil || w.src.Revision == w.old.Revision {
 		return nil
 	}
@@ -168,6 +171,9 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 		return err
 	}
 	if err := checkRange(src, report.State.CompactRevision(), report.Revision, opts); err != nil {
+		return err
+	}
+	if err := src.checkBase(ctx, db); err != nil {
 		return err
 	}
 	s := newSurvivors(opts)

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -28,12 +29,21 @@ type Source struct {
 	// Changes, if set, contains the changes after the snapshot. It is read if
 	// Options.ToRevision is later than the snapshot.
 	Changes ChangeLog
+	// CheckBase, if set, returns an error if the snapshot and Changes belong to different histories.
+	CheckBase func(context.Context, *mvccdb.DB) error
 	// Revision is the expected revision of the snapshot, 0 if unknown. It lets a restore read
 	// Changes and the snapshot at the same time. A wrong value never changes the restored data.
 	Revision int64
 	// AuthRevision is the revision of users and roles at Options.ToRevision, 0 if unknown. Changes does not contain
 	// them, so those of the snapshot are restored.
 	AuthRevision uint64
+}
+
+func (s Source) checkBase(ctx context.Context, db *mvccdb.DB) error {
+	if s.CheckBase == nil {
+		return nil
+	}
+	return s.CheckBase(ctx, db)
 }
 
 // oldUsers returns the revision of the snapshot if its users or roles were changed later, else 0.

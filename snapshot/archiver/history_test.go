@@ -1,0 +1,121 @@
+package archiver_test
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// saveBackup saves a backup as snapshot save does.
+func (r *rig) saveBackup() *repository.Manifest {
+	r.t.Helper()
+	saved, err := snapshot.Save(r.t.Context(), r.Source, r.Repository, r.Save)
+	fail(r.t, err)
+	return saved.Manifest
+}
+
+// newForkedRig returns a cluster that continues its log, but not the backup after the log.
+func newForkedRig(t *testing.T) (r *rig, lost *repository.Manifest) {
+	t.Helper()
+	r = newRig(t, 1)
+	r.once()
+	r.once()
+	rollBack := r.copyDisk()
+	r.create("old", 2)
+	lost = r.saveBackup()
+	rollBack()
+	r.create("new", 5)
+	return r, lost
+}
+
+func TestABackupAfterTheLogRequiresANewBase(t *testing.T) {
+	t.Parallel()
+	r, _ := newForkedRig(t)
+	r.once()
+	r.checkEnd(r.revision() - 1)
+}
+
+func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
+	t.Parallel()
+	r, lost := newForkedRig(t)
+	key := lost.ClusterID + "/" + lost.Name + repository.ManifestSuffix
+	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
+	r.once()
+	fail(t, repository.WriteRecord(t.Context(), r.Repository, key, lost))
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	fail(t, err)
+	defer o.Close()
+	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
+	opts.ToRevision = o.Revision
+	_, err = restore.Run(t.Context(), o.Source(), opts)
+	if !errors.Is(err, repository.ErrBase) || !strings.Contains(hint.Of(err), r.bases()[0].Name) {
+		t.Errorf("%v, %q; want ErrBase and the name of the first base", err, hint.Of(err))
+	}
+}
+
+func TestABackupAtTheEndOfAnotherHistoryBeginsALineage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect = nil
+	r.create("first", 2)
+	r.once()
+	rollBack := r.copyDisk()
+	r.create("old", 2)
+	r.once()
+	rollBack()
+	r.create("new", 2)
+	r.checkEnd(r.saveBackup().Revision)
+}
+
+func TestBackupsBetweenRunsKeepOneWindow(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	for range 2 { // the first run stores no segment
+		r.once()
+		r.write(3)
+		r.saveBackup()
+	}
+	r.once()
+	found, err := repository.ReadContents(t.Context(), r.Repository, "")
+	fail(t, err)
+	if w := found.Windows; len(w) != 1 || len(w[0].Bases) != len(found.Backups) {
+		t.Errorf("%+v; want one window with all backups: %q", w, r.events)
+	}
+}
+
+func TestAStopBetweenAGapAndItsBaseFails(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	r.once()
+	_, err := r.client.Compact(t.Context(), r.write(5))
+	fail(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	opts := r.Options
+	opts.Report = func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "saving a base") {
+			stop()
+		}
+	}
+	if err := archiver.Run(ctx, opts); !errors.Is(err, archiver.ErrNoBase) {
+		t.Errorf("%v, want ErrNoBase", err)
+	}
+	for range 2 {
+		r.once()
+		r.checkEnd(r.revision() - 1)
+	}
+	if len(r.bases()) != 2 {
+		t.Errorf("want one base after the gap: %q", r.events)
+	}
+}

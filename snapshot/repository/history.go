@@ -1,0 +1,177 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// A cluster whose disk was rolled back writes other changes under the same revisions. Its oldest keys stay the same, so
+// both histories can have one lineage.
+
+// checkBase compares the last change in the base with the same revision in the log.
+func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
+	last, err := db.LastRecord(ctx)
+	if err != nil || last == nil {
+		return err
+	}
+	if differs, err := r.log.Contradicts(ctx, last, r.base.LatestRevision()); !differs {
+		return err
+	}
+	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: revision %d differs", ErrBase, r.base.Name, last.Rev.Main),
+		"the cluster was probably rolled back after this backup; restore from another one:%s",
+		hint.Command("etcdkit", "snapshot", "restore", r.spare, "--to-revision", fmt.Sprint(r.revision)))
+}
+
+// spareBase returns the source of the best backup for the revision of a route except its base, or a placeholder.
+func (f *routeFinder) spareBase(r *route) string {
+	for _, b := range newestFirst(f.bases()) {
+		if b != r.base && b.LatestRevision() <= r.revision {
+			return f.location + b.Name
+		}
+	}
+	return f.location + "BACKUP"
+}
+
+// newestFirst sorts backups by revision and then by time. A log that begins at a revision belongs to its last backup.
+func newestFirst(all []*Backup) []*Backup {
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b *Backup) int {
+		return cmp.Or(cmp.Compare(b.LatestRevision(), a.LatestRevision()), b.Order().Compare(a.Order()))
+	})
+	return all
+}
+
+// resolveEnd finds the last revision of the newest history. latest is the newest usable backup.
+func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) error {
+	base, err := f.baseOfNewestLog(ctx, latest)
+	if err != nil {
+		return err
+	}
+	if base != latest {
+		r.notes = append(r.notes, fmt.Sprintf("ignoring backup %s: the log is newer, and has another lineage", latest.Name))
+	}
+	f.lineage = base.Lineage
+	log := f.logOf(base)
+	idle := log.LastIdle(ctx) // first, because the log grows
+	h, err := log.History(ctx, base.LatestRevision(), archive.End)
+	if err != nil {
+		return err
+	}
+	if h.Broken != nil {
+		return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
+	}
+	r.leadToEnd(h, idle)
+	reached := archive.Window{Lineage: base.Lineage, Last: h.Last, To: r.at}
+	if idle != nil && idle.Revision == h.Last {
+		reached.To = archive.Later(reached.To, idle.To)
+	}
+	for _, b := range f.all {
+		if !b.isDamaged() || b.isOlder(base) || b.isIn(reached) {
+			continue
+		}
+		if !f.choice.OlderOK {
+			return hint.With(fmt.Errorf("find the end of the log: %w: %s", ErrYounger, b.fault()),
+				"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", f.location+base.Name, h.Last)
+		}
+		r.notes = append(r.notes, fmt.Sprintf("%v: %s", ErrYounger, b.fault()))
+	}
+	return nil
+}
+
+// baseOfNewestLog returns latest, unless the log of another lineage has continued after it. An encrypted backup begins a new
+// lineage if it finds no proof, even beside a running archiver.
+func (f *routeFinder) baseOfNewestLog(ctx context.Context, latest *Backup) (_ *Backup, err error) {
+	if !isLatest(f.choice.Name) {
+		return latest, nil
+	}
+	end := archive.Beyond(ctx, f.Repo, latest.ClusterID, f.Logs[latest.ClusterID], latest.LatestRevision())
+	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) ||
+		end.NewestMark() != nil && end.NewestMark().To.Before(latest.CreatedAt) {
+		return latest, nil
+	}
+	if f.all, err = f.Backups(ctx); err != nil {
+		return nil, err
+	}
+	f.lineage = end.Lineage
+	if bases := newestFirst(f.bases()); len(bases) > 0 {
+		return bases[0], nil
+	}
+	return nil, f.refuse(ctx, fmt.Errorf("%w: segment %s is newer than backup %s, but its lineage has no usable backup", ErrBase, end.Name, latest.Name))
+}
+
+// noteUnconnected adds a note if the log does not lead from the base of a route to the latest backup.
+func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
+	latest := r.base
+	for _, b := range f.all {
+		if (f.usable(b) || b.isDamaged()) && !b.isOlder(latest) {
+			latest = b
+		}
+	}
+	if latest == r.base {
+		return
+	}
+	windows, err := f.Windows(ctx, f.all)
+	if err != nil || !slices.ContainsFunc(windows, func(w archive.Window) bool { return r.base.isIn(w) && latest.isIn(w) }) {
+		r.notes = append(r.notes, fmt.Sprintf("the log does not lead from revision %d to the latest backup %s; "+
+			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name))
+	}
+}
+
+// lostBase returns the last backup before the moment if it is damaged, and if the log does not replace it. Otherwise it returns nil.
+func (f *routeFinder) lostBase(all []*Backup, windows []archive.Window) (lost *Backup) {
+	for _, b := range all {
+		switch {
+		case b.isDamaged() && (f.isBefore(b) || b.LatestRevision() == f.Revision && f.Time.IsZero()) && !slices.ContainsFunc(windows, b.isIn):
+			lost = b
+		case f.usable(b) && f.isBefore(b) && (lost == nil || !b.isOlder(lost)):
+			lost = nil
+		}
+	}
+	return lost
+}
+
+// LostBases describes each damaged backup without which a part of the log cannot be restored.
+func (c *Contents) LostBases() (lines []string) {
+	for _, b := range c.Backups {
+		if !b.isDamaged() || slices.ContainsFunc(c.Windows, b.isIn) {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(c.Windows), func(w archive.Window) bool {
+			return w.ClusterID != b.ClusterID || b.Schema != 0 && w.Lineage != b.Lineage
+		})
+		if archive.LastOutside(b.ClusterID, c.logs[b.ClusterID], own) > b.LatestRevision() {
+			lines = append(lines, "a part of the log cannot be restored, because its base is unusable: "+b.fault())
+		}
+	}
+	return lines
+}
+
+// isDamaged reports whether a backup is unusable for another reason than a missing quorum.
+func (b *Backup) isDamaged() bool { return !b.Good() && (b.Quorum || b.Schema == 0) }
+
+// fault names a damaged backup and its damage.
+func (b *Backup) fault() string {
+	return b.Name + ": " + cmp.Or(b.Problem, "a verification has found damage")
+}
+
+// isOlder reports whether a backup is certainly older than another one. Without a manifest, only its second is known.
+func (b *Backup) isOlder(other *Backup) bool {
+	if b.Schema == 0 {
+		return b.CreatedAt.Unix() < other.CreatedAt.Unix()
+	}
+	return b.Order().Before(other.Order())
+}
+
+// isIn reports whether a window contains the state of a backup.
+func (b *Backup) isIn(w archive.Window) bool {
+	if b.Schema == 0 {
+		return w.From.Unix() <= b.CreatedAt.Unix() && b.CreatedAt.Unix() < w.To.Unix()
+	}
+	return b.Lineage == w.Lineage && w.First <= b.LatestRevision() && b.LatestRevision() <= w.Last
+}
