@@ -103,16 +103,15 @@ func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 1)
 			r.Connect, r.Interval, r.MaxBytes, r.MaxBacklog = nil, time.Hour, 1, tc.backlog
+			r.create("first", 5)
+			r.once() // not encrypted, so the next run has a hash and needs no base
 			if id, _ := age.GenerateX25519Identity(); tc.encrypted {
 				r.Save.Recipients = []age.Recipient{id.Recipient()}
 			}
-			r.create("first", 5)
-			r.once()
 			rollBack := r.copyDisk()
 			r.create("old", 2)
 			replace := func() { rollBack(); r.create("new", 8) }
 			if tc.running {
-				r.holdUpload(".db") // a base is due, and could begin the new lineage before the comparison
 				during := r.holdUpload("/log/0")
 				start(t, r.Options)
 				during(replace)
