@@ -113,8 +113,10 @@ func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 			replace := func() { rollBack(); r.create("new", 8) }
 			if tc.running {
 				during := r.holdUpload("/log/0")
+				r.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
 				start(t, r.Options)
 				during(replace)
+				etcdtest.Until(t, "a new base", func(context.Context) bool { return r.reported("saved a base") })
 			} else {
 				r.once()
 				replace()
