@@ -220,7 +220,7 @@ func offerContexts(_ context.Context, p *prompt) (names []string) {
 	if p.Global.File == nil {
 		return nil
 	}
-	for _, c := range contextViews(p.Global.File, currentContext(p.App)) {
+	for _, c := range contextViews(p.Global.File, p.Global.SelectedContext()) {
 		names = append(names, c.Name+"\t"+map[bool]string{true: "current: "}[c.Current]+strings.Join(c.Endpoints, ", "))
 	}
 	return names

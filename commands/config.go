@@ -37,8 +37,10 @@ Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
 		Example: "  etcdkit config view\n  etcdkit config view --context prod -w json",
 		Args:    cobra.NoArgs,
 	}
+	minify := cmd.Flags().Bool("minify", false, "omit the other contexts, and all repositories except the default one")
 	cmd.RunE = a.Run(func(context.Context, []string) error {
-		return a.Print(settingsResult(a, a.Global.Settings(cmd.Flags())))
+		a.RemindOfOverride()
+		return a.Print(settingsResult(a, a.Global.Settings(cmd.Flags()), *minify))
 	})
 	return cmd
 }
@@ -52,12 +54,17 @@ type configView struct {
 	Settings     []config.Setting `json:"settings"`
 }
 
-func settingsResult(a *app.App, settings []config.Setting) output.Result {
+func settingsResult(a *app.App, settings []config.Setting, minify bool) output.Result {
 	file := a.Global.File
 	v := configView{
-		File: file.Path, Context: currentContext(a), Settings: settings,
+		File: file.Path, Context: a.Global.SelectedContext(), Settings: settings,
 		Contexts:     slices.AppendSeq([]string{}, maps.Keys(file.Contexts)),
 		Repositories: slices.AppendSeq([]string{}, maps.Keys(file.Repositories)),
+	}
+	if minify {
+		found, _ := a.Global.DefaultRepository(a.Env) // without a default, all are omitted
+		v.Contexts = slices.DeleteFunc(v.Contexts, func(name string) bool { return name != v.Context })
+		v.Repositories = slices.DeleteFunc(v.Repositories, func(name string) bool { return "@"+name != found.Location })
 	}
 	slices.Sort(v.Contexts)
 	slices.Sort(v.Repositories)
@@ -169,6 +176,7 @@ contexts:
     repository: main # the default of snapshot commands
   lab:
     endpoints: [http://127.0.0.1:2379]
+    # namespace: shop # the default of kube get, describe, events and history
     # user: ops
     # password: file:/run/secrets/etcd-password # or env:NAME
 

@@ -19,13 +19,13 @@ import (
 )
 
 func newConfigContextsCmd(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Annotations: app.ManagesContexts(),
 		Use:         "get-contexts",
 		Aliases:     []string{"contexts"},
 		Short:       "List the contexts of the configuration file",
 		Long: `Lists the contexts of the configuration file with their endpoints. The star marks
-the one that commands use without --context.
+the one that commands use without --context. -o name prints only the names.
 
 Exit codes: 0 listed; 2 the configuration file is invalid.`,
 		Example: "  etcdkit config get-contexts",
@@ -34,9 +34,11 @@ Exit codes: 0 listed; 2 the configuration file is invalid.`,
 			if len(a.Global.File.Contexts) == 0 {
 				a.Note("%s", noContexts(a.Global.File))
 			}
-			return a.Print(contextsResult(a.Global.File, currentContext(a)))
+			a.RemindOfOverride()
+			return a.Print(contextsResult(a.Global.File, a.Global.SelectedContext()))
 		}),
 	}
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.JSON, output.YAML, nameFormat)
 }
 
 // noContexts says why there are no contexts, and what to do.
@@ -67,14 +69,11 @@ Exit codes: 0 printed; 1 no context is selected; 2 the configuration file is inv
 		Example: "  etcdkit config current-context",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(context.Context, []string) error {
-			current := currentContext(a)
-			if current == "" {
-				next := "select one with:\n  etcdkit config use-context NAME"
-				if len(a.Global.File.Contexts) == 0 {
-					next = noContexts(a.Global.File)
-				}
-				return hint.With(errors.New("no context is selected"), "%s", next)
+			current, err := requireContext(a)
+			if err != nil {
+				return err
 			}
+			a.RemindOfOverride()
 			return a.Print(output.Result{
 				JSON:   map[string]string{"context": current},
 				Simple: func(w io.Writer) { fmt.Fprintln(w, current) },
@@ -88,14 +87,19 @@ type contextView struct {
 	Name      string   `json:"name"`
 	Current   bool     `json:"current"`
 	Endpoints []string `json:"endpoints"`
+	Namespace string   `json:"namespace,omitempty"`
 }
 
-// currentContext returns the name of the selected context, or "".
-func currentContext(a *app.App) string {
-	if a.Global.Context != "" {
-		return a.Global.Context
+// requireContext returns the name of the selected context, or an error that says how to select one.
+func requireContext(a *app.App) (string, error) {
+	if name := a.Global.SelectedContext(); name != "" {
+		return name, nil
 	}
-	return a.Global.File.Current
+	next := "select one with:\n  etcdkit config use-context NAME"
+	if len(a.Global.File.Contexts) == 0 {
+		next = noContexts(a.Global.File)
+	}
+	return "", hint.With(errors.New("no context is selected"), "%s", next)
 }
 
 func contextViews(file *config.File, current string) []contextView {
@@ -106,7 +110,7 @@ func contextViews(file *config.File, current string) []contextView {
 		if srv, ok := settings["discovery-srv"]; ok && len(endpoints) == 0 {
 			endpoints = []string{"SRV records of " + strings.Join(srv.Values, ",")}
 		}
-		all = append(all, contextView{name, name == current, endpoints})
+		all = append(all, contextView{name, name == current, endpoints, settings.Namespace()})
 	}
 	return all
 }
@@ -118,12 +122,28 @@ func contextsResult(file *config.File, current string) output.Result {
 		JSON: struct {
 			Contexts []contextView `json:"contexts"`
 		}{all},
+		Other: map[output.Format]func(io.Writer) error{nameFormat: func(w io.Writer) error {
+			var names strings.Builder
+			for _, c := range all {
+				names.WriteString(c.Name + "\n")
+			}
+			_, err := io.WriteString(w, names.String())
+			return err
+		}},
 		Table: func() ([]string, [][]string) {
+			header := []string{"current", "name", "endpoints"}
+			hasNamespace := slices.ContainsFunc(all, func(c contextView) bool { return c.Namespace != "" })
 			rows := make([][]string, len(all))
 			for i, c := range all {
 				rows[i] = []string{map[bool]string{true: "*", false: ""}[c.Current], c.Name, strings.Join(c.Endpoints, ", ")}
+				if hasNamespace {
+					rows[i] = slices.Insert(rows[i], 2, c.Namespace)
+				}
 			}
-			return []string{"current", "name", "endpoints"}, rows
+			if hasNamespace {
+				header = slices.Insert(header, 2, "namespace")
+			}
+			return header, rows
 		},
 	}
 }

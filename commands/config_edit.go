@@ -40,22 +40,24 @@ Passwords and tokens are never stored. Use --password-file, or a reference such
 as --password env:NAME. With --user alone, commands ask for the password.`
 
 type setContextOptions struct {
-	use   bool
-	unset []string
+	use     bool
+	current bool
+	unset   []string
 }
 
 func newConfigSetContextCmd(a *app.App) *cobra.Command {
 	var o setContextOptions
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgContext).FlagTakes(config.RepositorySetting, app.ArgRepositoryName),
-		Use:         "set-context NAME",
+		Use:         "set-context [NAME]",
 		Short:       "Add a context, or change its settings",
 		Long:        setContextHelp + editExitCodes,
 		Example: "  etcdkit config set-context prod --endpoints https://10.0.0.1:2379 \\\n      --cacert ca.crt --cert client.crt --key client.key\n" +
 			"  etcdkit config set-context lab --endpoints 127.0.0.1:2379 --use\n" +
 			"  etcdkit config set-context node --discover kubeadm\n" +
-			"  etcdkit config set-context lab --unset user,password-file",
-		Args: app.Named(cobra.ExactArgs(1)),
+			"  etcdkit config set-context lab --unset user,password-file\n" +
+			"  etcdkit config set-context --current --namespace shop",
+		Args: app.Named(cobra.MaximumNArgs(1)),
 	}
 	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
 		for _, flag := range []string{"context", "expect-cluster-id"} {
@@ -63,12 +65,35 @@ func newConfigSetContextCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--%s cannot be stored in a context", flag)
 			}
 		}
-		return o.run(ctx, a, args[0])
+		name, err := o.target(a, args)
+		if err != nil {
+			return cli.Usage(err)
+		}
+		return o.run(ctx, a, name)
 	})
+	cmd.Flags().BoolVar(&o.current, "current", false, "change the selected context instead of NAME")
+	cmd.Flags().StringP(config.NamespaceSetting, "n", "", "default namespace of kube get, describe, events and history")
 	cmd.Flags().BoolVar(&o.use, "use", false, "also select the context for commands without --context")
 	cmd.Flags().String(config.RepositorySetting, "", "name of the configured repository that snapshot commands use by default")
 	cmd.Flags().StringSliceVar(&o.unset, "unset", nil, "settings to remove from the context, such as user,password-file")
 	return cmd
+}
+
+// target returns the name of the context to set.
+func (o *setContextOptions) target(a *app.App, args []string) (string, error) {
+	switch {
+	case o.current && len(args) > 0:
+		return "", errors.New("NAME and --current cannot be used together")
+	case len(args) > 0:
+		return args[0], nil
+	case !o.current:
+		return "", errors.New("missing argument NAME: want the name of a context, or --current")
+	}
+	name, err := requireContext(a)
+	if err == nil && a.Global.File.Contexts[name] == nil {
+		err = hint.With(fmt.Errorf("the selected context %q does not exist", name), "%s", config.AddContext(name))
+	}
+	return name, err
 }
 
 func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) error {
@@ -125,6 +150,9 @@ comments, stays as it is.` + editExitCodes,
 		Args:    app.Named(cobra.ExactArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			file, _, err := editConfig(ctx, a, func(e *config.Edit) error { return e.Use(args[0]) })
+			if args[0] == "-" && errors.Is(err, cli.ErrUsage) {
+				return cli.Usage(hint.With(errors.New("the previous context is not recorded: name the context"), "%s", hint.Of(err)))
+			}
 			if err != nil {
 				return err
 			}

@@ -70,7 +70,8 @@ func newHealthCmd(a *app.App) *cobra.Command {
 the next step, and one verdict at the end. One reachable endpoint is enough to find all
 members. The checks cover reachability, leader, quorum, read latency, raft lag,
 versions, database size and quota, alarms, certificates, and disk and network
-latency. -o wide adds the endpoint, lag and disk latency of each member.
+latency. A wide terminal or -o wide adds the endpoint, lag and disk latency of
+each member.
 
 If reachability, leader, quota or alarms cannot be checked, the verdict is
 UNKNOWN. Other missing evidence is listed, and changes the verdict only with
@@ -163,10 +164,11 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	watched := a.OneTTY && a.Format == output.Simple
 	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {
 		p := report.Problems[0] // one error says everything
-		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, p.Member, p.Evidence), "%s", p.Next)))
+		where := contextClause(a.Global.ReachedContext()) + p.Member
+		return cli.CannotTell(a.NameDefault(hint.With(fmt.Errorf("%w: %s: %s", health.ErrUnknown, where, p.Evidence), "%s", p.Next)))
 	}
 	// Print the report even if the verdict is an error.
-	printErr := a.Print(healthView(report))
+	printErr := a.Print(healthView(report, a.Global.ReachedContext()))
 	if printErr == nil && watched && isShown(report, err) {
 		return &cli.ChildExit{Code: app.ExitVerdict} // the report is on the same terminal
 	}

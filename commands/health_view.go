@@ -15,9 +15,9 @@ import (
 )
 
 // healthView shows the members, then the problems with their next steps, and the verdict
-// last, where it stays on the screen.
-func healthView(r health.Report) output.Result {
-	view := output.Result{JSON: r, After: func(w io.Writer) { healthWords(w, r) }}
+// last, where it stays on the screen. The verdict names the context, if there is one.
+func healthView(r health.Report, contextName string) output.Result {
+	view := output.Result{JSON: r, After: func(w io.Writer) { healthWords(w, r, contextName) }}
 	view.Routine = r.Verdict == health.Healthy && (r.Upgrade == nil || r.Upgrade.Ready)
 	if foundNoCluster(r) {
 		view.Simple, view.After = view.After, nil
@@ -35,6 +35,7 @@ func healthView(r health.Report) output.Result {
 		return []string{"member", "endpoint", "status", "version", "role", "db size", "in use", "quota used", "reads", "lag", "fsync p99", "commit p99"}, rows
 	}
 	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
+	view.Widens = true
 	view.Optional = []string{"in use", "version", "quota used", "reads", "db size"}
 	return view
 }
@@ -49,27 +50,25 @@ func healthFleet() app.Fleet {
 	return app.Fleet{
 		Routine:   func(row []string) bool { return row[0] == string(health.Healthy) },
 		OwnStatus: true,
-		Header:    []string{"alive", "tolerates", "leader", "version", "problem"},
+		Header:    []string{"alive", "tolerates", "leader", "version"},
+		Problems:  fleetProblems,
 		Rows: func(result []byte) ([][]string, error) {
 			var r health.Report
 			if err := json.Unmarshal(result, &r); err != nil {
 				return nil, err
 			}
-			versions, problem := []string{}, "-"
+			var versions []string
 			for _, m := range r.Members {
 				if v := version(m); v != "-" && !slices.Contains(versions, v) {
 					versions = append(versions, v)
 				}
-			}
-			if len(r.Problems) > 0 {
-				problem = strings.TrimPrefix(r.Problems[0].Member+": "+r.Problems[0].Evidence, ": ")
 			}
 			c, alive, tolerates := r.Cluster, "-", "-"
 			if c.Voters > 0 { // otherwise nothing is known
 				alive, tolerates = fmt.Sprintf("%d of %d", c.Alive, c.Voters), output.Count(c.CanLose, "failure")
 			}
 			return [][]string{{
-				string(r.Verdict), alive, tolerates, cmp.Or(c.Leader, "-"), cmp.Or(strings.Join(versions, ", "), "-"), problem,
+				string(r.Verdict), alive, tolerates, cmp.Or(c.Leader, "-"), cmp.Or(strings.Join(versions, ", "), "-"),
 			}}, nil
 		},
 		Check:    app.CheckFleet,
@@ -77,7 +76,32 @@ func healthFleet() app.Fleet {
 	}
 }
 
-func healthWords(w io.Writer, r health.Report) {
+// fleetProblems returns the problems of a report, and the failure unless it repeats them.
+func fleetProblems(result []byte, failure app.Problem) (problems []app.Problem) {
+	var r health.Report
+	_ = json.Unmarshal(result, &r) // a failed run may have no result
+	for _, f := range health.Findings(r.Problems) {
+		for _, e := range f.Lines {
+			problems = append(problems, app.Problem{Text: e.String()})
+		}
+		problems[len(problems)-1].Next = f.Next
+	}
+	onlyVerdict := failure.Text == fmt.Sprint(r.Err(false)) || failure.Text == fmt.Sprint(r.Err(true))
+	if onlyVerdict && len(problems) > 0 && (r.Verdict != health.Unknown || foundNoCluster(r)) {
+		return problems
+	}
+	return append(problems, failure)
+}
+
+// contextClause returns the words that name a context in a verdict, or "".
+func contextClause(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "context " + name + ", "
+}
+
+func healthWords(w io.Writer, r health.Report, contextName string) {
 	writeProblems(w, r.Problems)
 	if h := r.Cluster.Hash; h != nil {
 		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h))
@@ -92,7 +116,7 @@ func healthWords(w io.Writer, r health.Report) {
 	if u := r.Upgrade; u != nil {
 		output.Text(w, 0, map[bool]string{true: "READY", false: "NOT READY"}[u.Ready]+" for an upgrade to "+u.To)
 	}
-	output.Clauses(w, strings.ToUpper(string(r.Verdict))+": "+reasonOf(r)+healthSummary(r))
+	output.Clauses(w, strings.ToUpper(string(r.Verdict))+": "+reasonOf(r)+contextClause(contextName)+healthSummary(r))
 }
 
 // reasonOf returns the worst problem of an unhealthy cluster that has quorum: the summary would read like good news.

@@ -51,7 +51,7 @@ func (h healthWatch) run(ctx context.Context) error {
 	forPeople := h.a.Format == output.Simple || h.a.Format == output.Table
 	switch {
 	case !forPeople:
-		return h.repeat(ctx, func(r health.Report) error { return h.a.Print(healthView(r)) })
+		return h.repeat(ctx, func(r health.Report) error { return h.a.Print(healthView(r, h.a.Global.ReachedContext())) })
 	case h.a.OutTTY:
 		release := holdMessages(h.a)
 		defer release()
@@ -116,7 +116,7 @@ func (h healthWatch) page(r health.Report, columns, rows int) []string {
 	if h.a.Color() {
 		screen = output.Colored(screen)
 	}
-	_ = h.a.Format.Print(screen, healthView(r).ForPeople())
+	_ = h.a.Format.Print(screen, healthView(r, h.a.Global.ReachedContext()).ForPeople())
 	var lines []string
 	for line := range strings.Lines(text.String()) {
 		lines = append(lines, continued(strings.TrimSuffix(line, "\n"), columns)...)

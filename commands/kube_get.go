@@ -97,6 +97,7 @@ func (o *kubeGetOptions) bindSelection(cmd *cobra.Command) {
 	fs.StringVarP(&o.selector, "selector", "l", "", "show objects with these labels, such as app=web,tier!=cache")
 	fs.StringVar(&o.fieldSelector, "field-selector", "", "show objects with these values in any fields, such as spec.nodeName=worker-1,status.phase!=Running")
 	config.Filled(fs, "namespace")
+	config.DefaultNamespace(fs)
 }
 
 // run opens the source and prints the objects that the arguments select.

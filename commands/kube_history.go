@@ -81,6 +81,7 @@ func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&o.walDir, "wal-dir", "", "folder of the write-ahead log if it is outside the data directory in --from")
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	config.Filled(cmd.Flags(), "namespace", "wal-dir")
+	config.DefaultNamespace(cmd.Flags())
 	return cmd
 }
 

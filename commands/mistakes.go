@@ -17,14 +17,14 @@ import (
 
 // explainMistakes makes errors about the command line name the nearest command or flag,
 // and the missing argument.
-func explainMistakes(root *cobra.Command, line []string) {
+func explainMistakes(a *app.App, root *cobra.Command, line []string) {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return explainFlag(cmd, line, err) })
 	eachCommand(root, func(cmd *cobra.Command) {
 		switch {
 		case cmd.HasSubCommands():
 			cmd.Args = onlySubcommands
 		case cmd.Args != nil:
-			cmd.Args = app.ExplainArguments(cmd.Args)
+			cmd.Args = a.SuggestContext(app.ExplainArguments(cmd.Args))
 		}
 	})
 }
@@ -130,8 +130,10 @@ func commandOfOthers(parent, name string) string {
 		return "etcdkit kube describe RESOURCE NAME"
 	case "etcdkit kube list", "etcdkit kube ls":
 		return "etcdkit kube get RESOURCE"
-	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls":
+	case "etcdkit context", "etcdkit contexts", "etcdkit config list", "etcdkit config ls", "etcdkit config get-clusters":
 		return "etcdkit config get-contexts"
+	case "etcdkit config unset":
+		return "etcdkit config set-context NAME --unset SETTING"
 	case "etcdkit config add", "etcdkit config add-context", "etcdkit config set-cluster", "etcdkit config set-credentials":
 		return "etcdkit config set-context NAME --endpoints HOST:PORT"
 	}

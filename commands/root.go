@@ -115,7 +115,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 		utl.WithDataDir(a, defrag)
 	}
 	reword(root)
-	explainMistakes(root, line)
+	explainMistakes(a, root, line)
 	requireWholeNames(root, line)
 	setHelp(a, root)
 	if slices.Contains(line, cobra.ShellCompRequestCmd) || slices.Contains(line, cobra.ShellCompNoDescRequestCmd) { // an alias may put flags first

@@ -27,8 +27,8 @@ func TestScreens(t *testing.T) {
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
 	a.Global.File = &config.File{Path: "/etc/etcdkit/config.yaml", Current: "prod"}
 	for name, r := range map[string]output.Result{
-		"health":                  healthView(healthyCluster()),
-		"health-problem":          healthView(degradedCluster()),
+		"health":                  healthView(healthyCluster(), ""),
+		"health-problem":          healthView(degradedCluster(), ""),
 		"check-consistency-table": {Table: consistencyView(sampleHashes()).Table, Optional: consistencyView(sampleHashes()).Optional},
 		"snapshot-list":           listResult(&repository.Contents{Backups: sampleBackups(), Windows: sampleWindows()}, "@main", time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)),
 		"defrag-all":              newOutcomeReport(a).result(sampleOutcome(), nil),
@@ -51,7 +51,7 @@ func TestScreens(t *testing.T) {
 			{Name: "cacert", Value: "/etc/kubernetes/pki/etcd/ca.crt", Source: "configuration file"},
 			{Name: "endpoints", Value: "[https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379]", Source: "configuration file"},
 			{Name: "write-out", Value: "simple", Source: "default"},
-		}),
+		}, false),
 	} {
 		t.Run(name, func(t *testing.T) { screens.Check(t, name, r) })
 	}

@@ -203,8 +203,16 @@ func (a *App) Connection() (etcd.Config, error) {
 	if c.TLS.InsecureSkipVerify {
 		a.Remind("--insecure-skip-tls-verify disables certificate verification: an attacker on the network can read and change all traffic, including passwords")
 	}
+	a.RemindOfOverride()
 	a.checked = true
 	return c, nil
+}
+
+// RemindOfOverride warns if a variable sends commands to other endpoints than those of the selected context.
+func (a *App) RemindOfOverride() {
+	if variable := a.Global.OverridingVariable(); variable != "" {
+		a.Remind("%s overrides the endpoints of context %s", variable, a.Global.SelectedContext())
+	}
 }
 
 // Settings returns the connection settings without checking endpoints and certificate

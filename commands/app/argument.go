@@ -78,11 +78,27 @@ func ExplainArguments(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
+// SuggestContext explains the error of a command that accepts no arguments and got the name of a context.
+func (a *App) SuggestContext(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		err := check(cmd, args)
+		if err == nil || len(args) != 1 || !takesOnlyCluster(cmd) || !a.Global.HasContext(args[0], a.Env) {
+			return err
+		}
+		line := a.commandFor(args[0], strings.Fields(cmd.CommandPath())...)
+		return hint.With(fmt.Errorf("unexpected argument %q", args[0]), "select the context with --context:%s", line)
+	}
+}
+
+// takesOnlyCluster reports whether a command connects to a cluster and accepts no arguments.
+func takesOnlyCluster(cmd *cobra.Command) bool {
+	required, optional := placeholders(cmd.Use)
+	return len(required)+optional == 0 && regexp.MustCompile(`^etcdkit (`+connecting+`)( [\w-]+)?$`).MatchString(cmd.CommandPath())
+}
+
 // isEndpointOf reports whether a command connects to a cluster, accepts no arguments, and got a list of endpoints.
 func isEndpointOf(cmd *cobra.Command, arg string) bool {
-	required, optional := placeholders(cmd.Use)
-	line := regexp.MustCompile(`^etcdkit (` + connecting + `)( [\w-]+)? ((https?://)?[\w.:\[\]-]+:\d+,?)+$`)
-	return len(required)+optional == 0 && line.MatchString(cmd.CommandPath()+" "+arg)
+	return takesOnlyCluster(cmd) && regexp.MustCompile(`^((https?://)?[\w.:\[\]-]+:\d+,?)+$`).MatchString(arg)
 }
 
 // refuseEmptySource returns an error for an unset shell variable in place of a source. It would select the

@@ -37,10 +37,16 @@ type Fleet struct {
 	OwnStatus bool
 	// Rows returns the rows of one context from the JSON of its run.
 	Rows func(result []byte) ([][]string, error)
+	// Problems returns what is wrong with one cluster, from the JSON and the error of its run. Both may be
+	// empty. Problems is nil for a command that does not check the cluster itself.
+	Problems func(result []byte, failure Problem) []Problem
 	// Check refuses flags and arguments that make no sense for several contexts.
 	Check    func(cmd *cobra.Command, args []string) error
 	Optional []string // columns that a narrow terminal omits
 }
+
+// A Problem of a context is shown below the table, with its next step.
+type Problem struct{ Text, Next string }
 
 // SetFleet declares that cmd can run for several contexts.
 func (a *App) SetFleet(cmd *cobra.Command, f Fleet) {
@@ -117,7 +123,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
 		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(fleet.own(row)) }),
 		Optional: fleet.Optional,
-		After:    func(w io.Writer) { printErrors(w, runs) },
+		After:    func(w io.Writer) { a.printProblems(w, fleet, runs) },
 	})
 	if code := worst(runs); err == nil && code != ExitOK {
 		return &cli.ChildExit{Code: code}
@@ -217,16 +223,41 @@ func (f Fleet) own(row []string) []string {
 	return row[2:]
 }
 
-// printErrors lists the contexts with an error.
-func printErrors(w io.Writer, runs []contextRun) {
+// printProblems writes a paragraph for each context with problems.
+func (a *App) printProblems(w io.Writer, fleet Fleet, runs []contextRun) {
 	for _, run := range runs {
-		if run.Error != "" {
-			output.Text(w, 4, run.Context+": "+run.Error)
+		problems := []Problem{{run.Error, run.Hint}}
+		if fleet.Problems != nil {
+			problems = fleet.Problems(run.Result, problems[0])
 		}
-		if run.Hint != "" {
-			output.Advice(w, "  next: ", run.Hint)
+		printed, hasCommand, label := false, false, ""
+		for _, p := range problems {
+			if p.Text == "" {
+				continue
+			}
+			if !printed {
+				fmt.Fprintln(w)
+			}
+			output.Lead(w, 4, output.Strong, run.Context+":", " "+p.Text)
+			if label = "  next: "; p.Next != "" {
+				output.Advice(w, label, p.Next)
+				label = "  "
+			}
+			printed, hasCommand = true, hasCommand || strings.Contains(p.Next, hint.Indent+"etcdkit ")
+		}
+		if printed && !hasCommand && fleet.Problems != nil {
+			output.Advice(w, label, "check this cluster:"+a.commandFor(run.Context, "etcdkit", "health"))
 		}
 	}
+}
+
+// commandFor returns a command for a context of the same configuration file, as a next step.
+func (a *App) commandFor(name string, words ...string) string {
+	words = append(words, "--context", name)
+	if a.Global.ConfigFile != "" {
+		words = append(words, "--config", a.Global.ConfigFile)
+	}
+	return hint.Command(words...)
 }
 
 // worst returns the exit code of the whole run.

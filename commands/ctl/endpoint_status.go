@@ -53,7 +53,9 @@ usage.`),
 // statusFleet shows the endpoints of several clusters.
 func statusFleet() app.Fleet {
 	return app.Fleet{
-		Header: []string{"endpoint", "version", "db size", "is leader", "raft index", "error"},
+		Header:    []string{"endpoint", "version", "db size", "is leader", "raft index"},
+		OwnStatus: true,
+		Problems:  statusProblems,
 		Rows: func(result []byte) (rows [][]string, err error) {
 			var all []endpointStatus
 			if err := json.Unmarshal(result, &all); err != nil {
@@ -62,18 +64,38 @@ func statusFleet() app.Fleet {
 			for _, s := range all {
 				r := s.Status
 				if r == nil {
-					rows = append(rows, []string{s.Endpoint, "-", "-", "-", "-", s.Error})
+					rows = append(rows, []string{"failed", s.Endpoint, "-", "-", "-", "-"})
 					continue
+				}
+				status := "ok"
+				if len(r.GetErrors()) > 0 {
+					status = "warning"
 				}
 				isLeader := r.GetLeader() == r.GetHeader().GetMemberId()
 				rows = append(rows, []string{
-					s.Endpoint, r.GetVersion(), output.Bytes(r.GetDbSize()), strconv.FormatBool(isLeader), fmt.Sprint(r.GetRaftIndex()), strings.Join(r.GetErrors(), ", "),
+					status, s.Endpoint, r.GetVersion(), output.Bytes(r.GetDbSize()), strconv.FormatBool(isLeader), fmt.Sprint(r.GetRaftIndex()),
 				})
 			}
 			return rows, nil
 		},
-		Optional: []string{"raft index", "version", "error"},
+		Optional: []string{"raft index", "version", "db size"},
 	}
+}
+
+// statusProblems returns the errors that the members report, such as alarms, each once. The failure names
+// the endpoints that did not answer.
+func statusProblems(result []byte, failure app.Problem) (problems []app.Problem) {
+	var all []endpointStatus
+	_ = json.Unmarshal(result, &all) // a failed run may have no result
+	var seen []string
+	for _, s := range all {
+		for _, text := range s.Status.GetErrors() {
+			if !slices.Contains(seen, text) {
+				seen, problems = append(seen, text), append(problems, app.Problem{Text: strings.TrimSpace(text)})
+			}
+		}
+	}
+	return append(problems, failure)
 }
 
 func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *bool) error {

@@ -19,7 +19,7 @@ import (
 // new context has them.
 func ContextSettings() []string {
 	return append(clusterSettings(), "insecure-transport", "insecure-discovery", "dial-timeout", "command-timeout",
-		"keepalive-time", "keepalive-timeout", "max-request-bytes", "max-recv-bytes", RepositorySetting)
+		"keepalive-time", "keepalive-timeout", "max-request-bytes", "max-recv-bytes", NamespaceSetting, RepositorySetting)
 }
 
 // Changes returns the typed connection flags as settings of a context. Without typed endpoints,

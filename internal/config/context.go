@@ -24,6 +24,7 @@ func contextFlags() *pflag.FlagSet {
 		}
 	})
 	fs.String(RepositorySetting, "", "")
+	fs.String(NamespaceSetting, "", "")
 	return fs
 }
 
@@ -50,6 +51,9 @@ func (f *File) checkContext(name string, settings Context) error {
 			f.Warnings = append(f.Warnings, fmt.Sprintf("configuration file %s: line %d: context %s: %s contains a password in plain text; use file:PATH or env:NAME instead",
 				f.Path, value.Line, name, key))
 		}
+	}
+	if err := settings.checkNamespace(); err != nil {
+		return withLine(settings[NamespaceSetting].Line, fmt.Errorf("context %s: %w", name, err))
 	}
 	return nil
 }

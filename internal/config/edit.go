@@ -59,7 +59,7 @@ func (e *Edit) Set(name string, changes Context) error {
 	if (settings["cert"].Values == nil) != (settings["key"].Values == nil) {
 		return fmt.Errorf("context %s: --cert and --key must be set together", name)
 	}
-	return nil
+	return settings.checkNamespace()
 }
 
 // setSetting changes a setting both in settings and at its path in the text.

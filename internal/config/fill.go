@@ -102,10 +102,10 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	case flag.Changed:
 		f.sources[flag.Name] = sourceFlag
 		return nil
-	case flag.Annotations[envMark] == nil:
+	case flag.Annotations[envMark] == nil && flag.Annotations[contextMark] == nil:
 		return nil
 	}
-	if name, value := variableOf(flag.Name, env); name != "" && !choice.overrides(flag.Name) {
+	if name, value := variableOf(flag.Name, env); name != "" && flag.Annotations[envMark] != nil && !choice.overrides(flag.Name) {
 		f.sources[flag.Name] = sourcePrefix + name
 		if err := setFlag(flag, FileSetting{Values: []string{value}}); err != nil {
 			return hint.With(fmt.Errorf("variable %s: %w", name, err), "valid values are those of --%s", flag.Name)

@@ -14,8 +14,8 @@ type Setting struct {
 	Source string `json:"source"` // flag, variable NAME, configuration file, or default
 }
 
-// Settings returns the value of every flag of fs that a variable can set, sorted by
-// name and without secrets. Call Fill first.
+// Settings returns the value of every flag of fs that a variable can set, and the namespace of the
+// context, sorted by name and without secrets. Call Fill first.
 func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 	var all []Setting
 	fs.VisitAll(func(flag *pflag.Flag) {
@@ -28,6 +28,9 @@ func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 		}
 		all = append(all, s)
 	})
+	if namespace := f.File.Contexts[f.SelectedContext()].Namespace(); namespace != "" {
+		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: sourceFile})
+	}
 	slices.SortFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

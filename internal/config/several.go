@@ -42,8 +42,5 @@ func (f *Flags) ContextInUse() string {
 	if f.File == nil || f.sources["endpoints"] != sourceFile && f.sources["discovery-srv"] != sourceFile {
 		return ""
 	}
-	if f.Context != "" {
-		return f.Context
-	}
-	return f.File.Current
+	return f.SelectedContext()
 }

@@ -57,6 +57,8 @@ type Result struct {
 	Fitted func(w io.Writer, columns int)
 	// WideOnly lists the columns that a terminal shows only with -o wide. The others should fit 80 columns.
 	WideOnly []string
+	// Widens adds the WideOnly columns on a terminal that has room for the whole table.
+	Widens bool
 	// Optional lists the columns of the table that a narrow terminal omits: first numbers that only etcd needs, then
 	// addresses, then measurements. Names, states, ages and reasons always remain, because people come for them.
 	Optional []string
@@ -130,7 +132,9 @@ func (r Result) columns(w io.Writer) {
 		return
 	}
 	header, rows := r.Table()
-	header, rows = DefaultColumns(w, header, rows, r.WideOnly...)
+	if !r.Widens || columnsWidth(widths(header, rows)) > tableRoom(w) {
+		header, rows = DefaultColumns(w, header, rows, r.WideOnly...)
+	}
 	Columns(w, header, rows, r.Optional...)
 }
 

@@ -1,0 +1,54 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+)
+
+// SelectedContext returns the name of the context that a flag, a variable or the file selects, or "".
+func (f *Flags) SelectedContext() string {
+	if f.File == nil {
+		return ""
+	}
+	return cmp.Or(f.Context, f.File.Current)
+}
+
+// HasContext reports whether the configuration file has this context. It works before Fill.
+func (f *Flags) HasContext(name string, env *cli.Env) bool {
+	_, path := variableOf("config", env)
+	file, err := Load(cmp.Or(f.ConfigFile, path), env)
+	return err == nil && file.Contexts[name] != nil
+}
+
+// ReachedContext returns the selected context if all endpoints of this run belong to it, whatever
+// their source is. Otherwise it returns "".
+func (f *Flags) ReachedContext() string {
+	name := f.SelectedContext()
+	if name == "" || f.Found.Name != "" || f.DiscoverySRV != f.File.Contexts[name].first("discovery-srv") {
+		return ""
+	}
+	own := f.File.Contexts[name].endpoints()
+	isForeign := func(endpoint string) bool {
+		return !slices.ContainsFunc(own, func(e string) bool { return etcd.HostPort(e) == etcd.HostPort(endpoint) })
+	}
+	if f.DiscoverySRV == "" && slices.ContainsFunc(f.Conn.Endpoints, isForeign) {
+		return ""
+	}
+	return name
+}
+
+// OverridingVariable returns the variable that replaces the endpoints of the selected context with
+// others. It returns "" if the command line selects the cluster.
+func (f *Flags) OverridingVariable() string {
+	if f.SelectedContext() == "" || f.ClusterTyped() || f.ReachedContext() != "" {
+		return ""
+	}
+	if name, ok := strings.CutPrefix(cmp.Or(f.sources["discovery-srv"], f.sources["endpoints"]), sourcePrefix); ok {
+		return name
+	}
+	return ""
+}
