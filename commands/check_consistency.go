@@ -32,7 +32,7 @@ with the majority. Values are shown only as a size and a hash.
 
 Exit codes: 0 all members hold the same data; 2 wrong usage; 3 the members
 differ; 4 not all members could be compared.`,
-		Example: "  etcdkit check consistency\n  etcdkit check consistency -w json --max-differences 1000",
+		Example: "  etcdkit check consistency\n  etcdkit check consistency -o json --max-differences 1000",
 		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, _ []string) error {
 			opts.Timeout = a.Global.CommandTimeout

@@ -34,7 +34,7 @@ configuration file. -o wide and -o json also show the defaults. Passwords and
 tokens are hidden.
 
 Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
-		Example: "  etcdkit config view\n  etcdkit config view --context prod -w json",
+		Example: "  etcdkit config view\n  etcdkit config view --context prod -o json",
 		Args:    cobra.NoArgs,
 	}
 	minify := cmd.Flags().Bool("minify", false, "omit the other contexts, and all repositories except the default one")

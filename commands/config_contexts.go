@@ -19,7 +19,7 @@ import (
 )
 
 func newConfigContextsCmd(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{
+	return &cobra.Command{
 		Annotations: app.ManagesContexts(),
 		Use:         "get-contexts",
 		Aliases:     []string{"contexts"},
@@ -38,7 +38,6 @@ Exit codes: 0 listed; 2 the configuration file is invalid.`,
 			return a.Print(contextsResult(a.Global.File, a.Global.SelectedContext()))
 		}),
 	}
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.JSON, output.YAML, nameFormat)
 }
 
 // noContexts says why there are no contexts, and what to do.
@@ -122,14 +121,6 @@ func contextsResult(file *config.File, current string) output.Result {
 		JSON: struct {
 			Contexts []contextView `json:"contexts"`
 		}{all},
-		Other: map[output.Format]func(io.Writer) error{nameFormat: func(w io.Writer) error {
-			var names strings.Builder
-			for _, c := range all {
-				names.WriteString(c.Name + "\n")
-			}
-			_, err := io.WriteString(w, names.String())
-			return err
-		}},
 		Table: func() ([]string, [][]string) {
 			header := []string{"current", "name", "endpoints"}
 			hasNamespace := slices.ContainsFunc(all, func(c contextView) bool { return c.Namespace != "" })

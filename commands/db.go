@@ -76,7 +76,7 @@ func newDBInfoCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgSource),
 		Use:         "info SOURCE", Short: "Show buckets, pages, revisions, keys and members", Long: dbInfoHelp,
-		Example: "  etcdkit db info backup.db\n  etcdkit db info /var/lib/etcd -w json",
+		Example: "  etcdkit db info backup.db\n  etcdkit db info /var/lib/etcd -o json",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			a.SaveMemory()

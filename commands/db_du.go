@@ -160,7 +160,8 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by prefix", v.Prefixes)
 	section("by resource", v.Resources)
 	section("by namespace", v.Namespaces)
-	output.Columns(w, usageHeader("name"), rows, "revisions", "size", "history", "keys")
+	header, rows := output.DefaultColumns(w, usageHeader("name"), rows, "size", "revisions")
+	output.Columns(w, header, rows)
 	keyLines(w, "largest keys", v.Largest)
 	keyLines(w, "most revised keys", v.MostRevised)
 }

@@ -19,7 +19,7 @@ import (
 )
 
 const dbGetHelp = `Prints the value of a key in a database: exactly its bytes, without a newline. On
-a terminal, bytes that are not text are escaped. -w json also shows the revisions,
+a terminal, bytes that are not text are escaped. -o json also shows the revisions,
 the version and the lease of the key.
 
 ` + sourceHelp + `
@@ -34,7 +34,7 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey),
 		Use:         "get SOURCE KEY", Short: "Print the value of a key", Long: dbGetHelp,
-		Example: "  etcdkit db get backup.db /config/app > app.conf\n  etcdkit db get backup.db /config/app --rev 1000 -w json",
+		Example: "  etcdkit db get backup.db /config/app > app.conf\n  etcdkit db get backup.db /config/app --rev 1000 -o json",
 		Args:    cobra.ExactArgs(2),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			if rev < 0 {

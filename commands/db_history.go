@@ -42,7 +42,7 @@ func newDBHistoryCmd(a *app.App) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey),
 		Use:         "history SOURCE KEY", Short: "Show when a key was written and deleted", Long: dbHistoryHelp,
 		Example: "  etcdkit db history s3://backups/prod/ /config/app\n  etcdkit db history s3://backups/prod/ /config/ --prefix --deleted\n" +
-			"  etcdkit db history live /config/app -w json",
+			"  etcdkit db history live /config/app -o json",
 		Args: cobra.ExactArgs(2),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			switch {

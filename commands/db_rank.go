@@ -77,7 +77,7 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 	}
 	v := comparisonOf(all, best)
 	v.undecided = mixed
-	if err := a.Print(output.Result{JSON: v, Simple: v.simple, Table: v.table, Optional: optionalInRank()}); err != nil {
+	if err := a.Print(output.Result{JSON: v, Simple: v.simple, Table: v.table, WideOnly: wideInRank(), Optional: optionalInRank()}); err != nil {
 		return err
 	}
 	unread, way := 0, ""
@@ -172,15 +172,19 @@ func (v comparison) table() (header []string, rows [][]string) {
 	return header, rows
 }
 
+// wideInRank returns the columns that a terminal shows only with -o wide.
+func wideInRank() []string { return []string{"member", "commit", "applied", "keys"} }
+
 // optionalInRank returns the columns that a narrow terminal omits.
 func optionalInRank() []string {
-	return []string{"keys", "applied", "commit", "member", "term", "revision"}
+	return []string{"term", "revision"}
 }
 
 func formatUint(n uint64) string { return strconv.FormatUint(n, 10) }
 
 func (v comparison) simple(w io.Writer) {
 	header, rows := v.table()
+	header, rows = output.DefaultColumns(w, header, rows, wideInRank()...)
 	output.Columns(w, header, rows, optionalInRank()...)
 	if v.undecided {
 		return // the error explains why

@@ -66,7 +66,7 @@ below 10 ms, 50 IOPS, 10 MB/s) or below a --require limit; 4 DIR cannot be
 measured; 5 a running etcd uses the disk, or may use it and --pattern, --jobs or
 --require does not allow a reduced load.`,
 		Example: "  etcdkit disk check /var/lib/etcd\n" +
-			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -w json",
+			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runDiskCheck(ctx, a, f, args) }),
 	}
@@ -82,7 +82,7 @@ measured; 5 a running etcd uses the disk, or may use it and --pattern, --jobs or
 	fs.BoolVar(&f.Gentle, "gentle", false, "reduce the load, for a disk that a running etcd uses: at most 50 writes per second, at most 20% of the time; stop at the first sync slower than 100 ms")
 	fs.StringVar(&f.require, "require", "", "limits that replace etcd's minimum, such as p99=10ms,iops=500,write=100MB")
 	fs.StringVar(&f.report, "report", "", "also write an HTML report with charts to this file")
-	fs.StringVar(&f.compare, "compare", "", "compare with an earlier run whose -w json output was saved to this file")
+	fs.StringVar(&f.compare, "compare", "", "compare with an earlier run whose -o json output was saved to this file")
 	return app.Formats(cmd, append(output.Standard(), fioJSON)...)
 }
 

@@ -23,7 +23,7 @@ func (f diskFlags) old(a *app.App) (*disk.Report, error) {
 	}
 	old, err := disk.ReadReport(bytes.NewReader(raw))
 	if err != nil {
-		err = hint.With(err, "save a report:\n  etcdkit disk check -w json > old.json")
+		err = hint.With(err, "save a report:\n  etcdkit disk check -o json > old.json")
 		return nil, fmt.Errorf("--compare %s: %w", f.compare, err)
 	}
 	return old, nil

@@ -80,7 +80,7 @@ UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 Exit codes: 0 healthy, or degraded without --strict; 2 wrong usage; 3 unhealthy,
 degraded with --strict, or not ready with --upgrade-to; 4 required evidence is
 missing, or no endpoint answered.`,
-		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -w json\n  etcdkit health --watch\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
+		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --watch\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
 		Args:    watchInterval,
 		RunE:    a.Run(func(ctx context.Context, _ []string) error { return runHealth(ctx, a, opts) }),
 	}

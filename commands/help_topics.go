@@ -92,7 +92,8 @@ the exit code of a command that they run. The help of each command lists its
 codes. Called as etcdctl or etcdutl, etcdkit uses the codes of those programs.
 `
 
-const formatsPage = `-w or -o selects the output format. Results go to standard output; progress,
+const formatsPage = `-o selects the output format. -w does the same, as in etcdctl, but a -w without
+a format means --watch in kube get. Results go to standard output; progress,
 warnings and errors go to standard error.
 
 Formats of most commands
@@ -102,17 +103,23 @@ Formats of most commands
   json    for scripts; indented on a terminal
   yaml    the fields of json, as YAML
 
+Parts of a result, for scripts
+  -o jsonpath=TEMPLATE  the fields of json that a JSONPath template selects
+  -o name               one name on each line, in lists of contexts,
+                        repositories, backups, members, leases, users and roles
+  --no-headers          only the rows of -o table, in commands that list a table
+
 Formats of commands from etcdctl
   fields    one "Name" : value on each line
   protobuf  the binary response of the server
 
 Formats of kube get
   name                       one RESOURCE/NAME on each line
-  jsonpath=TEMPLATE          the fields that a JSONPath template selects
   custom-columns=TITLE:PATH  a table of fields; commas separate the columns
 
 Examples:
-  etcdkit health -w json
+  etcdkit health -o jsonpath='{.verdict}'
+  etcdkit member list -o name
   etcdkit kube get pods -o custom-columns=POD:.metadata.name,ON:.spec.nodeName
 `
 

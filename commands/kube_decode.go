@@ -20,7 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-const kubeDecodeHelp = `Decodes the value of an etcd key, or all values in the output of "get -w json",
+const kubeDecodeHelp = `Decodes the value of an etcd key, or all values in the output of "get -o json",
 and prints the objects as the API server would. Reads FILE, or standard input:
 "etcdkit get KEY --raw | etcdkit kube decode".
 Fields that etcdkit does not know are shown by their number.

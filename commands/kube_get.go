@@ -36,9 +36,6 @@ Exit codes: 0 shown; 1 failed, or an object or its namespace does not exist; 2
 wrong usage, or the revision is not available; 3 the SOURCE is damaged; 4 a value
 is encrypted or damaged, or the SOURCE is unreadable.`
 
-// nameFormat prints only the names of objects.
-const nameFormat output.Format = "name"
-
 type kubeGetOptions struct {
 	kubeFlags
 	namespace     string
@@ -85,7 +82,7 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 	config.Filled(fs, "sort-by")
 	o.watch.bind(cmd)
 	o.shownFields.bind(cmd)
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat, jsonPathFormat, columnsFormat)
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name, output.JSONPath, columnsFormat)
 }
 
 // bindSelection adds the flags that select a source and its objects.
@@ -130,9 +127,9 @@ func (o *kubeGetOptions) newView(ctx context.Context, a *app.App, s *kubeSource,
 func (o *kubeGetOptions) parse(a *app.App, args []string) (err error) {
 	isTable := a.Format == output.Simple || a.Format == output.Table
 	switch {
-	case o.secrets && (isTable || a.Format == nameFormat):
+	case o.secrets && (isTable || a.Format == output.Name):
 		return errors.New("--show-secrets requires -o yaml or -o json")
-	case o.managed && (isTable || a.Format == nameFormat):
+	case o.managed && (isTable || a.Format == output.Name):
 		return errors.New("--show-managed-fields requires -o yaml or -o json")
 	case len(o.labelColumns) > 0 && !isTable:
 		return errors.New("--label-columns adds columns to a table, and cannot be used with -o " + string(a.Format))
@@ -187,7 +184,7 @@ func runKubeGet(ctx context.Context, a *app.App, s *kubeSource, o *kubeGetOption
 	if o.watch.enabled {
 		return o.runWatch(ctx, a, s, query, view)
 	}
-	if a.Format == nameFormat && len(o.labels)+len(o.fields) == 0 && o.sortBy == "" {
+	if a.Format == output.Name && len(o.labels)+len(o.fields) == 0 && o.sortBy == "" {
 		for i := range selections {
 			selections[i].KeysOnly = true
 		}

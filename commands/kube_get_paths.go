@@ -14,28 +14,12 @@ import (
 	"github.com/etcdkit/etcdkit/objects/columns"
 )
 
-// Formats with a template behind the equals sign, as in kubectl.
-const (
-	jsonPathFormat output.Format = "jsonpath="
-	columnsFormat  output.Format = "custom-columns="
-)
+// columnsFormat has a template behind the equals sign, as in kubectl.
+const columnsFormat output.Format = "custom-columns="
 
 // templateOf returns the text behind the equals sign of a format.
 func templateOf(format, kind output.Format) (template string, ok bool) {
 	return strings.CutPrefix(string(format), string(kind))
-}
-
-// parsePath parses a JSONPath template. The path of a single field needs no braces.
-func parsePath(template string) (*jsonpath.JSONPath, error) {
-	text := strings.TrimSpace(template)
-	if !strings.Contains(text, "{") {
-		text = "{." + strings.TrimPrefix(text, ".") + "}"
-	}
-	path := jsonpath.New("path").AllowMissingKeys(true)
-	if err := path.Parse(text); err != nil {
-		return nil, fmt.Errorf("invalid JSONPath %q: %w", template, err)
-	}
-	return path, nil
 }
 
 // pathColumn is a column of -o custom-columns.
@@ -51,7 +35,7 @@ func parseColumns(template string) (all []pathColumn, err error) {
 		if !ok || title == "" || text == "" {
 			return nil, fmt.Errorf("invalid column %q: want TITLE:PATH, such as NAME:.metadata.name", part)
 		}
-		path, err := parsePath(text)
+		path, err := output.ParsePath(text)
 		if err != nil {
 			return nil, err
 		}
@@ -63,8 +47,8 @@ func parseColumns(template string) (all []pathColumn, err error) {
 // newPathWriter returns the writer for a format with a template, or nil for another format.
 func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error)) (objectsWriter, error) {
 	plain := plainObjects{objects.NewDecoder(), o.shownFields, &o.watch, skip}
-	if template, ok := templateOf(a.Format, jsonPathFormat); ok {
-		path, err := parsePath(template)
+	if template, ok := templateOf(a.Format, output.JSONPath); ok {
+		path, err := output.ParsePath(template)
 		return &objectPath{plainObjects: plain, out: a.Out, path: path, single: single || o.watch.enabled, newline: a.OutTTY}, err
 	}
 	template, ok := templateOf(a.Format, columnsFormat)

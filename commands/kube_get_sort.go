@@ -142,7 +142,7 @@ func newSortedObjects(a *app.App, w objectsWriter, by string, names resourceName
 		s.value = columnSorter{strings.ToLower(by), names, now, map[string]*columns.Table{}}.value
 		return s, nil
 	}
-	path, err := parsePath(by)
+	path, err := output.ParsePath(by)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func newObjectsWriter(a *app.App, s *kubeSource, selections []objects.Selection,
 	case err != nil:
 		return nil, err
 	case view != nil:
-	case a.Format == nameFormat:
+	case a.Format == output.Name:
 		view = &objectNames{bufio.NewWriter(a.Out), names}
 	case a.Format == output.YAML, a.Format == output.JSON:
 		l := newObjectList(a, single)

@@ -63,7 +63,7 @@ func newKubeResourcesCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&group, "api-group", "", "list only resources of this group, such as apps")
 	fs.StringVar(&sortBy, "sort-by", "", "sort by name or kind (default by group)")
 	fs.BoolVar(&noHeaders, "no-headers", false, "omit the titles of the columns")
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, nameFormat)
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name)
 }
 
 // resourcesView is what kube api-resources shows.
@@ -87,7 +87,7 @@ func (v resourcesView) result(sortBy string, noHeaders bool) output.Result {
 		a, b := v.Resources[i], v.Resources[j]
 		return sortBy == "name" && a.Name < b.Name || sortBy == "kind" && a.Kind < b.Kind
 	})
-	return output.Result{JSON: v, Table: v.table, Other: map[output.Format]func(io.Writer) error{nameFormat: v.names}, Simple: func(w io.Writer) {
+	return output.Result{JSON: v, Table: v.table, Other: map[output.Format]func(io.Writer) error{output.Name: v.names}, Simple: func(w io.Writer) {
 		header, all := v.table()
 		rows := output.NewRows(output.AllColumns(w), header...)
 		rows.NoHeader = noHeaders

@@ -193,7 +193,11 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	}
 	switch cmp.Or(unknown.GetSpecifiedShortnames(), name) {
 	case "format", "json", "yaml":
-		return hint.With(err, "the output format is set with -w, for example: -w json")
+		return hint.With(err, "the output format is set with -o, for example: -o json")
+	case "jq", "jsonpath", "template":
+		return hint.With(err, app.JSONPathHint)
+	case "no-headers":
+		return hint.With(err, "omit --no-headers: only commands that list a table have this flag")
 	case "version", "v":
 		return hint.With(err, "use:\n  etcdkit version")
 	case "r", "repo":

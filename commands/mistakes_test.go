@@ -41,7 +41,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"mem li --hepl":                "did you mean --help?",
 		"db get a.db --prefix b":       "etcdkit db keys SOURCE --prefix PREFIX",
 		"snapshot restore a --dry-run": "--plan prints what to run",
-		"health --format=json":         "for example: -w json",
+		"health --format=json":         "for example: -o json",
 		"kube describe pods --watch":   "etcdkit kube get RESOURCE --watch",
 		"kube describe pods -w":        "-w does not watch",
 		"kube get pods --from x -w":    "requires a live cluster",

@@ -114,6 +114,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	if defrag := findCommand(root, "defrag"); defrag != nil {
 		utl.WithDataDir(a, defrag)
 	}
+	eachCommand(root, a.OfferNoHeaders)
 	reword(root)
 	explainMistakes(a, root, line)
 	requireWholeNames(root, line)

@@ -42,6 +42,7 @@ func TestScreens(t *testing.T) {
 		"kube-history":            historyOf(sampleEvents(), false).result(false),
 		"kube-du":                 {Simple: sampleUsage().simple},
 		"db-rank":                 {Simple: sampleRanking().simple},
+		"db-du":                   {Simple: func(w io.Writer) { samplePrefixes().simple(w, 0) }},
 		"snapshot-copy":           copiedResult([]snapshot.CopiedBackup{{Name: sampleBackups()[0].Name, Copied: true, Bytes: 9 << 20}}, nil),
 		"config-contexts": contextsResult(&config.File{Contexts: map[string]config.Context{
 			"prod": {"endpoints": {Values: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379", "https://10.0.0.3:2379"}, List: true}},
@@ -220,4 +221,12 @@ func sampleRanking() comparison {
 		{DataDir: "/var/lib/etcd-m1", Usable: true, Member: "9068250378499157", Term: 4, CommitIndex: 4200, AppliedIndex: 4180, LastIndex: 4201, Revision: 3900, Keys: 3001},
 		{DataDir: "/mnt/rescue/var/lib/etcd-m2", Usable: true, Member: "387f154f141c891c", Term: 4, CommitIndex: 4100, AppliedIndex: 4100, LastIndex: 4100, Revision: 3800, Keys: 2990},
 	}}
+}
+
+// samplePrefixes has the longest prefix of a usual Kubernetes cluster.
+func samplePrefixes() usageView {
+	use := useView{Name: "/registry/validatingadmissionpolicybindings/", Keys: 12000, Bytes: 120 << 20, Revisions: 48000, HistoryBytes: 300 << 20}
+	v := usageView{Total: use, Prefixes: []useView{use}}
+	v.Total.Name = "all"
+	return v
 }

@@ -81,7 +81,7 @@ completely.`,
 		Example: "  etcdkit secrets scan\n" +
 			"  etcdkit secrets scan backup.db --decrypt-check \\\n      --encryption-config /etc/kubernetes/enc.yaml\n" +
 			"  etcdkit secrets scan @main --identity key.txt\n" +
-			"  etcdkit secrets scan /var/lib/etcd --fail-on plain,unknown,stale@live -w json",
+			"  etcdkit secrets scan /var/lib/etcd --fail-on plain,unknown,stale@live -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSecretsScan(ctx, a, f, args) }),
 	}

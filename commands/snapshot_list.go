@@ -40,7 +40,7 @@ has several clusters, --context or --endpoints selects one of them.
 
 Exit codes: 0 listed; 1 REPO, or a backup in it, could not be read; 2 wrong
 usage or configuration.`,
-		Example: "  etcdkit snapshot list s3://backups/prod/\n  etcdkit snapshot list @main -w json | jq -r '.backups[-1].name'",
+		Example: "  etcdkit snapshot list s3://backups/prod/\n  etcdkit snapshot list @main -o json | jq -r '.backups[-1].name'",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			location, err := f.orDefault(a, args)
@@ -136,6 +136,7 @@ func listResult(found *repository.Contents, location string, now time.Time) outp
 			writeWindows(w, found.Windows, location, now)
 		},
 		After:    func(w io.Writer) { writeWindows(w, found.Windows, location, now) },
+		WideOnly: wideInList(),
 		Optional: optionalInList(all),
 		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
 	}
@@ -155,16 +156,20 @@ func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time)
 		for i, row := range rows {
 			rows[i] = slices.Delete(row, column, column+1)
 		}
-		output.Columns(w, slices.Delete(header, column, column+1), rows, optionalInList(own)...)
+		header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList()...)
+		output.Columns(w, header, rows, optionalInList(own)...)
 		output.Text(w, 2, listTotal(own))
 	}
 }
 
-// optionalInList returns the columns that a narrow terminal omits. The short ID replaces the name.
+// wideInList returns the columns that a terminal shows only with -o wide. The short ID replaces the name.
+func wideInList() []string { return []string{"name", "stored"} }
+
+// optionalInList returns the columns that a narrow terminal omits.
 func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"name", "stored", "size", "revision", "labels", "created"}
+	optional := []string{"size", "revision", "labels", "created"}
 	if len(repository.Clusters(all)) == 1 {
-		return slices.Insert(optional, 1, "cluster")
+		return slices.Insert(optional, 0, "cluster")
 	}
 	return append(optional, "cluster")
 }

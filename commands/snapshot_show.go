@@ -27,7 +27,7 @@ name of the backup, or latest (the default).
 
 Exit codes: 0 shown; 1 the backup does not exist, or REPO could not be read; 2
 wrong usage or configuration.`,
-		Example: "  etcdkit snapshot show s3://backups/prod/\n  etcdkit snapshot show @main 20260102T030405Z-8e9e05c52164694d-0a1b2c3d -w json",
+		Example: "  etcdkit snapshot show s3://backups/prod/\n  etcdkit snapshot show @main 20260102T030405Z-8e9e05c52164694d-0a1b2c3d -o json",
 		Args:    app.Named(cobra.MaximumNArgs(2)),
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotShow(ctx, a, &f, cluster, args) }),
 	}

@@ -30,7 +30,7 @@ next steps, requests, writers, leases, watchers and slow operations. Press ? for
 the keys, and c to switch to another context.
 
 The view needs only a connection to etcd, and works over slow links. Without a
-terminal, -w json prints one line per interval.
+terminal, -o json prints one line per interval.
 
 Exit codes: 0 ended by the user or by --count; 1 failed; 2 wrong usage.`
 
@@ -52,13 +52,13 @@ func newTopCmd(a *app.App) *cobra.Command {
 		Use:         "top",
 		Short:       "Watch a cluster live: members, problems and writers",
 		Long:        topHelp,
-		Example:     "  etcdkit top\n  etcdkit top --interval 10s\n  etcdkit top -w json --count 1",
+		Example:     "  etcdkit top\n  etcdkit top --interval 10s\n  etcdkit top -o json --count 1",
 		Args:        cobra.NoArgs,
 		RunE:        a.Run(func(ctx context.Context, _ []string) error { return runTop(ctx, a, opts) }),
 	}
 	f := cmd.Flags()
 	f.DurationVar(&opts.interval, "interval", 2*time.Second, "time between two measurements")
-	f.IntVar(&opts.count, "count", 0, "with -w json: number of measurements; 0 to continue until Ctrl-C")
+	f.IntVar(&opts.count, "count", 0, "with -o json: number of measurements; 0 to continue until Ctrl-C")
 	bindTopCluster(f, &opts)
 	return app.Formats(cmd, output.Simple, output.JSON)
 }
@@ -76,7 +76,7 @@ func runTop(ctx context.Context, a *app.App, opts topOptions) error {
 	case opts.interval < minInterval:
 		return cli.Usagef("invalid --interval %s: want at least %s", opts.interval, output.Duration(minInterval))
 	case opts.count < 0 || opts.count > 0 && a.Format != output.JSON:
-		return cli.Usagef("invalid --count %d: want a number of measurements with -w json", opts.count)
+		return cli.Usagef("invalid --count %d: want a number of measurements with -o json", opts.count)
 	case a.Format == output.JSON:
 		return printTop(ctx, a, opts)
 	case !a.OutTTY:
@@ -86,7 +86,7 @@ func runTop(ctx context.Context, a *app.App, opts topOptions) error {
 }
 
 func noScreen() error {
-	return cli.Usage(hint.With(errors.New("top needs a terminal"), "use -w json to print one line per interval"))
+	return cli.Usage(hint.With(errors.New("top needs a terminal"), "use -o json to print one line per interval"))
 }
 
 // monitor returns the measurements of the cluster.
@@ -107,10 +107,11 @@ func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 	if err != nil {
 		return err
 	}
+	a.Endless()
 	enough, printed := errors.New("printed --count lines"), 0
 	err = m.Run(ctx, opts.interval, func(t *live.Tick) error {
 		a.AdviseNext(&t.Report, m.Endpoints)
-		if err := a.Format.Print(a.Out, output.Result{JSON: t}); err != nil {
+		if err := a.Format.Print(a.Selecting(a.Out), output.Result{JSON: t}); err != nil {
 			return err
 		}
 		if printed++; printed == opts.count {

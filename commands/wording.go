@@ -84,7 +84,7 @@ func wording() map[string]string {
 		"etcdkit --max-request-bytes":        "maximum size of a request in bytes; 0 for 2 MiB",
 		"etcdkit --password":                 "password of --user; prefer --password-file",
 		"etcdkit --user":                     "user to authenticate as, as NAME or NAME:PASSWORD; a missing password is asked for on the terminal",
-		"etcdkit --write-out":                "output format: simple, json or yaml; some commands also support others, such as table, fields or protobuf",
+		"etcdkit --write-out":                "same as --output",
 
 		"alarm":        "List and disarm alarms, and recover from NOSPACE",
 		"alarm disarm": "Disarm all alarms",
@@ -149,7 +149,7 @@ func wording() map[string]string {
 		"get --min-mod-rev":      "only keys last changed at this revision or later",
 		"get --order":            "sort order: ASCEND or DESCEND (default ASCEND)",
 		"get --prefix":           "get " + keysWith,
-		"get --print-value-only": "print only the values, with -w simple",
+		"get --print-value-only": "print only the values, with -o simple",
 		"get --rev":              "read the keys as they were at this revision (default the latest revision)",
 		"get --sort-by":          "sort by CREATE, KEY, MODIFY, VALUE or VERSION",
 		"get --stream":           "always use the RangeStream RPC, and fail if the server does not support it",

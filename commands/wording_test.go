@@ -2,6 +2,9 @@ package commands
 
 import (
 	"io"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -42,6 +45,27 @@ func TestWordingBelongsToCommandsAndFlags(t *testing.T) {
 		cmd := known[path]
 		if cmd == nil || isFlag && cmd.Flags().Lookup(flag) == nil && cmd.PersistentFlags().Lookup(flag) == nil {
 			t.Errorf("%q describes no command or flag", key)
+		}
+	}
+}
+
+// In kube get, -w means --watch. So the help of etcdkit always sets the format with -o.
+func TestHelpSetsTheFormatWithO(t *testing.T) {
+	t.Parallel()
+	pages, err := filepath.Glob("../docs/reference/etcdkit*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no reference pages: %v", err)
+	}
+	withW := regexp.MustCompile(`.*-w\s(json|yaml|table|simple|wide|fields|protobuf|sarif|fio-json)`)
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, line := range withW.FindAllString(string(text), -1) {
+			if !strings.Contains(line, "etcdctl ") {
+				t.Errorf("%s: use -o in %q", page, line)
+			}
 		}
 	}
 }

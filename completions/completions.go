@@ -11,7 +11,6 @@ package completions
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"unicode"
@@ -57,7 +56,7 @@ type Cluster interface {
 // MemberIDs returns the IDs of the members, described by their names.
 func MemberIDs(ctx context.Context, c Cluster) ([]string, error) {
 	return members(ctx, c, func(m *pb.Member) []string {
-		return Offer(fmt.Sprintf("%x", m.GetID()), m.GetName())
+		return Offer(output.ID(m.GetID()), m.GetName())
 	})
 }
 
@@ -65,7 +64,7 @@ func MemberIDs(ctx context.Context, c Cluster) ([]string, error) {
 // their IDs.
 func MemberNames(ctx context.Context, c Cluster) ([]string, error) {
 	return members(ctx, c, func(m *pb.Member) []string {
-		return Offer(m.GetName(), fmt.Sprintf("%x", m.GetID())) // a member that has not started has no name
+		return Offer(m.GetName(), output.ID(m.GetID())) // a member that has not started has no name
 	})
 }
 
@@ -74,7 +73,7 @@ func Members(ctx context.Context, c Cluster) ([]string, error) {
 	uses := map[string]int{}
 	all, err := members(ctx, c, func(m *pb.Member) []string {
 		uses[m.GetName()]++
-		return Offer(fmt.Sprintf("%x", m.GetID()), m.GetName())
+		return Offer(output.ID(m.GetID()), m.GetName())
 	})
 	for i, offer := range all {
 		id, name, _ := strings.Cut(offer, "\t")
@@ -92,7 +91,7 @@ func Learners(ctx context.Context, c Cluster) ([]string, error) {
 		if !m.GetIsLearner() {
 			return nil
 		}
-		return Offer(m.GetName(), fmt.Sprintf("%x", m.GetID()))
+		return Offer(m.GetName(), output.ID(m.GetID()))
 	})
 }
 

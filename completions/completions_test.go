@@ -36,7 +36,7 @@ func TestCompletionsOfACluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	id := fmt.Sprintf("%x", cluster.Members[0].ID())
+	id := fmt.Sprintf("%016x", cluster.Members[0].ID())
 	keys := func(typed string) func(context.Context, completions.Cluster) ([]string, error) {
 		return func(ctx context.Context, c completions.Cluster) ([]string, error) {
 			return completions.Keys(ctx, c, typed)

@@ -29,7 +29,7 @@ body:
     id: version
     attributes:
       label: Version
-      description: Paste the output of `etcdkit version -w json`.
+      description: Paste the output of `etcdkit version -o json`.
       render: json
     validations:
       required: true

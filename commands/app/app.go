@@ -42,7 +42,8 @@ type App struct {
 	allColumns bool // of tables, for --write-out wide
 	endless    bool // the user ends the command with Ctrl-C
 
-	waiting sync.Once
+	selected selection
+	waiting  sync.Once
 
 	checked bool // the endpoints and the certificate files of conn are valid
 	lists   lists
@@ -106,8 +107,8 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 	if err != nil {
 		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))
 	}
-	if a.Format = format; format == output.Wide {
-		a.Format, a.allColumns = output.Simple, true
+	if err := a.setFormat(cmd, format); err != nil {
+		return cli.Usage(err)
 	}
 	return nil
 }
@@ -118,12 +119,12 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 	return func(cmd *cobra.Command, args []string) error {
 		a.ran = true
 		if len(a.Global.Several) > 0 {
-			return a.runFleet(cmd.Context(), cmd, args)
+			return a.withPathError(a.runFleet(cmd.Context(), cmd, args))
 		}
 		noteEnd := a.note(cmd, args)
 		err := a.explain(cmd.Context(), fn(cmd.Context(), args))
 		noteEnd(err)
-		return err
+		return a.withPathError(err)
 	}
 }
 

@@ -51,7 +51,7 @@ func flagGroups(path string) []flagGroup {
 			{"Cluster", "endpoints context all-contexts config discover discovery-srv discovery-srv-name insecure-discovery resolve expect-cluster-id"},
 			{"Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify"},
 			{"User", "user password-file password auth-jwt-token"},
-			{"Output", "write-out output quiet color hex debug"},
+			{"Output", "output write-out quiet color hex debug"},
 			{"Safety", "yes force no-journal"},
 			{"Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"},
 		}

@@ -35,7 +35,24 @@ func FormatNames(cmd *cobra.Command) []string {
 	return names
 }
 
+// formats returns the formats that cmd declares, and those that a selection derives from them.
 func formats(cmd *cobra.Command) []output.Format {
+	all := declaredFormats(cmd)
+	if nameColumn(cmd) != "" {
+		all = append(all, output.Name)
+	}
+	if slices.Contains(all, output.JSON) && !declaresJSONPath(cmd) && !printsOnlyText(cmd) {
+		all = append(all, output.JSONPath)
+	}
+	return all
+}
+
+// declaresJSONPath reports whether cmd applies templates itself.
+func declaresJSONPath(cmd *cobra.Command) bool {
+	return slices.Contains(declaredFormats(cmd), output.JSONPath)
+}
+
+func declaredFormats(cmd *cobra.Command) []output.Format {
 	marks := cmd.Annotations[formatsMark]
 	if marks == "" {
 		return output.Standard()
@@ -71,10 +88,10 @@ func adviseFormat(err error, cmd *cobra.Command, format string) error {
 	isTemplate := strings.Contains(name, "template") || strings.HasPrefix(name, "jsonpath") || strings.HasPrefix(name, "custom-columns")
 	supported := FormatNames(cmd)
 	switch {
-	case isTemplate && slices.Contains(supported, "jsonpath="):
+	case isTemplate && declaresJSONPath(cmd):
 		return hint.With(err, "to select fields, use -o jsonpath='{.items[*].metadata.name}' or -o custom-columns=NAME:.metadata.name")
-	case isTemplate && slices.Contains(supported, "json"):
-		return hint.With(err, "to select fields, use -w json and a program such as jq")
+	case isTemplate && slices.Contains(supported, string(output.JSONPath)):
+		return hint.With(err, JSONPathHint)
 	case meansWatch(cmd):
 		return NoWatch()
 	}

@@ -53,7 +53,7 @@ func (a *App) Visits(ctx context.Context, c etcd.Config, members []*pb.Member) [
 	var wg sync.WaitGroup
 	for i, m := range members {
 		if len(m.GetClientURLs()) == 0 {
-			a.Warn("skipping member %x: it has not started yet and has no endpoint", m.GetID())
+			a.Warn("skipping member %016x: it has not started yet and has no endpoint", m.GetID())
 			continue
 		}
 		wg.Go(func() { visits[i] = a.visitAt(ctx, c, m, members, strangers) })

@@ -19,10 +19,11 @@ func (a *App) PrintTo(w io.Writer, r output.Result) error {
 	if r.Routine && a.Global.Quiet && a.Format == output.Simple {
 		return nil
 	}
+	r = a.selected.of(r)
 	if a.Dialect.GuardsTerminals() {
 		r = r.ForPeople()
 	}
-	return Unread(a.Format.Print(a.Screen(w), r))
+	return Unread(a.Format.Print(a.Selecting(a.Screen(w)), r))
 }
 
 // Screen returns w, which must lead to standard output, as a writer that knows the width
@@ -44,7 +45,7 @@ func (a *App) Screen(w io.Writer) io.Writer {
 }
 
 // Stream returns standard output for a result that is written while it is read. On a terminal, JSON and YAML have colours.
-func (a *App) Stream() io.Writer { return a.Format.Document(a.Screen(a.Out)) }
+func (a *App) Stream() io.Writer { return a.Format.Document(a.Selecting(a.Screen(a.Out))) }
 
 // PrintHelp writes a help page, which has a limited width in a pipe, too.
 func (a *App) PrintHelp(page string) error {

@@ -38,7 +38,7 @@ In a pipe, each line contains: endpoint, ID, version, storage version, db size,
 in use, percentage not in use, quota, is leader, is learner, raft term, raft
 index, raft applied index, errors, downgrade target version, downgrade enabled.
 
-  etcdkit endpoint status --cluster -w table
+  etcdkit endpoint status --cluster -o table
 
 Exit codes: 0 all endpoints answered, 1 an endpoint did not answer, 2 wrong
 usage.`),
@@ -194,7 +194,7 @@ func (t *tree) statusTable(all []endpointStatus) ([]string, [][]string) {
 		}
 		r := s.Status
 		rows = append(rows, []string{
-			s.Endpoint, fmt.Sprintf("%x", r.GetHeader().GetMemberId()), r.GetVersion(), r.GetStorageVersion(),
+			s.Endpoint, t.shownID("%x", r.GetHeader().GetMemberId()), r.GetVersion(), r.GetStorageVersion(),
 			size(r.GetDbSize()), size(r.GetDbSizeInUse()), unusedPercent(r), size(r.GetDbSizeQuota()),
 			strconv.FormatBool(r.GetLeader() == r.GetHeader().GetMemberId()), strconv.FormatBool(r.GetIsLearner()),
 			fmt.Sprint(r.GetRaftTerm()), fmt.Sprint(r.GetRaftIndex()), fmt.Sprint(r.GetRaftAppliedIndex()), strings.Join(r.GetErrors(), ", "),

@@ -95,7 +95,7 @@ func (o *getOptions) bind(fs *pflag.FlagSet) {
 func (o *getOptions) bindNative(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.raw, "raw", false, "print only the bytes of the values, without newlines")
 	fs.BoolVarP(&o.null, "null", "0", false, "end each key and value with a NUL byte instead of a newline")
-	fs.BoolVar(&o.text, "text", false, "with -w json or yaml: add key_text and value_text if the bytes are valid UTF-8")
+	fs.BoolVar(&o.text, "text", false, "with -o json or yaml: add key_text and value_text if the bytes are valid UTF-8")
 	fs.BoolVar(&o.exitMissing, "exit-missing", false, "exit 3 if no key matches")
 	fs.DurationVar(&o.stallTimeout, "stall-timeout", 30*time.Second, "give up on a large range if the server has sent nothing for this long")
 }
@@ -160,13 +160,13 @@ func (o *getOptions) checkNative(t *tree) error {
 	case t.upstream():
 		return nil
 	case (o.raw || o.null || o.valueOnly) && t.Format != output.Simple:
-		return cli.Usagef("--raw, --null and --print-value-only require -w simple")
+		return cli.Usagef("--raw, --null and --print-value-only require -o simple")
 	case o.raw && (o.null || o.keysOnly || o.countOnly):
 		return cli.Usagef("--raw cannot be used with --null, --keys-only or --count-only")
 	case o.keysOnly && o.valueOnly:
 		return cli.Usagef("--keys-only cannot be used with --print-value-only")
 	case o.text && t.Format != output.JSON && t.Format != output.YAML:
-		return cli.Usagef("--text requires -w json or -w yaml")
+		return cli.Usagef("--text requires -o json or -o yaml")
 	case o.raw && t.OutTTY:
 		return cli.Usagef("refusing to write binary data to a terminal: redirect standard output")
 	}

@@ -138,7 +138,7 @@ func newLeaseListCmd(t *tree) *cobra.Command {
 keys. In a pipe, the simple format prints only the IDs.
 
   etcdkit lease list
-  etcdkit lease list -w json`),
+  etcdkit lease list -o json`),
 	}, func(ctx context.Context, args []string) error { return runLeaseList(ctx, t, args) })
 	if t.upstream() {
 		return cmd

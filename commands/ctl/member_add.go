@@ -114,7 +114,7 @@ func (t *tree) memberAddResult(name, peerURLs string, r *pb.MemberAddResponse) r
 			if r.GetMember().GetIsLearner() {
 				as = " as learner "
 			}
-			fmt.Fprintf(w, "Member %16x added%sto cluster %16x\n\n", r.GetMember().GetID(), as, r.GetHeader().GetClusterId())
+			fmt.Fprintf(w, "Member %s added%sto cluster %s\n\n", t.shownID("%16x", r.GetMember().GetID()), as, t.shownID("%16x", r.GetHeader().GetClusterId()))
 			fmt.Fprintf(w, "ETCD_NAME=%q\n", name)
 			fmt.Fprintf(w, "ETCD_INITIAL_CLUSTER=%q\n", t.initialCluster(name, peerURLs, r))
 			fmt.Fprintf(w, "ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\n", peerURLs)

@@ -69,7 +69,7 @@ func (t *tree) removeMember(ctx context.Context, c *clientv3.Client, id uint64) 
 		return result{}, err
 	}
 	r := (*pb.MemberRemoveResponse)(resp)
-	return t.memberResult(result{json: r, proto: r, routine: true, simple: memberChangedLine(id, "removed from", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
+	return t.memberResult(result{json: r, proto: r, routine: true, simple: t.memberChangedLine(id, "removed from", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
 }
 
 func newMemberUpdateCmd(t *tree) *cobra.Command {
@@ -110,7 +110,7 @@ func (t *tree) updateMember(ctx context.Context, c *clientv3.Client, id uint64, 
 		return result{}, err
 	}
 	r := (*pb.MemberUpdateResponse)(resp)
-	return t.memberResult(result{json: r, proto: r, routine: true, simple: memberChangedLine(id, "updated in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
+	return t.memberResult(result{json: r, proto: r, routine: true, simple: t.memberChangedLine(id, "updated in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
 }
 
 type promoteOptions struct {
@@ -159,7 +159,7 @@ func (t *tree) promoteMember(ctx context.Context, c *clientv3.Client, id uint64)
 		return result{}, err
 	}
 	r := (*pb.MemberPromoteResponse)(resp)
-	return t.memberResult(result{json: r, proto: r, routine: true, simple: memberChangedLine(id, "promoted in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
+	return t.memberResult(result{json: r, proto: r, routine: true, simple: t.memberChangedLine(id, "promoted in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()), nil
 }
 
 // promoteWhenReady waits for the learner, prints its progress, and promotes it.
@@ -189,11 +189,11 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 			return err
 		}
 		r := (*pb.MemberListResponse)(resp)
-		return t.print(t.memberResult(result{json: r, proto: r, routine: true, simple: memberChangedLine(member.ID, "promoted in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()))
+		return t.print(t.memberResult(result{json: r, proto: r, routine: true, simple: t.memberChangedLine(member.ID, "promoted in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()))
 	})
 }
 
 // memberChangedLine is the sentence about a member that was changed.
-func memberChangedLine(id uint64, how string, header *pb.ResponseHeader) func(w io.Writer) {
-	return lines(fmt.Sprintf("Member %16x %s cluster %16x", id, how, header.GetClusterId()))
+func (t *tree) memberChangedLine(id uint64, how string, header *pb.ResponseHeader) func(w io.Writer) {
+	return lines(fmt.Sprintf("Member %s %s cluster %s", t.shownID("%16x", id), how, t.shownID("%16x", header.GetClusterId())))
 }

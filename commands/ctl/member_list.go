@@ -23,11 +23,11 @@ func newMemberListCmd(t *tree) *cobra.Command {
 		Use:         "list", Short: "Lists all members in the cluster",
 		Long: t.long("When --write-out is set to simple, this command prints out comma-separated member lists for each endpoint.\n"+
 			"The items in the lists are ID, Status, Name, Peer Addrs, Client Addrs, Is Learner.\n",
-			`Lists the members of the cluster. On a terminal and with -w table, the columns
+			`Lists the members of the cluster. On a terminal and with -o table, the columns
 have titles. Otherwise each line contains: ID, status, name, peer addresses,
 client addresses, is learner. If the cluster has no leader, use --consistency=s.
 
-  etcdkit member list -w table
+  etcdkit member list -o table
 
 Exit codes: 0 listed, 1 failed, 2 wrong usage.`),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runMemberList(ctx, t, args, consistency) }),
@@ -76,7 +76,7 @@ func (t *tree) memberListResult(r *pb.MemberListResponse) result {
 				status = "unstarted"
 			}
 			rows = append(rows, []string{
-				fmt.Sprintf("%x", m.GetID()), status, m.GetName(),
+				t.shownID("%x", m.GetID()), status, m.GetName(),
 				strings.Join(m.GetPeerURLs(), ","), strings.Join(m.GetClientURLs(), ","), strconv.FormatBool(m.GetIsLearner()),
 			})
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/client/pkg/v3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -198,7 +197,7 @@ var errNoLeader = errors.New("no endpoint that answered is the leader")
 func leads(s *clientv3.StatusResponse) bool { return s.Header.GetMemberId() == s.Leader }
 
 func (t *tree) moveLeaderResult(leader, target uint64, r *pb.MoveLeaderResponse) result {
-	res := result{json: r, proto: r, routine: true, simple: lines(fmt.Sprintf("Leadership transferred from %s to %s", types.ID(leader), types.ID(target)))}
+	res := result{json: r, proto: r, routine: true, simple: lines(fmt.Sprintf("Leadership transferred from %s to %s", t.shownID("%x", leader), t.shownID("%x", target)))}
 	res.native = struct {
 		From string `json:"from"`
 		To   string `json:"to"`

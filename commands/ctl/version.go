@@ -23,7 +23,7 @@ func newVersionCmd(t *tree) *cobra.Command {
 		cmd.Long = `Prints the version of etcdkit, the version of etcd whose commands it matches,
 and the version of the API that it uses.
 
-  etcdkit version -w json
+  etcdkit version -o json
 
 Exit codes: 0 shown, 2 wrong usage.`
 	}

@@ -68,7 +68,7 @@ func (v *watchView) printNative(resp clientv3.WatchResponse) error {
 		if err != nil {
 			return err
 		}
-		return compactJSON(v.t.Out, line)
+		return compactJSON(v.t.Selecting(v.t.Out), line)
 	case output.YAML:
 		if _, err := io.WriteString(v.t.Out, "---\n"); err != nil {
 			return err

@@ -33,7 +33,7 @@ func newHashKVCmd(t *tree) *cobra.Command {
 		RunE: t.run(func(ctx context.Context, args []string) error { return runHashKV(ctx, t, args[0], rev) }),
 	}
 	cmd.Flags().Int64Var(&rev, "rev", 0, "maximum revision to hash (default: latest revision)")
-	return t.native(cmd, hashKVHelp, "  etcdkit hashkv backup.db\n  etcdkit hashkv backup.db --rev 1000 -w json", cobra.ExactArgs(1), output.Fields)
+	return t.native(cmd, hashKVHelp, "  etcdkit hashkv backup.db\n  etcdkit hashkv backup.db --rev 1000 -o json", cobra.ExactArgs(1), output.Fields)
 }
 
 func runHashKV(ctx context.Context, t *tree, path string, rev int64) (err error) {

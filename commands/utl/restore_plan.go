@@ -217,7 +217,7 @@ func givenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string
 				if path, exists := fileIn(v); exists {
 					v = strings.TrimSuffix(v, path) + absolute(path)
 				}
-				args = append(args, "--"+f.Name+"="+v)
+				args = append(args, "--"+strings.Replace(f.Name, "write-out", "output", 1)+"="+v) // the name in the help
 			}
 		}
 	})

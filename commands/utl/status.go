@@ -38,7 +38,7 @@ func newStatusCmd(t *tree) *cobra.Command {
 		Use:         "status <filename>", Short: "Gets backend snapshot status of a given file", Long: statusUpstreamHelp,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runStatus(ctx, t, args) }),
 	}
-	return t.native(cmd, statusHelp, "  etcdkit snapshot status backup.db\n  etcdkit snapshot status /var/lib/etcd -w json",
+	return t.native(cmd, statusHelp, "  etcdkit snapshot status backup.db\n  etcdkit snapshot status /var/lib/etcd -o json",
 		cobra.ExactArgs(1), output.Fields)
 }
 

@@ -24,7 +24,9 @@ const (
 	YAML     Format = "yaml"
 	Fields   Format = "fields"
 	Protobuf Format = "protobuf"
-	Wide     Format = "wide" // simple, but tables have all their columns, however narrow the terminal is
+	Wide     Format = "wide"      // simple, but tables have all their columns, however narrow the terminal is
+	Name     Format = "name"      // one name on each line
+	JSONPath Format = "jsonpath=" // followed by a template
 )
 
 // Standard are the formats of every native command.

@@ -102,7 +102,7 @@ func Wrap(text string, first, others int) []string {
 	return append(lines, line)
 }
 
-// isFlagAndValue reports whether two words of a sentence look like "--rev 170", "--data-dir DIR" or "-w json".
+// isFlagAndValue reports whether two words of a sentence look like "--rev 170", "--data-dir DIR" or "-o json".
 func isFlagAndValue(flag, value string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyz"
 	name := strings.TrimLeft(flag, "-")

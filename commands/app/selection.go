@@ -1,0 +1,149 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/util/jsonpath"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// JSONPathHint says how to select fields of a result.
+const JSONPathHint = "to select fields, use -o jsonpath='{.FIELD}'; -o json shows all fields"
+
+// selection is the part of a result that -o jsonpath, -o name or --no-headers asks for.
+// The command itself only sees the format json or table.
+type selection struct {
+	path       *jsonpath.JSONPath
+	pathErr    error // path did not fit a result
+	nameColumn string
+	onlyRows   bool
+}
+
+// pathOf returns the path of cmd without the name of the program.
+func pathOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "etcdkit ") }
+
+// nameColumn returns the title of the column that -o name prints, or "".
+func nameColumn(cmd *cobra.Command) string {
+	switch pathOf(cmd) {
+	case "config get-contexts", "config get-repositories", "snapshot list", "user list", "role list":
+		return "name"
+	case "member list":
+		return "Name"
+	case "lease list":
+		return "lease"
+	}
+	return ""
+}
+
+// printsOnlyText reports whether cmd ignores the output format.
+func printsOnlyText(cmd *cobra.Command) bool {
+	switch pathOf(cmd) {
+	case "completion", "config example", "help", "options":
+		return true
+	}
+	return cmd.HasSubCommands()
+}
+
+// OfferNoHeaders adds --no-headers to cmd if its result is a list. The commands that kubectl
+// also has define the flag themselves.
+func (a *App) OfferNoHeaders(cmd *cobra.Command) {
+	switch pathOf(cmd) {
+	case "alarm list", "lease list", "member list", "endpoint status", "endpoint health", "endpoint hashkv",
+		"health", "check consistency", "secrets scan", "config get-contexts", "config get-repositories", "config view",
+		"snapshot list", "snapshot age", "snapshot verify", "db diff", "db du", "db history", "db keys", "db rank",
+		"kube diff", "kube du", "kube history", "kube writers":
+		cmd.Flags().BoolVar(&a.selected.onlyRows, "no-headers", false, "print only the rows of the table")
+	}
+}
+
+// setFormat sets the format that cmd sees, and the selection.
+func (a *App) setFormat(cmd *cobra.Command, format output.Format) (err error) {
+	if err := a.checkNoHeaders(cmd, format); err != nil {
+		return err
+	}
+	a.Format, a.allColumns = format, format == output.Wide
+	template, isPath := strings.CutPrefix(string(format), string(output.JSONPath))
+	switch {
+	case isPath && !declaresJSONPath(cmd):
+		if a.selected.path, err = output.ParsePath(template); err != nil {
+			return hint.With(err, JSONPathHint)
+		}
+		a.Format = output.JSON
+	case format == output.Name && nameColumn(cmd) != "":
+		a.Format, a.selected.nameColumn = output.Table, nameColumn(cmd)
+	case a.selected.onlyRows:
+		a.Format = output.Table
+	case a.allColumns:
+		a.Format = output.Simple
+	}
+	return nil
+}
+
+// checkNoHeaders refuses --no-headers where it would have no effect.
+func (a *App) checkNoHeaders(cmd *cobra.Command, format output.Format) error {
+	if flag := cmd.Flags().Lookup("no-headers"); flag == nil || flag.Value.String() != "true" {
+		return nil
+	}
+	for _, other := range []string{"watch", "diff", "patch"} {
+		if a.selected.onlyRows && cmd.Flags().Changed(other) {
+			return errors.New("--no-headers cannot be used with --" + other)
+		}
+	}
+	name, _, _ := strings.Cut(string(format), "=")
+	switch output.Format(name) {
+	case output.Simple, output.Table, output.Wide, "custom-columns":
+		return nil
+	case output.Name:
+		if IsLikeKubectl(cmd) { // scripts for kubectl often have both
+			return nil
+		}
+	}
+	return hint.With(fmt.Errorf("--no-headers requires a table, and cannot be used with -o %s", name), "omit --no-headers")
+}
+
+// Selects reports whether only the names or the rows of a table are printed.
+func (a *App) Selects() bool { return a.selected.onlyRows || a.selected.nameColumn != "" }
+
+// of returns the selected part of the table of r.
+func (s *selection) of(r output.Result) output.Result {
+	switch {
+	case r.Table != nil && s.nameColumn != "":
+		return r.OnlyNames(s.nameColumn)
+	case r.Table != nil && s.onlyRows:
+		return r.OnlyRows()
+	}
+	return r
+}
+
+// Selecting returns a writer to w for JSON documents, which applies the template of -o jsonpath.
+// Without a template, it returns w.
+func (a *App) Selecting(w io.Writer) io.Writer {
+	if a.selected.path == nil {
+		return w
+	}
+	return &output.Selector{Out: w, Path: a.selected.path, Newline: a.OutTTY || a.endless, Failed: func(err error) error {
+		if a.endless {
+			return err
+		}
+		a.selected.pathErr = err // a template must not interrupt a change or hide a verdict
+		return nil
+	}}
+}
+
+// withPathError returns the error of a command that has ended, or else that of the template.
+func (a *App) withPathError(err error) error {
+	if a.selected.pathErr == nil {
+		return err
+	}
+	if err != nil {
+		a.Warn("%v", a.selected.pathErr)
+		return err
+	}
+	return fmt.Errorf("the command succeeded, but %w", a.selected.pathErr)
+}
