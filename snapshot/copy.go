@@ -59,8 +59,8 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 			if b.Unreadable {
 				failed = append(failed, fmt.Errorf("%w: %s: %s", ErrNotCopied, b.Name, b.Problem))
 			}
-		case !have[b.Name]:
-			c.ServerSide, err = copyBackup(ctx, from, to, b)
+		case have[b.Name] == nil || b.IsSigned() && !have[b.Name].IsSigned():
+			c.ServerSide, err = copyBackup(ctx, from, to, b, have[b.Name] != nil)
 			if err != nil {
 				c.Problem = err.Error()
 				failed = append(failed, fmt.Errorf("copy backup %s: %w", b.Name, err))
@@ -97,9 +97,9 @@ func chooseAll(ctx context.Context, from store.Store, opts CopyOptions) ([]*repo
 	return chosen, nil
 }
 
-// completeBackups returns the names of the wanted backups that repo already has and that
+// completeBackups returns, by name, the wanted backups that repo already has and that
 // have no problem.
-func completeBackups(ctx context.Context, repo store.Store, wanted []*repository.Backup) (map[string]bool, error) {
+func completeBackups(ctx context.Context, repo store.Store, wanted []*repository.Backup) (map[string]*repository.Backup, error) {
 	l, err := repository.ReadListing(ctx, repo, "")
 	if err != nil {
 		return nil, err
@@ -110,22 +110,25 @@ func completeBackups(ctx context.Context, repo store.Store, wanted []*repository
 		names[b.Name] = true
 	}
 	there, err := l.Read(ctx, slices.DeleteFunc(l.Manifests, func(o repository.Object) bool { return !names[o.Base] }))
-	have := map[string]bool{}
+	have := map[string]*repository.Backup{}
 	for _, b := range there {
-		have[b.Name] = b.Problem == ""
+		if b.Problem == "" {
+			have[b.Name] = b
+		}
 	}
 	return have, err
 }
 
-func copyBackup(ctx context.Context, from, to store.Store, b *repository.Backup) (serverSide bool, err error) {
+func copyBackup(ctx context.Context, from, to store.Store, b *repository.Backup, hasData bool) (serverSide bool, err error) {
 	if b.Problem != "" {
 		return false, fmt.Errorf("%w: %s", stream.ErrIncomplete, b.Problem)
 	}
 	check := func(r io.Reader) io.Reader { return &expecting{Counted: stream.NewCounted(r), manifest: &b.Manifest} }
 	from, to = repository.WithoutSigning(from), repository.WithoutSigning(to) // signatures are copied unchanged
-	serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), check)
-	if err != nil {
-		return serverSide, err
+	if !hasData {
+		if serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), check); err != nil {
+			return serverSide, err
+		}
 	}
 	small := b.Described()
 	for _, key := range small {

@@ -59,7 +59,7 @@ type logCopier struct {
 	result *CopiedLog
 }
 
-// copyMissing copies the segments and packs that the other repository lacks. One that is damaged, or not signed by a
+// copyMissing copies the segments and packs that the other repository lacks. One that is damaged, deleted, or not signed by a
 // trusted key, does not stop it.
 func (c *logCopier) copyMissing(ctx context.Context) error {
 	objects, err := c.From.List(ctx, Folder(c.ClusterID))
@@ -72,28 +72,30 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	}
 	have := make(map[string]bool)
 	for _, s := range spansOf(c.ClusterID, there) {
-		have[s.key()] = s.listed
+		for _, key := range s.keys {
+			have[key] = s.listed // data without a manifest was never checked
+		}
 	}
 	var unusable []error
 	for _, s := range spansOf(c.ClusterID, objects) {
 		if !s.listed {
 			continue
 		}
-		if !have[s.key()] {
+		if slices.ContainsFunc(s.keys, func(key string) bool { return !have[key] }) {
 			segments, err := c.readSpan(ctx, s)
 			switch {
 			case ctx.Err() != nil:
 				return context.Cause(ctx)
-			case errors.Is(err, store.ErrNotExist), errors.Is(err, store.ErrUnreachable):
+			case errors.Is(err, store.ErrUnreachable):
 				return err
 			case err == nil:
-				err = c.copySpan(ctx, s, segments)
-				if err != nil && !errors.Is(err, ErrDamaged) {
+				err = c.copySpan(ctx, s, segments, have)
+				if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, store.ErrNotExist) {
 					return err
 				}
 			}
 			if err != nil {
-				unusable = append(unusable, err)
+				unusable = append(unusable, c.unlessDeleted(ctx, s, err))
 				continue
 			}
 		}
@@ -102,8 +104,16 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	return errors.Join(unusable...)
 }
 
-// copySpan copies all objects of a segment or a pack.
-func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest) error {
+// unlessDeleted returns store.ErrNotExist instead of cause if a segment was deleted while it was read.
+func (c *logCopier) unlessDeleted(ctx context.Context, s *span, cause error) error {
+	if _, err := c.From.Stat(ctx, s.key()); errors.Is(err, store.ErrNotExist) {
+		return err
+	}
+	return cause
+}
+
+// copySpan copies the objects of a segment or a pack that the other repository does not have.
+func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool) error {
 	data, size := segments[0].DataKey(), int64(0)
 	if s.packed {
 		data = segments[0].pack
@@ -111,25 +121,28 @@ func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest)
 	for _, m := range segments {
 		size += m.StoredBytes
 	}
-	check := func(r io.Reader) io.Reader {
-		return &inspected{src: r, name: s.name, rest: segments, sum: sha256.New()}
-	}
-	if _, err := store.Copy(ctx, c.From, c.To, data, check); err != nil {
-		return err
-	}
 	small := slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return key == data || key == s.key() })
-	for _, key := range append(small, s.key()) {
-		if _, err := store.Copy(ctx, c.From, c.To, key, nil); err != nil {
+	for _, key := range slices.Concat([]string{data}, small, []string{s.key()}) {
+		if have[key] {
+			continue
+		}
+		var check func(io.Reader) io.Reader
+		if key == data {
+			check = func(r io.Reader) io.Reader {
+				return &inspected{src: r, name: s.name, rest: segments, sum: sha256.New()}
+			}
+		}
+		if _, err := store.Copy(ctx, c.From, c.To, key, check); err != nil {
 			return err
 		}
-	}
-	stored, err := c.To.Stat(ctx, data)
-	switch {
-	case errors.Is(err, store.ErrDenied): // the credentials may only permit writing
-	case err != nil:
-		return fmt.Errorf("check the copy of %s: %w", path.Base(data), err)
-	case stored.Size != size:
-		return fmt.Errorf("check the copy of %s: it has %d bytes instead of %d", path.Base(data), stored.Size, size)
+		stored, err := c.To.Stat(ctx, key)
+		switch {
+		case errors.Is(err, store.ErrDenied): // the credentials may only permit writing
+		case err != nil:
+			return fmt.Errorf("check the copy of %s: %w", path.Base(key), err)
+		case key == data && stored.Size != size:
+			return fmt.Errorf("%s: %w: its copy has %d bytes instead of %d", path.Base(key), ErrDamaged, stored.Size, size)
+		}
 	}
 	c.result.Segments += len(segments)
 	c.result.Bytes += size

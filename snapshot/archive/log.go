@@ -36,6 +36,7 @@ type Log struct {
 	Lineage    string         // "" means all
 	Identities []age.Identity // not needed to find segments
 	Coarse     bool           // find times only in manifests, which contain the first and the last mark of a segment
+	CannotSign bool           // Merge skips signed segments, because their pack would be unsigned
 
 	mark func(Mark) // if set, Each calls it with each mark
 }
@@ -55,17 +56,18 @@ func (l *Log) Segments(ctx context.Context, after, upTo int64) ([]*Manifest, err
 }
 
 // manifests reads the manifests of all segments that contain revisions after one up to another. If a
-// segment was deleted after the listing, it returns store.ErrNotExist.
+// segment was deleted after the listing and is not in a pack, it returns store.ErrNotExist.
 func (l *Log) manifests(ctx context.Context, spans []*span, after, upTo int64) (all []*Manifest, bad []unreadable, err error) {
 	found, errs := make([][]*Manifest, len(spans)), make([]error, len(spans))
 	g, gctx := errgroup.WithContext(ctx)
 	g.SetLimit(readers)
+	var merged mergedSegments
 	for i, s := range spans {
 		if s.last <= after || s.first > upTo {
 			continue
 		}
 		g.Go(func() error {
-			found[i], errs[i] = l.readSpan(gctx, s)
+			found[i], errs[i] = merged.readSpan(gctx, l, s)
 			switch err := errs[i]; {
 			case errors.Is(err, store.ErrNotExist) && !s.listed: // its upload was not finished
 				errs[i] = nil
@@ -200,6 +202,11 @@ func (l *Log) eachOf(ctx context.Context, segments []*Manifest, after, upTo int6
 // read calls fn for each entry of a segment, until ctx is done.
 func (l *Log) read(ctx context.Context, data *dataReader, m *Manifest, fn func(Entry) error) error {
 	body, err := data.segmentData(ctx, m)
+	if errors.Is(err, store.ErrNotExist) {
+		if packed := data.merged.find(ctx, l, m.Name); packed != nil {
+			body, err = data.segmentData(ctx, packed)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("read log segment %s: %w", m.Name, err)
 	}
@@ -218,10 +225,15 @@ type dataReader struct {
 	key  string
 	body io.ReadCloser // nil if no object is open
 	at   int64
+
+	merged mergedSegments
 }
 
 // segmentData returns the data of a segment, which is valid until the next call.
 func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, error) {
+	if packed := d.merged.byName[m.Name]; packed != nil {
+		m = packed
+	}
 	key := m.DataKey()
 	if m.pack != "" {
 		key = m.pack
@@ -237,8 +249,10 @@ func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, e
 	if m.pack == "" {
 		return d, nil
 	}
-	if _, err := io.CopyN(io.Discard, d, m.offset-d.at); err != nil {
+	if _, err := io.CopyN(io.Discard, d, m.offset-d.at); err == io.EOF { // only the bare EOF is an end
 		return nil, fmt.Errorf("%s: %w: it ends too early: %w", path.Base(key), ErrDamaged, err)
+	} else if err != nil {
+		return nil, err
 	}
 	return io.LimitReader(d, m.StoredBytes), nil
 }

@@ -30,6 +30,11 @@ func (s *span) key() string {
 	return s.folder + s.name + manifestSuffix
 }
 
+// isSigned reports whether the listing contains a signature of the manifest.
+func (s *span) isSigned() bool {
+	return slices.ContainsFunc(s.keys, func(key string) bool { return strings.HasPrefix(key, s.key()+".") })
+}
+
 // runID returns the last part of the name.
 func (s *span) runID() string { return s.name[strings.LastIndex(s.name, "-")+1:] }
 

@@ -76,7 +76,7 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	if err != nil {
 		return removed, err
 	}
-	spans = slices.DeleteFunc(spans, func(s *span) bool { return s.packed || len(s.keys) == 0 })
+	spans = slices.DeleteFunc(spans, func(s *span) bool { return s.packed || len(s.keys) == 0 || l.CannotSign && s.isSigned() })
 	all, _, err := l.manifests(ctx, spans, 0, End)
 	if err != nil {
 		return removed, err
@@ -200,12 +200,12 @@ func (l *Log) checkPack(ctx context.Context, key string, segments []*Manifest) e
 // removePacked removes segments that are also in a pack, because an earlier Merge was killed.
 func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (removed int, err error) {
 	for _, p := range spans {
-		inside := func(s *span) bool { return !s.packed && p.first <= s.first && s.last <= p.last }
+		inside := p.mayContain
 		if !p.packed || !p.listed || !slices.ContainsFunc(spans, inside) {
 			continue
 		}
 		segments, err := l.readSpan(ctx, p)
-		if err != nil {
+		if err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrUnreachable)) { // the segments of an unreadable or untrusted pack stay
 			return removed, err
 		}
 		if !slices.ContainsFunc(spans, func(s *span) bool {

@@ -88,3 +88,8 @@ func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Tim
 	}
 	return err == nil && !slices.ContainsFunc(segments, func(m *Manifest) bool { return !slices.Contains(opts.Lineages, m.Lineage) }), nil
 }
+
+// HasPartUpTo reports whether a listing contains a segment that Trim could delete up to a revision.
+func HasPartUpTo(clusterID string, objects []store.Object, revision int64) bool {
+	return slices.ContainsFunc(spansOf(clusterID, objects), func(s *span) bool { return s.last <= revision })
+}

@@ -191,7 +191,7 @@ func (a *archiver) merge(ctx context.Context) {
 	if lineage == "" {
 		return
 	}
-	log := archive.Log{Repository: a.Repository, ClusterID: cluster, Lineage: lineage}
+	log := repository.LogToMerge(a.Repository, cluster, lineage)
 	if _, err := log.Merge(ctx, a.Save.Now(), newRun()); err != nil && ctx.Err() == nil {
 		a.warn("merge the log: %v", err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // SignatureSuffix is appended to the complete name of an object to get the name of its
@@ -186,6 +187,16 @@ func IsSigning(repo store.Store) bool {
 	return ok && s.Key != nil
 }
 
+// LogToMerge returns a log in which merging does not change what is trusted. A run that signs only merges segments with a
+// trusted signature, by default its own: the signature of the pack would make a forged segment valid.
+func LogToMerge(repo store.Store, cluster, lineage string) *archive.Log {
+	if s, ok := repo.(*signed); ok && !s.Trusting() {
+		own, _ := s.Key.Public().(minisign.PublicKey) // always has this type
+		repo = &signed{s.Store, Signing{Key: s.Key, Trust: []minisign.PublicKey{own}}}
+	}
+	return &archive.Log{Repository: repo, ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
+}
+
 func isRecord(key string) bool { return strings.HasSuffix(key, ManifestSuffix) }
 
 // Put stores the signature of a record, then the record. A signature without its record has
@@ -204,6 +215,11 @@ func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.
 	}
 	if _, err := s.Store.Put(ctx, key+SignatureSuffix, bytes.NewReader(signature), store.PutOptions{Size: int64(len(signature))}); err != nil {
 		return 0, err
+	}
+	if cluster, _, _ := strings.Cut(key, "/"); strings.HasPrefix(key, archive.Folder(cluster)) { // a save checks its own objects
+		if _, err := s.Stat(ctx, key+SignatureSuffix); err != nil {
+			return 0, fmt.Errorf("check the stored signature: %w", err)
+		}
 	}
 	return s.Store.Put(ctx, key, bytes.NewReader(raw), opts)
 }
