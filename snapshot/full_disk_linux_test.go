@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
@@ -89,4 +90,23 @@ func TestAFullDiskIsReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAFullDiskCanBePruned(t *testing.T) {
+	t.Parallel()
+	disk, c := fullDisk(t), cluster(t, 1, 5)
+	repo := store.NewFolder(disk + "/backups")
+	for range 2 {
+		if _, err := snapshot.Save(t.Context(), source(c.Endpoints()...), repo, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.WriteFile(disk+"/rest", make([]byte, 1<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Runs: repository.Runs{Dir: disk + "/runs"}}
+	if _, err := retention.Prune(t.Context(), repo, opts); err != nil {
+		t.Fatal(err)
+	}
+	only(t, repo)
 }

@@ -277,7 +277,7 @@ func TestASignatureIsStoredFirstAndDeletedWithItsRecord(t *testing.T) {
 }
 
 // objectKeys lists the keys of a repository.
-func objectKeys(t *testing.T, repo *store.Folder) (names []string) {
+func objectKeys(t *testing.T, repo store.Store) (names []string) {
 	t.Helper()
 	objects, err := repo.List(t.Context(), "")
 	if err != nil {

@@ -49,6 +49,11 @@ func Append(err error, lines string) error {
 	return &hinted{error: err, next: strings.TrimPrefix(Of(err)+"\n"+lines, "\n")}
 }
 
+// Replace is With for an error whose hint is to be replaced. err must not be nil.
+func Replace(err error, format string, args ...any) error {
+	return &hinted{error: err, next: fmt.Sprintf(format, args...)}
+}
+
 // Of returns the next step that err carries anywhere in its chain, or "".
 func Of(err error) string {
 	if h, ok := errors.AsType[*hinted](err); ok {

@@ -11,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -64,7 +65,7 @@ func (f *Folder) Now(context.Context) (now time.Time, err error) {
 		return now, err
 	}
 	defer func() { err = errors.Join(err, file.Close(), at.remove()) }()
-	if _, err := file.Write([]byte{0}); err != nil {
+	if _, err := file.Write([]byte{0}); err != nil && !errors.Is(err, syscall.ENOSPC) { // an empty file has a time, too
 		return now, err
 	}
 	info, err := file.Stat()

@@ -136,7 +136,7 @@ func (s *S3) explain(req request, err error) error {
 	if s.opts.FlagPrefix == "" || next == "" {
 		return err
 	}
-	return hint.With(errors.Unwrap(err), "%s", strings.ReplaceAll(next, "--s3-", "--"+s.opts.FlagPrefix+"s3-"))
+	return hint.Replace(err, "%s", strings.ReplaceAll(next, "--s3-", "--"+s.opts.FlagPrefix+"s3-"))
 }
 
 func (s *S3) reason(req request, err error) error {

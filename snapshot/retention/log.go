@@ -17,12 +17,14 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		return 0, nil
 	}
 	since := d.now.Add(-d.Log)
-	all, err := d.Newest(ctx, repository.Readers, func(all []*repository.Backup) bool {
+	enough := func(all []*repository.Backup) bool {
 		return slices.ContainsFunc(all, func(b *repository.Backup) bool { return d.covers(b) && b.Good() && !b.CompletedAt().After(since) })
-	})
+	}
+	all, err := d.Newest(ctx, repository.Readers, enough)
 	if err != nil {
 		return 0, err
 	}
+	d.keepUnread(all, enough(all))
 	windows, err := d.Windows(ctx, all)
 	if err != nil {
 		return 0, err
@@ -42,17 +44,53 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 				upTo = b.EarliestRevision()
 			}
 		}
-		needed := append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)
-		for _, decision := range d.decisions {
-			if slices.Contains(needed, decision.Backup.Name) {
-				if !decision.Keep {
-					decision.Reasons = nil
-				}
-				decision.keep("needed by the log of the last " + output.Duration(d.Log))
-			}
+		d.keepForLog(append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)...)
+	}
+	return d.keepBeforeGap(all, since, upTo), nil
+}
+
+// keepUnread keeps the backups that the search for bases could not read. If the search ended early, it also keeps those that
+// it did not reach.
+func (d *decider) keepUnread(read []*repository.Backup, complete bool) {
+	for _, decision := range d.decisions {
+		i := slices.IndexFunc(read, func(b *repository.Backup) bool { return b.Name == decision.Backup.Name })
+		if !decision.Keep && (i < 0 && !complete || i >= 0 && read[i].Unread() != "") {
+			decision.Reasons = nil
+			decision.keep("cannot check whether the log needs it")
 		}
 	}
-	return upTo, nil
+}
+
+// keepBeforeGap keeps the log before upTo, and its base, if the kept windows begin later than since. The gap before them
+// may not exist: a base may be unreadable at the moment, or the listing may lack an object. It returns the new upTo.
+func (d *decider) keepBeforeGap(all []*repository.Backup, since time.Time, upTo int64) int64 {
+	var base *repository.Backup
+	for _, b := range all { // oldest first
+		if d.covers(b) && b.Good() && (base == nil || !b.CompletedAt().After(since)) {
+			base = b
+		}
+	}
+	if base == nil || !archive.HasPartUpTo(base.ClusterID, d.Logs[base.ClusterID], upTo) {
+		return upTo
+	}
+	d.keepForLog(base.Name)
+	if base.CompletedAt().After(since) {
+		return 1 // no segment ends with the first revision
+	}
+	return min(upTo, base.EarliestRevision())
+}
+
+// keepForLog keeps the backups with these names.
+func (d *decider) keepForLog(names ...string) {
+	reason := "needed by the log of the last " + output.Duration(d.Log)
+	for _, decision := range d.decisions {
+		if slices.Contains(names, decision.Backup.Name) && !slices.Contains(decision.Reasons, reason) {
+			if !decision.Keep {
+				decision.Reasons = nil
+			}
+			decision.keep(reason)
+		}
+	}
 }
 
 // laterBases returns the first base in each period after a time. The log can only begin at a base, so without them it

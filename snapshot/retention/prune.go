@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -132,7 +133,7 @@ func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts Prune
 		return nil
 	case doomed && unsure != nil:
 		first := cmp.Or(hint.Of(unsure), "check that the time is correct")
-		return hint.With(withoutHint(unsure), "%s\nif the time is correct, delete the backups:%s", first, command(opts.Cluster))
+		return hint.Replace(unsure, "%s\nif the time is correct, delete the backups:%s", first, command(opts.Cluster))
 	}
 	p.confirmBroken(ctx, l.Repo)
 	if err := p.delete(ctx, l.Repo, opts.Runs); err != nil {
@@ -184,14 +185,6 @@ func (p Policy) flags() (args []string) {
 		args = append(args, "--keep-by-member")
 	}
 	return args
-}
-
-// withoutHint returns err without its hint, so that it can get a better one.
-func withoutHint(err error) error {
-	if hint.Of(err) != "" {
-		return errors.Unwrap(err)
-	}
-	return err
 }
 
 // confirmBroken checks the data of backups that are to be deleted because of a problem. It
@@ -264,7 +257,7 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 		return nil
 	}
 	run, err := runs.Start(repository.NewRun(), file)
-	if err != nil {
+	if err != nil && !errors.Is(err, syscall.ENOSPC) { // pruning is the remedy for a full disk
 		return fmt.Errorf("prune: %w", err)
 	}
 	for _, d := range p.Decisions {

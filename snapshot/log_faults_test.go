@@ -1,0 +1,221 @@
+package snapshot_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// flawed is a store that mishandles the objects whose keys have these endings.
+type flawed struct {
+	store.Store
+	lost, unlisted, unreadable string
+	reads                      *atomic.Int32 // if set, the first read of an unreadable object succeeds
+}
+
+func endsWith(key, ending string) bool { return ending != "" && strings.HasSuffix(key, ending) }
+
+func (f flawed) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if endsWith(key, f.lost) {
+		return io.Copy(io.Discard, src)
+	}
+	return f.Store.Put(ctx, key, src, opts)
+}
+
+func (f flawed) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	all, err := f.Store.List(ctx, prefix)
+	return slices.DeleteFunc(all, func(o store.Object) bool { return endsWith(o.Key, f.unlisted) }), err
+}
+
+func (f flawed) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if endsWith(key, f.unreadable) && (f.reads == nil || f.reads.Add(1) > 1) {
+		return io.NopCloser(iotest.ErrReader(store.ErrDenied)), 1, nil
+	}
+	return f.Store.Get(ctx, key)
+}
+
+func copyEverything(ctx context.Context, from, to store.Store) error {
+	_, err := snapshot.CopyBackups(ctx, from, to, snapshot.CopyOptions{})
+	_, logErr := snapshot.CopyLogs(ctx, from, to, "", time.Now())
+	return errors.Join(err, logErr)
+}
+
+// duplicate returns a copy of the repository.
+func (l *logged) duplicate() store.Store {
+	l.t.Helper()
+	to := store.NewFolder(l.t.TempDir())
+	if err := copyEverything(l.t.Context(), l.repo, to); err != nil {
+		l.t.Fatal(err)
+	}
+	return to
+}
+
+// readLog reads all changes after a revision from a repository.
+func (l *logged) readLog(repo store.Store, after int64) error {
+	log := &archive.Log{Repository: repo, ClusterID: l.first.ClusterID}
+	return log.Each(l.t.Context(), after, l.at.First-1, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil })
+}
+
+func (l *logged) merge(repo store.Store) (removed int, err error) {
+	return repository.LogToMerge(repo, l.first.ClusterID, "").Merge(l.t.Context(), time.Now().Add(24*time.Hour), "0123abcd")
+}
+
+func TestOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(20)
+	l.save()
+	l.write(5)
+	l.archive()
+	all := objectKeys(t, l.repo)
+	for _, key := range all {
+		for _, repo := range []flawed{{unlisted: key}, {unreadable: key}, {unreadable: key, reads: new(atomic.Int32)}} {
+			repo.Store = l.duplicate()
+			_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now})
+			if left := objectKeys(t, repo.Store); !slices.Equal(left, all) {
+				t.Errorf("%+v: %d of %d objects are left, %v", repo, len(left), len(all), err)
+			}
+		}
+	}
+}
+
+// clockless is a store that cannot tell its time.
+type clockless struct{ store.Store }
+
+func (clockless) Now(context.Context) (time.Time, error) {
+	return time.Time{}, hint.With(fmt.Errorf("get the time: %w", store.ErrDenied), "check the permissions")
+}
+
+func TestPruningWithoutATimeFails(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.save()
+	_, err := retention.Prune(t.Context(), clockless{l.repo}, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	if !errors.Is(err, repository.ErrUnsureTime) || !strings.Contains(hint.Of(err), "--force") {
+		t.Errorf("%v, want ErrUnsureTime and the next step", err)
+	}
+}
+
+func TestTheNextCopyAddsWhatWasLost(t *testing.T) {
+	t.Parallel()
+	from := store.NewFolder(t.TempDir())
+	l := newLogged(t, signer(t).Repository(from))
+	l.write(5)
+	l.archive()
+	all := objectKeys(t, from)
+	for _, key := range all {
+		to := store.NewFolder(t.TempDir())
+		if strings.Contains(key, "/log/") && copyEverything(t.Context(), from, flawed{Store: to, lost: key}) == nil {
+			t.Errorf("the loss of %s was not reported", key)
+		}
+		err := errors.Join(copyEverything(t.Context(), from, to), to.Delete(t.Context(), key), copyEverything(t.Context(), from, to))
+		if err != nil || !slices.Equal(objectKeys(t, to), all) {
+			t.Errorf("%s was not copied again: %v", key, err)
+		}
+	}
+}
+
+func TestMergingDoesNotChangeWhatIsTrusted(t *testing.T) {
+	t.Parallel()
+	ours := signer(t)
+	writer := repository.Signing{Key: ours.Key}
+	l := newLogged(t, writer.Repository(store.NewFolder(t.TempDir())))
+	l.write(35)
+	l.archive()
+	for name, repo := range map[string]store.Store{
+		"with the key":          writer.Repository(l.duplicate()),
+		"without the key":       l.duplicate(),
+		"with a lost signature": writer.Repository(flawed{Store: l.duplicate(), lost: ".minisig"}),
+	} {
+		removed, _ := l.merge(repo)
+		if err := l.readLog(ours.Repository(repo), l.first.Revision); err != nil || (removed > 0) != (name == "with the key") {
+			t.Errorf("%s: merged %d segments, then %v", name, removed, err)
+		}
+	}
+	forged := store.NewFolder(t.TempDir())
+	if err := copyEverything(t.Context(), flawed{Store: l.duplicate(), unlisted: ".minisig"}, forged); err != nil {
+		t.Fatal(err)
+	}
+	if removed, err := l.merge(writer.Repository(forged)); removed > 0 {
+		t.Errorf("%d unsigned segments are now in a signed pack, %v", removed, err)
+	}
+	losing := writer.Repository(flawed{Store: forged, lost: ".minisig"})
+	if _, err := losing.Put(t.Context(), archive.Folder(l.first.ClusterID)+"segment.json", strings.NewReader("{}"), store.PutOptions{}); err == nil {
+		t.Error("a lost signature was not reported")
+	}
+}
+
+// slowMerge postpones the deletion of a segment until an object of it with an ending is requested.
+type slowMerge struct {
+	store.Store
+	ending string
+	doomed sync.Map
+}
+
+func (s *slowMerge) Delete(_ context.Context, key string) error {
+	s.doomed.Store(key, true)
+	return nil
+}
+
+func (s *slowMerge) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if _, doomed := s.doomed.Load(key); doomed && endsWith(key, s.ending) {
+		name, _, _ := strings.Cut(key, ".")
+		if err := errors.Join(s.Store.Delete(ctx, name+".json"), s.Store.Delete(ctx, name+".log.zst")); err != nil {
+			return nil, 0, err
+		}
+	}
+	return s.Store.Get(ctx, key)
+}
+
+func TestALogIsReadWhileItIsMerged(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(250)
+	l.archive()
+	for _, ending := range []string{".json", ".log.zst"} {
+		for name, read := range map[string]func(store.Store) error{
+			"read": func(repo store.Store) error { return l.readLog(repo, l.first.Revision) },
+			"copy": func(repo store.Store) error {
+				to := store.NewFolder(t.TempDir())
+				return errors.Join(copyEverything(t.Context(), repo, to), l.readLog(to, l.first.Revision))
+			},
+		} {
+			repo := &slowMerge{Store: l.duplicate(), ending: ending}
+			_, err := l.merge(repo)
+			if err := errors.Join(err, read(repo)); err != nil {
+				t.Errorf("%s while each %s disappears: %v", name, ending, err)
+			}
+		}
+	}
+}
+
+func TestAnUnreadablePackIsNotDamaged(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(35)
+	l.archive()
+	if _, err := l.merge(l.repo); err != nil {
+		t.Fatal(err)
+	}
+	for after := l.first.Revision; after < l.at.First-1; after += 7 {
+		if err := l.readLog(flawed{Store: l.repo, unreadable: ".pack"}, after); archive.IsDamage(err) {
+			t.Error(err)
+		}
+	}
+}
