@@ -104,6 +104,8 @@ type archiver struct {
 	state  state
 	saving sync.Mutex // held while a base is saved
 
+	refused atomic.Int64 // last revision of the last segment that could not be stored
+
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 

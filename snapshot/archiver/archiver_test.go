@@ -180,6 +180,57 @@ func (u *unreliable) Put(ctx context.Context, key string, src io.Reader, opts st
 	return u.Store.Put(ctx, key, src, opts)
 }
 
+// neverListed is a repository whose listings stay empty.
+type neverListed struct{ store.Store }
+
+func (neverListed) List(context.Context, string) ([]store.Object, error) { return nil, nil }
+
+func (neverListed) ListAfter(context.Context, string, string) ([]store.Object, error) {
+	return nil, nil
+}
+
+func TestOnceEndsIfItsBasesAreNotListed(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.write(3)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	opts, bases := r.Options, 0
+	opts.Once, opts.Repository, opts.Report = true, neverListed{r.Repository}, func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "saving a base") {
+			if bases++; bases > 3 {
+				stop()
+			}
+		}
+	}
+	if err := archiver.Run(ctx, opts); bases > 3 {
+		t.Errorf("%v after %d bases, want at most 3", err, bases)
+	}
+}
+
+// The run is stopped between two attempts, so no segment is open.
+func TestAStoppedRunFailsIfChangesWereNotStored(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo := &unreliable{Store: r.Repository}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	opts := r.Options
+	opts.Repository, opts.Report = repo, func(e archiver.Event) {
+		if strings.Contains(e.Text, "could not be stored") {
+			stop()
+		}
+	}
+	done := make(chan error, 1)
+	go func() { done <- archiver.Run(ctx, opts) }()
+	r.awaitLog()
+	repo.down.Store(true)
+	r.write(3)
+	if err := <-done; err == nil || !strings.Contains(err.Error(), "lacks the revisions from") {
+		t.Errorf("%v, want the first missing revision", err)
+	}
+}
+
 // While the repository fails, segments wait in the spool, and a later run uploads them too.
 func TestSegmentsWaitInTheSpool(t *testing.T) {
 	t.Parallel()

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -50,7 +51,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		done, err := a.step(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return ignoreEnd(ctx, err)
+			return cmp.Or(ignoreEnd(ctx, err), a.unstored())
 		case done:
 			if saved, err := a.finish(ctx, !finished); err != nil || !saved {
 				return err
@@ -253,6 +254,14 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 // errStore means that a segment could not be stored, which is not the fault of the member.
 var errStore = errors.New("the changes could not be stored, and remain in the cluster")
 
+// unstored returns an error if the log lacks changes that this run has failed to store.
+func (a *archiver) unstored() error {
+	if last := a.refused.Swap(0); a.end != nil && a.end.First <= last {
+		return fmt.Errorf("the archive lacks the revisions from %d on: %w", a.end.First, errStore)
+	}
+	return nil
+}
+
 // newFollower returns a follower of a member. Its segments have names of their own: the repository may have stored a
 // segment although it returned an error, and the next attempt must not replace a part of it.
 func (a *archiver) newFollower(client Client) *follower.Follower {
@@ -263,6 +272,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
+				a.refused.Store(m.Last)
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
 			a.state.stored(m)
@@ -330,6 +340,7 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 		next.LastMark = a.end.LastMark // times never decrease
 	}
 	a.end, a.unsure, a.fresh, a.baseFirst, a.absent = &next, false, true, "", false
+	a.refused.Store(0)
 	a.state.begin(next)
 }
 

@@ -214,7 +214,7 @@ func (s *segments) addReading(ctx context.Context, m reading) error {
 	s.end.BehindSince = s.times.behind
 	if s.Seen != nil {
 		seen := Seen{Mark: mark, AuthRevision: s.auth, Corrected: corrected}
-		if corrected || !s.times.behind.IsZero() {
+		if last.Sub(m.To) > markInterval {
 			seen.Behind = last.Sub(m.To)
 		}
 		s.Seen(seen)

@@ -112,3 +112,19 @@ func TestTimesDecreaseOnlyAfterAClockThatWasAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallStepBackIsReported(t *testing.T) {
+	t.Parallel()
+	var behind time.Duration
+	s := newSegments(Follower{Seen: func(seen Seen) { behind = seen.Behind }})
+	s.addPuts(t, 5, 0)
+	for _, second := range []int64{100, 70} {
+		at := time.Unix(second, 0)
+		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 5, From: at, To: at}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if behind != 30*time.Second {
+		t.Errorf("the clock is %s behind, want 30s", behind)
+	}
+}
