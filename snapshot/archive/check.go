@@ -54,7 +54,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 }
 
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.
-// It returns false if this part of the log is missing or damaged, because a base must make the log before it unnecessary.
+// It returns false if this part of the log is missing, damaged or denied, because a base must make the log before it unnecessary.
 func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) (bool, error) {
 	h, err := l.History(ctx, last.Rev.Main-1, base+1)
 	if err != nil || h.Broken != nil || len(h.Segments) == 0 {
@@ -66,7 +66,8 @@ func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) 
 			r.CreateRevision == last.CreateRevision && bytes.Equal(r.Key, last.Key) && bytes.Equal(r.Value, last.Value)
 		return nil
 	}, func(int64, int64) error { return nil })
-	if IsDamage(err) || errors.Is(err, ErrGap) || errors.Is(err, codec.ErrNoIdentity) || errors.Is(err, store.ErrArchived) {
+	if IsDamage(err) || errors.Is(err, ErrGap) || errors.Is(err, codec.ErrNoIdentity) || errors.Is(err, store.ErrArchived) ||
+		errors.Is(err, store.ErrDenied) {
 		return false, nil
 	}
 	return err == nil && !found, err

@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 		opts.Copy, opts.Continues = copied.create, func() string {
 			db, err := copied.openDatabase()
 			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
-			a.state.setFollowing(err == nil && (afterOwnBase || a.end.IsIn(ctx, db)))
+			a.state.setFollowing(err == nil && (afterOwnBase || a.end.IsIn(ctx, db)) || err != nil && a.watchProvesEnd(ctx))
 			return a.state.continued()
 		}
 	}
@@ -82,6 +83,18 @@ func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy
 	}
 	a.state.setBase(saved.Manifest)
 	return saved.Manifest, nil
+}
+
+// watchProvesEnd reports whether a watch shows that the cluster continues the log. It never watches a large backlog.
+func (a *archiver) watchProvesEnd(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	client, now, err := a.connectTo(ctx, a.state.watched())
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	return a.end.LastTransaction != "" && now.Header.GetRevision()-a.end.First < a.MaxBacklog && a.end.Check(ctx, client) == nil
 }
 
 // begin saves the first base, after which the log begins.
@@ -112,7 +125,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	db, err := c.openDatabase()
 	switch {
 	case base.Lineage != a.end.Lineage:
-		err = fmt.Errorf("base %s has another lineage, so it may have another history", base.Name)
+		err = cmp.Or(err, fmt.Errorf("base %s has another lineage, so it may have another history", base.Name))
 	case err == nil:
 		if err = a.fill(ctx, f, db, from, to); !errors.Is(err, follower.ErrCompacted) {
 			return err

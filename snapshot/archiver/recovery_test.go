@@ -274,3 +274,25 @@ func TestAnEncryptedArchiveKeepsItsLineage(t *testing.T) {
 		t.Errorf("%d bases in the lineages %q, want 4 in one: %q", len(all), repository.Lineages(all), r.events)
 	}
 }
+
+// Without a temporary copy of the base, a watch proves the lineage. Only a large backlog is a gap, whose report names the cause.
+func TestAnEncryptedLogContinuesWithoutATemporaryCopy(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.Save.Recipients, r.MaxBacklog, r.Temp = []age.Recipient{id.Recipient()}, 20, filepath.Join(os.DevNull, "missing")
+	for range 2 {
+		r.once()
+		r.write(2)
+	}
+	_, err = snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	fail(t, err)
+	if r.once(); r.reported("gap") {
+		t.Errorf("a gap was reported: %q", r.events)
+	}
+	r.write(40)
+	if r.once(); !r.reported("copy the base") {
+		t.Errorf("the cause of the gap was not reported: %q", r.events)
+	}
+}
