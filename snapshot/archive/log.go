@@ -249,7 +249,7 @@ func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, e
 	if m.pack == "" {
 		return d, nil
 	}
-	if _, err := io.CopyN(io.Discard, d, m.offset-d.at); err == io.EOF { // only the bare EOF is an end
+	if _, err := io.CopyN(io.Discard, d, m.offset-d.at); err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 		return nil, fmt.Errorf("%s: %w: it ends too early: %w", path.Base(key), ErrDamaged, err)
 	} else if err != nil {
 		return nil, err
