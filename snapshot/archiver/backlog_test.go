@@ -164,9 +164,11 @@ func TestBasesBecomeRareIfTheLogCannotBeStored(t *testing.T) {
 	r.once()
 	r.write(20)
 	r.MaxBacklog, r.Repository = 10, losingData{r.Repository, ".log"}
-	stop := start(t, r.Options)
+	ctx, stop := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- archiver.Run(ctx, r.Options) }()
 	etcdtest.Until(t, "a longer pause", func(context.Context) bool { return r.reported("the next base follows in 2 s") || len(r.bases()) > 4 })
-	if fail(t, stop()); !r.reported("the next base follows in 2 s") {
-		t.Errorf("want a pause that doubles: %q", r.events)
+	if stop(); <-done == nil || !r.reported("the next base follows in 2 s") {
+		t.Errorf("want a pause that doubles, and an error at the end: %q", r.events)
 	}
 }
