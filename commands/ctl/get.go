@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -139,18 +140,35 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 	}
 	resp, err := client.Do(reqCtx, op)
 	if found := (*pb.RangeResponse)(resp.Get()); err == nil && opts.countKeys {
-		found.Count = int64(len(found.Kvs))
-		if opts.countOnly {
-			found.Kvs = nil
-		}
+		err = opts.recount(reqCtx, client, op, found, t.Format != output.Simple)
 	}
 	return view.showWhole((*pb.RangeResponse)(resp.Get()), err)
+}
+
+// recount sets the count to the number of keys that pass the filters. Keys beyond the limit cost a second
+// request, so they are counted only if the count is shown.
+func (o *getOptions) recount(ctx context.Context, kv clientv3.KV, op clientv3.Op, found *pb.RangeResponse, formatHasCount bool) error {
+	found.Count = int64(len(found.Kvs))
+	if found.More && (formatHasCount || o.countOnly) {
+		clientv3.WithLimit(0)(&op)
+		clientv3.WithKeysOnly()(&op)
+		clientv3.WithRev(cmp.Or(op.Rev(), found.Header.GetRevision()))(&op)
+		all, err := kv.Do(ctx, op)
+		if err != nil {
+			return err
+		}
+		found.Count = int64(len(all.Get().Kvs))
+	}
+	if o.countOnly {
+		found.Kvs, found.More = nil, false
+	}
+	return nil
 }
 
 // ignoredByCount reports whether there are filters by revision. The count of the server
 // ignores them.
 func (o *getOptions) ignoredByCount() bool {
-	return o.limit == 0 && (o.minCreate > 0 || o.maxCreate > 0 || o.minMod > 0 || o.maxMod > 0)
+	return o.minCreate > 0 || o.maxCreate > 0 || o.minMod > 0 || o.maxMod > 0
 }
 
 // checkNative refuses flags that the format does not support. Upstream refuses them
