@@ -27,6 +27,9 @@ func setHelp(a *app.App, root *cobra.Command) {
 	groups := ctl.Groups()
 	root.SetHelpCommandGroupID(groups[len(groups)-1].ID) // the utility commands
 	root.SetHelpFunc(func(cmd *cobra.Command, line []string) {
+		if unknownHelpTopic(cmd) != nil {
+			return // Main reports it
+		}
 		moveExamples(cmd)
 		if slices.Contains(line, "-h") && !slices.Contains(line, "--help") {
 			_ = a.PrintHelp(shortHelp(cmd, width)) // cobra has no way to report the error
@@ -57,6 +60,17 @@ func setHelp(a *app.App, root *cobra.Command) {
 		}
 		fmt.Fprintln(a.Out, "\nUse \"etcdkit options\" for the global flags.")
 	})
+}
+
+// unknownHelpTopic returns an error if -h or --help follows an unknown command. cobra would show the page of its group.
+func unknownHelpTopic(cmd *cobra.Command) error {
+	if !cmd.HasSubCommands() || !cmd.Flags().Changed("help") {
+		return nil
+	}
+	if found, _, _ := cmd.Find(cmd.Flags().Args()); found != cmd { // as in "etcdkit --help health"
+		return nil
+	}
+	return onlySubcommands(cmd, cmd.Flags().Args())
 }
 
 // withDescription completes a help page in the order in which people need it: a summary, usage and

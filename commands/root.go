@@ -43,6 +43,9 @@ func Main(ctx context.Context, args []string, env *cli.Env) int {
 		defer stop()
 	}
 	cmd, err := p.root.ExecuteContextC(ctx)
+	if err == nil && p.root.Name() == "etcdkit" {
+		err = unknownHelpTopic(cmd)
+	}
 	return p.report(cmd.CommandPath(), err)
 }
 
