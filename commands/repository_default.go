@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -112,6 +113,30 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 		a.Note("could not ask etcd which cluster it is: %v", err)
 	}
 	return nil
+}
+
+// limitDeletion sets cluster, unless it is set, to the one that --context or --endpoints selects. It refuses
+// if the repository may have backups of other clusters, and those of the selected one are missing or unknown.
+func (f *repoFlags) limitDeletion(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
+	if *cluster != "" || !a.Global.ClusterTyped() {
+		return nil
+	}
+	l, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
+		return err
+	}
+	if err := f.askCluster(ctx, a, cluster); err != nil {
+		return err
+	}
+	switch stored := l.Clusters(); {
+	case len(stored) == 0, slices.Contains(stored, *cluster), *cluster == "" && len(stored) == 1:
+		return nil
+	case *cluster == "":
+		err = errors.New("refusing to delete: the repository has backups of several clusters, and the selected cluster does not answer")
+	default:
+		err = fmt.Errorf("refusing to delete: the repository has only backups of other clusters than %s", *cluster)
+	}
+	return cli.Guard(hint.With(err, "name the cluster as in %s; snapshot list shows the clusters", repository.InCluster(source, "CLUSTERID")))
 }
 
 // withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,11 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 	if len(opts.Names) == 0 {
 		return missing
 	}
+	if slices.Contains(opts.Names, "latest") { // an ID means the same backup for every cluster
+		if err := f.limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
+			return err
+		}
+	}
 	opts.Runs = repository.Runs{Dir: runsDir(a)}
 	deleted, err := deleteConfirmed(ctx, a, repo, opts)
 	if errors.Is(err, retention.ErrProtected) {
@@ -75,7 +81,7 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 	if deleted != nil {
 		err = errors.Join(a.Print(deletedResult(deleted)), err)
 	}
-	return storeKind(err)
+	return storeKind(repository.AdviseCluster(err, source))
 }
 
 // deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.

@@ -31,7 +31,9 @@ for each backup. The rules count only good backups, and the newest good backup
 is always kept. Locked and unreadable backups are kept, too. Only the newest
 lineage is pruned, unless --lineage selects another; a lineage is a series of
 backups that are proven to come from the same cluster. The log of changes is
-pruned up to the oldest kept backup, or to the age that --keep-log sets.
+pruned up to the oldest kept backup, or to the age that --keep-log sets. All
+clusters in REPO are pruned, unless --context, --endpoints or --cluster-id
+selects one.
 
 Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
@@ -41,7 +43,8 @@ backup is much older than the usual interval, prune deletes only with --force.
 delete from the default repository only after confirmation, or with --yes.
 
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
-configuration; 5 refused: a clock may be wrong, or not confirmed.`,
+configuration; 5 refused: a clock may be wrong, the backups may belong to
+another cluster, or not confirmed.`,
 		Example: "  etcdkit snapshot prune s3://backups/prod/ --keep-hourly 48 --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -76,6 +79,9 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []stri
 	}
 	repo, err := f.places(ctx, a, location, &opts.Cluster)
 	if err != nil {
+		return err
+	}
+	if err := f.limitDeletion(ctx, a, repo, target, &opts.Cluster); err != nil {
 		return err
 	}
 	if !opts.DryRun {

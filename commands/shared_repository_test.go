@@ -1,0 +1,35 @@
+package commands_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	prod := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	lab := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	dead := lineChecker(t, dir, "127.0.0.1:1")
+	for range 2 {
+		prod(0, "put a 1", "")
+		prod(0, "snapshot save DIR/", "")
+	}
+	lab(5, "snapshot prune DIR/ --keep-last 1", "other clusters")
+	lab(5, "snapshot delete DIR/latest --yes --force", "other clusters")
+	dead(0, "snapshot prune DIR/ --keep-last 1 --dry-run", "would delete")
+	for range 2 {
+		lab(0, "put a 1", "")
+		lab(0, "snapshot save DIR/", "")
+	}
+	dead(5, "snapshot prune DIR/ --keep-last 1", "does not answer")
+	lab(0, "snapshot prune DIR/ --keep-last 1", "deleted")
+	lab(0, "snapshot delete DIR/ latest --yes --force", "deleted")
+	if left, _ := filepath.Glob(dir + "/*/*.db"); len(left) != 2 {
+		t.Errorf("left: %q, want both backups of the other cluster", left)
+	}
+	prod(0, "snapshot prune DIR/ --keep-last 1 --dry-run", "would delete")
+}
