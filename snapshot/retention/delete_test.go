@@ -24,3 +24,14 @@ func TestForceDeletesNoLockedOrUnreadableBackup(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupCountsAsDeletedOnceItsManifestIsGone(t *testing.T) {
+	t.Parallel()
+	repo := repositorytest.New()
+	m := repo.Add(t, time.Hour, nil)
+	repo.Errs["Delete "+m.ClusterID+"/"+m.Data] = store.ErrDenied
+	p, err := retention.Delete(t.Context(), repo, retention.DeleteOptions{Names: []string{m.Name}, Force: true, Now: time.Now, Runs: repository.Runs{Dir: t.TempDir()}})
+	if !errors.Is(err, store.ErrDenied) || !p.Decisions[0].Deleted {
+		t.Errorf("got %v, want a deleted backup and the error of the store", err)
+	}
+}

@@ -271,20 +271,25 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 		if d.Keep {
 			continue
 		}
-		if err := deleteBackup(ctx, repo, d.Backup); err != nil {
+		if err := deleteBackup(ctx, repo, d); err != nil {
 			run.Abandon()
-			return fmt.Errorf("prune: %w", err)
+			return err
 		}
-		d.Deleted = true
 	}
 	run.End()
 	return nil
 }
 
-func deleteBackup(ctx context.Context, repo store.Store, b *repository.Backup) error {
-	for _, key := range append([]string{b.Key(b.Name + repository.ManifestSuffix)}, b.Attached()...) {
+// deleteBackup marks the backup as deleted as soon as its manifest is gone, because the rest is then a leftover.
+func deleteBackup(ctx context.Context, repo store.Store, d *Decision) error {
+	b := d.Backup
+	if err := repo.Delete(ctx, b.Key(b.Name+repository.ManifestSuffix)); err != nil {
+		return err
+	}
+	d.Deleted = true
+	for _, key := range b.Attached() {
 		if err := repo.Delete(ctx, key); err != nil {
-			return err
+			return fmt.Errorf("backup %s was deleted, but some of its files remain: %w", repository.ShortID(b.Name), err)
 		}
 	}
 	return nil
