@@ -64,7 +64,8 @@ func TestAsk(t *testing.T) {
 			term := &script{Reader: strings.NewReader(tc.typed)}
 			env := &cli.Env{TTY: func() (cli.Terminal, error) { return term, nil }}
 			got, err := env.Ask("delete 3 keys?")
-			if err != nil || got != tc.want || term.said.String() != "delete 3 keys? [y/N] " {
+			said, endsLine := strings.CutSuffix(term.said.String(), "\n")
+			if err != nil || got != tc.want || said != "delete 3 keys? [y/N] " || endsLine == strings.HasSuffix(tc.typed, "\n") {
 				t.Errorf("got %v, %v after %q; want %v", got, err, term.said.String(), tc.want)
 			}
 		})

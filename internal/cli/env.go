@@ -147,6 +147,9 @@ func (e *Env) Ask(question string) (bool, error) {
 		return false, err
 	}
 	answer, err := Interruptible(e, func() (string, error) { return readLine(t) })
+	if err != nil {
+		fmt.Fprintln(t) // Ctrl-C and Ctrl-D leave the cursor behind the question
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
