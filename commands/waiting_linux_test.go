@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
@@ -21,15 +22,25 @@ func TestALongWaitSaysWhatItIsFor(t *testing.T) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, "contexts: {a: {endpoints: [%q]}}", hung.Addr()), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	busy := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	if _, err := etcdtest.Client(t, busy.Endpoints()...).Put(t.Context(), "taken/1", ""); err != nil {
+		t.Fatal(err)
+	}
 	for name, tc := range map[string]struct{ line, want string }{
 		"save":   {"snapshot save " + file + ".db", "waiting for"},
 		"kube":   {"kube get pods", "waiting for"},
 		"fleet":  {"health --all-contexts --config " + file, "waiting for all clusters"},
+		"bucket": {"snapshot list s3://backups/ --s3-endpoint http://" + hung.Addr().String(), "waiting for " + hung.Addr().String()},
+		"file":   {"snapshot status " + busy.Members[0].DataDir, "waiting for a running etcd"},
+		"lock":   {"lock taken --endpoints " + busy.Endpoints()[0], "waiting for"},
+		"elect":  {"elect taken me --endpoints " + busy.Endpoints()[0], "waiting for"},
 		"decode": {"kube decode", "standard input"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			pty.Start(t, 80, program(t, "etcdkit", hung.Addr().String(), tc.line)).Wait(tc.want)
+			cmd := program(t, "etcdkit", hung.Addr().String(), tc.line)
+			cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=key", "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.1:1")
+			pty.Start(t, 80, cmd).Wait(tc.want)
 		})
 	}
 }

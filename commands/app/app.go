@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 // App is one run of one of the three programs.
@@ -121,7 +122,8 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 			return a.runFleet(cmd.Context(), cmd, args)
 		}
 		noteEnd := a.note(cmd, args)
-		err := a.explain(cmd.Context(), fn(cmd.Context(), args))
+		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
+		err := a.explain(ctx, fn(ctx, args))
 		noteEnd(err)
 		return err
 	}

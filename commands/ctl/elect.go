@@ -85,7 +85,7 @@ func (t *tree) observe(ctx context.Context, e *concurrency.Election) error {
 }
 
 func (t *tree) campaign(ctx context.Context, client *clientv3.Client, s *concurrency.Session, e *concurrency.Election, proposal string) error {
-	err := t.await(ctx, client, func(ctx context.Context) error { return e.Campaign(ctx, proposal) })
+	err := t.await(ctx, client, "the current leader to resign", func(ctx context.Context) error { return e.Campaign(ctx, proposal) })
 	if err != nil {
 		return t.awaitError(ctx, err)
 	}

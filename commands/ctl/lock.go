@@ -56,7 +56,7 @@ func runLock(ctx context.Context, t *tree, args []string, ttl int) error {
 	}
 	return t.inSession(ctx, ttl, func(ctx context.Context, client *clientv3.Client, s *concurrency.Session) error {
 		m := concurrency.NewMutex(s, args[0])
-		if err := t.await(ctx, client, m.Lock); err != nil {
+		if err := t.await(ctx, client, "the holder of the lock to release it", m.Lock); err != nil {
 			return t.awaitError(ctx, err)
 		}
 		if len(args) > 1 {

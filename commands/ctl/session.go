@@ -78,10 +78,11 @@ func endSession(ctx context.Context, s *concurrency.Session, ttl int) error {
 // await waits for a lock or leadership. If ctx ends first, package concurrency leaves
 // the queue with a request that has no timeout, so await closes the client if that
 // takes too long.
-func (t *tree) await(ctx context.Context, client *clientv3.Client, take func(context.Context) error) error {
+func (t *tree) await(ctx context.Context, client *clientv3.Client, what string, take func(context.Context) error) error {
 	if t.upstream() {
 		return take(ctx)
 	}
+	defer t.Waiting(time.Second, "%s", what)()
 	taken := make(chan struct{})
 	defer close(taken)
 	defer context.AfterFunc(ctx, func() {

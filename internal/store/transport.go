@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/regular"
 )
 
@@ -141,6 +142,8 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		body := &sending{ReadCloser: req.Body, watch: w}
 		defer body.end()
 		req.Body = body
+	} else { // an upload shows its progress instead
+		defer progress.Waiting(ctx, req.URL.Host+" to answer")()
 	}
 	resp, err := t.next.RoundTrip(req)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
@@ -139,6 +140,7 @@ func PathIn(dataDir string) string { return filepath.Join(dataDir, MemberDir, "s
 // it is closed. It returns ErrLocked after the given time. A wait of 0 has no
 // limit.
 func WaitLock(ctx context.Context, f *os.File, wait time.Duration) error {
+	defer progress.Waiting(ctx, "a running etcd to release "+f.Name())()
 	var late <-chan time.Time
 	if wait > 0 {
 		timer := time.NewTimer(wait)
