@@ -224,7 +224,8 @@ func (f *extractFlags) again(a *app.App, cmd *cobra.Command, args []string, r *e
 // extractView shows what was written, what was not, and how to apply the files. again is the
 // command that writes the rest.
 func extractView(r *extract.Report, again string) output.Result {
-	return output.Result{JSON: r, Simple: func(w io.Writer) {
+	routine := len(r.Incomplete) == 0 && !r.Clean // the report of --clean has instructions
+	return output.Result{JSON: r, Routine: routine, Simple: func(w io.Writer) {
 		line := func(format string, args ...any) { // names in a hostile file may contain line breaks
 			fmt.Fprintln(w, output.Printable(fmt.Sprintf(format, args...)))
 		}

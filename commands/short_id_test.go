@@ -85,5 +85,5 @@ func TestDeletingABackupAsksAndProtects(t *testing.T) {
 	do(0, "snapshot delete --yes DIR/"+plain, "deleted backup "+plain)
 	do(1, "snapshot show DIR/"+plain, "no such backup")
 	do(0, "snapshot delete --yes --force DIR/ "+newest, "warning: .*newest")
-	do(0, "snapshot verify DIR/ --chain", "")
+	do(0, "snapshot verify DIR/ --chain --quiet", "^$")
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -52,6 +53,7 @@ func chainResult(links []*verify.Link) output.Result {
 		JSON: struct {
 			Links []*verify.Link `json:"links"`
 		}{links},
+		Routine: !slices.ContainsFunc(links, func(l *verify.Link) bool { return l.Result != repository.ResultOK }),
 		Simple: func(w io.Writer) {
 			for _, l := range links {
 				if l.Result == verify.ResultGap {

@@ -97,6 +97,9 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 			return cli.Usage(err)
 		}
 	}
+	if a.Format == output.Fields || a.Format == output.Protobuf {
+		return cli.Usagef("invalid output format %q for several contexts: want simple, table, wide, json or yaml", a.Format)
+	}
 	runs := make([]contextRun, len(a.Global.Several))
 	answered := a.Waiting(2*longWait, "all clusters to answer") // health takes a second for its sample
 	var g errgroup.Group

@@ -69,7 +69,8 @@ func runMigrate(ctx context.Context, t *tree, o migrateOptions) error {
 		t.Warn("the storage version was changed by --force despite an error: %v", m.Forced)
 	}
 	return t.print(output.Result{
-		JSON: migrated{DataDir: o.dataDir, From: m.From, To: m.To, Cluster: m.Cluster, Forced: m.Forced != nil},
+		JSON:    migrated{DataDir: o.dataDir, From: m.From, To: m.To, Cluster: m.Cluster, Forced: m.Forced != nil},
+		Routine: true,
 		Simple: func(w io.Writer) {
 			fmt.Fprintf(w, "changed the storage version of %s from %s to %s\n", o.dataDir, m.From, m.To)
 			if m.Cluster != "" {
