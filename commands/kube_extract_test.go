@@ -8,6 +8,13 @@ import (
 	"testing"
 )
 
+func TestAQuietExtractPrintsNothing(t *testing.T) {
+	t.Parallel()
+	if code, out, errs := kubeRun(t, "", "extract", t.TempDir()+"/out", "configmaps", "--from", mixedKeyspace, "-n", "team-a", "--quiet"); code != 0 || out+errs != "" {
+		t.Errorf("exit code %d\n%s%s", code, out, errs)
+	}
+}
+
 func TestKubeExtract(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

@@ -78,6 +78,7 @@ func runTop(ctx context.Context, a *app.App, opts topOptions) error {
 	case opts.count < 0 || opts.count > 0 && a.Format != output.JSON:
 		return cli.Usagef("invalid --count %d: want a number of measurements with -w json", opts.count)
 	case a.Format == output.JSON:
+		a.Endless()
 		return printTop(ctx, a, opts)
 	case !a.OutTTY:
 		return noScreen()

@@ -5,8 +5,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
@@ -42,5 +44,25 @@ func TestALongWaitSaysWhatItIsFor(t *testing.T) {
 			cmd.Env = append(cmd.Env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=key", "AWS_EC2_METADATA_SERVICE_ENDPOINT=http://127.0.0.1:1")
 			pty.Start(t, 80, cmd).Wait(tc.want)
 		})
+	}
+}
+
+func TestCtrlCEndsAnEndlessCommandWithoutAnError(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	lease, err := etcdtest.Client(t, endpoint).Grant(t.Context(), 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	keepAlive := fmt.Sprintf("lease keep-alive %x", lease.ID)
+	for line, running := range map[string]string{"top -w json": "verdict", "lock a": "a/", "elect b me": "b/", keepAlive: "TTL"} {
+		cmd := program(t, "etcdkit", endpoint, line)
+		term := pty.Start(t, 80, cmd)
+		term.Wait(running)
+		term.Type("\x03")
+		text := term.End()
+		if _ = cmd.Wait(); cmd.ProcessState.ExitCode() != 130 || strings.Contains(text, "interrupted") {
+			t.Errorf("%s: %s\n%s", line, cmd.ProcessState, text)
+		}
 	}
 }

@@ -76,6 +76,7 @@ func statusFleet() app.Fleet {
 					status, s.Endpoint, r.GetVersion(), output.Bytes(r.GetDbSize()), strconv.FormatBool(isLeader), fmt.Sprint(r.GetRaftIndex()),
 				})
 			}
+			slices.SortFunc(rows, slices.Compare)
 			return rows, nil
 		},
 		Optional: []string{"raft index", "version", "db size"},
@@ -102,9 +103,6 @@ func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *boo
 	c, targets, err := t.looking(ctx, args, cluster)
 	if err != nil {
 		return err
-	}
-	if *cluster && !t.forScripts() {
-		slices.Sort(targets)
 	}
 	all := make([]endpointStatus, len(targets))
 	errs, err := t.visit(ctx, c, targets, func(ctx context.Context, i int, client *clientv3.Client) error {

@@ -237,6 +237,7 @@ func runLeaseKeepAlive(ctx context.Context, t *tree, args []string, once bool) e
 	if err != nil {
 		return coded(exitBadConnection, err)
 	}
+	t.Endless()
 	for resp := range renewals {
 		if err := t.print(t.keepAliveResult(resp)); err != nil {
 			return err

@@ -121,5 +121,6 @@ func (t *tree) ended(ctx context.Context) error {
 	if t.upstream() && cli.Signal(context.Cause(ctx)) != syscall.SIGHUP {
 		return nil
 	}
+	t.Endless()
 	return context.Cause(ctx)
 }

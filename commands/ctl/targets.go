@@ -32,6 +32,9 @@ func (t *tree) visiting(ctx context.Context, args []string, cluster *bool) (etcd
 // clusters, with a warning.
 func (t *tree) looking(ctx context.Context, args []string, cluster *bool) (etcd.Config, []string, error) {
 	c, targets, err := t.visiting(ctx, args, cluster)
+	if *cluster && !t.forScripts() {
+		slices.Sort(targets)
+	}
 	if err != nil || *cluster {
 		return c, targets, err
 	}
