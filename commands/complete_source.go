@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -93,7 +94,31 @@ func offerBackupPaths(ctx context.Context, p *prompt) []string {
 	if l := p.listing(ctx, dir); len(l.Manifests) > 0 {
 		return affixed(dir, p.entriesOf(ctx, l), "")
 	}
-	return offerTargets(ctx, p)
+	ids := p.defaultBackups(ctx)
+	switch {
+	case p.cmd.Name() != "delete": // the others also accept a file
+		return offerFilesOr(append(ids, p.repositoryNames()...)...)(ctx, p)
+	case ids == nil:
+		return offerRepositories(ctx, p)
+	}
+	return slices.Concat(ids, p.repositoryNames(), offerFolderNames(ctx, p))
+}
+
+// defaultBackups returns those IDs in the default repository that continue the typed word, each with its time.
+func (p *prompt) defaultBackups(ctx context.Context) (ids []string) {
+	if !p.configured || strings.Trim(p.typed, "0123456789abcdef") != "" {
+		return nil
+	}
+	found, err := p.Global.DefaultRepository(p.Env)
+	if err != nil {
+		return nil
+	}
+	for _, o := range slices.Backward(p.listing(ctx, found.Location).Manifests) {
+		if id := repository.ShortID(o.Base); strings.HasPrefix(id, p.typed) {
+			ids = append(ids, id+"\t"+output.Time(o.At))
+		}
+	}
+	return ids
 }
 
 func offerSources(ctx context.Context, p *prompt) []string { return p.sources(ctx) }
@@ -165,6 +190,9 @@ func momentsOf(ctx context.Context, l *repository.Listing) (revisions, times []s
 
 func offerBackups(ctx context.Context, p *prompt) []string {
 	p.directive |= cobra.ShellCompDirectiveKeepOrder
+	if p.configured && p.cmd.Name() == "delete" && lacksRepository(p.App, p.firstArgument()) {
+		return exceptWords(p.defaultBackups(ctx), p.args)
+	}
 	return backupNames(p.listing(ctx, p.firstArgument()))
 }
 

@@ -77,7 +77,7 @@ func (f *repoFlags) storable(a *app.App, location string, unset []string) (r con
 	if _, err := f.trusted(a); err != nil {
 		return r, err
 	}
-	if err := f.checkCompression(); err != nil {
+	if err := cmp.Or(f.checkCompression(), f.Check()); err != nil {
 		return r, err
 	}
 	if policy := f.keep.policy(); !policy.IsZero() {

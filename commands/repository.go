@@ -102,7 +102,7 @@ func checkRepositories(file *config.File) error {
 		f.bindSettings(&cobra.Command{})
 		settings := file.Repositories[name].Settings
 		for _, flag := range slices.Sorted(maps.Keys(settings)) {
-			if err := config.FillFrom(f.set, flag, settings[flag]); err != nil {
+			if err := cmp.Or(config.FillFrom(f.set, flag, settings[flag]), f.Check()); err != nil {
 				return badRepositorySetting(file, name, flag, err)
 			}
 			if policy := f.keep.policy(); !policy.IsZero() && policy.Validate() != nil {
@@ -317,6 +317,9 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 			return nil, cmp.Or(askErr, err)
 		}
 		o, err = repository.OpenSource(ctx, repository.InCluster(location, cluster), opts)
+	}
+	if err == nil && o.Manifest != nil {
+		warnOtherContext(a, o.Manifest)
 	}
 	return o, storeKind(err)
 }

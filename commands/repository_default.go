@@ -106,7 +106,7 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 	switch {
 	case err == nil:
 		*cluster = output.ID(id)
-		a.Note("using the backups of %s, the cluster that you are connected to", *cluster)
+		a.Note("looking for backups of %s, the cluster that you are connected to", *cluster)
 	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
 		return err
 	default:
@@ -132,7 +132,7 @@ func (f *repoFlags) limitDeletion(ctx context.Context, a *app.App, repo store.St
 	case len(stored) == 0, slices.Contains(stored, *cluster), *cluster == "" && len(stored) == 1:
 		return nil
 	case *cluster == "":
-		err = errors.New("refusing to delete: the repository has backups of several clusters, and the selected cluster does not answer")
+		err = errors.New("refusing to delete: the repository has backups of several clusters, and the ID of the selected one is unknown")
 	default:
 		err = fmt.Errorf("refusing to delete: the repository has only backups of other clusters than %s", *cluster)
 	}
@@ -179,6 +179,15 @@ func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 	}
 	a.Warn("using the backups of %s, the only cluster whose last backup is from one of your endpoints (%s, %s)", b.ClusterID, b.Endpoint, output.Time(b.CreatedAt))
 	return b.ClusterID, nil
+}
+
+// warnOtherContext warns if the user has selected one context, and the backup was saved through another one.
+// It does not ask etcd: a cluster that needs a restore rarely answers, or has a new ID.
+func warnOtherContext(a *app.App, m *repository.Manifest) {
+	selected, saved := a.Global.ConnectedContext(), m.Writer.Context
+	if _, known := a.Global.File.Contexts[saved]; known && a.Global.ClusterTyped() && selected != "" && selected != saved {
+		a.Warn("backup %s is from context %s, but you selected context %s", repository.ShortID(m.Name), saved, selected)
+	}
 }
 
 // missingAtSign returns advice for a path that is also the name of a configured repository, or "".

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -34,4 +35,25 @@ func requireBackups(ctx context.Context, repo store.Store, location string) erro
 		return err
 	}
 	return hint.With(fmt.Errorf("no repository at %s", location), "check the path, and that its disk is mounted; for the first backup, omit --no-create")
+}
+
+// openTarget opens a repository that receives backups. It refuses REPO/CLUSTERID/, because a repository
+// in that folder would hide the backups of the cluster from everyone who reads this path.
+func (f *repoFlags) openTarget(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	repo, err := f.openStore(ctx, a, location)
+	p := repository.ParsePlace(location)
+	if err != nil || p.Cluster == "" {
+		return repo, err
+	}
+	if isRepository, err := repository.HasClusters(ctx, repo); isRepository || err != nil {
+		return repo, nil //nolint:nilerr // saving needs no permission to list
+	}
+	parent, err := f.openStore(ctx, a, p.Repository)
+	if err != nil {
+		return nil, err
+	}
+	if l, err := repository.ReadListing(ctx, parent, p.Cluster); err == nil && len(l.Manifests) > 0 {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is the folder of one cluster, not a repository", location), "remove %s/ from the path", p.Cluster))
+	}
+	return repo, nil
 }

@@ -25,11 +25,23 @@ func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
 		lab(0, "put a 1", "")
 		lab(0, "snapshot save DIR/", "")
 	}
-	dead(5, "snapshot prune DIR/ --keep-last 1", "does not answer")
+	dead(5, "snapshot prune DIR/ --keep-last 1", "is unknown")
 	lab(0, "snapshot prune DIR/ --keep-last 1", "deleted")
 	lab(0, "snapshot delete DIR/ latest --yes --force", "deleted")
 	if left, _ := filepath.Glob(dir + "/*/*.db"); len(left) != 2 {
 		t.Errorf("left: %q, want both backups of the other cluster", left)
 	}
 	prod(0, "snapshot prune DIR/ --keep-last 1 --dry-run", "would delete")
+}
+
+func TestTheFolderOfAClusterBecomesNoRepository(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "snapshot save DIR/", "")
+	clusters, _ := filepath.Glob(dir + "/[0-9a-f]*")
+	for _, command := range []string{"save", "archive --once", "copy DIR/"} {
+		do(2, "snapshot "+command+" "+clusters[0]+"/", "folder of one cluster")
+		do(0, "snapshot "+command+" DIR/other/0123456789abcdef/", "")
+	}
 }

@@ -101,7 +101,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	if opts.Repository, err = f.openStore(ctx, a, target); err != nil {
+	if opts.Repository, err = f.openTarget(ctx, a, target); err != nil {
 		return err
 	}
 	conn, err := a.Connection()

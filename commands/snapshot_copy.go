@@ -46,7 +46,7 @@ configuration.`,
 			if err != nil {
 				return err
 			}
-			dst, err := to.openStore(ctx, a, location)
+			dst, err := to.openTarget(ctx, a, location)
 			if err != nil {
 				return err
 			}

@@ -101,7 +101,7 @@ func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts ret
 	var described []string
 	opts.Names = nil // latest may be another backup after the answer
 	for _, b := range plan.Backups() {
-		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b))
+		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b)+" of "+b.Origin())
 	}
 	if err := a.Confirm("delete " + strings.Join(described, " and ") + "?"); err != nil {
 		return nil, err

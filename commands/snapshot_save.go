@@ -278,7 +278,7 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 	case target == "-":
 		return snapshot.SaveTo(ctx, src, a.Out, opts)
 	case isRepository(target):
-		repo, err := f.openStore(ctx, a, target)
+		repo, err := f.openTarget(ctx, a, target)
 		if err != nil {
 			return nil, err
 		}

@@ -130,6 +130,9 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		return err
 	}
 	meter.Done()
+	if !f.all {
+		warnOtherContext(a, &chosen[0].Manifest)
+	}
 	verdict := reportVerified(a, results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
 		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)

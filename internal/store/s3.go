@@ -54,6 +54,18 @@ type S3Options struct {
 	FlagPrefix string
 }
 
+// Check returns an error for an option that is invalid by itself. It reads no file and sends no request.
+func (o S3Options) Check() error {
+	if len(o.SSE) > len("c:") && strings.HasPrefix(o.SSE, "c:") {
+		o.SSE = ""
+	}
+	_, _, endpoint := o.endpoint()
+	_, addressing := o.lookup()
+	_, checksum := firstChecksum(o.Checksum)
+	_, sse := o.sse()
+	return errors.Join(endpoint, addressing, checksum, sse)
+}
+
 // CheckBucketName returns an error for a name that no request can use.
 func CheckBucketName(name string) error {
 	if s3utils.CheckValidBucketName(name) != nil {
@@ -177,7 +189,7 @@ func (o S3Options) sse() (encrypt.ServerSide, error) {
 		}
 		return encrypt.NewSSEC(key)
 	}
-	return nil, fmt.Errorf("%w: server-side encryption %q: want s3, kms:KEYID or c:FILE", ErrConfig, kind)
+	return nil, fmt.Errorf("%w: unknown server-side encryption: want s3, kms:KEYID or c:FILE", ErrConfig) // the value may be a key
 }
 
 // errKeyInClear refuses to send the customer's key over an unencrypted
