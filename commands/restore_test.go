@@ -59,6 +59,9 @@ func TestBackupsAreRestored(t *testing.T) {
 			t.Fatalf("save to %s: exit code %d\n%s", target[0], code, errs)
 		}
 	}
+	if _, _, errs := kit(t, append([]string{"snapshot", "show", bucket + "deadbeef"}, s3...)...); !strings.Contains(errs, bucket+" --s3-endpoint="+server.URL) {
+		t.Errorf("the next step names no S3 service:\n%s", errs)
+	}
 	armourFile(t, plain, armoured, identity.Recipient())
 	_, want, _ := kit(t, "hashkv", plain)
 	withKey := []string{"--identity", key}

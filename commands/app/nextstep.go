@@ -47,10 +47,19 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if hint.IsCommand(line) {
-			lines[i] = a.connectedVia(line, endpoints)
+			lines[i] = a.connectedVia(a.withBucketFlags(line), endpoints)
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.
+func (a *App) withBucketFlags(line string) string {
+	args := a.Global.BucketArgs()
+	if len(args) == 0 || strings.Contains(line, "--s3-") || !regexp.MustCompile(`^ *etcdkit [^|\\]*s3://[^|\\]*$`).MatchString(line) {
+		return line
+	}
+	return line + " " + hint.ShellLine(args...)
 }
 
 // Connected is NextStep for a command line.

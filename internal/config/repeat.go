@@ -38,6 +38,24 @@ func (f *Flags) ConnectionArgs() []string {
 	return args
 }
 
+// BucketArgs returns the arguments with which another command reaches the same S3 service. It returns
+// nil for a command with two services. Call Fill first.
+func (f *Flags) BucketArgs() (args []string) {
+	if f.filled == nil || f.filled.Lookup("to-s3-endpoint") != nil {
+		return nil
+	}
+	for _, name := range []string{"s3-endpoint", "s3-region", "s3-addressing", "s3-ca-file", "s3-profile"} {
+		flag := f.filled.Lookup(name)
+		if flag == nil || strings.HasPrefix(f.sources[name], sourcePrefix) { // a variable applies anyway
+			continue
+		}
+		if value := flag.Value.String(); value != flag.DefValue && !strings.Contains(value, "@") {
+			args = append(args, "--"+name+"="+value)
+		}
+	}
+	return args
+}
+
 // repeatedValue returns the flag's value without secrets. It returns false if the
 // value cannot be used again, such as standard input.
 func repeatedValue(flag *pflag.Flag) (string, bool) {
