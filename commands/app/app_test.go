@@ -129,8 +129,8 @@ func TestWhatIsConfirmed(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{}, `delete \x1b[2J? [y/N] `},
-		{[]string{"--config", file, "--context", "prod"}, `context prod: delete \x1b[2J? [y/N] `},
+		{[]string{}, `delete \x1b[2J? [y/N] ` + "\n"},
+		{[]string{"--config", file, "--context", "prod"}, `context prod: delete \x1b[2J? [y/N] ` + "\n"},
 	} {
 		asked := &question{}
 		a := app.New("etcdkit", cli.Native, &cli.Env{TTY: func() (cli.Terminal, error) { return asked, nil }})
@@ -147,7 +147,7 @@ func TestALongQuestionLeavesRoomForTheAnswer(t *testing.T) {
 	t.Parallel()
 	asked := &question{}
 	a := app.New("etcdkit", cli.Native, &cli.Env{ErrWidth: 30, TTY: func() (cli.Terminal, error) { return asked, nil }})
-	const want = "delete 3 keys of\nthis cluster? [y/N] "
+	const want = "delete 3 keys of\nthis cluster? [y/N] \n"
 	if err := a.Confirm("delete 3 keys of this cluster?"); err != nil || asked.String() != want {
 		t.Errorf("%v after %q, want %q", err, asked.String(), want)
 	}
