@@ -66,3 +66,12 @@ func TestCtrlCEndsAnEndlessCommandWithoutAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestAWaitForALostQuorumIsExplained(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers.Members[1].Kill()
+	for _, line := range []string{"kube get pods", "alarm recover"} {
+		pty.Start(t, 80, program(t, "etcdkit", servers.Endpoints()[0], line)).Wait("waiting for")
+	}
+}

@@ -257,6 +257,9 @@ func (a *App) Dial(ctx context.Context, c etcd.Config) (*clientv3.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	if a.Live { // later than the notes of commands, which say more
+		c.Waiting = func() func() { return a.Waiting(longWait*3/2, "the cluster to answer") }
+	}
 	loggedIn := a.Waiting(longWait, "the cluster to answer")
 	client, err := etcd.Dial(ctx, list.answering(c))
 	loggedIn()

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"time"
 
@@ -38,6 +39,8 @@ type Config struct {
 
 	// Writes records write requests without a response. It may be nil.
 	Writes *Writes
+	// Waiting is called during each request that is quick unless the quorum is lost. It may be nil.
+	Waiting func() (done func())
 
 	DialTimeout      time.Duration
 	KeepAliveTime    time.Duration
@@ -108,6 +111,9 @@ func (c Config) Client() (clientv3.Config, error) {
 	if c.Writes != nil {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.Writes.unary))
 	}
+	if c.Waiting != nil {
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(c.reportWait))
+	}
 	if c.FailFast {
 		f := &failFast{patience: giveUpAfter}
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary), grpc.WithChainStreamInterceptor(f.stream))
@@ -116,6 +122,14 @@ func (c Config) Client() (clientv3.Config, error) {
 		cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(newSharedLogin().unary))
 	}
 	return *cfg, nil
+}
+
+func (c Config) reportWait(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	switch path.Base(method) {
+	case "Range", "Txn", "LeaseGrant", "MemberList", "Alarm":
+		defer c.Waiting()()
+	}
+	return invoke(ctx, method, req, reply, conn, opts...)
 }
 
 // messageLimits limits the messages of calls that bypass the client library, which
