@@ -30,8 +30,10 @@ func TestEachStepOfTheDemoFitsOneScreen(t *testing.T) {
 	if err := demo.Wait(); err != nil || !complete || len(steps) == 0 {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	if last := steps[len(steps)-1]; !strings.Contains(last, "\npaid\n") {
+		t.Errorf("the restored cluster lacks the rescued order:\n%s", last)
+	}
 	for i, step := range steps {
-		step = regexp.MustCompile(`(?s)alarm recover\n.*?\nok `).ReplaceAllString(step, "\nok ") // the repeated plan scrolls away
 		used := 0
 		for line := range strings.SplitSeq(step, "\n") { // the last line is for the prompt
 			used += 1 + (utf8.RuneCountInString(line)-1)/columns
