@@ -72,20 +72,26 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 					step.restore[0] = strings.Replace(step.restore[0], src.Name, repository.ShortID(src.Name), 1)
 				}
 			}
-			printPlan(&script, plan, files)
+			printPlan(&script, plan, files, opts.DataDir)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
 }
 
 // printPlan prints a plan as commands for a shell, with comments.
-func printPlan(w io.Writer, plan []planStep, files []string) {
+func printPlan(w io.Writer, plan []planStep, files []string, dataDir string) {
 	if len(plan) == 1 {
 		fmt.Fprint(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n\n")
 	} else {
 		fmt.Fprint(w, "# first stop etcd on all nodes; each restore keeps old data as member.old-TIME\n\n")
 		if len(files) > 0 {
 			fmt.Fprintf(w, "# then copy to the same path on each node:\n#   %s\n\n", strings.Join(files, "\n#   "))
+		}
+	}
+	for _, s := range plan {
+		if s.start.DataDir == absolute(dataDir)+"-"+s.Member {
+			fmt.Fprint(w, "# members that share a host cannot share --data-dir, so their names are appended\n\n")
+			break
 		}
 	}
 	var endpoints []string

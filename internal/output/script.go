@@ -6,7 +6,7 @@ import (
 )
 
 // Script writes commands and comments for a shell. On a narrow [Screen], it continues long lines
-// like [Command], and also inside lists and paths. A shell reads the same arguments.
+// like [Command]. It never breaks a value, so the commands also work if they are indented later.
 func Script(w io.Writer, text string) {
 	room := roomOf(w)
 	if room > 0 {
@@ -14,29 +14,20 @@ func Script(w io.Writer, text string) {
 	}
 	for line := range strings.SplitSeq(text, "\n") {
 		for part := range strings.SplitSeq(continueCommand(line, room), "\n") {
-			Commands(w, continueWord(part, room))
+			Commands(w, continueComment(part, room))
 		}
 	}
 }
 
-// continueWord breaks a line after a comma or a slash. The rest of a command is not indented,
-// because a space would end the word. A line with quotes stays whole.
-func continueWord(line string, room int) string {
+// continueComment breaks a comment between words. It returns any other line as it is.
+func continueComment(line string, room int) string {
 	const least = 20 // columns before a break
-	if room <= least || len(line) <= room || strings.ContainsAny(line, `'"`) {
+	if room <= least || len(line) <= room || !strings.HasPrefix(line, "#") {
 		return line
 	}
-	joint, after := "\\\n", ","
-	margin := ""
-	if strings.HasPrefix(line, "#") {
-		joint, after, margin = "\n", " ", "#     "
-	}
-	end := strings.LastIndex(line[:room-1], after) + 1
-	if end < least {
-		end = strings.LastIndex(line[:room-1], "/") + 1
-	}
+	end := strings.LastIndex(line[:room], " ")
 	if end < least {
 		return line
 	}
-	return line[:end] + joint + continueWord(margin+line[end:], room)
+	return line[:end] + "\n" + continueComment("#    "+line[end:], room)
 }
