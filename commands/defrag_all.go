@@ -102,7 +102,7 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 	}
 	addLocalSpace(a, opts.DiskFree)
 	report := newOutcomeReport(a)
-	report.dryRun = opts.dryRun
+	report.dryRun, report.defrags = opts.dryRun, true
 	report.follow(&tools)
 	run := maintain.Defrag
 	if opts.dryRun {

@@ -16,12 +16,13 @@ import (
 // outcomeReport shows the plan and the steps of a maintenance command. For people, it prints each
 // part as soon as it is known, and only once.
 type outcomeReport struct {
-	a      *app.App
-	dryRun bool
-	prints bool // while the command runs
-	plans  int  // that were printed
-	steps  int  // that were printed
-	meter  *progress.Meter
+	a       *app.App
+	dryRun  bool
+	defrags bool // the command is defrag-all
+	prints  bool // while the command runs
+	plans   int  // that were printed
+	steps   int  // that were printed
+	meter   *progress.Meter
 }
 
 func newOutcomeReport(a *app.App) *outcomeReport {
@@ -105,6 +106,9 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 				output.Text(w, 4, "not started: "+strings.Join(o.Leftover, ", "))
 			}
 			writeProblems(w, o.Problems)
+			if r.defrags && !r.dryRun && err == nil {
+				writeIfAllSkipped(w, o)
+			}
 			if r.dryRun && err == nil {
 				output.Text(w, 2, dryRunConclusion(o.Plan))
 			}
@@ -112,6 +116,20 @@ func (r *outcomeReport) result(o *maintain.Outcome, err error) output.Result {
 		Optional: []string{"took"},
 		Table:    func() ([]string, [][]string) { return outcomeTable(o) },
 	}
+}
+
+// writeIfAllSkipped concludes a defragmentation that has skipped every member.
+func writeIfAllSkipped(w io.Writer, o *maintain.Outcome) {
+	for _, step := range o.Steps {
+		if step.Action == "defrag" {
+			return
+		}
+	}
+	why := "every member was skipped, for the reason in the plan"
+	if slices.ContainsFunc(o.Plan, func(action maintain.Action) bool { return action.LittleUnused }) {
+		why = "the unused space is below --min-free or --min-fragmentation; to defragment anyway, add --all"
+	}
+	output.Text(w, 2, "nothing was defragmented: "+why)
 }
 
 // dryRunConclusion sums up a plan that was not run.

@@ -72,6 +72,7 @@ type Action struct {
 	PauseSeconds float64 `json:"pauseSeconds,omitempty"` // estimate
 	NeedBytes    int64   `json:"diskNeededBytes,omitempty"`
 	Disk         string  `json:"disk,omitempty"` // enough, too little, not checked
+	LittleUnused bool    `json:"-"`              // the member is skipped only because it has too little unused space
 
 	id       uint64
 	endpoint string
@@ -201,6 +202,7 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 		why, worth := worthDefragmenting(*m.Status, opts)
 		a.Detail = why
 		if !worth && !opts.All && !choice.members[m.ID] {
+			a.LittleUnused = true
 			if opts.Compact {
 				a.Detail += "; checked again after the compaction"
 			}
