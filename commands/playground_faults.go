@@ -20,7 +20,7 @@ const faultsHelp = `  kill m1      stop the member at once, and keep its data
   isolate m1   cut it off from the other members; clients still reach it
   start m1     undo kill or isolate
   restart m1   kill it and start it
-  kill leader  "leader" can replace the name in each of these lines
+  kill leader  "leader" or "all" can replace the name in each of these lines
   status       show the state of each member`
 
 // faultyMember is a member of a playground that the user can break.
@@ -101,37 +101,57 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 	case "exit", "quit", "q":
 		return "Press Ctrl-C to stop the cluster and delete its data."
 	}
-	var names []string
+	var names, answers []string
 	for _, m := range members {
 		if names = append(names, m.Name()); len(words) != 2 || !m.isCalled(words[1]) {
 			continue
 		}
-		switch words[0] {
-		case "kill", "stop":
-			m.kill()
-			return fmt.Sprintf("%s is stopped. To undo this, type: start %[1]s", m.Name())
-		case "isolate":
-			if m.isStarting() || m.ID() == 0 {
-				return m.Name() + " is not serving, so it cannot be isolated."
-			}
-			m.SetCutOff(true)
-			m.cutOff = true
-			return fmt.Sprintf("%s is cut off from the other members. To undo this, type: start %[1]s", m.Name())
-		case "pause":
-			return "The members share one process, so one cannot be paused. Try: isolate " + m.Name()
-		case "restart":
-			m.kill()
-			return m.start(ctx, a)
-		case "start":
-			return m.start(ctx, a)
+		answer := m.inject(ctx, a, words[0], words[1] == "all")
+		if answer == "" {
+			continue
 		}
+		if words[1] != "all" {
+			return answer // the next member may be the leader by now
+		}
+		answers = append(answers, answer)
 	}
-	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ". Type status to see the leader, or type help. Run other commands in a second terminal."
+	if answers != nil {
+		return strings.Join(answers, "\n")
+	}
+	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
 }
 
-// isCalled reports whether a word is the name of the member, or "leader" while it leads.
+// inject applies a typed verb to the member and returns the answer, or "" for an unknown verb.
+func (m *faultyMember) inject(ctx context.Context, a *app.App, verb string, toAll bool) string {
+	target := m.Name()
+	if toAll {
+		target = "all"
+	}
+	switch verb {
+	case "kill", "stop":
+		m.kill()
+		return fmt.Sprintf("%s is stopped. To undo this, type: start %s", m.Name(), target)
+	case "isolate":
+		if m.isStarting() || m.ID() == 0 {
+			return m.Name() + " is not serving, so it cannot be isolated."
+		}
+		m.SetCutOff(true)
+		m.cutOff = true
+		return fmt.Sprintf("%s is cut off from the other members. To undo this, type: start %s", m.Name(), target)
+	case "pause":
+		return "The members share one process, so one cannot be paused. Try: isolate " + m.Name()
+	case "restart":
+		m.kill()
+		return m.start(ctx, a)
+	case "start":
+		return m.start(ctx, a)
+	}
+	return ""
+}
+
+// isCalled reports whether a word is the name of the member, "all", or "leader" while it leads.
 func (m *faultyMember) isCalled(word string) bool {
-	return word == m.Name() || word == "leader" && m.state() == word
+	return word == m.Name() || word == "all" || word == "leader" && m.state() == word
 }
 
 func (m *faultyMember) state() string {

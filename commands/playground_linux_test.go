@@ -31,12 +31,14 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 		typed, answer string
 		serves        bool
 	}{
-		{"kill m9\n", "a member: m1, m2.", true},
+		{"kill m9\n", "a member: m1, m2, or all.", true},
 		{"isolate m2\n", "m2 is cut off", false},
 		{"status\n", "  isolated", false},
 		{"start m2\n", "m2 is running", true},
 		{"kill m2\nrestart m1\n", "m1 is starting", false},
 		{"restart m1\nstart m2\n", "m2 is starting", true},
+		{"kill all\n", "type: start all", false},
+		{"start all\n", "m2 is starting", true},
 		{"kill m1\nrestart m2\nisolate m2\n", "m2 is not serving", false},
 	} {
 		term.Type(step.typed)

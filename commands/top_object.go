@@ -104,6 +104,9 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 		e := &events[i]
 		changed := cmp.Or(strings.Join(e.Fields, ", "), "-")
 		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.TimeOnly), cmp.Or(e.Manager, "unknown"), changed}
+		if e.Rewritten { // the object records only who has changed it, and when
+			cells[3], cells[4], cells[5] = "-", "-", "nothing changed"
+		}
 		page.Changes = append(page.Changes, cells[:len(page.Header)])
 		if page.Patch == "" { // a write may have changed nothing
 			_, page.Patch, _ = strings.Cut(e.Diff, " @@\n") // without the names of files

@@ -133,3 +133,12 @@ func TestLinesThatAlwaysChangeDoNotHoldUpTheOthers(t *testing.T) {
 		t.Error("the last line was never written")
 	}
 }
+
+func TestHelpOpensAboveDetails(t *testing.T) {
+	if v := pressed(t, "\r?"); !v.help {
+		t.Error("? does not open the help")
+	}
+	if v := pressed(t, "\r??"); v.help || !v.opened {
+		t.Error("the help does not return to the details")
+	}
+}

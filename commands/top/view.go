@@ -93,12 +93,13 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case key == " ":
 		v.Paused = !v.Paused
 		return v, false
+	case !v.help && (key == "?" || key == "h"):
+		v.help, v.offset = true, 0
+		return v, false
 	case v.showsPage():
 		return v.read(key), false
 	}
 	switch key {
-	case "?", "h":
-		v.help, v.offset = true, 0
 	case "enter":
 		v.opened, v.offset = true, 0
 	case "/":
@@ -145,13 +146,16 @@ func (v View) sortedNext(step int) View {
 	return v
 }
 
-// read scrolls the help or the details. Other keys close them.
+// read scrolls the help or the details. Other keys close the page that is shown.
 func (v View) read(key string) View {
 	if by := stepsOfKey(key); by != 0 {
 		v.offset = max(0, v.offset+by)
 		return v
 	}
-	v.help, v.opened, v.object, v.offset = false, false, nil, 0
+	if !v.help {
+		v.opened, v.object = false, nil
+	}
+	v.help, v.offset = false, 0
 	return v
 }
 
