@@ -167,10 +167,23 @@ func prunedResult(p *retention.Pruned) output.Result {
 
 // writeDecisions shows the rows of the backups with the IDs and times that snapshot list shows.
 func writeDecisions(w io.Writer, p *retention.Pruned, rows [][]string) {
-	for i, d := range p.Decisions {
-		rows[i][1], rows[i][2] = repository.ShortID(d.Backup.Name), output.Time(d.Backup.CreatedAt)
+	all := p.Backups()
+	clusters := repository.Clusters(all)
+	for _, cluster := range clusters {
+		var own [][]string
+		for i, d := range p.Decisions {
+			if d.Backup.ClusterID == cluster {
+				own = append(own, []string{rows[i][0], repository.ShortID(d.Backup.Name), output.Time(d.Backup.CreatedAt), rows[i][3]})
+			}
+		}
+		if len(clusters) > 1 {
+			output.Text(w, 2, "cluster "+repository.DescribeCluster(all, cluster))
+		}
+		output.Columns(w, []string{"action", "id", "created", "reason"}, own)
+		if len(clusters) > 1 {
+			fmt.Fprintln(w)
+		}
 	}
-	output.Columns(w, []string{"action", "id", "created", "reason"}, rows)
 }
 
 func prunedTotal(p *retention.Pruned) string {
