@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -70,6 +71,11 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 }
 
 func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time.Duration) error {
+	for _, p := range places {
+		if err := utl.RefuseMoment(a, p.DataDir); err != nil {
+			return err
+		}
+	}
 	all, best, err := dbfile.Compare(ctx, places, wait)
 	mixed := errors.Is(err, dbfile.ErrClusters) || errors.Is(err, dbfile.ErrUndecided)
 	if err != nil && !mixed {

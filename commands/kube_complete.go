@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -47,7 +48,7 @@ func (p *prompt) mayOpenSource(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	if _, moment, err := splitMoment(source, p.Now()); err != nil || moment.IsSet() {
+	if _, moment, err := utl.SplitMoment(source, p.Now()); err != nil || moment.IsSet() {
 		return false
 	}
 	backup, err := f.openSource(ctx, p.App, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})

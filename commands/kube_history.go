@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -132,7 +133,7 @@ func (r *historyReader) readAll(ctx context.Context) (err error) {
 			return cli.Usagef("--wal-dir requires a data directory in --from")
 		}
 	}
-	_, moment, err := splitMoment(r.from, r.app.Now())
+	_, moment, err := utl.SplitMoment(r.from, r.app.Now())
 	if err != nil {
 		return err
 	}

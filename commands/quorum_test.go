@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -23,6 +24,12 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	}
 	if code, _, stderr := run(t, "etcdkit", "snapshot", "age", repo); code != 3 || !strings.Contains(stderr, "without quorum") {
 		t.Errorf("age: exit code %d, want 3 and the cause:\n%s", code, stderr)
+	}
+	files, _ := filepath.Glob(repo + "*/*.db")
+	for _, args := range [][]string{{files[0]}, {repo, "--all"}} {
+		if code, _, stderr := kit(t, append([]string{"snapshot", "verify"}, args...)...); code != 0 || !strings.Contains(stderr, "without quorum") {
+			t.Errorf("verify %s: exit code %d, want a warning:\n%s", args, code, stderr)
+		}
 	}
 	if _, stdout, _ := run(t, "etcdkit", "snapshot", "list", repo); strings.Count(stdout, "without quorum") != 2 {
 		t.Errorf("want both backups:\n%s", stdout)

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -208,6 +209,9 @@ func (f *repoFlags) openStore(ctx context.Context, a *app.App, location string) 
 
 // repository resolves and opens a repository.
 func (f *repoFlags) repository(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, err
+	}
 	location, err := f.locate(a, location, "")
 	if err != nil {
 		return nil, err
@@ -242,6 +246,9 @@ func (f *repoFlags) existing(ctx context.Context, a *app.App, location string) (
 // place opens the repository that location names, for a command that only reads it. location can also name one of its
 // clusters, REPO/CLUSTERID/, which place writes to the value of --cluster-id, and one backup, whose name place returns.
 func (f *repoFlags) place(ctx context.Context, a *app.App, location string, cluster *string) (repo store.Store, name string, err error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, "", err
+	}
 	location, err = f.locate(a, location, "")
 	if err != nil {
 		return nil, "", err

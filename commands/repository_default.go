@@ -73,7 +73,7 @@ func lacksRepository(a *app.App, arg string) bool {
 	}
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
 		_, configured := a.Global.File.Repositories[name]
-		_, _, err := splitMoment("./"+arg, a.Now())
+		_, _, err := utl.SplitMoment("./"+arg, a.Now())
 		return !configured && err == nil
 	}
 	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) //nolint:forbidigo // the pattern is constant and valid
@@ -141,18 +141,44 @@ func (f *repoFlags) limitDeletion(ctx context.Context, a *app.App, repo store.St
 
 // withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
 // running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
+// The current context counts as a selection, so commands that delete or restore must not use it.
 func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
 	err := read()
-	if _, ok := errors.AsType[*repository.AmbiguousError](err); !ok {
+	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
+	if !ok {
 		return err
 	}
 	if err := f.askCluster(ctx, a, cluster); err != nil {
+		return err
+	}
+	if err := f.askCurrentContext(ctx, a, ambiguous.Clusters, cluster); err != nil {
 		return err
 	}
 	if *cluster != "" {
 		return read()
 	}
 	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd))
+}
+
+// askCurrentContext sets cluster to that of the current context, if it answers and is among the stored ones.
+func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []string, cluster *string) error {
+	name := a.Global.ConnectedContext()
+	if f.asked || *cluster != "" || name == "" {
+		return nil
+	}
+	f.asked = true
+	switch id, err := a.AskClusterID(ctx); {
+	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
+		return err
+	case err != nil:
+		a.Note("could not ask the current context %s which cluster it is: %v", name, err)
+	case slices.Contains(stored, output.ID(id)):
+		*cluster = output.ID(id)
+		a.Note("the repository has several clusters; using %s, the cluster of the current context %s", *cluster, name)
+	default:
+		a.Note("the repository has no backups of %s, the cluster of the current context %s", output.ID(id), name)
+	}
+	return nil
 }
 
 // selectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -40,6 +41,9 @@ func requireBackups(ctx context.Context, repo store.Store, location string) erro
 // openTarget opens a repository that receives backups. It refuses REPO/CLUSTERID/, because a repository
 // in that folder would hide the backups of the cluster from everyone who reads this path.
 func (f *repoFlags) openTarget(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, err
+	}
 	repo, err := f.openStore(ctx, a, location)
 	p := repository.ParsePlace(location)
 	if err != nil || p.Cluster == "" {

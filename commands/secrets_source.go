@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -96,7 +97,7 @@ func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Option
 }
 
 func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
-	if repo, moment, _ := splitMoment(source, a.Now()); moment.IsSet() {
+	if repo, moment, _ := utl.SplitMoment(source, a.Now()); moment.IsSet() {
 		return nil, cli.Usage(hint.With(errors.New("a scan reads stored bytes, so SOURCE cannot be a moment"), "scan a backup, such as %slatest", repo))
 	}
 	kind, err := f.kind(source)

@@ -38,7 +38,8 @@ content was verified. If save --skip-unchanged finds no change, the last backup
 counts as taken at that time. If a log of changes continues the newest backup,
 this backup counts as taken at the end of the log. Backups with a date in the
 future are ignored with a warning. With --endpoints or --context, only backups
-of that cluster count, if it answers.
+of that cluster count, if it answers. If REPO has several clusters, the current
+context selects one, too.
 
 ` + defaultRepositoryHelp + `
 

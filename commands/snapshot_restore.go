@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -39,7 +40,7 @@ func (s *restoreSources) Qualify(source string) (string, error) {
 
 // Split splits a source REPO/@MOMENT.
 func (s *restoreSources) Split(source string) (repo string, moment repository.Moment, err error) {
-	return splitMoment(source, s.a.Now())
+	return utl.SplitMoment(source, s.a.Now())
 }
 
 // Signing returns the keys that must have signed a source.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -48,6 +49,7 @@ member. The SHA-256 that etcd appends is checked before an upload completes. An
 existing file is replaced only by a newer snapshot of the same cluster. In a
 repository, leftovers of killed runs are removed first; --keep-* prunes last.
 Without TARGET, the default repository is used (see snapshot --help).
+A backup counts as verified only after snapshot verify has read it back.
 
 Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
 wrong usage or configuration; 4 saved, but without quorum (--require-quorum); 5
@@ -58,7 +60,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
 		Use:         "save [TARGET]",
-		Short:       "Save a verified snapshot to a file, a folder, S3 or a pipe",
+		Short:       "Save a snapshot to a file, a folder, S3 or a pipe",
 		Long:        saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
 			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
@@ -165,6 +167,9 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 		a.Remind("%s", advice)
 	}
 	f.Target = target
+	if err := utl.RefuseMoment(a, target); err != nil {
+		return "", err
+	}
 	if !isRepository(target) {
 		return target, nil
 	}

@@ -93,6 +93,9 @@ func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 }
 
 func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source string, names []string) error {
+	if err := utl.RefuseMoment(a, source); err != nil {
+		return err
+	}
 	// Locate REPO first: its settings can include the identity.
 	location, err := f.locate(a, source, "")
 	if err != nil {
@@ -276,6 +279,9 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 	bad, unknown, needsIdentity := 0, 0, false
 	for _, v := range results {
 		needsIdentity = needsIdentity || v.NeedsIdentity
+		if v.WithoutQuorum {
+			a.Warn("%s was taken from a member without quorum; even if it is intact, its data may be outdated", v.Name)
+		}
 		for _, l := range v.LeftAlone {
 			a.Warn("%s", l)
 		}

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/freespace"
@@ -148,7 +149,7 @@ func (f *sourceFlags) database(ctx context.Context, a *app.App, source string) (
 	if source, err = f.qualify(a, source); err != nil {
 		return nil, taken, err
 	}
-	repo, moment, err := splitMoment(source, a.Now())
+	repo, moment, err := utl.SplitMoment(source, a.Now())
 	if err != nil {
 		return nil, taken, err
 	}

@@ -5,48 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/scratch"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
-
-// splitMoment splits the SOURCE REPO/@MOMENT. MOMENT is a revision, a time, how long ago, or end for the end of the
-// log. For any other SOURCE, moment is not set.
-func splitMoment(source string, now time.Time) (repo string, moment repository.Moment, err error) {
-	i := strings.LastIndex(source, "/@")
-	if i < 0 || strings.Contains(source[i+1:], "/") {
-		return source, moment, nil
-	}
-	if _, err := os.Stat(source); err == nil { // a file with such a name
-		return source, moment, nil
-	}
-	repo, text := source[:i+1], source[i+2:]
-	if text == "end" {
-		return repo, repository.Moment{Revision: archive.End}, nil
-	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 {
-		return repo, repository.Moment{Revision: n}, nil
-	}
-	if moment.Time, err = app.ParseMoment(text, now); errors.Is(err, app.ErrNoZone) {
-		err = cli.Usage(err)
-	} else if err != nil {
-		err = cli.Usagef("invalid moment %q in %s: want a revision, a time such as 2026-01-31T12:00:00Z, how long ago, such as 5m or 2d, or end", text, source)
-	}
-	return repo, moment, err
-}
 
 // pastFolders are the temporary folders with databases that were rebuilt.
 func pastFolders() scratch.Kind { return scratch.Kind{Prefix: "etcdkit-past-", Marker: "in-use"} }

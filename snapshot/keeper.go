@@ -56,18 +56,26 @@ func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) 
 
 // warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
 // They cannot follow the new cluster: its content does not distinguish a successor from a clone.
-func (k *keeper) warnNewCluster(ctx context.Context, m *repository.Manifest) {
+func (k *keeper) warnNewCluster(ctx context.Context, m *repository.Manifest, endpoints []string) {
 	if len(k.clusters) == 0 || slices.Contains(k.clusters, m.ClusterID) {
 		return
 	}
 	var others []string
 	last := k.listing.LastOfEach(ctx)
+	for _, old := range last {
+		if m.MaySucceed(&old.Manifest, endpoints) {
+			k.warnings = append(k.warnings, fmt.Sprintf("the cluster was probably restored: %s has the new cluster ID %s. Earlier backups stay in %s.\n"+
+				"Without a context that answers, snapshot age and snapshot verify now exit 4 unless they name a cluster. For the new cluster, add:\n  --cluster-id %[2]s",
+				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID)))
+			return
+		}
+	}
 	for _, id := range k.clusters {
 		others = append(others, repository.DescribeCluster(last, id))
 	}
 	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
 		"If this is the wrong repository, delete the new backup:%s\n"+
-		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster. For the new cluster, add:\n  --cluster-id %[1]s",
+		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
 		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
 		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force")))
 }

@@ -165,7 +165,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		err = errors.Join(k.extendLock(ctx, saved.Manifest), k.recordSeen(ctx, saved.Manifest))
 	default:
 		if err = k.finish(ctx, saved); err == nil {
-			k.warnNewCluster(ctx, saved.Manifest)
+			k.warnNewCluster(ctx, saved.Manifest, src.Endpoints)
 		}
 	}
 	if err != nil {

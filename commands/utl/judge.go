@@ -59,10 +59,10 @@ func upstreamCannotOpen(path string) error {
 // errInvalidDatabase is upstream's error for a file that is not a database.
 var errInvalidDatabase = errors.New("invalid database")
 
-// exists returns an error if a file is missing. Upstream checks this first.
+// exists returns an error if a file is missing. Upstream checks this first; etcdkit only refuses a moment here.
 func (t *tree) exists(path string) error {
 	if !t.upstream() {
-		return nil
+		return RefuseMoment(t.App, path)
 	}
 	_, err := os.Stat(path)
 	return err

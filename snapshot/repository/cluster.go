@@ -72,6 +72,19 @@ func (m *Manifest) Origin() string {
 	return output.Printable(origin)
 }
 
+// MaySucceed reports whether the cluster of m, which has these endpoints, has the context or an address of an old one.
+func (m *Manifest) MaySucceed(old *Manifest, endpoints []string) bool {
+	if m.Writer.Context != "" && old.Writer.Context != "" {
+		return m.Writer.Context == old.Writer.Context
+	}
+	return old.isFrom(append([]string{m.Endpoint}, endpoints...)) && (!isLocal(path.Base(old.Endpoint)) || old.Writer.Host == m.Writer.Host)
+}
+
+// isFrom reports whether the backup was saved from one of these endpoints, with any scheme.
+func (m *Manifest) isFrom(endpoints []string) bool {
+	return slices.ContainsFunc(endpoints, func(endpoint string) bool { return path.Base(endpoint) == path.Base(m.Endpoint) })
+}
+
 // isLocal reports whether an address means a different server on each machine.
 func isLocal(address string) bool {
 	name, _, _ := net.SplitHostPort(address)
@@ -104,11 +117,10 @@ func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backu
 		if b == nil {
 			return nil
 		}
-		address := path.Base(b.Endpoint) // without the scheme
-		if !slices.ContainsFunc(endpoints, func(endpoint string) bool { return path.Base(endpoint) == address }) {
+		if !b.isFrom(endpoints) {
 			continue
 		}
-		if only != nil || isLocal(address) && b.Writer.Host != host {
+		if only != nil || isLocal(path.Base(b.Endpoint)) && b.Writer.Host != host {
 			return nil
 		}
 		only = b

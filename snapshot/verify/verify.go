@@ -166,7 +166,7 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
 	v := newVerifier(s.name, opts)
-	v.LeftAlone = left
+	v.LeftAlone, v.WithoutQuorum = left, s.manifest != nil && !s.manifest.Quorum
 	from := &stream.Copy{Dir: opts.Scratch, Flag: "--scratch"}
 	defer from.Remove()
 	readable, err := v.checkBytes(ctx, s, opts, from)
