@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -72,7 +73,7 @@ func lacksRepository(a *app.App, arg string) bool {
 	}
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
 		_, configured := a.Global.File.Repositories[name]
-		_, _, err := splitMoment("./"+arg, a.Now())
+		_, _, err := utl.SplitMoment("./"+arg, a.Now())
 		return !configured && err == nil
 	}
 	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) //nolint:forbidigo // the pattern is constant and valid
@@ -105,7 +106,7 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 	switch {
 	case err == nil:
 		*cluster = output.ID(id)
-		a.Note("using the backups of %s, the cluster that you are connected to", *cluster)
+		a.Note("looking for backups of %s, the cluster that you are connected to", *cluster)
 	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
 		return err
 	default:
@@ -114,20 +115,70 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 	return nil
 }
 
-// withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
-// running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
-func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
-	err := read()
-	if _, ok := errors.AsType[*repository.AmbiguousError](err); !ok {
+// limitDeletion sets cluster, unless it is set, to the one that --context or --endpoints selects. It refuses
+// if the repository may have backups of other clusters, and those of the selected one are missing or unknown.
+func (f *repoFlags) limitDeletion(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
+	if *cluster != "" || !a.Global.ClusterTyped() {
+		return nil
+	}
+	l, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
 		return err
 	}
 	if err := f.askCluster(ctx, a, cluster); err != nil {
+		return err
+	}
+	switch stored := l.Clusters(); {
+	case len(stored) == 0, slices.Contains(stored, *cluster), *cluster == "" && len(stored) == 1:
+		return nil
+	case *cluster == "":
+		err = errors.New("refusing to delete: the repository has backups of several clusters, and the ID of the selected one is unknown")
+	default:
+		err = fmt.Errorf("refusing to delete: the repository has only backups of other clusters than %s", *cluster)
+	}
+	return cli.Guard(hint.With(err, "name the cluster as in %s; snapshot list shows the clusters", repository.InCluster(source, "CLUSTERID")))
+}
+
+// withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
+// running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
+// The current context counts as a selection, so commands that delete or restore must not use it.
+func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
+	err := read()
+	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
+	if !ok {
+		return err
+	}
+	if err := f.askCluster(ctx, a, cluster); err != nil {
+		return err
+	}
+	if err := f.askCurrentContext(ctx, a, ambiguous.Clusters, cluster); err != nil {
 		return err
 	}
 	if *cluster != "" {
 		return read()
 	}
 	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd))
+}
+
+// askCurrentContext sets cluster to that of the current context, if it answers and is among the stored ones.
+func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []string, cluster *string) error {
+	name := a.Global.ConnectedContext()
+	if f.asked || *cluster != "" || name == "" {
+		return nil
+	}
+	f.asked = true
+	switch id, err := a.AskClusterID(ctx); {
+	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
+		return err
+	case err != nil:
+		a.Note("could not ask the current context %s which cluster it is: %v", name, err)
+	case slices.Contains(stored, output.ID(id)):
+		*cluster = output.ID(id)
+		a.Note("the repository has several clusters; using %s, the cluster of the current context %s", *cluster, name)
+	default:
+		a.Note("the repository has no backups of %s, the cluster of the current context %s", output.ID(id), name)
+	}
+	return nil
 }
 
 // selectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
@@ -154,6 +205,15 @@ func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 	}
 	a.Warn("using the backups of %s, the only cluster whose last backup is from one of your endpoints (%s, %s)", b.ClusterID, b.Endpoint, output.Time(b.CreatedAt))
 	return b.ClusterID, nil
+}
+
+// warnOtherContext warns if the user has selected one context, and the backup was saved through another one.
+// It does not ask etcd: a cluster that needs a restore rarely answers, or has a new ID.
+func warnOtherContext(a *app.App, m *repository.Manifest) {
+	selected, saved := a.Global.ConnectedContext(), m.Writer.Context
+	if _, known := a.Global.File.Contexts[saved]; known && a.Global.ClusterTyped() && selected != "" && selected != saved {
+		a.Warn("backup %s is from context %s, but you selected context %s", repository.ShortID(m.Name), saved, selected)
+	}
 }
 
 // missingAtSign returns advice for a path that is also the name of a configured repository, or "".

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,11 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 	if len(opts.Names) == 0 {
 		return missing
 	}
+	if slices.Contains(opts.Names, "latest") { // an ID means the same backup for every cluster
+		if err := f.limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
+			return err
+		}
+	}
 	opts.Runs = repository.Runs{Dir: runsDir(a)}
 	deleted, err := deleteConfirmed(ctx, a, repo, opts)
 	if errors.Is(err, retention.ErrProtected) {
@@ -75,7 +81,7 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 	if deleted != nil {
 		err = errors.Join(a.Print(deletedResult(deleted)), err)
 	}
-	return storeKind(err)
+	return storeKind(repository.AdviseCluster(err, source))
 }
 
 // deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.
@@ -95,7 +101,7 @@ func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts ret
 	var described []string
 	opts.Names = nil // latest may be another backup after the answer
 	for _, b := range plan.Backups() {
-		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b))
+		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b)+" of "+b.Origin())
 	}
 	if err := a.Confirm("delete " + strings.Join(described, " and ") + "?"); err != nil {
 		return nil, err

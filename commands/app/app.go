@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 // App is one run of one of the three programs.
@@ -122,7 +123,8 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 			return a.withPathError(a.runFleet(cmd.Context(), cmd, args))
 		}
 		noteEnd := a.note(cmd, args)
-		err := a.explain(cmd.Context(), fn(cmd.Context(), args))
+		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
+		err := a.explain(ctx, fn(ctx, args))
 		noteEnd(err)
 		return a.withPathError(err)
 	}
@@ -255,6 +257,9 @@ func (a *App) Dial(ctx context.Context, c etcd.Config) (*clientv3.Client, error)
 	list, err := a.oneCluster(ctx, c)
 	if err != nil {
 		return nil, err
+	}
+	if a.Live { // later than the notes of commands, which say more
+		c.Waiting = func() func() { return a.Waiting(longWait*3/2, "the cluster to answer") }
 	}
 	loggedIn := a.Waiting(longWait, "the cluster to answer")
 	client, err := etcd.Dial(ctx, list.answering(c))
