@@ -52,8 +52,8 @@ func TestEachCommandInAMessageCanBeCopied(t *testing.T) {
 // message is a text in the source code, with a placeholder for each value.
 type message struct{ position, text string }
 
-// placeholder is valid as a text, a number and a duration.
-const placeholder = "0"
+// placeholder is valid as a text, a number and a revision.
+const placeholder = "1"
 
 // messages returns the texts of the program except help pages.
 func messages(t *testing.T) []message {
