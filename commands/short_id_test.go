@@ -68,8 +68,9 @@ func TestDeletingABackupAsksAndProtects(t *testing.T) {
 	base := regexp.MustCompile(`Z-\w{16}-(\w{8})`).FindStringSubmatch(do(0, "snapshot list DIR/", ""))[1]
 	do(0, "put a 1", "")
 	do(0, "snapshot archive DIR/ --once", "")
-	kept, plain, newest := save("--keep"), save("--no-create"), save("")
-	do(0, "snapshot archive DIR/ --once", "")
+	kept, plain := save("--keep"), save("--no-create")
+	do(0, "snapshot archive DIR/ --once", "") // saves a base
+	newest := save("")
 	for id, reason := range map[string]string{base: "the log of changes needs", kept: "--keep", newest: "newest good backup"} {
 		do(5, "snapshot delete --yes DIR/ "+plain+" "+id, reason)
 	}
