@@ -31,13 +31,15 @@ func TestALogIsCopiedOnlyIfTheDiskHasRoom(t *testing.T) {
 	for name, tc := range map[string]struct {
 		room, log int // in bytes; the base takes one unit
 		downloads int
+		revision  int64 // of the base; if it is known, the log is read while the base is copied
 	}{
-		"little room":           {room: 2.5 * unit, log: 1, downloads: 1},
-		"little room for a log": {room: 3.5 * unit, log: unit, downloads: 2},
-		"room for its copy":     {room: 4.5 * unit, log: unit, downloads: 1},
+		"little room":             {room: 2.5 * unit, log: 1, downloads: 1},
+		"little room for a log":   {room: 3.5 * unit, log: unit, downloads: 2},
+		"the base needs the room": {room: 3.5 * unit, log: unit, downloads: 2, revision: 2},
+		"room for its copy":       {room: 4.5 * unit, log: unit, downloads: 1},
 	} {
 		src, opts, log := baseWithLog(t, smallDisk(t, fmt.Sprint("size=", writeAheadLog+tc.room)), unit*9/10, tc.log)
-		log.remote = true
+		log.remote, src.Revision = true, tc.revision
 		r, err := restore.Run(t.Context(), src, opts)
 		if fail(t, err); log.reads != tc.downloads || r.Report.LiveKeys != 2 {
 			t.Errorf("%s: %d downloads, %d keys; want %+v and 2 keys", name, log.reads, r.Report.LiveKeys, tc)

@@ -37,6 +37,8 @@ type logRange struct {
 
 	copy *os.File // nil if there is no complete copy
 	room int64    // number of bytes by which the copy may still grow
+	// reserved is the number of bytes that the snapshot will take on the same disk.
+	reserved int64
 
 	size int64           // of all changes, in bytes
 	ttls map[int64]int64 // of leases, in seconds
@@ -65,9 +67,7 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 	}
 	c.ttls = make(map[int64]int64)
 	err := c.log.Each(ctx, c.after, c.upTo, func(r *mvccdb.Record) error {
-		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawKey)))
-		piece = binary.BigEndian.AppendUint64(piece, uint64(len(r.RawValue)))
-		if piece = append(append(piece, r.RawKey...), r.RawValue...); len(piece) >= changePiece {
+		if piece = appendChange(piece, r.RawKey, r.RawValue); len(piece) >= changePiece {
 			finishPiece()
 		}
 		return fn(r)
@@ -82,16 +82,47 @@ func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) erro
 	return err
 }
 
-// keepCopyIn makes read keep a copy in a folder. The copy takes at most a third of the free
+func appendChange(b, key, value []byte) []byte {
+	b = binary.BigEndian.AppendUint64(b, uint64(len(key)))
+	b = binary.BigEndian.AppendUint64(b, uint64(len(value)))
+	return append(append(b, key...), value...)
+}
+
+// keepCopyIn makes read keep a copy of a remote log in a folder. A copy takes at most a third of the free
 // space, because the database can grow by more than its size.
 func (c *logRange) keepCopyIn(dir string) {
-	free, err := freespace.Of(dir)
-	if !c.log.IsRemote() || err != nil {
-		return
+	if free, err := freespace.Of(dir); err == nil {
+		c.room = (int64(free) - c.reserved - walSpace) / 3
 	}
-	if f, err := os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
-		c.copy, c.room = f, (int64(free)-walSpace)/3
+	if c.log.IsRemote() {
+		c.beginCopy(dir)
 	}
+}
+
+func (c *logRange) beginCopy(dir string) {
+	c.copy, _ = os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) // a restore also works without it
+}
+
+// readAhead reads a local log for the second time, and keeps a copy in which removed changes are empty. It does so only
+// if the snapshot is larger than the log: a core is then idle until the snapshot is copied.
+func (c *logRange) readAhead(ctx context.Context, dir string, isRemoved func(number uint32) bool) error {
+	if c.log == nil || c.log.IsRemote() || c.size > min(c.room, c.reserved) {
+		return nil
+	}
+	c.beginCopy(dir)
+	next, piece := uint32(0), []byte(nil)
+	err := c.readUnchanged(ctx, func(key, value []byte) error {
+		if isRemoved(next) {
+			key, value = nil, nil
+		}
+		if next, piece = next+1, appendChange(piece, key, value); len(piece) >= changePiece {
+			c.addToCopy(piece)
+			piece = piece[:0]
+		}
+		return nil
+	})
+	c.addToCopy(piece)
+	return err
 }
 
 // addToCopy appends to the copy. It drops a copy that becomes too large or cannot be written.
@@ -120,6 +151,11 @@ func (c *logRange) readAgain(ctx context.Context, fn func(key, value []byte) err
 	if c.copy != nil {
 		return c.readCopy(ctx, fn)
 	}
+	return c.readUnchanged(ctx, fn)
+}
+
+// readUnchanged is readAgain without a copy.
+func (c *logRange) readUnchanged(ctx context.Context, fn func(key, value []byte) error) error {
 	second := logRange{log: c.log, after: c.after, upTo: c.upTo}
 	err := second.read(ctx, func(r *mvccdb.Record) error { return fn(r.RawKey, r.RawValue) })
 	if err == nil && !bytes.Equal(second.digest, c.digest) {

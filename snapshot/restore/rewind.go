@@ -87,7 +87,13 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 		return err
 	})
 	if w.src.Revision > 0 {
-		g.Go(func() error { return w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage) })
+		w.changes.reserved = w.src.Size
+		g.Go(func() error {
+			if err := w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage); err != nil {
+				return err
+			}
+			return w.changes.readAhead(both, w.dir.stage, w.isRemovedFromLog)
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)

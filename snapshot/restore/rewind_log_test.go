@@ -145,11 +145,13 @@ func baseWithLog(t *testing.T, dir string, baseBytes, logBytes int) (restore.Sou
 
 func TestALogThatFailsAtItsSecondReadLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
-	log.before = func() error { return map[int]error{2: errBroken}[log.reads] }
-	_, err := restore.Run(t.Context(), src, opts)
-	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
-		t.Errorf("got %v and %v, want the error of the log and no data directory", err, gone)
+	for _, revision := range []int64{0, 2} { // with a known revision, the log is read ahead
+		src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
+		src.Revision, log.before = revision, func() error { return map[int]error{2: errBroken}[log.reads] }
+		_, err := restore.Run(t.Context(), src, opts)
+		if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
+			t.Errorf("got %v and %v, want the error of the log and no data directory", err, gone)
+		}
 	}
 }
 
@@ -203,5 +205,19 @@ func TestAnEmptyLastPageDoesNotMoveTheStartOfTheLog(t *testing.T) {
 	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, whole}, 13, true
 	if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, mvccdb.ErrDamaged) {
 		t.Errorf("got %v, want damage", err)
+	}
+}
+
+func TestALocalLogIsReadAheadOnlyBesideALargerSnapshot(t *testing.T) {
+	t.Parallel()
+	const baseBytes = 1 << 20
+	for logBytes, want := range map[int]int{baseBytes / 2: 2, baseBytes * 8: 1} {
+		src, opts, log := baseWithLog(t, t.TempDir(), baseBytes, logBytes)
+		early := 0
+		src.Revision, opts.Accept = 2, func(restore.Copied) error { early = log.reads; return nil }
+		r, err := restore.Run(t.Context(), src, opts)
+		if fail(t, err); early != want || log.reads != 2 || r.Report.LiveKeys != 2 {
+			t.Errorf("a log of %d bytes: %d of %d reads before the result is written, %d keys; want %d of 2, and 2 keys", logBytes, early, log.reads, r.Report.LiveKeys, want)
+		}
 	}
 }

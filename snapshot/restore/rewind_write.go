@@ -101,7 +101,7 @@ func mayBecomeFull(dir string, size int64) bool {
 func (s *survivors) copyFromLog(ctx context.Context, packed *repack.Database) error {
 	var next uint32
 	err := s.changes.readAgain(ctx, func(key, value []byte) error {
-		if next++; next > s.inLog || s.isRemoved(next-1) {
+		if next++; s.isRemovedFromLog(next - 1) {
 			return nil
 		}
 		return packed.Append(key, value)

@@ -49,7 +49,7 @@ func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, copy
 	if s.at <= after || log == nil {
 		return nil
 	}
-	s.changes = logRange{log: log, after: after, upTo: s.at}
+	s.changes.log, s.changes.after, s.changes.upTo = log, after, s.at
 	if copyDir != "" {
 		s.changes.keepCopyIn(copyDir)
 	}
@@ -136,6 +136,11 @@ func (s *survivors) remove(number uint32) {
 }
 
 func (s *survivors) isRemoved(number uint32) bool { return s.removed[number/64]>>(number%64)&1 == 1 }
+
+// isRemovedFromLog also accepts the numbers of a log that has become longer since its first read.
+func (s *survivors) isRemovedFromLog(number uint32) bool {
+	return number >= s.inLog || s.isRemoved(number)
+}
 
 // unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
 func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs, error) {
