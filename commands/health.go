@@ -82,8 +82,8 @@ degraded with --strict, or not ready with --upgrade-to; 4 required evidence is
 missing, or no endpoint answered.`,
 		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --watch\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
 		Args:    watchInterval,
-		RunE:    a.Run(func(ctx context.Context, _ []string) error { return runHealth(ctx, a, opts) }),
 	}
+	cmd.RunE = a.Run(func(ctx context.Context, _ []string) error { return runHealthOrTop(ctx, a, cmd, opts) })
 	f := cmd.Flags()
 	f.BoolVar(&opts.Strict, "strict", false, "exit 3 if the cluster is degraded")
 	f.BoolVar(&opts.Hash, "hash", false, "compare the hashes of the members' data at one revision")
@@ -93,7 +93,7 @@ missing, or no endpoint answered.`,
 	f.DurationVar(&opts.Sample, "sample", time.Second, "time between two readings of the metrics; 0 to read them only if they are the only source of the quota")
 	f.IntVar(&opts.Reads, "reads", health.DefaultReads, "number of linearizable reads through each member")
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
-	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s")
+	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
 	f.StringVar(&opts.metricsFile, "metrics-file", "", "write the verdict to this file, for the Prometheus textfile collector")
 	opts.bindLimits(f)

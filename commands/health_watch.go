@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/clipperhouse/displaywidth"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
@@ -28,6 +30,21 @@ type healthWatch struct {
 	a     *app.App
 	every time.Duration
 	check func(ctx context.Context) (health.Report, error)
+}
+
+// runHealthOrTop opens top for --watch on a terminal, unless top would ignore one of the settings.
+func runHealthOrTop(ctx context.Context, a *app.App, cmd *cobra.Command, opts healthOptions) error {
+	fits := opts.watch >= minInterval && a.OutTTY && a.Format == output.Simple && !a.Wide()
+	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
+		fits = fits && (f.Value.String() == f.DefValue || slices.Contains([]string{"watch", "metrics-urls", "quota-backend-bytes"}, f.Name))
+	})
+	if fits {
+		err := showTop(ctx, a, topOptions{interval: opts.watch, metricsURLs: opts.metricsURLs, quota: opts.Quota})
+		if !errors.Is(err, errNoScreen) {
+			return err
+		}
+	}
+	return runHealth(ctx, a, opts)
 }
 
 // watchHealth repeats the check. As in top, a member that hangs does not delay the report on the others.

@@ -10,7 +10,22 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
 
-// On a terminal, health --watch has a page of its own, as top has, and what stood there before is
+func TestHealthWatchOpensTopUnlessTopLacksAFlag(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for line, want := range map[string]string{
+		"health --watch":             "1 Problems",
+		"health --watch --max-lag 7": ", every 5 s   q quit",
+		"health --watch -o wide":     ", every 5 s   q quit",
+	} {
+		term := pty.Start(t, 80, program(t, "etcdkit", endpoint, line))
+		shows(t, term, want)
+		term.Type("q")
+		term.End()
+	}
+}
+
+// With flags that top lacks, health --watch has a page of its own, and what stood there before is
 // there again afterwards.
 func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 	t.Parallel()

@@ -86,8 +86,10 @@ func runTop(ctx context.Context, a *app.App, opts topOptions) error {
 	return showTop(ctx, a, opts)
 }
 
+var errNoScreen = errors.New("top needs a terminal")
+
 func noScreen() error {
-	return cli.Usage(hint.With(errors.New("top needs a terminal"), "use -o json to print one line per interval"))
+	return cli.Usage(hint.With(errNoScreen, "use -o json to print one line per interval"))
 }
 
 // monitor returns the measurements of the cluster.
