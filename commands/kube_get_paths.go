@@ -5,8 +5,6 @@ import (
 	"io"
 	"strings"
 
-	"k8s.io/client-go/util/jsonpath"
-
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -25,7 +23,7 @@ func templateOf(format, kind output.Format) (template string, ok bool) {
 // pathColumn is a column of -o custom-columns.
 type pathColumn struct {
 	title string
-	path  *jsonpath.JSONPath
+	path  *output.Path
 }
 
 // parseColumns parses the columns of -o custom-columns, such as NAME:.metadata.name,NODE:.spec.nodeName.
@@ -35,7 +33,7 @@ func parseColumns(template string) (all []pathColumn, err error) {
 		if !ok || title == "" || text == "" {
 			return nil, fmt.Errorf("invalid column %q: want TITLE:PATH, such as NAME:.metadata.name", part)
 		}
-		path, err := output.ParsePath(text)
+		path, err := output.ParsePath(strings.TrimSpace(text))
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +87,7 @@ func (p plainObjects) decode(i *objects.Item) (object any, ok bool) {
 type objectPath struct {
 	plainObjects
 	out             io.Writer
-	path            *jsonpath.JSONPath
+	path            *output.Path
 	single, newline bool
 	all             []any
 }
@@ -136,7 +134,7 @@ func (c *objectColumns) Add(i *objects.Item) error {
 	}
 	row := make([]string, len(c.columns))
 	for n, column := range c.columns {
-		text, err := textAt(column.path, object)
+		text, err := column.path.Cell(object)
 		if err != nil {
 			return cli.Usage(fmt.Errorf("column %s: %w", column.title, err))
 		}
@@ -148,22 +146,3 @@ func (c *objectColumns) Add(i *objects.Item) error {
 }
 
 func (c *objectColumns) End() error { return c.rows.Flush() }
-
-// textAt returns the values at a path, separated by commas.
-func textAt(path *jsonpath.JSONPath, object any) (string, error) {
-	found, err := path.FindResults(object)
-	if err != nil {
-		return "", err
-	}
-	var texts []string
-	for _, values := range found {
-		for i := range values {
-			var text strings.Builder
-			if err := path.PrintResults(&text, values[i:i+1]); err != nil {
-				return "", err
-			}
-			texts = append(texts, text.String())
-		}
-	}
-	return strings.Join(texts, ","), nil
-}

@@ -154,8 +154,8 @@ func newSortedObjects(a *app.App, w objectsWriter, by string, names resourceName
 			return sortValue{}, nil // the writer reports it
 		}
 		o.SetResourceVersion(i.ModRevision)
-		o.Mask() // the order reveals values, and errors of a path contain them
-		text, err := textAt(path, columns.Plain(o.Fields))
+		o.Mask() // the order reveals values
+		text, err := path.Cell(columns.Plain(o.Fields))
 		if err != nil {
 			return sortValue{}, cli.Usage(fmt.Errorf("--sort-by: %w", err))
 		}

@@ -240,11 +240,26 @@ func TestADeletedNamespaceIsFoundAgain(t *testing.T) {
 // The error of a filter contains the value that it was applied to.
 func TestErrorsOfPathsKeepSecrets(t *testing.T) {
 	t.Parallel()
-	const path = ".data[?(@.x==1)]"
-	for _, flag := range []string{"--sort-by=" + path, "-o=jsonpath={" + path + "}", "-o=custom-columns=X:" + path} {
-		code, _, errs := kubeGet(t, "secret/web-tls", "-n", "payments", flag, "--from", mixedKeyspace)
-		if code == 0 || !strings.Contains(errs, "tls.key:<") {
-			t.Errorf("%s: exit code %d, want an error with masked values", flag, code)
+	for _, c := range []struct{ path, show, want string }{
+		{".data[?(@.x==1)]", "true", "a filter requires a list"},
+		{".metadata.generation[0]", "false", "string is not array"}, // only a masked object has text there
+	} {
+		for _, flag := range []string{"--sort-by=" + c.path, "-o=jsonpath={" + c.path + "}", "-o=custom-columns=X:" + c.path} {
+			code, _, errs := kubeGet(t, "secret/web-tls", "-n", "payments", "-o=yaml", flag, "--show-secrets="+c.show, "--from", mixedKeyspace)
+			if code == 0 || !strings.Contains(errs, c.want) || strings.Contains(errs, "tls.key") {
+				t.Errorf("%s: exit code %d, %.150q; want %q without data", flag, code, errs, c.want)
+			}
+		}
+	}
+}
+
+// Scripts for kubectl pipe the value into base64 -d.
+func TestPathsPrintBytesWithoutQuotes(t *testing.T) {
+	t.Parallel()
+	for _, format := range []string{`jsonpath={.data.tls\.crt}`, `custom-columns=X:.data.tls\.crt`} {
+		_, out, errs := kubeGet(t, "secret/web-tls", "-n", "payments", "-o", format, "--show-secrets", "--from", mixedKeyspace)
+		if !strings.HasPrefix(strings.TrimPrefix(out, "X\n"), "LS0tLS1CRUdJTi") {
+			t.Errorf("%s: got %.20q, %s; want only base64", format, out, errs)
 		}
 	}
 }

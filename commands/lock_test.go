@@ -3,6 +3,7 @@ package commands_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -53,5 +54,23 @@ func TestASignalEndsALockOfAClusterThatIsStopped(t *testing.T) {
 			}
 			servers.Members[0].Resume()
 		})
+	}
+}
+
+// A script reads one line to learn that it holds the lock.
+func TestASelectionOfAHolderEndsItsLine(t *testing.T) {
+	t.Parallel()
+	s := &session{t: t, endpoint: etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	for _, line := range []string{"lock l", "elect e me", "elect e --listen"} {
+		out := &lockedBuffer{}
+		running.Go(func() { s.runIn(ctx, out, strings.Fields(line+" -o jsonpath=kvs[0].version")...) })
+		etcdtest.Until(t, "it prints the holder", func(context.Context) bool { return out.String() != "" })
+		if got := out.String(); got != "1\n" {
+			t.Errorf("%s: got %q, want a whole line", line, got)
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"k8s.io/client-go/util/jsonpath"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -19,7 +18,7 @@ const JSONPathHint = "to select fields, use -o jsonpath='{.FIELD}'; -o json show
 // selection is the part of a result that -o jsonpath, -o name or --no-headers asks for.
 // The command itself only sees the format json or table.
 type selection struct {
-	path       *jsonpath.JSONPath
+	path       *output.Path
 	pathErr    error // path did not fit a result
 	nameColumn string
 	onlyRows   bool

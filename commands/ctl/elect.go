@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -73,7 +72,7 @@ func runElect(ctx context.Context, t *tree, args []string, listen bool) error {
 
 func (t *tree) observe(ctx context.Context, e *concurrency.Election) error {
 	for resp := range e.Observe(ctx) {
-		if err := t.print(t.getResult((*pb.RangeResponse)(resp))); err != nil {
+		if err := t.printHolder(resp); err != nil {
 			return err
 		}
 	}
@@ -91,7 +90,7 @@ func (t *tree) campaign(ctx context.Context, client *clientv3.Client, s *concurr
 	}
 	resp, err := client.Get(ctx, e.Key())
 	if err == nil {
-		err = t.print(t.getResult((*pb.RangeResponse)(resp)))
+		err = t.printHolder(resp)
 	}
 	if err != nil {
 		return err

@@ -8,7 +8,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -80,7 +79,7 @@ func (t *tree) hold(ctx context.Context, client *clientv3.Client, s *concurrency
 	if len(resp.Kvs) == 0 {
 		return errors.New("lock lost on init")
 	}
-	if err := t.print(t.getResult((*pb.RangeResponse)(resp))); err != nil {
+	if err := t.printHolder(resp); err != nil {
 		return err
 	}
 	select {

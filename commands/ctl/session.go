@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -113,6 +114,12 @@ func (t *tree) awaitError(ctx context.Context, err error) error {
 		return coded(exitError, err)
 	}
 	return err
+}
+
+// printHolder prints the key of a lock or a leader. The command continues, so a selection must end its line.
+func (t *tree) printHolder(resp *clientv3.GetResponse) error {
+	t.Endless()
+	return t.print(t.getResult((*pb.RangeResponse)(resp)))
 }
 
 // ended returns the error to exit with after a signal, once everything is released.

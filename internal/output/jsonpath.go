@@ -13,18 +13,26 @@ import (
 )
 
 // ParsePath parses a JSONPath template. The path of a single field needs no braces.
-func ParsePath(template string) (*jsonpath.JSONPath, error) {
+func ParsePath(template string) (*Path, error) {
 	text := strings.TrimSpace(template)
 	if text == "" {
 		return nil, errors.New("the JSONPath is empty")
 	}
-	if !strings.Contains(text, "{") {
+	if strings.Contains(text, "{") {
+		text = template // white space around the braces is part of the output
+	} else {
 		text = "{." + strings.TrimPrefix(text, ".") + "}"
 	}
-	path := jsonpath.New("path").AllowMissingKeys(true)
+	var path *Path
 	tree, err := jsonpath.Parse("path", text)
 	if err == nil {
-		err = errors.Join(checkKeywords(tree.Root, new(int)), path.Parse(text))
+		err = checkKeywords(tree.Root, new(int))
+	}
+	if err == nil {
+		path, err = newPath(text)
+	}
+	if err == nil {
+		path.decimal, err = newPath(replaceInActions(text, `([<>=] *-?\d{1,15}) *\)`, "$1.0)"))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid JSONPath %q: %w", template, err)
@@ -62,7 +70,7 @@ func checkKeywords(node jsonpath.Node, openRanges *int) error {
 // writes what Path selects.
 type Selector struct {
 	Out     io.Writer
-	Path    *jsonpath.JSONPath
+	Path    *Path
 	Newline bool              // ends each selection with a line break, if it lacks one
 	Failed  func(error) error // gets the error if Path does not fit a document, and returns that of Write
 
@@ -113,20 +121,12 @@ func (s *Selector) print() error {
 		err = s.Path.Execute(&text, withExactNumbers(document))
 	}
 	if err != nil {
-		return s.Failed(fmt.Errorf("the JSONPath does not fit the result: %w", withoutData(err)))
+		return s.Failed(fmt.Errorf("the JSONPath does not fit the result: %w", err))
 	}
 	if s.Newline && text.Len() > 0 && !bytes.HasSuffix(text.Bytes(), []byte("\n")) {
 		text.WriteByte('\n')
 	}
 	_, err = text.WriteTo(s.Out)
-	return err
-}
-
-// withoutData replaces the error of package jsonpath that quotes the document, which may contain secrets.
-func withoutData(err error) error {
-	if strings.HasSuffix(err.Error(), "cannot be filtered") {
-		return errors.New("a filter requires a list")
-	}
 	return err
 }
 

@@ -1,12 +1,14 @@
 package columns
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"strings"
 	"time"
 
 	"k8s.io/client-go/util/jsonpath"
 
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -51,8 +53,8 @@ func customCell(path *jsonpath.JSONPath, typ string) cell {
 		if r.plain == nil {
 			r.plain = Plain(r.fields)
 		}
-		found, err := path.FindResults(r.plain)
-		if err != nil || len(found) == 0 || len(found[0]) == 0 {
+		found, err := output.FindValues(path, r.plain)
+		if err != nil || len(found) == 0 || len(found[0]) == 0 || !found[0][0].IsValid() {
 			return ""
 		}
 		value := found[0][0]
@@ -90,6 +92,8 @@ func Plain(value any) any {
 			all[i] = Plain(item)
 		}
 		return all
+	case []byte:
+		return base64.StdEncoding.EncodeToString(value)
 	case json.Number:
 		if n, err := value.Int64(); err == nil {
 			return n

@@ -27,6 +27,7 @@ func TestCustomColumnsReadWhatTheyNeed(t *testing.T) {
 	for path, want := range map[string]string{
 		".metadata.labels.a": "label", ".spec.a": "spec", ".spec['a']": "spec", ".status.a": "state", ".kind": "Widget", ".spec.l[?(@.n==1)].v": "x",
 		"..v": "x", ".*.b": "only", "['status'].a": "state",
+		"range .missing}{[0]": "", // package jsonpath panics
 	} {
 		meta, err := item.Meta()
 		if err != nil {
