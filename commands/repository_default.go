@@ -157,7 +157,7 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	if *cluster != "" {
 		return read()
 	}
-	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd))
+	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd), a.Global.ClusterTyped())
 }
 
 // askCurrentContext sets cluster to that of the current context, if it answers and is among the stored ones.

@@ -165,7 +165,7 @@ func ageResult(f *repository.Freshness) output.Result {
 			case age == nil:
 				return []string{what, name, output.Time(at), "unknown"}
 			}
-			return []string{what, name, output.Time(at), output.Duration(time.Duration(max(0, *age) * float64(time.Second)).Truncate(time.Second))}
+			return []string{what, name, output.Time(at), output.Elapsed(time.Duration(*age * float64(time.Second)))}
 		}
 		return [][]string{line("newest", f.Newest, f.NewestAt, f.AgeSeconds), line("verified", f.Verified, f.VerifiedAt, f.VerifiedAgeSeconds)}
 	}

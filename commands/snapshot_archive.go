@@ -217,7 +217,7 @@ func archiveLine(s archiver.Status, now time.Time) string {
 	case s.CompleteUntil.IsZero():
 		return fmt.Sprintf("archived up to revision %d", s.Revision)
 	}
-	return fmt.Sprintf("archived up to revision %d, %s ago", s.Revision, output.Age(now.Sub(s.CompleteUntil)))
+	return fmt.Sprintf("archived up to revision %d, %s ago", s.Revision, output.Elapsed(now.Sub(s.CompleteUntil)))
 }
 
 // metricLastGap is kept when the next run replaces the metrics file.

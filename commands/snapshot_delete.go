@@ -50,6 +50,9 @@ configuration; 5 refused: a backup is protected, or not confirmed.`,
 }
 
 func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []string, opts retention.DeleteOptions) error {
+	if err := a.RefuseExpectedCluster(); err != nil {
+		return err
+	}
 	missing := cli.Usage(hint.With(errors.New("missing ID of the backup to delete"), "list the IDs:%s", hint.Command(append([]string{"etcdkit", "snapshot", "list"}, args...)...)))
 	if len(args) == 0 {
 		return missing

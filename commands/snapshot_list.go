@@ -236,7 +236,7 @@ func writeWindows(w io.Writer, windows []archive.Window, location string, now ti
 // windowDetails returns a line for each fact about a window.
 func windowDetails(w archive.Window, now time.Time) []string {
 	lines := []string{fmt.Sprintf("revisions %d to %d, %s, %s, complete up to %s ago",
-		w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes), output.Age(max(0, now.Sub(w.To))))}
+		w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes), output.Elapsed(now.Sub(w.To)))}
 	if len(w.Untimed) > 0 {
 		longest := slices.MaxFunc(w.Untimed, func(a, b archive.Period) int { return cmp.Compare(a.To.Sub(a.From), b.To.Sub(b.From)) })
 		line := "only by revision: " + between(longest.From, longest.To)
@@ -270,11 +270,19 @@ func listTable(all []*repository.Backup, now time.Time) ([]string, [][]string) {
 	rows := make([][]string, len(all))
 	for i, b := range all {
 		rows[i] = []string{
-			b.Name, b.ClusterID, output.Time(b.CreatedAt), output.Age(now.Sub(b.CreatedAt)), revisions(&b.Manifest),
+			b.Name, b.ClusterID, output.Time(b.CreatedAt), backupAge(b, now), revisions(&b.Manifest),
 			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), backupState(b), verifiedAgo(b, now),
 		}
 	}
 	return []string{"name", "cluster", "created", "age", "revision", "size", "stored", "state", "verified"}, rows
+}
+
+// backupAge returns the age of a backup. One from a wrong clock must not look new.
+func backupAge(b *repository.Backup, now time.Time) string {
+	if b.CreatedAt.After(now.Add(time.Minute)) {
+		return "in the future"
+	}
+	return output.Elapsed(now.Sub(b.CreatedAt))
 }
 
 // revisions returns the revision of a backup, or the range it lies in.
@@ -320,7 +328,7 @@ func verifiedAgo(b *repository.Backup, now time.Time) string {
 	if v.Result == repository.ResultOK {
 		found = string(v.Level)
 	}
-	return output.Age(now.Sub(v.At)) + ", " + found
+	return output.Elapsed(now.Sub(v.At)) + ", " + found
 }
 
 func verified(b *repository.Backup) string {

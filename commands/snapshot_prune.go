@@ -65,6 +65,9 @@ another cluster, or not confirmed.`,
 }
 
 func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []string, opts retention.PruneOptions) error {
+	if err := a.RefuseExpectedCluster(); err != nil {
+		return err
+	}
 	target, err := f.orDefault(a, args)
 	if err != nil {
 		return err

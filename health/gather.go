@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -74,6 +75,9 @@ type Options struct {
 	Previous *Facts
 }
 
+// allMembers is what a slow check waits for.
+const allMembers = "all members to answer"
+
 // NotAsked is the error of members that do not belong to the given endpoints.
 const NotAsked = "not asked"
 
@@ -101,6 +105,8 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 		endpoints = opts.Previous.next(endpoints)
 	}
 	facts := Facts{Time: doors.now().UTC(), Members: []Member{}, Gaps: []Gap{}}
+	answered := progress.Waiting(ctx, allMembers)
+	defer answered()
 	given := contact(ctx, doors, endpoints, opts)
 	probes := given
 	defer func() { closeAll(slices.Concat(given, probes)) }()
@@ -116,6 +122,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 		return facts, slices.Concat(given, probes)[i].final
 	}
 	awaitSameLeader(ctx, doors, probes, opts)
+	answered() // the sample takes its time in a healthy cluster, too
 	examineAll(ctx, doors, given, probes, list, opts)
 	confirmQuorum(ctx, doors, probes, opts)
 	replicate(ctx, probes, opts)

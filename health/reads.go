@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 // ProbeKey is the key of test reads. It does not have to exist: etcd confirms a read with the
@@ -19,6 +20,7 @@ const ProbeKey = "health"
 
 // read measures linearizable reads through the member.
 func (p *probe) read(ctx context.Context, opts Options) *Reads {
+	defer progress.Waiting(ctx, allMembers)()
 	n := opts.Reads
 	if n <= 0 {
 		n = DefaultReads

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -251,10 +252,11 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 // failures joins the errors of all failed members.
 func (s *Saved) failures() error {
 	var errs []error
+	var endpoints []string
 	for _, f := range s.Failed {
-		errs = append(errs, f)
+		endpoints, errs = append(endpoints, f.Endpoint), append(errs, f)
 	}
-	return errors.Join(errs...)
+	return etcd.JoinByCause(endpoints, errs)
 }
 
 func (s *Saved) warn(c *candidate) {

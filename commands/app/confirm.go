@@ -51,6 +51,16 @@ func Unconfirmed(question string) error {
 	return cli.Guard(hint.With(fmt.Errorf("requires --yes: %s", strings.TrimSuffix(question, "?")), "check the command, then add --yes"))
 }
 
+// RefuseExpectedCluster refuses a typed --expect-cluster-id for a command that deletes or restores backups.
+// Such a command works without a running cluster, so the flag would protect nothing.
+func (a *App) RefuseExpectedCluster() error {
+	if !a.Global.Typed("expect-cluster-id") {
+		return nil
+	}
+	return cli.Usage(hint.With(errors.New("--expect-cluster-id checks a running cluster, not backups"),
+		"omit the flag, and write REPO/CLUSTERID/ to use only the backups of one cluster"))
+}
+
 // checkClusterID compares the cluster's id with --expect-cluster-id.
 func (a *App) checkClusterID(ctx context.Context, client *clientv3.Client) error {
 	want := a.Global.ExpectClusterID

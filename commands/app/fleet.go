@@ -65,6 +65,9 @@ func (a *App) checkFleet(cmd *cobra.Command) error {
 		return cli.Usage(hint.With(fmt.Errorf("%s works on one context, got %d", cmd.CommandPath(), len(a.Global.Several)),
 			"only health, endpoint status and snapshot age accept several contexts"))
 	}
+	if a.Global.PasswordFile == "-" {
+		return cli.Usage(hint.With(errors.New("--password-file - works on one context"), "name a file with the password, or set password-file in each context"))
+	}
 	for _, flag := range []string{"endpoints", "discovery-srv"} {
 		if cmd.Flags().Changed(flag) { // one cluster would get the credentials of all, and answer for all
 			return cli.Usage(hint.With(fmt.Errorf("--%s selects one cluster, but the command runs for several contexts", flag), "omit --%s, or name one context", flag))

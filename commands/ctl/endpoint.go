@@ -80,5 +80,5 @@ func (t *tree) failed(targets []string, errs []error) error {
 	case t.upstream():
 		return all[len(all)-1]
 	}
-	return errors.Join(fmt.Errorf("%d of %s failed: %w", len(all), output.Count(len(targets), "endpoint"), errors.Join(all...)), t.unreached())
+	return errors.Join(fmt.Errorf("%d of %s failed: %w", len(all), output.Count(len(targets), "endpoint"), etcd.JoinByCause(targets, errs)), t.unreached())
 }

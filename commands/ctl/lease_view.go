@@ -124,7 +124,7 @@ func detailedLeases(r *clientv3.LeaseLeasesResponse, leases []leaseDetail) resul
 		table: func() ([]string, [][]string) {
 			rows := make([][]string, len(leases))
 			for i, l := range leases {
-				rows[i] = []string{output.ID(uint64(l.ID)), fmt.Sprintf("%d s", l.GrantedTTL), fmt.Sprintf("%d s", l.TTL), strconv.Itoa(l.Keys)}
+				rows[i] = []string{output.ID(uint64(l.ID)), output.Seconds(float64(l.GrantedTTL)), output.Seconds(float64(max(0, l.TTL))), strconv.Itoa(l.Keys)}
 			}
 			return []string{"lease", "TTL", "remaining", "keys"}, rows
 		},

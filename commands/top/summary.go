@@ -120,5 +120,5 @@ func growth(t *live.Tick) line {
 	if left < 24*time.Hour {
 		l = warning
 	}
-	return line{styled("growing by "+speed+", quota full in "+output.Age(left), l)}
+	return line{styled("growing by "+speed+", quota full in "+output.Elapsed(left), l)}
 }

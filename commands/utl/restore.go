@@ -164,6 +164,9 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	if t.upstream() {
 		return upstreamRestore(ctx, t, o, args)
 	}
+	if err := t.RefuseExpectedCluster(); err != nil {
+		return err
+	}
 	args = joinBackup(args)
 	if sources != nil {
 		qualified, err := sources.Qualify(args[0])
@@ -184,7 +187,7 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	for {
 		src, err := openRestoreSource(ctx, t, sources, source, o)
 		if err != nil {
-			return repository.AdviseClusterCommand(err, []string{"etcdkit", "snapshot", "restore"}, args[0], o.given)
+			return repository.AdviseClusterCommand(err, []string{"etcdkit", "snapshot", "restore"}, args[0], o.given, t.Global.ClusterTyped())
 		}
 		src.notes = slices.DeleteFunc(src.notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.notes...)

@@ -236,7 +236,7 @@ func (s *restoreSource) dataTime(r *restore.Restored, now time.Time) string {
 	case at.After(now): // the clocks disagree
 		return before + output.Time(at)
 	}
-	return fmt.Sprintf("%s%s (%s ago)", before, output.Time(at), output.Age(now.Sub(at)))
+	return fmt.Sprintf("%s%s (%s ago)", before, output.Time(at), output.Elapsed(now.Sub(at)))
 }
 
 // parseOwner reads USER or USER:GROUP, by name or number.

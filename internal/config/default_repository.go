@@ -103,8 +103,11 @@ func (f *Flags) ConnectedContext() string {
 
 // ClusterTyped reports whether the command line selects a cluster. Call Fill first.
 func (f *Flags) ClusterTyped() bool {
-	return f.sources["context"] == sourceFlag || f.sources["endpoints"] == sourceFlag
+	return f.Typed("context") || f.Typed("endpoints")
 }
+
+// Typed reports whether a flag is on the command line. Call Fill first.
+func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
 
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
 func (f *Flags) isOfAnotherContext(location string) bool {

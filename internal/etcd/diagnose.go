@@ -62,7 +62,7 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 	if len(causes) == 0 {
 		return err
 	}
-	return &UnreachableError{errors.Join(causes...)}
+	return &UnreachableError{JoinByCause(c.Endpoints, causes)}
 }
 
 // http1Answer is part of grpc's error if a server responded in HTTP/1.1.

@@ -34,7 +34,7 @@ func Compacted(revision int64) string {
 	return fmt.Sprintf("compacted at %d", revision)
 }
 
-// Duration formats a duration for people: "48.5 ms", "26.3 s", "2 min 5 s", "3 h".
+// Duration formats a duration for people: "48.5 ms", "26.3 s", "2 min 5 s", "3 h", "12 d 4 h".
 // The unit is that of the rounded value, so that 59.96 s is "1 min" and not "60 s".
 func Duration(d time.Duration) string {
 	switch {
@@ -48,9 +48,14 @@ func Duration(d time.Duration) string {
 		return oneDecimal(d, time.Second) + " s"
 	case d.Round(time.Second) < time.Hour:
 		return twoUnits(d, time.Minute, "min", time.Second, "s")
+	case d.Round(time.Minute) <= 48*time.Hour:
+		return twoUnits(d, time.Hour, "h", time.Minute, "min")
 	}
-	return twoUnits(d, time.Hour, "h", time.Minute, "min")
+	return twoUnits(d, 24*time.Hour, "d", time.Hour, "h")
 }
+
+// Elapsed is Duration in whole seconds, for ages. A negative duration counts as 0.
+func Elapsed(d time.Duration) string { return Duration(max(0, d).Truncate(time.Second)) }
 
 // Seconds is Duration for a number of seconds.
 func Seconds(s float64) string { return Duration(time.Duration(s * float64(time.Second))) }
@@ -80,6 +85,7 @@ func twoUnits(d, large time.Duration, largeName string, small time.Duration, sma
 }
 
 // Age formats the age of an object exactly as kubectl does: "45s", "5m10s", "3d4h" or "2y81d".
+// It is only for Kubernetes objects; other ages use Elapsed.
 func Age(d time.Duration) string { return duration.HumanDuration(d) }
 
 // TimeLayout is the layout of [Time].

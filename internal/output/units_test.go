@@ -24,6 +24,8 @@ func TestDuration(t *testing.T) {
 		time.Hour - time.Second:          "59 min 59 s",
 		time.Hour:                        "1 h",
 		3*time.Hour + 20*time.Minute + 1: "3 h 20 min",
+		48 * time.Hour:                   "48 h",
+		292 * time.Hour:                  "12 d 4 h",
 	} {
 		if got := output.Duration(d); got != want {
 			t.Errorf("%v: got %q, want %q", d, got, want)

@@ -149,7 +149,7 @@ func TestTheAgeOfTheNewestVerifiedBackup(t *testing.T) {
 			for _, m := range b[1:8] {
 				addVerification(t, s, m, repository.ResultOK, repository.LevelStored)
 			}
-		}, day, 2 * day, 1, 12, repository.ErrTooOld, "is 288 h old", ""},
+		}, day, 2 * day, 1, 12, repository.ErrTooOld, "is 12 d old", ""},
 		"the newest was verified, too": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
 			addVerification(t, s, b[0], repository.ResultOK, repository.LevelDecoded)
 			addVerification(t, s, b[11], repository.ResultOK, repository.LevelDecoded)

@@ -131,23 +131,27 @@ func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backu
 // AdviseCluster adds a hint to an AmbiguousError: how to write source, as the user has typed it, for each cluster.
 // It recommends no cluster, because the newest backup may belong to another one than the user means.
 func AdviseCluster(err error, source string) error {
-	return AdviseClusterCommand(err, nil, source, nil)
+	return AdviseClusterCommand(err, nil, source, nil, false)
 }
 
 // AdviseClusterCommand is AdviseCluster with a whole command line for each cluster.
-func AdviseClusterCommand(err error, command []string, source string, flags []string) error {
+// selected means that the user has already given --context or --endpoints.
+func AdviseClusterCommand(err error, command []string, source string, flags []string, selected bool) error {
 	ambiguous, ok := errors.AsType[*AmbiguousError](err)
 	if !ok {
 		return err
 	}
 	lines := []string{"add --context or --endpoints, or run one of these commands"}
+	if selected {
+		lines[0] = "run one of these commands"
+	}
 	if command == nil {
 		lines[0] = "replace " + source + " by one of these"
 	}
 	for _, cluster := range ambiguous.Clusters {
 		about := "the last backup is unreadable:"
 		if b := lastOf(ambiguous.backups, cluster); b != nil {
-			about = fmt.Sprintf("last saved %s ago from %s on host %s:", output.Age(max(0, time.Since(b.CreatedAt))), b.Endpoint, cmp.Or(b.Writer.Host, "unknown"))
+			about = fmt.Sprintf("last saved %s ago from %s on host %s:", output.Elapsed(time.Since(b.CreatedAt)), b.Endpoint, cmp.Or(b.Writer.Host, "unknown"))
 			if b.Writer.Context != "" {
 				about = b.Origin() + ", " + about
 			}

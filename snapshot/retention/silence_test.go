@@ -56,8 +56,8 @@ func TestWhatTheDoubtAboutTheTimeSays(t *testing.T) {
 	now := time.Date(2026, 3, 15, 12, 0, 0, 0, time.UTC)
 	old := now.Add(-365 * 24 * time.Hour)
 	for want, err := range map[string]error{
-		"the newest backup was 8760 h old":                                             checkSilence("", []time.Time{old}, now, 0),
-		"the newest backup of cluster c was 8760 h old, and the usual interval is 1 h": checkSilence("c", []time.Time{old.Add(-2 * time.Hour), old.Add(-time.Hour), old}, now, 0),
+		"the newest backup was 365 d old":                                             checkSilence("", []time.Time{old}, now, 0),
+		"the newest backup of cluster c was 365 d old, and the usual interval is 1 h": checkSilence("c", []time.Time{old.Add(-2 * time.Hour), old.Add(-time.Hour), old}, now, 0),
 	} {
 		if err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -1,0 +1,42 @@
+package etcd
+
+import (
+	"errors"
+	"slices"
+	"strings"
+)
+
+// JoinByCause is errors.Join for the errors of endpoints, in the same order. Errors that differ
+// only in the endpoint at their start share one line: "a, b: cause".
+func JoinByCause(endpoints []string, errs []error) error {
+	var causes, places []string
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		cause, named := strings.CutPrefix(err.Error(), endpoints[i]+": ")
+		switch known := slices.Index(causes, ": "+cause); {
+		case !named:
+			causes, places = append(causes, cause), append(places, "")
+		case known < 0:
+			causes, places = append(causes, ": "+cause), append(places, endpoints[i])
+		default:
+			places[known] += ", " + endpoints[i]
+		}
+	}
+	if len(causes) == 0 {
+		return nil
+	}
+	for i, place := range places {
+		causes[i] = place + causes[i]
+	}
+	return &groupedError{strings.Join(causes, "\n"), errors.Join(errs...)}
+}
+
+type groupedError struct {
+	text string
+	all  error
+}
+
+func (e *groupedError) Error() string { return e.text }
+func (e *groupedError) Unwrap() error { return e.all }
