@@ -215,6 +215,15 @@ func TestRecoverFreesANearlyFullQuota(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 1, func(_ int, cfg *embed.Config) { cfg.QuotaBackendBytes = smallQuota })
 	client := healthtest.Connect(t, cluster.Endpoints()...)
+	// Free pages count toward the quota, and their number depends on when etcd commits. They must not displace the kept revisions.
+	for i := range 48 {
+		healthtest.Put(t, client, "large", strings.Repeat("x", 300_000))
+		if i >= 20 && i%2 == 1 {
+			if _, err := client.Defragment(t.Context(), cluster.Endpoints()[0]); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 	fillUp(t, client, func(int) string { return "large" })
 	full, err := maintain.Recover(t.Context(), recoverTools(t, cluster), cluster.Endpoints(), maintain.RecoverOptions{Keep: 48, DisarmBelow: 0.99})
 	if err != nil || len(full.Problems) != 1 || !strings.Contains(full.Problems[0].Next, "etcdkit alarm recover --keep 0") {
