@@ -167,7 +167,7 @@ func wideInList() []string { return []string{"name", "stored"} }
 
 // optionalInList returns the columns that a narrow terminal omits.
 func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"size", "revision", "labels", "created"}
+	optional := []string{"revision", "size", "labels", "created"}
 	if len(repository.Clusters(all)) == 1 {
 		return slices.Insert(optional, 0, "cluster")
 	}
@@ -282,7 +282,7 @@ func backupAge(b *repository.Backup, now time.Time) string {
 	if b.CreatedAt.After(now.Add(time.Minute)) {
 		return "in the future"
 	}
-	return output.Elapsed(now.Sub(b.CreatedAt))
+	return output.Roughly(now.Sub(b.CreatedAt))
 }
 
 // revisions returns the revision of a backup, or the range it lies in.
@@ -328,7 +328,7 @@ func verifiedAgo(b *repository.Backup, now time.Time) string {
 	if v.Result == repository.ResultOK {
 		found = string(v.Level)
 	}
-	return output.Elapsed(now.Sub(v.At)) + ", " + found
+	return output.Roughly(now.Sub(v.At)) + ", " + found
 }
 
 func verified(b *repository.Backup) string {

@@ -57,6 +57,9 @@ func Duration(d time.Duration) string {
 // Elapsed is Duration in whole seconds, for ages. A negative duration counts as 0.
 func Elapsed(d time.Duration) string { return Duration(max(0, d).Truncate(time.Second)) }
 
+// Roughly is Elapsed with only its largest unit, for narrow columns: "35 h".
+func Roughly(d time.Duration) string { return strings.Join(strings.Fields(Elapsed(d))[:2], " ") }
+
 // Seconds is Duration for a number of seconds.
 func Seconds(s float64) string { return Duration(time.Duration(s * float64(time.Second))) }
 
