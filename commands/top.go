@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -138,12 +136,16 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		return noScreen()
 	}
 	defer terminal.Close()
+	contexts := map[string]string{}
+	for _, c := range contextViews(a.Global.File, "") {
+		contexts[c.Name] = strings.Join(c.Endpoints, ", ")
+	}
 	p := &top.Program{
 		Terminal: terminal,
 		Interval: opts.interval,
 		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
 		Source:   source,
-		Contexts: slices.Sorted(maps.Keys(a.Global.File.Contexts)),
+		Contexts: contexts,
 		Open:     func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
 	return app.Judged(p.Run(ctx))

@@ -3,18 +3,21 @@ package top
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // contextMenu is the list from which the user selects another cluster.
 type contextMenu struct {
-	names   []string
-	current string // the name of the cluster that is shown
-	at      int    // index of the selected name
-	opening bool   // the selected context is being opened
-	failed  error  // why the selected context could not be opened
+	names     []string
+	endpoints map[string]string // by name
+	current   string            // the name of the cluster that is shown
+	at        int               // index of the selected name
+	opening   bool              // the selected context is being opened
+	failed    error             // why the selected context could not be opened
 }
 
 // name returns what the menu calls the source.
@@ -39,12 +42,12 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 	m := s.view.menu
 	switch {
 	case m == nil && key == "c" && !s.view.typing:
-		names := s.Contexts
+		names := slices.Sorted(maps.Keys(s.Contexts))
 		if s.Source.Context == "" {
 			names = append([]string{s.Source.name()}, names...)
 		}
-		s.view.menu = &contextMenu{names: names, current: s.source.name(), at: max(0, slices.Index(names, s.source.name()))}
-	case m == nil, key == "q", key == "ctrl+c":
+		s.view.menu = &contextMenu{names: names, endpoints: s.Contexts, current: s.source.name(), at: max(0, slices.Index(names, s.source.name()))}
+	case m == nil, key == "q", key == "ctrl+c", isPanelKey(key):
 		return false
 	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current:
 		s.view.menu = nil
@@ -92,13 +95,21 @@ func (m *contextMenu) lines(width, rows int) []line {
 	case len(m.names) == 1:
 		note = []line{nil, text("No other context is configured. To add one, run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
 	}
-	all := []line{{{"  CONTEXT", strong}}}
+	column := len("CONTEXT")
+	for name := range m.endpoints {
+		column = max(column, text(name).width())
+	}
+	all := []line{{{"  " + padded("CONTEXT", column) + "  ENDPOINTS", strong}}}
 	room := max(1, rows-len(all)-len(note))
 	first := max(0, m.at-room+1)
 	for i := first; i < min(first+room, len(m.names)); i++ {
-		l := text("  " + m.names[i])
+		row := m.names[i]
+		if endpoints := m.endpoints[row]; endpoints != "" {
+			row += strings.Repeat(" ", column-text(row).width()+2) + endpoints
+		}
+		l := text("  " + row)
 		if m.names[i] == m.current {
-			l = text("* " + m.names[i])
+			l = text("* " + row)
 		}
 		if i == m.at {
 			l = l.highlighted(width)

@@ -3,6 +3,8 @@ package top
 import (
 	"context"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/objects"
 )
 
 func TestNothingOfAClusterRemainsAfterASwitch(t *testing.T) {
@@ -19,5 +21,28 @@ func TestNothingOfAClusterRemainsAfterASwitch(t *testing.T) {
 	s.show(t.Context(), Source{Cluster: feed})
 	if measuring.Err() == nil || panel.Err() == nil || s.fresh.Tick != nil {
 		t.Errorf("measurement: %v, panel: %v, values kept: %t", measuring.Err(), panel.Err(), s.fresh.Tick != nil)
+	}
+}
+
+func TestPanelKeysWorkOnEveryPage(t *testing.T) {
+	t.Parallel()
+	for name, v := range map[string]View{
+		"help": {help: true, opened: true}, "details": {opened: true},
+		"object": {scope: &scope{}, object: &objects.Rate{}}, "menu": {menu: &contextMenu{names: []string{"a"}}},
+	} {
+		v.Panel = Writers
+		s := &session{Program: &Program{}, stop: func() {}, view: v}
+		if _, err := s.press(t.Context(), "2", true); err != nil || s.view != (View{Panel: Requests}) {
+			t.Errorf("%s: got %+v, %v", name, s.view, err)
+		}
+	}
+}
+
+func TestTheMenuShowsEndpoints(t *testing.T) {
+	t.Parallel()
+	s := &session{Program: &Program{Source: Source{Context: "a"}, Contexts: map[string]string{"a": "a:2379", "production": "p:2379"}}}
+	s.pressInMenu(t.Context(), "c")
+	if got := s.view.menu.lines(80, 10)[2].plain(); got != "  production  p:2379" {
+		t.Errorf("got %q", got)
 	}
 }

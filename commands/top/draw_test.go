@@ -406,10 +406,10 @@ func TestSpark(t *testing.T) {
 		want   string
 	}{
 		"empty":                             {nil, 3, "   "},
-		"few values stand at the right":     {[]float64{0, 4}, 4, "  14"},
-		"many values share a bar":           {[]float64{0, 1, 4, 0, 0, 0}, 3, "241"},
-		"no events leave a gap":             {[]float64{nan, 2, nan}, 3, " 3 "},
-		"a value above the limit is full":   {[]float64{4, 8}, 2, "34"},
+		"few values stand at the right":     {[]float64{0, 4}, 4, "  13"},
+		"many values share a bar":           {[]float64{0, 1, 4, 0, 0, 0}, 3, "131"},
+		"no events leave a gap":             {[]float64{nan, 2, nan}, 3, " 2 "},
+		"a spike leaves other bars high":    {[]float64{6, 22, 4000}, 3, "344"},
 		"a value far below it is the least": {[]float64{0.1}, 1, "1"},
 	} {
 		if got := spark(tc.series, tc.width, 4, bars); got != tc.want {
@@ -421,7 +421,7 @@ func TestSpark(t *testing.T) {
 func TestAMemberWithoutWritesIsIdle(t *testing.T) {
 	t.Parallel()
 	for measured, want := range map[bool]string{true: "idle", false: "-"} {
-		if got := strings.TrimSpace(timingCell(nil, measured, minSpark, fullFsync, Screen{}).plain()); got != want {
+		if got := strings.TrimSpace(timingCell(nil, measured, minSpark, fsyncLimit, Screen{}).plain()); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

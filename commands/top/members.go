@@ -14,8 +14,8 @@ import (
 const (
 	minSpark = 4
 	maxSpark = 24
-	// Durations for which a bar is full, as health warns above them.
-	fullFsync, fullCommit = 0.010, 0.025
+	// Durations above which health warns, and a bar is high.
+	fsyncLimit, commitLimit = 0.010, 0.025
 )
 
 // memberRows returns the table of members, sorted by a column. The bars use the room that the columns leave.
@@ -59,7 +59,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 			textCell(m.Label()),
 			state,
 			lag,
-			timingCell(load.Fsync, load.Measured, bars, fullFsync, s), timingCell(load.Commit, load.Measured, bars, fullCommit, s),
+			timingCell(load.Fsync, load.Measured, bars, fsyncLimit, s), timingCell(load.Commit, load.Measured, bars, commitLimit, s),
 			reads, writes, trip, size, inUse, version,
 		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i)})
 	}
@@ -102,7 +102,7 @@ func lookOfSeverity(s health.Severity) look {
 }
 
 // timingCell shows the newest value of a series and its trend. A value from before the last update is dimmed.
-func timingCell(series []float64, measured bool, bars int, full float64, s Screen) cell {
+func timingCell(series []float64, measured bool, bars int, limit float64, s Screen) cell {
 	now, l, value := "-", plain, 0.0
 	if measured { // without a value, nothing was written
 		now, l = "idle", faint
@@ -112,11 +112,11 @@ func timingCell(series []float64, measured bool, bars int, full float64, s Scree
 		switch {
 		case at < len(series)-1:
 			l = faint
-		case value > full:
+		case value > limit:
 			l = warning
 		}
 	}
-	return cell{line: line{{fmt.Sprintf("%-8s ", now), l}, {spark(series, bars, full, s.bars()), faint}}, value: value}
+	return cell{line: line{{fmt.Sprintf("%-8s ", now), l}, {spark(series, bars, limit, s.bars()), faint}}, value: value}
 }
 
 // longestTrip returns the round trip to the slowest peer.

@@ -192,14 +192,8 @@ func padded(title string, width int) string {
 }
 
 // spark draws a series as bars, the newest at the right end. If the series has more values than
-// there is room, each bar is the largest of several. A full bar is the largest value, but at least
-// full, so that small changes far below a limit stay small.
-func spark(series []float64, width int, full float64, bars []rune) string {
-	for _, v := range series {
-		if v > full { // NaN is not
-			full = v
-		}
-	}
+// there is room, each bar is the largest of several.
+func spark(series []float64, width int, limit float64, bars []rune) string {
 	var b strings.Builder
 	n := min(len(series), width)
 	b.WriteString(strings.Repeat(" ", width-n))
@@ -214,7 +208,17 @@ func spark(series []float64, width int, full float64, bars []rune) string {
 			b.WriteByte(' ')
 			continue
 		}
-		b.WriteRune(bars[min(len(bars)-1, int(top/full*float64(len(bars))))])
+		b.WriteRune(bars[min(len(bars)-1, int(barHeight(top/limit)*float64(len(bars))))])
 	}
 	return b.String()
+}
+
+// barHeight returns a height from 0 to 1 for a multiple of the warning limit. The scale is fixed, so
+// a spike does not flatten other bars: it is linear up to the limit, and logarithmic above it.
+func barHeight(multiple float64) float64 {
+	const atLimit, aboveLimit, perDoubling = 0.5, 0.625, 0.0625
+	if multiple <= 1 {
+		return multiple * atLimit
+	}
+	return min(1, aboveLimit+perDoubling*math.Log2(multiple))
 }

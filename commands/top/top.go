@@ -40,10 +40,10 @@ type Source struct {
 // Program is a running view.
 type Program struct {
 	Terminal Terminal
-	Screen   Screen        // the size is that of the terminal
-	Interval time.Duration // between two measurements of the cluster
-	Source   Source        // at the start
-	Contexts []string      // of the configuration file
+	Screen   Screen            // the size is that of the terminal
+	Interval time.Duration     // between two measurements of the cluster
+	Source   Source            // at the start
+	Contexts map[string]string // the endpoints of each context of the configuration file
 	// Open returns the source of another context. It must not use the terminal.
 	Open func(ctx context.Context, name string) (Source, error)
 }

@@ -96,6 +96,8 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case !v.help && (key == "?" || key == "h"):
 		v.help, v.offset = true, 0
 		return v, false
+	case isPanelKey(key):
+		return v.showPanel(Panel(key[0] - '1')), false
 	case v.showsPage():
 		return v.read(key), false
 	}
@@ -181,22 +183,24 @@ func (v View) typed(key string) View {
 	return v
 }
 
+func isPanelKey(key string) bool { return len(key) == 1 && key[0] >= '1' && key[0] < '1'+byte(panels) }
+
+// showPanel closes all pages and shows the first list of a panel.
+func (v View) showPanel(panel Panel) View {
+	if panel != v.Panel || v.showsPage() || v.scope != nil {
+		v = v.chosenAgain()
+	}
+	v.Panel, v.help, v.scope, v.object, v.menu = panel, false, nil, nil, nil
+	return v
+}
+
 // moved selects a panel or a row.
 func (v View) moved(key string) View {
-	panel := v.Panel
 	switch key {
 	case "tab", "right":
-		panel = (v.Panel + 1) % panels
+		return v.showPanel((v.Panel + 1) % panels)
 	case "shift+tab", "left":
-		panel = (v.Panel + panels - 1) % panels
-	default:
-		if len(key) == 1 && key[0] >= '1' && key[0] < '1'+byte(panels) {
-			panel = Panel(key[0] - '1')
-		}
-	}
-	if panel != v.Panel {
-		v = v.chosenAgain()
-		v.Panel, v.scope = panel, nil
+		return v.showPanel((v.Panel + panels - 1) % panels)
 	}
 	v.cursor.moves += stepsOfKey(key)
 	return v
