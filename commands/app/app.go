@@ -124,13 +124,13 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		}
 		noteEnd := a.note(cmd, args)
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
-		err := a.explain(ctx, fn(ctx, args))
+		err := a.explain(ctx, cmd, fn(ctx, args))
 		noteEnd(err)
 		return a.withPathError(err)
 	}
 }
 
-func (a *App) explain(ctx context.Context, err error) error {
+func (a *App) explain(ctx context.Context, cmd *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -139,6 +139,7 @@ func (a *App) explain(ctx context.Context, err error) error {
 	}
 	if a.conn != nil && a.Dialect.DiagnosesConnections() {
 		err = cli.KeepKind(etcd.Diagnose(ctx, *a.conn, err), err)
+		err = etcd.ExplainLostQuorum(ctx, *a.conn, err, cmd.Flags().Lookup("consistency") != nil)
 		if _, unreachable := errors.AsType[*etcd.UnreachableError](err); unreachable {
 			err = a.NameDefault(err)
 		}

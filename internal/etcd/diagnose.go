@@ -55,8 +55,7 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 		}
 		if cause == nil {
 			// This endpoint is reachable, so it is the cluster that does not respond.
-			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)},
-				"the server accepts connections but does not respond: raise --command-timeout, or check whether the cluster has a leader:\n  etcdkit health")
+			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)}, silentNext)
 		}
 	}
 	if len(causes) == 0 {
@@ -64,6 +63,9 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 	}
 	return &UnreachableError{errors.Join(causes...)}
 }
+
+// silentNext is the next step after a reachable endpoint did not answer a request.
+const silentNext = "the server accepts connections but does not respond: raise --command-timeout, or check whether the cluster has a leader:\n  etcdkit health"
 
 // http1Answer is part of grpc's error if a server responded in HTTP/1.1.
 const http1Answer = "looked like an HTTP/1.1 header"
