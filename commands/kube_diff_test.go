@@ -2,10 +2,14 @@ package commands_test
 
 import (
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/etcdkit/etcdkit/commands"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
@@ -117,5 +121,17 @@ func TestDiffNamesTheNewestBackupWithTheNamespace(t *testing.T) {
 	args := append([]string{"etcdkit"}, strings.Fields(command[1]+" --etcd-prefix /registry")...)
 	if code, out, errs := run(t, args...); code != 3 || !strings.Contains(out, "configmaps/shop/app") {
 		t.Errorf("%s: exit code %d\n%s%s", args, code, out, errs)
+	}
+}
+
+func TestADifferenceHasNoErrorLabelOnATerminal(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"etcdkit db diff", "etcdkit kube diff --resource configmap/app"} {
+		var errs strings.Builder
+		args := append(strings.Fields(line), mixedKeyspace, mixedKeyspace, "--rev", "200")
+		env := &cli.Env{In: strings.NewReader(""), Out: io.Discard, Err: &errs, Now: time.Now, Environ: environ(t, args), Live: true}
+		if code := commands.Main(t.Context(), args, env); code != 3 || !strings.Contains(errs.String(), "differ") || strings.Contains(errs.String(), "error") {
+			t.Errorf("%s: exit code %d: %s", line, code, errs.String())
+		}
 	}
 }

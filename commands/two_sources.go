@@ -125,7 +125,7 @@ func (d *differences) verdict(a *app.App, noun, ignored string) error {
 		a.Note("no differences%s", ignored)
 		return nil
 	}
-	return cli.Verdict(fmt.Errorf("the sources differ: %s added, %d removed, %d changed", output.Count(d.added, noun), d.removed, d.changed))
+	return cli.Verdict(&cli.Difference{Summary: fmt.Sprintf("the sources differ: %s added, %d removed, %d changed", output.Count(d.added, noun), d.removed, d.changed)})
 }
 
 // withName puts the name of a source before an error that does not begin with it.

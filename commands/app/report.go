@@ -67,7 +67,11 @@ func (a *App) printError(err error, next string, code int) {
 		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, ExitCode: code})
 		return
 	}
-	a.printMessage("error: ", errorText(err))
+	label := "error: "
+	if d, ok := errors.AsType[*cli.Difference](err); ok && a.Live && d.Summary == err.Error() { // a longer text includes a failure
+		label = ""
+	}
+	a.printMessage(label, errorText(err))
 	if next != "" {
 		a.printMessage("hint: ", next)
 	}

@@ -38,6 +38,12 @@ func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, 
 // Verdict marks err as a problem that a judging command found.
 func Verdict(err error) error { return withKind(err, ErrVerdict) }
 
+// Difference is the ordinary result of comparing things that differ. On a terminal, it is not
+// labelled as an error.
+type Difference struct{ Summary string }
+
+func (d *Difference) Error() string { return d.Summary }
+
 // CannotTell marks err as a judging command's lack of data.
 func CannotTell(err error) error { return withKind(err, ErrCannotTell) }
 
