@@ -178,9 +178,22 @@ func (p Policy) protectNewest(decisions []*Decision) {
 			}
 			return
 		default:
-			d.keep("newer than the newest good backup")
+			d.keep(defectOf(d.Backup) + " but newer than the newest good backup")
 		}
 	}
+}
+
+// defectOf says why a backup is not good.
+func defectOf(b *repository.Backup) string {
+	switch {
+	case b.Unreadable:
+		return "unreadable"
+	case b.Verified != nil && b.Verified.Result == repository.ResultBad:
+		return "DAMAGED"
+	case b.Problem != "":
+		return "UNUSABLE (" + b.Problem + ")"
+	}
+	return "taken without quorum"
 }
 
 // protect keeps the newest backup for which is returns true, whatever the rules say.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
@@ -27,7 +28,7 @@ func TestEachDecisionHasItsReasons(t *testing.T) {
 		"the same, with a time":        {retention.Policy{Within: 2 * time.Hour}, "1h -90h", "within 2 h, newest good backup; its time is in the future, so a clock is wrong"},
 		"two examined ones":            {retention.Policy{Last: 1}, "2h+ 1h+", "not kept by any rule; last 1 of 1, newest good backup"},
 		"a rule, within a size":        {retention.Policy{Last: 1, MaxSize: 200}, "4h 3h 2h 1h", "not kept by any rule; not kept by any rule; not kept by any rule; last 1 of 1, newest good backup"},
-		"none with quorum is younger":  {retention.Policy{Last: 1}, "2h 1h!", "last 1 of 1, newest good backup; newer than the newest good backup"},
+		"none with quorum is younger":  {retention.Policy{Last: 1}, "2h 1h!", "last 1 of 1, newest good backup; taken without quorum but newer than the newest good backup"},
 		"clock and revision disagree":  {retention.Policy{Last: 1}, "900h#9 1h#3", "newest good backup; last 1 of 1, good backup with the latest time"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,5 +56,18 @@ func TestNoRuleIsNegative(t *testing.T) {
 	}
 	if err := (retention.Policy{MaxSize: 1, ByMember: true}).Validate(); err != nil {
 		t.Errorf("a single rule: %v", err)
+	}
+}
+
+func TestAKeptBackupIsCalledDamaged(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	all := repositorytest.Backups(t, now, "3h 2h= 1h")
+	all[1].Verified.Result, all[2].Problem = repository.ResultBad, repository.MissingData
+	decisions := retention.Policy{Last: 1}.Split(all, now)
+	for i, want := range []string{"newest good backup", "DAMAGED", repository.MissingData} {
+		if got := strings.Join(decisions[i].Reasons, ", "); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
