@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -149,6 +150,8 @@ func flagOfOthers(line string) string {
 		return app.WatchHint
 	case "playground --detach", "playground --daemon", "playground --background":
 		return backgroundHint
+	case "playground --version", "playground --etcd-version", "playground --image":
+		return "the playground runs only the built-in etcd " + etcdversion.Version + ": omit this flag"
 	case "snapshot restore --target":
 		return "--data-dir names the directory to restore to"
 	case "snapshot age --max-age", "snapshot age --older-than":

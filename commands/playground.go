@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/embedded"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -40,6 +41,8 @@ type playgroundOptions struct {
 	quota         byteSize
 	kubernetes    bool
 	from          string
+	tls           bool
+	certs         embedded.Certs // set if tls is, before the members start
 }
 
 const playgroundHelp = `Starts etcd members in this process, on free loopback ports and in a temporary
@@ -52,6 +55,10 @@ To break a member, type one of these lines into the playground's terminal:
 --kubernetes adds the objects of a small, invented Kubernetes cluster, for the
 commands in "etcdkit kube". Its leases are renewed all the time. Some of the
 Secrets are encrypted, some are not.
+
+--tls serves clients over TLS and requires a client certificate. The CA and the
+certificates are deleted with the cluster. The client certificate names the user
+root. Members talk to each other without TLS.
 
 --from adds the data of a SOURCE, with the same revisions, and never changes the
 SOURCE. Keys with a lease do not expire.
@@ -80,6 +87,7 @@ func newPlaygroundCmd(a *app.App) *cobra.Command {
 	fs.IntVar(&opts.port, "port", 0, "client port of the first member; further members use the next ports (default free ports)")
 	fs.Var(&opts.quota, "quota", "quota of the database, such as 16MiB, to see what happens when it is used up (default 2 GiB)")
 	fs.BoolVar(&opts.kubernetes, "kubernetes", false, "add the objects of a small Kubernetes cluster")
+	fs.BoolVar(&opts.tls, "tls", false, "require TLS and a client certificate, signed by a throwaway CA")
 	fs.StringVar(&opts.from, "from", "", "add the data of this SOURCE: a file, a data directory, or a backup")
 	config.Filled(fs, "from")
 	return cmd
@@ -127,7 +135,7 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 		return fmt.Errorf("playground: %w", err)
 	}
 	cluster, err := embedded.Start(ctx, embedded.Options{
-		Members: o.members, Scratch: o.scratch, Configure: o.configure, Prepare: func(dir string) error { return content.prepare(ctx, dir) },
+		Members: o.members, Scratch: o.scratch, Configure: o.configure, Prepare: func(dir string) error { return o.prepare(ctx, content, dir) },
 		Fsync: len(command) == 0 || o.a.OutTTY, // a person may look at the latency of the disk
 	})
 	if err != nil {
@@ -140,12 +148,13 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 	for _, l := range cluster.LeftAlone {
 		o.a.Warn("%s", l)
 	}
-	stop, err := startContent(ctx, content, cluster.Endpoints())
+	conn := o.connection(cluster)
+	stop, err := startContent(ctx, content, conn)
 	if err != nil {
 		return fmt.Errorf("playground: %w", err)
 	}
 	defer func() { err = errors.Join(err, stop()) }()
-	vars := playgroundVars(cluster)
+	vars := playgroundVars(conn)
 	if len(command) > 0 {
 		return runAgainst(ctx, o.a, vars, command)
 	}
@@ -155,6 +164,26 @@ func (o *playgroundOptions) run(ctx context.Context, command []string) (err erro
 		return fmt.Errorf("playground: %w", err)
 	}
 	return nil
+}
+
+// prepare writes the files that the members need to start.
+func (o *playgroundOptions) prepare(ctx context.Context, content playgroundContent, dir string) error {
+	if o.tls {
+		o.certs = embedded.Certs{Dir: dir}
+		if err := o.certs.Create(); err != nil {
+			return fmt.Errorf("create certificates: %w", err)
+		}
+	}
+	return content.prepare(ctx, dir)
+}
+
+// connection returns the settings with which any process reaches the cluster.
+func (o *playgroundOptions) connection(cluster *embedded.Cluster) etcd.Config {
+	conn := etcd.Config{Endpoints: cluster.Endpoints()}
+	if o.tls {
+		conn.TLS.CACert, conn.TLS.Cert, conn.TLS.Key = embedded.Certs{Dir: cluster.Dir()}.ClientFiles()
+	}
+	return conn
 }
 
 // welcome prints how to use the cluster in another terminal.
@@ -169,7 +198,8 @@ func (o *playgroundOptions) welcome(vars []string, dir, advice string) {
 		output.Commands(w, "  unset "+hint.ShellLine(names...))
 	}
 	for _, v := range vars {
-		output.Commands(w, "  export "+strings.ReplaceAll(v, "http://", ""))
+		name, value, _ := strings.Cut(strings.ReplaceAll(v, "http://", ""), "=")
+		output.Commands(w, "  export "+name+"="+hint.ShellLine(value))
 	}
 	if dir := missingInPath(o.a.Getenv("PATH")); dir != "" {
 		output.Commands(w, "  export PATH=$PATH:"+hint.ShellLine(dir))
@@ -205,19 +235,26 @@ func missingInPath(path string) string {
 	return dir
 }
 
-// configure sets the quota and the client port of a member.
+// configure sets the quota, the client port and the certificates of a member.
 func (o *playgroundOptions) configure(member int, cfg *embed.Config) {
 	cfg.QuotaBackendBytes = int64(o.quota)
 	if o.port > 0 {
 		client := url.URL{Scheme: "http", Host: net.JoinHostPort("127.0.0.1", strconv.Itoa(o.port+member))}
 		cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
 	}
+	if o.tls {
+		o.certs.Require(cfg)
+	}
 }
 
 // playgroundVars returns the variables that connect to the playground. They also
 // disable the configuration file, which may contain a context of a real cluster.
-func playgroundVars(cluster *embedded.Cluster) []string {
-	return []string{"ETCDKIT_ENDPOINTS=" + strings.Join(cluster.Endpoints(), ","), "ETCDKIT_CONFIG=" + config.NoFile}
+func playgroundVars(conn etcd.Config) []string {
+	vars := []string{"ETCDKIT_ENDPOINTS=" + strings.Join(conn.Endpoints, ",")}
+	if files := conn.TLS; files.CACert != "" {
+		vars = append(vars, "ETCDKIT_CACERT="+files.CACert, "ETCDKIT_CERT="+files.Cert, "ETCDKIT_KEY="+files.Key)
+	}
+	return append(vars, "ETCDKIT_CONFIG="+config.NoFile)
 }
 
 // runAgainst runs command with these variables in its environment.
@@ -268,5 +305,10 @@ func playgroundEnv(inherited, vars []string) []string {
 		}
 	}
 	env = append(env, vars...)
-	return append(env, "ETCDCTL_"+strings.TrimPrefix(vars[0], "ETCDKIT_"))
+	for _, v := range vars {
+		if !strings.HasPrefix(v, "ETCDKIT_CONFIG=") { // etcdctl has no configuration file
+			env = append(env, "ETCDCTL_"+strings.TrimPrefix(v, "ETCDKIT_"))
+		}
+	}
+	return env
 }

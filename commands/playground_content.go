@@ -44,8 +44,8 @@ func (o *playgroundOptions) content() (playgroundContent, error) {
 }
 
 // startContent fills the cluster, and writes to it until stop is called.
-func startContent(ctx context.Context, content playgroundContent, endpoints []string) (stop func() error, err error) {
-	client, err := etcd.Dial(ctx, etcd.Config{Endpoints: endpoints})
+func startContent(ctx context.Context, content playgroundContent, conn etcd.Config) (stop func() error, err error) {
+	client, err := etcd.Dial(ctx, conn)
 	if err != nil {
 		return nil, err
 	}
