@@ -18,7 +18,7 @@ func TestATimeoutNamesTheLostQuorum(t *testing.T) {
 		etcdtest.Until(t, line+" names the lost quorum", func(context.Context) bool {
 			code, _, stderr := run(t, strings.Fields("etcdkit "+line+flags)...)
 			t.Log(stderr)
-			return code == 1 && strings.Contains(stderr, "error: quorum is lost") && strings.Contains(stderr, "--consistency s") == reads
+			return code == 1 && strings.Contains(stderr, "error: no quorum") && strings.Contains(stderr, "--consistency s") == reads
 		})
 	}
 }

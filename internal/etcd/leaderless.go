@@ -24,7 +24,7 @@ func ExplainLostQuorum(ctx context.Context, c Config, err error, serializable bo
 	if serializable && c.Auth.Password == "" { // a login requires quorum
 		next += "\nto read without quorum, add --consistency s; the result may be outdated"
 	}
-	return hint.Replace(fmt.Errorf("quorum is lost: the member responds but has no leader: %w", err), "%s", next)
+	return hint.Replace(fmt.Errorf("no quorum: the member responds but has no leader: %w", err), "%s", next)
 }
 
 // isLeaderless reports whether at least one endpoint answers, and all that answer lack a leader.
