@@ -137,7 +137,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	do(0, "db history REPO/ shop/ --prefix --limit 1", "newest 1 of 2")
 	do(1, "db history REPO/ shop/", "shop/ --prefix")
 	do(2, "db history live shop/ --prefix", "requires a whole repository")
-	do(0, "db get REPO/ shop/a", "/@end")
+	do(0, "db get REPO/latest shop/a", "/@end")
 
 	segments, err := filepath.Glob(repo + "*/log/0*.json")
 	if err != nil || len(segments) != 3 || os.Remove(segments[1]) != nil {

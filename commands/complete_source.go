@@ -262,6 +262,7 @@ func hasClusterFolder(dir string) bool {
 func (p *prompt) readingFlags() *kubeFlags {
 	f, holder := &kubeFlags{}, &cobra.Command{}
 	f.bind(holder, false)
+	f.ignoreLog = true // rebuilding a state is too slow for a prompt
 	holder.Flags().VisitAll(func(flag *pflag.Flag) {
 		if value := p.flag(flag.Name); value != "" && value != flag.DefValue && flag.Name != "encryption-config" { // names are not encrypted
 			_ = holder.Flags().Set(flag.Name, value) // the command's own flag has accepted the value

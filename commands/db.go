@@ -67,12 +67,14 @@ const dbInfoHelp = `Shows the contents of a database: buckets, pages, revisions,
 members, and the versions and the raft index of the etcd that wrote it.
 
 ` + sourceHelp + `
+This command describes a stored file, so a repository means its latest backup.
 
 Exit codes: 0 shown, not damaged; 2 wrong usage; 3 damaged or not a database; 4
 the integrity is unknown, or the file is unreadable or locked.`
 
 func newDBInfoCmd(a *app.App) *cobra.Command {
 	d := &dbFile{a: a}
+	d.ignoreLog = true // a rebuilt database has other pages and members
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgSource),
 		Use:         "info SOURCE", Short: "Show buckets, pages, revisions, keys and members", Long: dbInfoHelp,

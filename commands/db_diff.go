@@ -54,6 +54,7 @@ func (o *dbDiffOptions) run(ctx context.Context, a *app.App, names ...string) (e
 		if o.revs[i] < 0 {
 			return cli.Usagef("revision %d: a revision cannot be negative", o.revs[i])
 		}
+		o.revision = o.revs[i]
 		if open[i], err = o.keys(ctx, a, liveOr(name), progress.Discard); err != nil {
 			return sourceError(name, err)
 		}

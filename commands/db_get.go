@@ -40,6 +40,7 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 			if rev < 0 {
 				return cli.Usagef("--rev %d: a revision cannot be negative", rev)
 			}
+			d.revision = rev
 			var found *keyspace.Record
 			var deleted, compacted int64
 			err := d.with(ctx, args[0], func(f *dbfile.File, update progress.Func) error {

@@ -47,6 +47,7 @@ func newDBKeysCmd(a *app.App) *cobra.Command {
 			if o.rev < 0 {
 				return cli.Usagef("--rev %d: a revision cannot be negative", o.rev)
 			}
+			d.revision = o.rev
 			err := d.with(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
 				return printFileKeys(ctx, a, f, dbfile.KeysOptions{Prefix: []byte(o.prefix), Revision: o.rev, Sorted: !o.byRevision, Progress: update})
 			})

@@ -168,7 +168,7 @@ func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, s
 		return errors.Join(err, s.Close()) == nil && exists
 	}
 	o.revision = 0
-	without, with := 0, 1 // the newest backup does not have it
+	without, with := -1, 0 // the newest backup may have it if the end of the log was compared
 	for step := 1; with < len(all) && !has(with); step *= 2 {
 		without, with = with, with+step
 	}

@@ -105,7 +105,49 @@ func (o *kubeHistoryOptions) run(ctx context.Context, a *app.App, target objects
 	err := v.unread(r.unread)
 	v.all = o.all || o.diff || a.Format == output.JSON || a.Format == output.YAML
 	v.shorten(o.limit)
-	return errors.Join(a.Print(v.result(a.Wide())), adviseEncrypted(err, v.encrypted, o.config))
+	printErr := a.Print(v.result(a.Wide()))
+	if printErr == nil {
+		r.noteRecovery(events)
+	}
+	return errors.Join(printErr, adviseEncrypted(err, v.encrypted, o.config))
+}
+
+// noteRecovery prints the command that extracts a deleted object, if its last state is stored.
+func (r *historyReader) noteRecovery(events []objects.Event) {
+	last, object := events[len(events)-1], r.history.Selection
+	if last.Action != objects.Deleted || len(events) < 2 {
+		return
+	}
+	resource := object.Resource.GroupResource.String()
+	words := []string{"etcdkit", "kube", "extract", "recovered", resource + "/" + object.Name, "--clean"}
+	if object.Namespace != "" {
+		words = append(words, "-n", object.Namespace)
+	}
+	switch before := events[len(events)-2]; {
+	case last.Source == logSource:
+		words = append(words, "--from", fmt.Sprintf("%s/@%d", strings.TrimSuffix(r.from, "/"), last.Revision-1))
+	case before.Revision == 0 || before.LogIndex != 0 || before.Action == objects.Deleted:
+		return
+	case before.Source == logSource:
+		words = append(words, "--from", fmt.Sprintf("%s/@%d", strings.TrimSuffix(r.from, "/"), before.Revision))
+	default:
+		if r.from != "" {
+			words = append(words, "--from", before.Source)
+		}
+		if last.Source == before.Source && last.Revision > 0 {
+			words = append(words, "--rev", fmt.Sprint(last.Revision-1))
+		}
+	}
+	if resource == "secrets" {
+		words = append(words, "--include-secrets")
+	}
+	if r.config != "" {
+		words = append(words, "--encryption-config", r.config)
+	}
+	if r.set.Changed("etcd-prefix") {
+		words = append(words, "--etcd-prefix", strings.Join(r.prefixes, ","))
+	}
+	r.app.Note("to recover the deleted object, write it to a file for kubectl apply:%s", hint.Command(append(words, utl.AccessFlags(r.set)...)...))
 }
 
 // historyReader reads the revisions of an object from one source or several.
@@ -141,11 +183,8 @@ func (r *historyReader) readAll(ctx context.Context) (err error) {
 		return unreachable(err)
 	}
 	place := repository.ParsePlace(r.from)
-	if r.from != "" && place.Name == "" && !moment.IsSet() {
+	if r.from != "" && place.Name == "" && !moment.IsSet() && r.revision == 0 {
 		if kind, err := r.kind(r.from); err == nil && kind == backupSource {
-			if r.revision != 0 {
-				return cli.Usagef("--rev cannot be used with a repository; name one of its backups")
-			}
 			return r.readBackups(ctx, place)
 		}
 	}

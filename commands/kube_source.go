@@ -33,7 +33,6 @@ func noObjects() error {
 type kubeFlags struct {
 	sourceFlags
 	from     string
-	revision int64
 	prefixes []string
 	config   string
 	expected []keyspace.Range // that will probably be read

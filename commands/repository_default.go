@@ -199,6 +199,10 @@ func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 		return "", nil //nolint:nilerr // askCluster has reported it, and the user can still name the cluster
 	}
 	host, _ := os.Hostname()
+	if cluster, replaced := among.Successor(conn.Endpoints, host); cluster != "" && a.Global.ClusterTyped() {
+		a.Warn("using the backups of cluster %s, which replaced %s at your endpoints", cluster, strings.Join(replaced, ", "))
+		return cluster, nil
+	}
 	b := among.SavedFrom(conn.Endpoints, host)
 	if b == nil {
 		return "", nil

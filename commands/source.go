@@ -28,7 +28,8 @@ import (
 
 // sourceHelp explains SOURCE to the user.
 const sourceHelp = `SOURCE is a snapshot or database file, a data directory (its member may be
-running), or a backup: REPO/NAME, or a repository for its latest backup. If the
+running), a backup (REPO/NAME or REPO/latest), or a repository for its newest
+state: the end of its log of changes, or else its latest backup. If the
 repository has a log of changes, REPO/@MOMENT is any earlier state: MOMENT is a
 revision, a time such as 2026-01-31T12:00:00Z, 5m for 5 minutes ago, or end.
 For the default repository, write only latest, the ID of a backup, or @MOMENT.`
@@ -39,6 +40,9 @@ type sourceFlags struct {
 	repoFlags
 	scratch string
 	wait    time.Duration
+
+	revision  int64 // that the command reads, 0 for the newest one
+	ignoreLog bool  // a repository means its latest backup
 }
 
 func (f *sourceFlags) bind(cmd *cobra.Command) {
@@ -118,6 +122,11 @@ func (f *sourceFlags) decode(ctx context.Context, a *app.App, source string) (fi
 		return nil, "", taken, repository.AdviseCluster(err, source)
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
+	return f.decodeOpened(ctx, a, source, backup)
+}
+
+// decodeOpened is decode for a backup that is open.
+func (f *sourceFlags) decodeOpened(ctx context.Context, a *app.App, source string, backup *repository.Opened) (file *scratch.File, name string, taken time.Time, err error) {
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
@@ -162,12 +171,7 @@ func (f *sourceFlags) database(ctx context.Context, a *app.App, source string) (
 		return nil, taken, err
 	}
 	if kind == backupSource {
-		file, name, taken, err := f.decode(ctx, a, source)
-		if err != nil {
-			return nil, taken, err
-		}
-		db, err := dbfile.FromScratch(file, name)
-		return db, taken, err
+		return f.openStored(ctx, a, source)
 	}
 	if db, err = dbfile.OpenInUse(ctx, source, f.scratch, f.wait); err != nil {
 		return nil, taken, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -29,6 +31,39 @@ func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, m
 		return nil, taken, err
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
+	return f.rebuild(ctx, a, backup)
+}
+
+// openStored opens a backup. For a whole repository with a log, it opens the revision that the command reads, or the end of the log.
+func (f *sourceFlags) openStored(ctx context.Context, a *app.App, source string) (db *dbfile.File, taken time.Time, err error) {
+	if source, err = f.expandID(ctx, a, source); err != nil {
+		return nil, taken, err
+	}
+	opts := repository.OpenOptions{AnyTrailer: true, AnyQuorum: true}
+	if info, err := os.Stat(source); !f.ignoreLog && (err != nil || info.IsDir()) && repository.ParsePlace(source).Name == "" {
+		opts.LogOptional, opts.Revision = true, cmp.Or(f.revision, archive.End)
+	}
+	backup, err := f.openSource(ctx, a, source, opts)
+	if err != nil {
+		return nil, taken, repository.AdviseCluster(err, source)
+	}
+	defer func() { err = errors.Join(err, backup.Close()) }()
+	if backup.Changes != nil {
+		if db, taken, err = f.rebuild(ctx, a, backup); err != nil && ctx.Err() == nil {
+			err = repository.SuggestLatest(err, source)
+		}
+		return db, taken, err
+	}
+	file, name, taken, err := f.decodeOpened(ctx, a, source, backup)
+	if err != nil {
+		return nil, taken, err
+	}
+	db, err = dbfile.FromScratch(file, name)
+	return db, taken, err
+}
+
+// rebuild writes a temporary database with the selected revision of a backup and its log.
+func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repository.Opened) (db *dbfile.File, taken time.Time, err error) {
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}

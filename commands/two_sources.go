@@ -17,7 +17,8 @@ import (
 
 // twoSourcesHelp explains A and B to the user.
 const twoSourcesHelp = `A and B are each a snapshot or database file, a data directory (its member may be
-running), a backup (REPO/NAME, or a repository for its latest backup), an earlier
+running), a backup (REPO/NAME or REPO/latest), a repository for its newest state
+(the end of its log of changes, or else its latest backup), an earlier
 state in a log (REPO/@REVISION or REPO/@TIME), or "live" for the live cluster.
 To compare two revisions of one source, name it twice.`
 

@@ -73,6 +73,7 @@ type restoreOptions struct {
 	sourceWALDir    string
 	moveAside, plan bool
 	noMembers       bool // no flag gives peer URLs
+	noCluster       bool // --initial-cluster is not set
 	point           restorePoint
 	access          []string // the given flags for access to SOURCE
 	given           []string // the given flags of the command that also apply to another backup
@@ -89,7 +90,8 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
 		o.access = AccessFlags(cmd.Flags())
 		o.given = slices.DeleteFunc(OwnFlags(cmd), func(arg string) bool { return arg == "--older-ok" })
-		o.noMembers = o.cluster == "" && o.peers == ""
+		o.noCluster = o.cluster == ""
+		o.noMembers = o.noCluster && o.peers == ""
 		if err := t.refuseEmpty(cmd.Flags()); err != nil {
 			return err
 		}
@@ -243,6 +245,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
+	warnSingleMember(t, o, &r.Report.State, arg)
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members = len(restore.Members(opts))

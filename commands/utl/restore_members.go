@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -32,6 +33,19 @@ func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State) string {
 		return cluster
 	}
 	return o.cluster
+}
+
+// warnSingleMember warns if a source with several members became a single member by default.
+func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source string) {
+	if !o.noCluster || len(state.Members) < 2 {
+		return
+	}
+	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // with these, the plan can have a single member
+		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=")
+	})
+	t.Remind("the source had %d members, but without --initial-cluster, %s is a cluster of ONE member. "+
+		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",
+		len(state.Members), o.name, hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, flags)...))
 }
 
 // storedVoters returns the names of the voters and their --initial-cluster. It returns nothing

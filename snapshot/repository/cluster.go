@@ -20,6 +20,7 @@ import (
 type AmbiguousError struct {
 	Clusters []string  // sorted
 	backups  []*Backup // oldest first; includes the last one of each cluster, if it is readable
+	first    []*Backup // the first one of each cluster, nil if they are unknown
 }
 
 func (e *AmbiguousError) Error() string {
@@ -43,7 +44,7 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 	if len(clusters) < 2 {
 		return nil
 	}
-	return &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx)}
+	return &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx), first: l.firstOfEach(ctx)}
 }
 
 // LastOfEach returns the last backup of each cluster, or nil if they cannot be read.
@@ -144,7 +145,7 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 	if command == nil {
 		lines[0] = "replace " + source + " by one of these"
 	}
-	for _, cluster := range ambiguous.Clusters {
+	for _, cluster := range ambiguous.successorsFirst() {
 		about := "the last backup is unreadable:"
 		if b := lastOf(ambiguous.backups, cluster); b != nil {
 			about = fmt.Sprintf("last saved %s ago from %s on host %s:", output.Age(max(0, time.Since(b.CreatedAt))), b.Endpoint, cmp.Or(b.Writer.Host, "unknown"))
@@ -152,7 +153,7 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 				about = b.Origin() + ", " + about
 			}
 		}
-		lines = append(lines, output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
+		lines = append(lines, ambiguous.describeSuccession(cluster)+output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
 	}
 	return hint.With(err, "%s", strings.Join(lines, "\n"))
 }

@@ -113,7 +113,7 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 	}
 	switch {
 	case len(l.Logs) > 0:
-	case m.RequiresLog():
+	case m.RequiresLog() && !opts.LogOptional:
 		return nil, hint.With(fmt.Errorf("find a moment: %w", ErrNoLog), "select a revision that a backup contains; to restore any revision in future, archive the cluster:%s", hint.Command("etcdkit", "snapshot", "archive", location))
 	default:
 		return nil, nil
@@ -122,6 +122,21 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 		location += opts.Typed.Cluster + "/"
 	}
 	f := &routeFinder{location: location, Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
+	r, err := f.find(ctx, l, opts.LogOptional)
+	if err != nil && opts.LogOptional && m.RequiresLog() {
+		err = SuggestLatest(err, location)
+	}
+	return r, err
+}
+
+// SuggestLatest adds to an error of a log how to read a repository without it. The error keeps its own hint.
+func SuggestLatest(err error, repo string) error {
+	return fmt.Errorf("%w; to read the latest backup without the log, use %s/latest", err, strings.TrimSuffix(repo, "/"))
+}
+
+// find returns the route. If the log is optional and ends at the latest backup, it returns nil.
+func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional bool) (*route, error) {
+	m := f.Moment
 	if err := f.readBases(ctx); err != nil {
 		return nil, err
 	}
@@ -130,6 +145,10 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 		if err := f.resolve(ctx, r); err != nil {
 			return nil, err
 		}
+		maySkip := logOptional && len(r.notes) == 1 // further notes report faults
+		if b, _ := NewestGood(f.all, f.choice.AnyQuorum); maySkip && b != nil && b.Lineage == f.lineage && b.LatestRevision() >= r.revision {
+			return nil, nil
+		}
 	}
 	if err := f.chooseBase(ctx, r); err != nil {
 		return nil, err
@@ -137,8 +156,11 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 	if r.spare = f.spareBase(r); !m.RequiresLog() {
 		f.noteUnconnected(ctx, r)
 	}
+	if logOptional && m.RequiresLog() { // the note about the end of the log is enough
+		r.notes = slices.DeleteFunc(r.notes, func(note string) bool { return note == r.describe() })
+	}
 	cluster := r.base.ClusterID
-	logged := archive.LastListed(cluster, l.Logs[cluster])
+	logged := archive.LastListed(cluster, listed.Logs[cluster])
 	r.reached = max(logged, highestRevision(f.all, cluster))
 	r.provisional = r.log == nil && logged < r.revision && slices.ContainsFunc(f.bases(), func(b *Backup) bool { return b.LatestRevision() < r.revision })
 	return r, nil

@@ -126,6 +126,8 @@ type OpenOptions struct {
 	// Moment selects a state in the past. If the repository has a log of changes, the newest backup
 	// from before the moment is opened, else the first good one that has reached the revision.
 	Moment
+	// LogOptional opens the latest backup instead of Moment if the repository has no log, or if that backup is the end of the log.
+	LogOptional bool
 	// AnyTrailer accepts a snapshot with a missing or wrong SHA-256 at its end. The values
 	// in a manifest are still checked.
 	AnyTrailer bool
@@ -209,6 +211,9 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 		}
 		if r != nil {
 			return r.openBase(ctx, repo, opts)
+		}
+		if opts.LogOptional {
+			opts.Moment, c.Revision = Moment{}, 0
 		}
 	}
 	b, all, err := Choose(ctx, repo, c)

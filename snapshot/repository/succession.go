@@ -1,0 +1,130 @@
+package repository
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// firstOfEach returns the first backup of each cluster, or nil if they cannot be read.
+func (l *Listing) firstOfEach(ctx context.Context) []*Backup {
+	var first []Object
+	for _, cluster := range l.Clusters() {
+		own := l.Of(cluster).Manifests
+		first = append(first, own[:min(1, len(own))]...)
+	}
+	backups, _ := l.ReadEach(ctx, first) // without them, no cluster counts as a successor
+	return backups
+}
+
+// Successor returns the cluster that has replaced all others at these endpoints, and these others. In doubt, it returns "".
+func (e *AmbiguousError) Successor(endpoints []string, host string) (cluster string, replaced []string) {
+	var candidates []string
+	for _, id := range e.Clusters {
+		switch b := lastOf(e.backups, id); {
+		case b == nil:
+			return "", nil
+		case !b.isFrom(endpoints):
+		case isLocal(path.Base(b.Endpoint)) && b.Writer.Host != host:
+			return "", nil
+		default:
+			candidates = append(candidates, id)
+		}
+	}
+	for _, id := range candidates {
+		replaced = e.replacedBy(id, candidates, endpoints)
+		if len(replaced) > 0 && len(replaced) == len(candidates)-1 {
+			return id, replaced
+		}
+	}
+	return "", nil
+}
+
+// replacedBy returns the clusters among some whose place and data a cluster has taken over.
+func (e *AmbiguousError) replacedBy(cluster string, among, endpoints []string) (replaced []string) {
+	first, last := lastOf(e.first, cluster), lastOf(e.backups, cluster)
+	if first == nil || last == nil {
+		return nil
+	}
+	for _, id := range among {
+		old := lastOf(e.backups, id)
+		if id != cluster && old != nil && first.CreatedAt.After(old.Order()) &&
+			last.hasPlaceOf(&old.Manifest, endpoints) && last.hasDataOf(&old.Manifest) {
+			replaced = append(replaced, id)
+		}
+	}
+	return replaced
+}
+
+// hasPlaceOf compares contexts, addresses and names. A manifest names only the member that served
+// the backup, so the names must be equal exactly if the addresses are.
+func (m *Manifest) hasPlaceOf(old *Manifest, endpoints []string) bool {
+	return m.MaySucceed(old, endpoints) && m.MemberName != "" && old.MemberName != "" &&
+		(m.MemberName == old.MemberName) == old.isFrom([]string{m.Endpoint})
+}
+
+// hasDataOf reports whether a cluster looks restored from an old one, and not reinstalled.
+func (m *Manifest) hasDataOf(old *Manifest) bool {
+	if m.Fingerprint == nil || old.Fingerprint == nil || m.EarliestRevision() < old.LatestRevision() {
+		return false
+	}
+	// A restore keeps the revision and begins a new raft log.
+	if int64(m.AppliedIndex)-m.Revision >= max(0, int64(old.AppliedIndex)-old.Revision) {
+		return false
+	}
+	shared := false
+	for _, key := range m.Fingerprint.Keys {
+		created, modified, version := revisionsOfKey(key)
+		i := slices.IndexFunc(old.Fingerprint.Keys, func(k string) bool { return strings.HasPrefix(k, strconv.FormatInt(created, 10)+" ") })
+		if i < 0 {
+			if created < old.Fingerprint.Below && created <= old.Revision {
+				return false
+			}
+			continue
+		}
+		_, oldModified, oldVersion := revisionsOfKey(old.Fingerprint.Keys[i])
+		if unchanged := modified == oldModified && version == oldVersion; !unchanged && (modified <= old.Revision || version <= oldVersion) {
+			return false
+		}
+		shared = true
+	}
+	return shared
+}
+
+// revisionsOfKey returns the numbers in an entry of a fingerprint. Its marks cannot be compared between clusters.
+func revisionsOfKey(entry string) (created, modified, version int64) {
+	for _, into := range []*int64{&created, &modified, &version} {
+		var field string
+		field, entry, _ = strings.Cut(entry, " ")
+		*into, _ = strconv.ParseInt(field, 10, 64) // 0 matches no key
+	}
+	return created, modified, version
+}
+
+// successorsFirst returns the clusters, each before those that it has replaced.
+func (e *AmbiguousError) successorsFirst() (sorted []string) {
+	byCount := make([][]string, len(e.Clusters))
+	for _, id := range e.Clusters {
+		n := len(e.replacedBy(id, e.Clusters, nil))
+		byCount[n] = append(byCount[n], id)
+	}
+	for _, ids := range byCount {
+		sorted = append(ids, sorted...)
+	}
+	return sorted
+}
+
+// describeSuccession returns the beginning of a line about a cluster that has replaced another one or was replaced, or "".
+func (e *AmbiguousError) describeSuccession(cluster string) string {
+	for _, id := range e.Clusters {
+		if len(e.replacedBy(id, []string{cluster}, nil)) > 0 {
+			return "OLD, replaced by " + id + "; "
+		}
+	}
+	if replaced := e.replacedBy(cluster, e.Clusters, nil); len(replaced) > 0 {
+		return "NEW, replaced " + strings.Join(replaced, ", ") + "; "
+	}
+	return ""
+}
