@@ -147,6 +147,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	do(0, "snapshot list REPO/", "7 to 12 cannot be restored")
 	do(0, "snapshot age REPO/", "7 to 12 cannot be restored")
 	do(4, "db history REPO/ other", "7 to 12 cannot be restored")
+	do(4, "db get REPO/ shop/a", `without the log, use \S+/latest`)
 	if err := os.Remove(segments[2]); err != nil {
 		t.Fatal(err)
 	}

@@ -245,7 +245,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
-	warnSingleMember(t, o, &r.Report.State, arg)
+	warnSingleMember(t, o, &r.Report.State, src.pinned)
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members = len(restore.Members(opts))

@@ -40,12 +40,12 @@ func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source str
 	if !o.noCluster || len(state.Members) < 2 {
 		return
 	}
-	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // with these, the plan can have a single member
-		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=")
+	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // the plan has all members, and the resolved revision
+		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=") || strings.HasPrefix(flag, "--to-")
 	})
 	t.Remind("the source had %d members, but without --initial-cluster, %s is a cluster of ONE member. "+
 		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",
-		len(state.Members), o.name, hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, flags)...))
+		len(state.Members), o.name, hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, o.point.args(), flags)...))
 }
 
 // storedVoters returns the names of the voters and their --initial-cluster. It returns nothing
