@@ -12,17 +12,18 @@ import (
 const writeBehind = 32 << 20
 
 // waitingParts limits how many parts of this size the writer may be ahead of a busy disk.
-const waitingParts = 16
+const waitingParts = 64
 
 // copyFile is the database that a restore writes. It is written through the page
 // cache, because etcd reads it from there when it starts. On most disks, direct
 // writes make a restore no faster, and the start of etcd much slower.
 type copyFile struct {
 	*os.File
-	cloned    bool          // the file shares the blocks of the source, so write writes nothing
-	temporary bool          // the file will be overwritten, so it need not reach the disk
-	size      int64         // in bytes
-	waiting   chan struct{} // one for each part of writeBehind bytes that waits for the disk
+	cloned      bool          // the file shares the blocks of the source, so write writes nothing
+	temporary   bool          // the file will be overwritten, so it need not reach the disk
+	size        int64         // in bytes
+	overwritten int64         // size of the content that is overwritten; its blocks exist already
+	waiting     chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
 func createCopy(path string) (*copyFile, error) { return openCopy(path, os.O_CREATE|os.O_EXCL) }
@@ -49,8 +50,13 @@ func (f *copyFile) write(b []byte) error {
 	if _, err := f.WriteAt(b, at); err != nil {
 		return err
 	}
-	if !f.temporary && at/writeBehind != f.size/writeBehind {
+	if at/writeBehind == f.size/writeBehind {
+		return nil
+	}
+	if end := f.size + writeBehind; end > f.overwritten {
 		reserveBlocks(f.File, f.size, writeBehind+copyPiece)
+	}
+	if !f.temporary {
 		f.waiting <- struct{}{}
 		go func() {
 			startWriting(f.File, at/writeBehind*writeBehind, writeBehind)

@@ -60,6 +60,7 @@ func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
+	out.overwritten = w.old.Size
 	if c.Rewound, err = w.writeSurvivors(ctx, out); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), fmt.Errorf("restore revision %d: %w", w.at, err))
 	}
@@ -92,6 +93,9 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 			if err := w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage); err != nil {
 				return err
 			}
+			if w.removedCount() < int(w.inLog)/2 { // copying so many changes takes longer than reading them later
+				return nil
+			}
 			return w.changes.readAhead(both, w.dir.stage, w.isRemovedFromLog)
 		})
 	}
@@ -104,7 +108,7 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 // findSurvivors checks the copy, and adds its records in the same pass. If the log was not read from the
 // revision of the copy, it reads both again.
 func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db *mvccdb.DB) error {
-	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Reached: &w.inUse, Collect: func(b *mvccdb.Batch) func() error {
+	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: w.keys.Len(), Reached: &w.inUse, Collect: func(b *mvccdb.Batch) func() error {
 		marks := w.marksOf(b)
 		return func() error { return w.addAll(marks) }
 	}})

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math/bits"
 	"os"
 	"slices"
 	"time"
@@ -27,10 +26,7 @@ import (
 func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewound, err error) {
 	w.keys = nil
 	releaseTables(int(w.count))
-	r := &Rewound{Revision: w.at, Newest: max(w.old.Revision, w.at), Applied: int(w.inLog)}
-	for _, word := range w.removed {
-		r.Removed += bits.OnesCount64(word)
-	}
+	r := &Rewound{Revision: w.at, Newest: max(w.old.Revision, w.at), Applied: int(w.inLog), Removed: w.removedCount()}
 	var meta []byte
 	err = out.appendWith(func(pages *pieceWriter) error {
 		packed, err := w.copyFromDatabase(ctx, out.File, pages)

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"math/bits"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -136,6 +137,13 @@ func (s *survivors) remove(number uint32) {
 }
 
 func (s *survivors) isRemoved(number uint32) bool { return s.removed[number/64]>>(number%64)&1 == 1 }
+
+func (s *survivors) removedCount() (count int) {
+	for _, word := range s.removed {
+		count += bits.OnesCount64(word)
+	}
+	return count
+}
 
 // isRemovedFromLog also accepts the numbers of a log that has become longer since its first read.
 func (s *survivors) isRemovedFromLog(number uint32) bool {
