@@ -2,7 +2,9 @@ package commands
 
 import (
 	"errors"
+	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -15,8 +17,8 @@ import (
 // keepFlags are the flags of a retention policy.
 type keepFlags struct {
 	retention.Policy
-	within  longDuration
-	log     longDuration
+	within  keepDuration
+	log     keepDuration
 	maxSize byteSize
 }
 
@@ -35,8 +37,19 @@ func (k *keepFlags) bind(fs *pflag.FlagSet) {
 
 func (k *keepFlags) policy() retention.Policy {
 	p := k.Policy
-	p.Within, p.Log, p.MaxSize = time.Duration(k.within), time.Duration(k.log), int64(k.maxSize)
+	p.Within, p.Log, p.MaxSize = time.Duration(k.within.longDuration), time.Duration(k.log.longDuration), int64(k.maxSize)
 	return p
+}
+
+// keepDuration is how long something is kept. It refuses 6m, because restic reads this as six months.
+type keepDuration struct{ longDuration }
+
+func (d *keepDuration) Set(s string) error {
+	if found := regexp.MustCompile(`^(\d{1,4})m(\d+[dh])*$`).FindStringSubmatch(s); found != nil {
+		n, _ := strconv.Atoi(found[1]) // only digits
+		return fmt.Errorf("m can mean months or minutes: write %dd for months, or %dmin for minutes", 31*n, n)
+	}
+	return d.longDuration.Set(strings.Replace(s, "min", "m", 1))
 }
 
 // longDuration is a duration that also accepts days and weeks.

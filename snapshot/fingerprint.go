@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/google/uuid"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -71,6 +74,21 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		f.Keys = append(f.Keys, p.String())
 	}
 	return f
+}
+
+// suggestUUID says how the encrypted backups of a small cluster can prove their lineage.
+func (s *Saved) suggestUUID() {
+	m := s.Manifest
+	if m.Unproven == "" || !m.Encrypted() || m.Fingerprint == nil || len(m.Fingerprint.Keys) >= mvccdb.OldestKeys {
+		return
+	}
+	for _, p := range printsOf(m.Fingerprint) {
+		if p.uid != noMark {
+			return
+		}
+	}
+	s.Warnings = append(s.Warnings, "to let pruning work for future backups, store a random ID in this cluster once:"+
+		hint.Command("etcdkit", "put", "etcdkit/id", uuid.NewString()))
 }
 
 // mark returns a hash that can only be compared within one cluster.

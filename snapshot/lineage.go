@@ -230,6 +230,7 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	if s.Manifest.Lineage == "" {
 		s.beginLineage(all, e.answers)
+		s.suggestUUID()
 		return nil
 	}
 	s.joinBefore(e)

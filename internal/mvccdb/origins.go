@@ -12,7 +12,7 @@ import (
 
 // Limits of the search for the oldest keys.
 const (
-	oldestKeys     = 64             // maximum length of Origins.Oldest
+	OldestKeys     = 64             // maximum length of Origins.Oldest
 	originRecords  = 4096           // maximum number of stored records; half of them remain after shrink
 	originPages    = 256            // maximum number of records with the same create revision
 	searchedForUID = 4096           // number of bytes at the beginning of a value that are searched for a UUID
@@ -133,7 +133,7 @@ func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origin
 			if !bytes.Equal(found.Oldest[last].Key, r.Key) {
 				found.Oldest[last].Shared = true
 			}
-		case len(found.Oldest) == oldestKeys:
+		case len(found.Oldest) == OldestKeys:
 			found.Below = min(found.Below, r.CreateRevision)
 			return found.withCompleteness(used != nil)
 		default:
