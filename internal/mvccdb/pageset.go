@@ -28,10 +28,12 @@ func (s *PageSet) Has(id uint64) bool {
 	return id/64 < uint64(len(s.words)) && s.words[id/64]&(1<<(id%64)) != 0
 }
 
-// Remove removes pages that the set contains.
+// Remove removes pages from the set.
 func (s *PageSet) Remove(r Run) {
 	for id := r.First; id < r.First+r.Count; id++ {
-		s.words[id/64] &^= 1 << (id % 64)
+		if s.Has(id) {
+			s.words[id/64] &^= 1 << (id % 64)
+		}
 	}
 }
 
