@@ -328,6 +328,12 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 	if err == nil && o.Manifest != nil {
 		warnOtherContext(a, o.Manifest)
 	}
+	if err == nil && o.Warning != "" {
+		a.Warn("%s", o.Warning)
+	}
+	if errors.Is(err, repository.ErrEmptied) {
+		return nil, cli.Guard(err)
+	}
 	return o, storeKind(err)
 }
 

@@ -61,7 +61,7 @@ usage or configuration.`,
 			if len(found.Backups) == 0 {
 				a.Note("no backups in %s", location)
 			}
-			for _, lost := range found.LostBases() {
+			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
 				a.Warn("%s", lost)
 			}
 			return errors.Join(a.Print(listResult(found, location, a.Now())), unreadBackups(found.Backups), storeKind(err))

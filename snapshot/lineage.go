@@ -345,7 +345,8 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 			"delete old backups:%s", m.Unproven, cause, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
 	case wrong != "":
 		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
-			"If two clusters save here, give each its own folder or prefix. If this cluster was restored or reinstalled, no action is needed. "+
+			"If the members have lost their data, restore that backup. "+
+			"If two clusters save here, give each its own folder or prefix. If you restored or reinstalled the cluster, no action is needed. "+
 			"This backup begins the new lineage %s; the old lineage %s is kept", wrong, m.Lineage, before))
 	}
 }

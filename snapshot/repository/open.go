@@ -32,6 +32,7 @@ type Opened struct {
 	Size     int64  // of the snapshot in bytes, 0 if unknown; without a manifest, it is an estimate
 	Manifest *Manifest
 	Notes    []string // for the user
+	Warning  string   // set if an earlier history is ahead of this newest state
 
 	// Revision is the one that OpenOptions.Moment selects, 0 if that is the newest one.
 	Revision int64
@@ -141,6 +142,11 @@ type OpenOptions struct {
 
 func (o OpenOptions) withoutIdentity() bool { return o.IdentityOptional && len(o.Identities) == 0 }
 
+// typedLocation returns the repository for hints. It ends with a slash.
+func (o OpenOptions) typedLocation(repo store.Store) string {
+	return cmp.Or(o.Typed.Repository, strings.TrimSuffix(repo.URL(), "/")+"/")
+}
+
 // OpenSource opens the snapshot that source refers to: a file, a repository (its latest
 // backup), or a repository followed by latest or the name of a backup.
 func OpenSource(ctx context.Context, source string, opts OpenOptions) (*Opened, error) {
@@ -203,6 +209,17 @@ func checkExists(location string) error {
 
 // OpenBackup opens a backup of a repository by its name, or the latest one.
 func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opts OpenOptions) (*Opened, error) {
+	o, err := openSelected(ctx, repo, cluster, name, opts)
+	if err != nil || !isLatest(name) {
+		return o, err
+	}
+	if err := o.checkSetback(ctx, repo, opts); err != nil {
+		return nil, errors.Join(err, o.Close())
+	}
+	return o, nil
+}
+
+func openSelected(ctx context.Context, repo store.Store, cluster, name string, opts OpenOptions) (*Opened, error) {
 	c := Choice{Cluster: cluster, Name: name, AnyQuorum: opts.AnyQuorum, OlderOK: opts.OlderOK, Revision: opts.Revision, Damaged: opts.Damaged}
 	if opts.IsSet() {
 		r, err := findRoute(ctx, repo, c, opts)
