@@ -73,7 +73,9 @@ func (o *kubeGetOptions) newDescriptions(ctx context.Context, a *app.App, s *kub
 	d := &descriptions{Describer: describe.New(s.Taken), a: a, names: namesOf(selections), skip: skip}
 	d.source, d.SkipEvents = utl.AccessFlags(o.set), !o.showEvents
 	for _, name := range []string{"from", "rev", "encryption-config"} {
-		if o.set.Changed(name) {
+		if name == "from" && o.pinned != "" {
+			d.source = append(d.source, "--from", o.pinned)
+		} else if o.set.Changed(name) {
 			d.source = append(d.source, "--"+name, o.set.Lookup(name).Value.String())
 		}
 	}

@@ -202,6 +202,8 @@ func (f *extractFlags) again(a *app.App, cmd *cobra.Command, args []string, r *e
 		}
 		switch {
 		case !flag.Changed, flag.Name == "encryption-config", flag.Name == "include-secrets":
+		case flag.Name == "from" && f.pinned != "":
+			line = append(line, "--from="+f.pinned)
 		case flag.Value.Type() == "bool" && value == "true":
 			line = append(line, "--"+flag.Name)
 		default:

@@ -222,6 +222,10 @@ func TestADeletedNamespaceIsFoundAgain(t *testing.T) {
 	if code, _, errs := kubeGet(t, get...); code != 1 || !strings.Contains(errs, want) {
 		t.Errorf("exit code %d, want 1 and %q:\n%s", code, want, errs)
 	}
+	recovery := fmt.Sprintf("recovered --clean -n shop --rev %d ", whole)
+	if _, _, errs := kubeRun(t, "", "history", "ns", "shop", "--etcd-prefix", "/registry", "--endpoints", endpoint); !strings.Contains(errs, recovery) {
+		t.Errorf("history: want %q:\n%s", recovery, errs)
+	}
 	dir := filepath.Join(t.TempDir(), "shop")
 	if code, _, errs := kubeRun(t, "", "extract", dir, "-n", "shop", "--etcd-prefix", "/registry", "--endpoints", endpoint); code != 1 || !strings.Contains(errs, want) {
 		t.Errorf("extract: exit code %d, want 1 and %q:\n%s", code, want, errs)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -112,6 +113,17 @@ func (o *kubeHistoryOptions) run(ctx context.Context, a *app.App, target objects
 	return errors.Join(printErr, adviseEncrypted(err, v.encrypted, o.config))
 }
 
+// untilTerminating returns the events of a deleted namespace up to the start of its deletion, or nil if that is unknown.
+// Its objects are deleted after this event, and before the namespace itself.
+func untilTerminating(events []objects.Event) []objects.Event {
+	for i := len(events) - 2; i >= 0 && events[i].Action == objects.Updated; i-- {
+		if slices.Contains(events[i].Fields, "metadata.deletionTimestamp") {
+			return events[:i+1]
+		}
+	}
+	return nil
+}
+
 // noteRecovery prints the command that extracts a deleted object, if its last state is stored.
 func (r *historyReader) noteRecovery(events []objects.Event) {
 	last, object := events[len(events)-1], r.history.Selection
@@ -120,7 +132,12 @@ func (r *historyReader) noteRecovery(events []objects.Event) {
 	}
 	resource := object.Resource.GroupResource.String()
 	words := []string{"etcdkit", "kube", "extract", "recovered", resource + "/" + object.Name, "--clean"}
-	if object.Namespace != "" {
+	if resource == "namespaces" {
+		if events = untilTerminating(events); len(events) < 2 {
+			return
+		}
+		last, words = events[len(events)-1], append(words[:4], "--clean", "-n", object.Name)
+	} else if object.Namespace != "" {
 		words = append(words, "-n", object.Namespace)
 	}
 	switch before := events[len(events)-2]; {

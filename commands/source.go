@@ -41,8 +41,10 @@ type sourceFlags struct {
 	scratch string
 	wait    time.Duration
 
-	revision  int64 // that the command reads, 0 for the newest one
-	ignoreLog bool  // a repository means its latest backup
+	revision int64 // that the command reads, 0 for the newest one
+	// pinned is REPO/@REVISION after a moment was opened. Hints use it, because 5m or end would select another state later.
+	pinned    string
+	ignoreLog bool // a repository means its latest backup
 }
 
 func (f *sourceFlags) bind(cmd *cobra.Command) {

@@ -31,6 +31,9 @@ func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, m
 		return nil, taken, err
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
+	if moment.RequiresLog() {
+		f.pinned = fmt.Sprintf("%s@%d", repo, backup.Revision)
+	}
 	return f.rebuild(ctx, a, backup)
 }
 
