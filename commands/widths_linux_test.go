@@ -31,7 +31,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"role list", "no roles found"},
 		{"get /registry", "no key matches; --prefix"},
 		{"lease grant 600", "granted"},
-		{"lease list", "600 s"},
+		{"lease list", "10 min"},
 		{"check consistency", "revision"},
 		{"defrag-all --all --dry-run", "defrag m1"},
 		{"snapshot save backups/ --yes", "Saved"},

@@ -35,7 +35,7 @@ func (c Certs) Require(cfg *embed.Config) {
 
 // Create writes a CA, a certificate for servers on loopback, and one for the user root.
 func (c Certs) Create() error {
-	ca, server, client := newCertificate("etcdkit playground CA"), newCertificate("localhost"), newCertificate("root")
+	ca, server, client := newCertificate("playground CA"), newCertificate("localhost"), newCertificate("root")
 	ca.IsCA, ca.KeyUsage = true, x509.KeyUsageCertSign
 	server.DNSNames, server.IPAddresses = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}
 	server.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} // etcd's HTTP gateway is a client
