@@ -23,7 +23,7 @@ func TestEveryArgumentAndFlagIsCompleted(t *testing.T) {
 		initial-advertise-peer-urls initial-cluster initial-cluster-token label lock-until metrics-urls min-free name new-user-password
 		owner password peer-urls ping-url prefix quota resolve s3-endpoint s3-profile s3-proxy s3-region user`)
 	eachCommand(Tree("etcdkit", &cli.Env{}), func(cmd *cobra.Command) {
-		path := pathOf(cmd)
+		path := app.PathOf(cmd)
 		takesArguments := strings.Contains(cmd.Use, " ") && !cmd.HasSubCommands()
 		if takesArguments && argumentCompleter(cmd) == nil && cmd.ValidArgs == nil && cmd.ValidArgsFunction == nil {
 			t.Errorf("%s: declare its arguments with Takes in its constructor", path)

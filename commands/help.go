@@ -44,7 +44,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
 			flags := pageFlags(cmd)
 			flags.AddFlag(help)
-			text = before + "\nFlags:\n" + app.FlagUsages(pathOf(cmd), flags, width)
+			text = before + "\nFlags:\n" + app.FlagUsages(app.PathOf(cmd), flags, width)
 		}
 		if cmd.HasSubCommands() {
 			text = strings.Replace(text, "\n  "+cmd.UseLine()+"\n", "\n", 1) // a group does nothing by itself
@@ -135,11 +135,6 @@ func mainCommandsFirst(page string) string {
 		groups[i] = strings.Join(lines, "\n")
 	}
 	return strings.Join(groups, "\n\n")
-}
-
-// pathOf returns the path of a command without the name of the program.
-func pathOf(cmd *cobra.Command) string {
-	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
 // joinWideParagraphs joins the lines of each paragraph that is wider than the screen. Breaking its lines one

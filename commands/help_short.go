@@ -85,7 +85,7 @@ func firstExamples(cmd *cobra.Command, room int) string {
 
 // shortFlagList returns a section of at most room lines: all flags of cmd if they fit, or else the common ones.
 func shortFlagList(cmd *cobra.Command, width, room int) string {
-	all, names := pageFlags(cmd), strings.Fields(commonFlags(pathOf(cmd)))
+	all, names := pageFlags(cmd), strings.Fields(commonFlags(app.PathOf(cmd)))
 	if len(names) == 0 {
 		if text := helpSection("Flags", app.FlagUsages("", all, width)); lineCount(text) <= room {
 			return text

@@ -185,10 +185,10 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	if unknown.GetSpecifiedShortnames() != "" { // the rest of the word may be a value or a password
 		err = fmt.Errorf("unknown flag: -%s", name)
 	}
-	if pathOf(cmd) == "get" && isKubectlFlag(name) {
+	if app.PathOf(cmd) == "get" && isKubectlFlag(name) {
 		return hint.With(err, "get reads etcd keys. To read Kubernetes objects, use:%s", asKubeGet(cmd, line))
 	}
-	if habit := flagOfOthers(pathOf(cmd) + " --" + name); habit != "" {
+	if habit := flagOfOthers(app.PathOf(cmd) + " --" + name); habit != "" {
 		return hint.With(err, "%s", habit)
 	}
 	if habit := kubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
@@ -250,7 +250,7 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 	if missing.GetSpecifiedName() == "w" && app.IsLikeKubectl(cmd) {
 		return app.NoWatch()
 	}
-	if missing.GetSpecifiedName() == "d" && pathOf(cmd) == "playground" {
+	if missing.GetSpecifiedName() == "d" && app.PathOf(cmd) == "playground" {
 		return refuseDetach()
 	}
 	_, usage := pflag.UnquoteUsage(flag)

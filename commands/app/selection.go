@@ -24,12 +24,14 @@ type selection struct {
 	onlyRows   bool
 }
 
-// pathOf returns the path of cmd without the name of the program.
-func pathOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "etcdkit ") }
+// PathOf returns the path of cmd without the name of the program.
+func PathOf(cmd *cobra.Command) string {
+	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
+}
 
 // nameColumn returns the title of the column that -o name prints, or "".
 func nameColumn(cmd *cobra.Command) string {
-	switch pathOf(cmd) {
+	switch PathOf(cmd) {
 	case "config get-contexts", "config get-repositories", "snapshot list", "user list", "role list":
 		return "name"
 	case "member list":
@@ -42,7 +44,7 @@ func nameColumn(cmd *cobra.Command) string {
 
 // printsOnlyText reports whether cmd ignores the output format.
 func printsOnlyText(cmd *cobra.Command) bool {
-	switch pathOf(cmd) {
+	switch PathOf(cmd) {
 	case "completion", "config example", "help", "options":
 		return true
 	}
@@ -52,7 +54,7 @@ func printsOnlyText(cmd *cobra.Command) bool {
 // OfferNoHeaders adds --no-headers to cmd if its result is a list. The commands that kubectl
 // also has define the flag themselves.
 func (a *App) OfferNoHeaders(cmd *cobra.Command) {
-	switch pathOf(cmd) {
+	switch PathOf(cmd) {
 	case "alarm list", "lease list", "member list", "endpoint status", "endpoint health", "endpoint hashkv",
 		"health", "check consistency", "secrets scan", "config get-contexts", "config get-repositories", "config view",
 		"snapshot list", "snapshot age", "snapshot verify", "db diff", "db du", "db history", "db keys", "db rank",
