@@ -85,7 +85,7 @@ func (f *repoFlags) storable(a *app.App, location string, unset []string) (r con
 			return r, err
 		}
 	}
-	r.URL = strings.TrimSuffix(location, "/") + "/"
+	r.URL = store.WithSlash(location)
 	r.Settings, err = config.RepositoryChanges(f.set, unset)
 	return r, err
 }

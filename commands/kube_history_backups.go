@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -114,7 +114,7 @@ func (r *historyReader) readEarly(ctx context.Context, place repository.Place, h
 		if !hasLog {
 			return r.earlyErr
 		}
-		err := r.with(ctx, r.app, strings.TrimSuffix(r.from, "/")+"/@end", func(s *kubeSource) error {
+		err := r.with(ctx, r.app, store.WithSlash(r.from)+"@end", func(s *kubeSource) error {
 			r.prefixes = s.Prefixes
 			return r.choose(ctx, s)
 		})

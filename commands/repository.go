@@ -152,7 +152,7 @@ func (f *repoFlags) locate(a *app.App, location, prefix string) (string, error) 
 			return "", badRepositorySetting(a.Global.File, name, flag, err)
 		}
 	}
-	return strings.TrimSuffix(repository.URL, "/") + "/" + below, nil
+	return store.WithSlash(repository.URL) + below, nil
 }
 
 // fromRestic returns the location of a bucket that is written as for restic
@@ -168,9 +168,9 @@ func fromRestic(location string) string {
 	}
 	server, bucket, _ := strings.Cut(address, "/")
 	if !isURL && !strings.ContainsAny(server, ".:") {
-		return "s3://" + strings.TrimSuffix(address, "/") + "/"
+		return "s3://" + store.WithSlash(address)
 	}
-	return fmt.Sprintf("s3://%s/ --s3-endpoint %s://%s", strings.TrimSuffix(bucket, "/"), scheme, server)
+	return fmt.Sprintf("s3://%s --s3-endpoint %s://%s", store.WithSlash(bucket), scheme, server)
 }
 
 // openStore opens the repository at a location that locate has resolved.

@@ -54,13 +54,13 @@ func (f *repoFlags) backupOrDefault(a *app.App, args []string) (string, error) {
 		return "", hint.With(fmt.Errorf("%s: no such file, and %w", args[0], err), "%swrite REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", a.Global.File.Searched(), args[0])
 	}
 	repo, err := f.orDefault(a, nil)
-	return strings.TrimSuffix(repo, "/") + "/" + args[0], err
+	return store.WithSlash(repo) + args[0], err
 }
 
 // qualify adds the default repository to a SOURCE that names only a backup or a moment.
 func (f *repoFlags) qualify(a *app.App, source string) (string, error) {
 	if f.byDefault.Location != "" && lacksRepository(a, source) { // a second SOURCE: the repository has been announced
-		return strings.TrimSuffix(f.byDefault.Location, "/") + "/" + source, nil
+		return store.WithSlash(f.byDefault.Location) + source, nil
 	}
 	return f.backupOrDefault(a, []string{source})
 }

@@ -3,10 +3,10 @@ package commands
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -82,7 +82,7 @@ func savedDetails(target string, m *repository.Manifest) string {
 // backupPath returns the path or URL of a backup.
 func backupPath(target string, m *repository.Manifest) string {
 	if isRepository(target) {
-		return strings.TrimSuffix(target, "/") + "/" + m.ClusterID + "/" + m.Data
+		return store.WithSlash(target) + m.ClusterID + "/" + m.Data
 	}
 	return target
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -92,7 +93,7 @@ func endOfLogIn(source string) string {
 	if parent, last := filepath.Split(source); last == "latest" {
 		source = cmp.Or(parent, ".")
 	}
-	return strings.TrimSuffix(source, "/") + "/@end"
+	return store.WithSlash(source) + "@end"
 }
 
 // warnLaterChanges says that a command reads the latest backup, although the log is newer.

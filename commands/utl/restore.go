@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -125,7 +126,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 // joinBackup converts REPO NAME, as other snapshot commands accept it, to REPO/NAME.
 func joinBackup(args []string) []string {
 	if len(args) == 2 && args[0] != "" && (repository.IsShortID(args[1]) || args[1] != "" && repository.ParsePlace(args[1]).Name == args[1]) {
-		return []string{strings.TrimSuffix(args[0], "/") + "/" + args[1]}
+		return []string{store.WithSlash(args[0]) + args[1]}
 	}
 	return args
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 const (
@@ -42,7 +43,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 		return DefaultRepository{}, fmt.Errorf("invalid %s: want a folder, s3://BUCKET/PREFIX/ or @NAME, without credentials", repositoryVariable)
 	}
 	if !strings.HasPrefix(location, "@") {
-		location = strings.TrimSuffix(location, "/") + "/"
+		location = store.WithSlash(location)
 	}
 	switch {
 	case own.Location == location:

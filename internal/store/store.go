@@ -150,6 +150,9 @@ func isOtherHost(location string) bool {
 // IsS3 reports whether location is an s3:// URL.
 func IsS3(location string) bool { return strings.HasPrefix(location, "s3://") }
 
+// WithSlash returns a location that ends with a slash, so that a name can be appended.
+func WithSlash(location string) string { return strings.TrimSuffix(location, "/") + "/" }
+
 // ParseS3 splits an s3:// URL into the bucket and the prefix of all keys. A
 // prefix ends in a slash unless it is empty.
 func ParseS3(location string) (bucket, prefix string, err error) {

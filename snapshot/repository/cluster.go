@@ -168,7 +168,7 @@ func InCluster(source, cluster string) string {
 	if isLatest(last) || repo != "" && strings.HasPrefix(last, "@") {
 		return repo + cluster + "/" + last
 	}
-	return strings.TrimSuffix(source, "/") + "/" + cluster + "/"
+	return store.WithSlash(source) + cluster + "/"
 }
 
 // HasClusters reports whether a store contains folders of clusters, and is therefore a repository.

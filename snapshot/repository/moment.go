@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -131,7 +130,7 @@ func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions
 
 // SuggestLatest adds to an error of a log how to read a repository without it. The error keeps its own hint.
 func SuggestLatest(err error, repo string) error {
-	return fmt.Errorf("%w; to read the latest backup without the log, use %s/latest", err, strings.TrimSuffix(repo, "/"))
+	return fmt.Errorf("%w; to read the latest backup without the log, use %slatest", err, store.WithSlash(repo))
 }
 
 // find returns the route. If the log is optional and ends at the latest backup, it returns nil.

@@ -156,7 +156,7 @@ func ParsePlace(location string) Place {
 
 // Source returns the SOURCE of a backup in the repository of p.
 func (p Place) Source(b *Backup) string {
-	return strings.TrimSuffix(p.Repository, "/") + "/" + b.Key(b.Name)
+	return store.WithSlash(p.Repository) + b.Key(b.Name)
 }
 
 // splitSource splits a source into the repository, the folder of a cluster if given, and

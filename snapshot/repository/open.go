@@ -144,7 +144,7 @@ func (o OpenOptions) withoutIdentity() bool { return o.IdentityOptional && len(o
 
 // typedLocation returns the repository for hints. It ends with a slash.
 func (o OpenOptions) typedLocation(repo store.Store) string {
-	return cmp.Or(o.Typed.Repository, strings.TrimSuffix(repo.URL(), "/")+"/")
+	return cmp.Or(o.Typed.Repository, store.WithSlash(repo.URL()))
 }
 
 // OpenSource opens the snapshot that source refers to: a file, a repository (its latest

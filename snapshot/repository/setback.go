@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -89,7 +88,7 @@ func (c *Contents) SetbackWarnings(location string) (warnings []string) {
 			continue
 		}
 		if s := c.findSetback(latest); s != nil {
-			warnings = append(warnings, s.warning(strings.TrimSuffix(location, "/")+"/"))
+			warnings = append(warnings, s.warning(store.WithSlash(location)))
 		}
 	}
 	return warnings
