@@ -1,18 +1,15 @@
 package embedded
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"net"
-	"os"
 	"path/filepath"
 	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/etcdkit/etcdkit/internal/issuer"
 )
 
 // Certs are the throwaway certificates of a cluster, in a private folder.
@@ -40,15 +37,14 @@ func (c Certs) Create() error {
 	server.DNSNames, server.IPAddresses = []string{"localhost"}, []net.IP{net.IPv4(127, 0, 0, 1)}
 	server.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} // etcd's HTTP gateway is a client
 	client.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	caKey, err := c.issue("ca", ca, ca, nil)
-	if err != nil {
+	var authority issuer.CA
+	issue := func(name string, cert *x509.Certificate) error {
+		return authority.Issue(cert, c.path(name+".crt"), c.path(name+".key"))
+	}
+	if err := issue("ca", ca); err != nil {
 		return err
 	}
-	if _, err := c.issue("server", server, ca, caKey); err != nil {
-		return err
-	}
-	_, err = c.issue("client", client, ca, caKey)
-	return err
+	return errors.Join(issue("server", server), issue("client", client))
 }
 
 func newCertificate(commonName string) *x509.Certificate {
@@ -59,28 +55,4 @@ func newCertificate(commonName string) *x509.Certificate {
 	}
 	cert.Subject.CommonName = commonName
 	return cert
-}
-
-// issue writes a certificate with a new key, and returns the key. If caKey is nil, the certificate signs itself.
-func (c Certs) issue(name string, cert, ca *x509.Certificate, caKey *ecdsa.PrivateKey) (*ecdsa.PrivateKey, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	if caKey == nil {
-		caKey = key
-	}
-	certDER, err := x509.CreateCertificate(rand.Reader, cert, ca, &key.PublicKey, caKey)
-	if err != nil {
-		return nil, err
-	}
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return nil, err
-	}
-	return key, errors.Join(c.writePEM(name+".crt", "CERTIFICATE", certDER), c.writePEM(name+".key", "EC PRIVATE KEY", keyDER))
-}
-
-func (c Certs) writePEM(name, kind string, der []byte) error {
-	return os.WriteFile(c.path(name), pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600)
 }

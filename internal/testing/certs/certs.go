@@ -3,28 +3,24 @@
 package certs
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/issuer"
 )
 
 // CA is a certificate authority that lives as long as a test.
 type CA struct {
 	File string // its certificate, PEM
 
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	dir    string
+	issuer issuer.CA
 }
 
 // Pair is a certificate and its key, each in a PEM file.
@@ -34,13 +30,11 @@ type Pair struct{ CertFile, KeyFile string }
 func NewCA(t testing.TB) *CA {
 	t.Helper()
 	ca := &CA{dir: t.TempDir()}
-	ca.cert = &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "etcdkit test CA"},
+	ca.File = ca.issue(t, "ca", &x509.Certificate{
+		Subject:   pkix.Name{CommonName: "etcdkit test CA"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign, BasicConstraintsValid: true, IsCA: true,
-	}
-	pair := ca.issue(t, "ca", ca.cert)
-	ca.File = pair.CertFile
+	}).CertFile
 	return ca
 }
 
@@ -88,7 +82,7 @@ func (ca *CA) Expired(t testing.TB) Pair {
 func (ca *CA) ClientConfig(t testing.TB, pairs ...Pair) *tls.Config {
 	t.Helper()
 	pool := x509.NewCertPool()
-	pool.AddCert(ca.cert)
+	pool.AddCert(ca.issuer.Cert)
 	cfg := &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 	for _, p := range pairs {
 		cert, err := tls.LoadX509KeyPair(p.CertFile, p.KeyFile)
@@ -104,45 +98,16 @@ func (ca *CA) ClientConfig(t testing.TB, pairs ...Pair) *tls.Config {
 // first one issued is the authority itself.
 func (ca *CA) issue(t testing.TB, name string, template *x509.Certificate) Pair {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if ca.key == nil {
-		ca.key = key
-	}
-	if template.SerialNumber == nil {
-		template.SerialNumber = big.NewInt(time.Now().UnixNano())
-	}
 	if template.KeyUsage == 0 {
 		template.KeyUsage = x509.KeyUsageDigitalSignature
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.cert, &key.PublicKey, ca.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if template.IsCA {
-		if ca.cert, err = x509.ParseCertificate(der); err != nil {
-			t.Fatal(err)
-		}
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
 	}
 	dir, err := os.MkdirTemp(ca.dir, name+"-*")
 	if err != nil {
 		t.Fatal(err)
 	}
 	pair := Pair{CertFile: filepath.Join(dir, name+".crt"), KeyFile: filepath.Join(dir, name+".key")}
-	writePEM(t, pair.CertFile, "CERTIFICATE", der)
-	writePEM(t, pair.KeyFile, "PRIVATE KEY", keyDER)
-	return pair
-}
-
-func writePEM(t testing.TB, path, kind string, der []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
+	if err := ca.issuer.Issue(template, pair.CertFile, pair.KeyFile); err != nil {
 		t.Fatal(err)
 	}
+	return pair
 }
