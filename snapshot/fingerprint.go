@@ -4,8 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/google/uuid"
 
@@ -14,47 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// keyPrint is one entry of a fingerprint.
-type keyPrint struct {
-	created, modified, version int64
-	name, uid                  string
-}
-
-func (p keyPrint) String() string {
-	return fmt.Sprintf("%d %d %d %s %s", p.created, p.modified, p.version, p.name, p.uid)
-}
-
 const noMark = "-"
-
-// parsePrint returns false for entries that it does not know, which a later release may
-// have written.
-func parsePrint(s string) (p keyPrint, ok bool) {
-	fields := strings.Fields(s)
-	if len(fields) != 5 {
-		return p, false
-	}
-	for i, into := range []*int64{&p.created, &p.modified, &p.version} {
-		var err error
-		if *into, err = strconv.ParseInt(fields[i], 10, 64); err != nil {
-			return p, false
-		}
-	}
-	p.name, p.uid = fields[3], fields[4]
-	return p, true
-}
-
-// printsOf returns the entries of a fingerprint by create revision.
-func printsOf(f *repository.Fingerprint) map[int64]keyPrint {
-	all := map[int64]keyPrint{}
-	if f != nil {
-		for _, s := range f.Keys {
-			if p, ok := parsePrint(s); ok {
-				all[p.created] = p
-			}
-		}
-	}
-	return all
-}
 
 // fingerprintOf describes the oldest keys of the snapshot. During a compaction the list
 // may be incomplete, so Below is 0.
@@ -64,12 +22,12 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		f.Below = 0
 	}
 	for _, o := range found.Oldest {
-		p := keyPrint{created: o.CreateRevision, modified: o.ModRevision, version: o.Version, name: noMark, uid: noMark}
+		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: noMark, UID: noMark}
 		if !o.Shared {
-			p.name = mark(cluster, fmt.Sprintf("key %d ", p.created), o.Key)[:1]
+			p.Name = mark(cluster, fmt.Sprintf("key %d ", p.Created), o.Key)[:1]
 		}
 		if o.UID != nil {
-			p.uid = mark(cluster, "uuid ", o.UID)[:16]
+			p.UID = mark(cluster, "uuid ", o.UID)[:16]
 		}
 		f.Keys = append(f.Keys, p.String())
 	}
@@ -82,8 +40,8 @@ func (s *Saved) suggestUUID() {
 	if m.Unproven == "" || !m.Encrypted() || m.Fingerprint == nil || len(m.Fingerprint.Keys) >= mvccdb.OldestKeys {
 		return
 	}
-	for _, p := range printsOf(m.Fingerprint) {
-		if p.uid != noMark {
+	for _, p := range m.Fingerprint.Prints() {
+		if p.UID != noMark {
 			return
 		}
 	}
@@ -107,7 +65,7 @@ const (
 
 // sameKeys compares the fingerprints of two backups, the earlier one first.
 func sameKeys(before, after *repository.Manifest) (relation, string) {
-	old, current := printsOf(before.Fingerprint), printsOf(after.Fingerprint)
+	old, current := before.Fingerprint.Prints(), after.Fingerprint.Prints()
 	if len(old) == 0 || len(current) == 0 {
 		return unproven, ""
 	}
@@ -118,25 +76,25 @@ func sameKeys(before, after *repository.Manifest) (relation, string) {
 		if certain && after.Revision > before.Revision && !known && created < before.Fingerprint.Below {
 			return another, fmt.Sprintf("it has a key with create revision %d, which the earlier backup lacks", created)
 		}
-		if !known || then.name == noMark || now.name == noMark {
-			if known && then == now && now.uid != noMark {
+		if !known || then.Name == noMark || now.Name == noMark {
+			if known && then == now && now.UID != noMark {
 				uids++
 			}
 			continue
 		}
-		if wrong := then.contradiction(now); wrong != "" {
+		if wrong := keyContradiction(then, now); wrong != "" {
 			if certain {
 				return another, wrong
 			}
 			continue
 		}
 		names++
-		if then == now && now.version > 1 {
+		if then == now && now.Version > 1 {
 			changed++
 		}
 		switch {
-		case now.uid == noMark || then.uid == noMark:
-		case then.uid == now.uid:
+		case now.UID == noMark || then.UID == noMark:
+		case then.UID == now.UID:
 			uids++
 		default:
 			others++
@@ -151,18 +109,18 @@ func sameKeys(before, after *repository.Manifest) (relation, string) {
 	return unproven, ""
 }
 
-// contradiction explains why a key cannot have changed from p to now within one history. It
+// keyContradiction explains why a key cannot have changed from p to now within one history. It
 // returns "" if it can. Each change increases both the revision and the version.
-func (p keyPrint) contradiction(now keyPrint) string {
-	changes, revisions := now.version-p.version, now.modified-p.modified
+func keyContradiction(p, now repository.KeyPrint) string {
+	changes, revisions := now.Version-p.Version, now.Modified-p.Modified
 	switch {
-	case p.name != now.name:
-		return fmt.Sprintf("revision %d created a different key", p.created)
+	case p.Name != now.Name:
+		return fmt.Sprintf("revision %d created a different key", p.Created)
 	case changes < 0 || revisions < changes || (changes == 0) != (revisions == 0):
 		return fmt.Sprintf("the key with create revision %d had version %d at revision %d, and has version %d at revision %d",
-			p.created, p.version, p.modified, now.version, now.modified)
-	case changes == 0 && p.uid != now.uid:
-		return fmt.Sprintf("revision %d wrote a different object", now.modified)
+			p.Created, p.Version, p.Modified, now.Version, now.Modified)
+	case changes == 0 && p.UID != now.UID:
+		return fmt.Sprintf("revision %d wrote a different object", now.Modified)
 	}
 	return ""
 }

@@ -186,21 +186,6 @@ func WriteRecord(ctx context.Context, s store.Store, key string, v any) error {
 	return err
 }
 
-// Fingerprint identifies a history, even after compactions. It describes the oldest keys by
-// their create revision, which a key keeps for life. The manifests of encrypted backups are
-// in clear text, so a fingerprint must not reveal data to somebody who guesses: it contains
-// no values, and only 4 bits of the hash of a key's name, which 1 in 16 wrong guesses also
-// matches. Only random UUIDs, which every Kubernetes object has, are hashed in full,
-// because nobody can guess 122 random bits.
-type Fingerprint struct {
-	// Below is the revision up to which Keys is complete, 0 if that is unknown.
-	Below int64 `json:"below,omitempty"`
-	// Keys are up to 64 of the oldest keys. Each entry has the create revision, the mod
-	// revision, the version, the mark of the name (- if one transaction created several
-	// keys) and the mark of the UUID (- if there is none).
-	Keys []string `json:"keys"`
-}
-
 // Order returns the time by which backups are sorted: when the backup was taken, or a later
 // time if a clock was wrong. All code that selects the newest backup uses it.
 func (m *Manifest) Order() time.Time {

@@ -3,8 +3,6 @@ package repository
 import (
 	"context"
 	"path"
-	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -74,33 +72,21 @@ func (m *Manifest) hasDataOf(old *Manifest) bool {
 	if int64(m.AppliedIndex)-m.Revision >= max(0, int64(old.AppliedIndex)-old.Revision) {
 		return false
 	}
-	shared := false
-	for _, key := range m.Fingerprint.Keys {
-		created, modified, version := revisionsOfKey(key)
-		i := slices.IndexFunc(old.Fingerprint.Keys, func(k string) bool { return strings.HasPrefix(k, strconv.FormatInt(created, 10)+" ") })
-		if i < 0 {
+	shared, oldKeys := false, old.Fingerprint.Prints()
+	for created, now := range m.Fingerprint.Prints() {
+		then, known := oldKeys[created]
+		if !known {
 			if created < old.Fingerprint.Below && created <= old.Revision {
 				return false
 			}
 			continue
 		}
-		_, oldModified, oldVersion := revisionsOfKey(old.Fingerprint.Keys[i])
-		if unchanged := modified == oldModified && version == oldVersion; !unchanged && (modified <= old.Revision || version <= oldVersion) {
+		if unchanged := now.Modified == then.Modified && now.Version == then.Version; !unchanged && (now.Modified <= old.Revision || now.Version <= then.Version) {
 			return false
 		}
 		shared = true
 	}
 	return shared
-}
-
-// revisionsOfKey returns the numbers in an entry of a fingerprint. Its marks cannot be compared between clusters.
-func revisionsOfKey(entry string) (created, modified, version int64) {
-	for _, into := range []*int64{&created, &modified, &version} {
-		var field string
-		field, entry, _ = strings.Cut(entry, " ")
-		*into, _ = strconv.ParseInt(field, 10, 64) // 0 matches no key
-	}
-	return created, modified, version
 }
 
 // successorsFirst returns the clusters, each before those that it has replaced.

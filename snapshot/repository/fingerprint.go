@@ -1,0 +1,62 @@
+package repository
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Fingerprint identifies a history, even after compactions. It describes the oldest keys by
+// their create revision, which a key keeps for life. The manifests of encrypted backups are
+// in clear text, so a fingerprint must not reveal data to somebody who guesses: it contains
+// no values, and only 4 bits of the hash of a key's name, which 1 in 16 wrong guesses also
+// matches. Only random UUIDs, which every Kubernetes object has, are hashed in full,
+// because nobody can guess 122 random bits.
+type Fingerprint struct {
+	// Below is the revision up to which Keys is complete, 0 if that is unknown.
+	Below int64 `json:"below,omitempty"`
+	// Keys are up to 64 of the oldest keys. Each entry has the create revision, the mod
+	// revision, the version, the mark of the name (- if one transaction created several
+	// keys) and the mark of the UUID (- if there is none).
+	Keys []string `json:"keys"`
+}
+
+// KeyPrint is one entry of a fingerprint. Its marks can only be compared within one cluster.
+type KeyPrint struct {
+	Created, Modified, Version int64
+	Name, UID                  string // marks
+}
+
+func (p KeyPrint) String() string {
+	return fmt.Sprintf("%d %d %d %s %s", p.Created, p.Modified, p.Version, p.Name, p.UID)
+}
+
+// parsePrint returns false for entries that it does not know, which a later release may
+// have written.
+func parsePrint(s string) (p KeyPrint, ok bool) {
+	fields := strings.Fields(s)
+	if len(fields) != 5 {
+		return p, false
+	}
+	for i, into := range []*int64{&p.Created, &p.Modified, &p.Version} {
+		var err error
+		if *into, err = strconv.ParseInt(fields[i], 10, 64); err != nil {
+			return p, false
+		}
+	}
+	p.Name, p.UID = fields[3], fields[4]
+	return p, true
+}
+
+// Prints returns the entries by create revision. f can be nil.
+func (f *Fingerprint) Prints() map[int64]KeyPrint {
+	all := map[int64]KeyPrint{}
+	if f != nil {
+		for _, s := range f.Keys {
+			if p, ok := parsePrint(s); ok {
+				all[p.Created] = p
+			}
+		}
+	}
+	return all
+}
