@@ -54,7 +54,7 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 		return err
 	}
 	if base != latest {
-		r.notes = append(r.notes, fmt.Sprintf("ignoring backup %s: the log is newer, and has another lineage", latest.Name))
+		r.noteDoubt("ignoring backup %s: the log is newer, and has another lineage", latest.Name)
 	}
 	f.lineage = base.Lineage
 	log := f.logOf(base)
@@ -79,7 +79,7 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 			return hint.With(fmt.Errorf("find the end of the log: %w: %s", ErrYounger, b.fault()),
 				"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", f.location+base.Name, h.Last)
 		}
-		r.notes = append(r.notes, fmt.Sprintf("%v: %s", ErrYounger, b.fault()))
+		r.noteDoubt("%v: %s", ErrYounger, b.fault())
 	}
 	return nil
 }
@@ -118,8 +118,8 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	}
 	windows, err := f.Windows(ctx, f.all)
 	if err != nil || !slices.ContainsFunc(windows, func(w archive.Window) bool { return r.base.isIn(w) && latest.isIn(w) }) {
-		r.notes = append(r.notes, fmt.Sprintf("the log does not lead from revision %d to the latest backup %s; "+
-			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name))
+		r.noteDoubt("the log does not lead from revision %d to the latest backup %s; "+
+			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name)
 	}
 }
 

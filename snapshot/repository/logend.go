@@ -17,7 +17,7 @@ func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
 	}
 	r.notes = append(r.notes, note)
 	if idle != nil && idle.Revision > h.Last {
-		r.notes = append(r.notes, fmt.Sprintf("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To)))
+		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To))
 	}
 }
 

@@ -50,9 +50,15 @@ type route struct {
 	at       time.Time    // when the cluster had certainly reached revision, zero if that is unknown
 	auth     int64        // revision of users and roles at revision, 0 if that is unknown
 	notes    []string
+	doubtful bool // a note reports a fault or an inexact revision
 
 	reached     int64 // see Opened
 	provisional bool  // see Opened
+}
+
+// noteDoubt adds a note that the user must see, even if the latest backup could replace the route.
+func (r *route) noteDoubt(format string, args ...any) {
+	r.notes, r.doubtful = append(r.notes, fmt.Sprintf(format, args...)), true
 }
 
 // openBase opens the backup with which the route begins.
@@ -144,7 +150,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 		if err := f.resolve(ctx, r); err != nil {
 			return nil, err
 		}
-		maySkip := logOptional && len(r.notes) == 1 // further notes report faults
+		maySkip := logOptional && !r.doubtful
 		if b, _ := NewestGood(f.all, f.choice.AnyQuorum); maySkip && b != nil && b.Lineage == f.lineage && b.LatestRevision() >= r.revision {
 			return nil, nil
 		}
@@ -263,7 +269,7 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	if f.coarseOK && errors.Is(err, codec.ErrNoIdentity) {
 		log.Coarse = true
 		found, next, err = log.At(ctx, h, base, at)
-		r.notes = append(r.notes, "the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
+		r.noteDoubt("the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
 	}
 	if err != nil && after != nil && after.EarliestRevision() == h.Last && after.LatestRevision() == h.Last && f.Time.Before(after.CreatedAt) {
 		// Nothing was written between the end of the log and the next backup.
