@@ -1,0 +1,187 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// maxHeads limits the number of lineages that a new backup is compared with.
+const maxHeads = 8
+
+// earlier is the content of a repository before the new backup gets its manifest, down to
+// the newest good backup. It is read before the member is asked for its revision after the
+// snapshot. So no backup in it, even of a concurrent run, can be newer than that revision.
+type earlier struct {
+	backups []*repository.Backup
+	err     error                           // why the backups could not be read
+	answers map[string]answer               // answers of the member, by name of the backup
+	logged  string                          // see loggedLineage
+	forked  string                          // see forkedLineage
+	more    func() []*repository.Backup     // reads more backups, of other lineages
+	named   func(string) *repository.Backup // reads one backup; nil if it is not usable
+}
+
+// answer is the result of comparing a backup with a member, with the reason.
+type answer struct {
+	relation
+	why string
+}
+
+// readEarlier reads the newest backups of a cluster and compares them with the member.
+func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Manifest) earlier {
+	e := earlier{answers: map[string]answer{}}
+	e.backups, e.err = k.newest(ctx, m.ClusterID)
+	e.more = func() []*repository.Backup { return k.recentLineages(ctx, m.ClusterID) }
+	e.named = func(name string) *repository.Backup { return k.named(ctx, m.ClusterID, name) }
+	first := heads(e.backups)
+	if len(first) == 0 {
+		return e
+	}
+	if !e.ask(ctx, c, k.repo, m, first) {
+		e.backups = e.more()
+		e.ask(ctx, c, k.repo, m, heads(e.backups))
+	}
+	if k.opts.Continues == nil && len(k.logs[m.ClusterID]) > 0 && e.answers[first[0].Name].relation == unproven {
+		e.logged = k.loggedLineage(ctx, c, m)
+	}
+	e.forked = k.forkedLineage(ctx, c, m)
+	if before := first[0].Unproven; before != "" {
+		if b := e.named(before); b != nil {
+			e.ask(ctx, c, k.repo, m, []*repository.Backup{b})
+		}
+	}
+	return e
+}
+
+// ask compares backups with the member, and reports whether one of them may have the same
+// history.
+func (e *earlier) ask(ctx context.Context, c *candidate, repo store.Store, m *repository.Manifest, backups []*repository.Backup) (found bool) {
+	for _, b := range backups {
+		if b.SnapshotSHA256 == m.SnapshotSHA256 {
+			return true
+		}
+		if _, asked := e.answers[b.Name]; !asked {
+			relation, why := c.askMember(ctx, repo, b)
+			e.answers[b.Name] = answer{relation, why}
+		}
+		found = found || e.answers[b.Name].relation != another
+	}
+	return found
+}
+
+// loggedLineage returns the lineage of a log whose archiver holds or held its lock in this cluster, or "". The key of a lock
+// is unique, so this also proves the lineage of encrypted backups whose keys prove nothing.
+func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
+	lineage, lock, end := archive.LastLock(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID])
+	if lock == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	for _, revision := range []int64{0, end} {
+		if found, err := c.client.Get(ctx, lock, clientv3.WithRev(revision)); err == nil && found.Count > 0 {
+			return lineage
+		}
+	}
+	return ""
+}
+
+// forkedLineage returns the lineage of a log that ends at the revision of the cluster, but with another transaction, or "".
+// A restore of this revision would prefer the log to the new backup.
+func (k *keeper) forkedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
+	client, ok := c.client.(follower.Client)
+	if !ok || !m.Quorum {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	end := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], m.EarliestRevision()-1)
+	if end == nil || !errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
+		return ""
+	}
+	return end.Lineage
+}
+
+// contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
+// back can still continue the last backup, but a restore must not apply the old log to the new backup.
+func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) (lineages []string) {
+	if k.opts.Apart != "" {
+		lineages = append(lineages, k.opts.Apart)
+	}
+	if k.earlier.forked != "" {
+		lineages = append(lineages, k.earlier.forked)
+	}
+	if !m.Quorum {
+		return lineages
+	}
+	// The listing is older than the snapshot, so in one history it contains no later revision.
+	if later := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], max(m.LatestRevision(), m.RevisionBefore)); later != nil {
+		lineages = append(lineages, later.Lineage)
+	}
+	return lineages
+}
+
+// recentLineages reads more of the newest backups than a save usually needs.
+func (k *keeper) recentLineages(ctx context.Context, cluster string) []*repository.Backup {
+	const enough = 4 * repository.Readers
+	l, err := repository.ReadListing(ctx, k.repo, cluster)
+	if err != nil {
+		return nil
+	}
+	all, err := l.Newest(ctx, repository.Readers, func(all []*repository.Backup) bool { return len(all) >= enough })
+	if err != nil {
+		return nil
+	}
+	return all
+}
+
+// named reads one backup by its name. It returns nil if the backup is not good or cannot be
+// read.
+func (k *keeper) named(ctx context.Context, cluster, name string) *repository.Backup {
+	o, ok := repository.ParseKey(cluster + "/" + name + repository.ManifestSuffix)
+	if !ok {
+		return nil
+	}
+	l := repository.NewListing(k.repo, nil)
+	all, err := l.Read(ctx, []repository.Object{o})
+	if err != nil || len(all) != 1 || !namesItsCluster(all[0]) {
+		return nil
+	}
+	return all[0]
+}
+
+// namesItsCluster reports whether the manifest names the cluster of the backup. It
+// does so even if the data is gone, as after a lifecycle rule of the bucket.
+func namesItsCluster(b *repository.Backup) bool {
+	data := *b
+	data.Problem = ""
+	return b.Schema != 0 && data.Good()
+}
+
+// heads returns the newest backup of each lineage that a new one can be compared with,
+// a good one if there is any, the newest lineage first.
+func heads(all []*repository.Backup) (newest []*repository.Backup) {
+	for _, lineage := range repository.Lineages(all) {
+		var head *repository.Backup
+		for _, b := range all {
+			if b.Lineage != lineage || !namesItsCluster(b) || head != nil && head.Good() && !b.Good() {
+				continue
+			}
+			if head == nil || b.Good() && !head.Good() || b.EarliestRevision() >= head.EarliestRevision() {
+				head = b
+			}
+		}
+		if head != nil && len(newest) < maxHeads {
+			newest = append(newest, head)
+		}
+	}
+	return newest
+}
