@@ -201,7 +201,7 @@ func TestALoadTestDoesNotFloodTheTerminal(t *testing.T) {
 	}
 }
 
-// A job can have a terminal too, and nobody would answer its question.
+// A scheduled job that runs with a terminal would hang at a question.
 func TestASaveToANewRepositoryAsksNothing(t *testing.T) {
 	t.Parallel()
 	cmd := program(t, "etcdkit", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "snapshot save typo/")

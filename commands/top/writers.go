@@ -85,7 +85,7 @@ func (v View) entered(r *objects.Rates, name string) View {
 	return v.chosenAgain()
 }
 
-// listedGroup returns what the rows of writers are. Without Kubernetes there are no resources to group by.
+// listedGroup returns how the writers panel groups its rows. It lists single keys if the cluster has no Kubernetes resources.
 func (v View) listedGroup(r *objects.Rates) group {
 	if v.scope != nil || v.group == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys {
 		return byObject
