@@ -115,30 +115,6 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 	return nil
 }
 
-// limitDeletion sets cluster, unless it is set, to the one that --context or --endpoints selects. It refuses
-// if the repository may have backups of other clusters, and those of the selected one are missing or unknown.
-func (f *repoFlags) limitDeletion(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
-	if *cluster != "" || !a.Global.ClusterTyped() {
-		return nil
-	}
-	l, err := repository.ReadListing(ctx, repo, "")
-	if err != nil {
-		return err
-	}
-	if err := f.askCluster(ctx, a, cluster); err != nil {
-		return err
-	}
-	switch stored := l.Clusters(); {
-	case len(stored) == 0, slices.Contains(stored, *cluster), *cluster == "" && len(stored) == 1:
-		return nil
-	case *cluster == "":
-		err = errors.New("refusing to delete: the repository has backups of several clusters, and the ID of the selected one is unknown")
-	default:
-		err = fmt.Errorf("refusing to delete: the repository has only backups of other clusters than %s", *cluster)
-	}
-	return cli.Guard(hint.With(err, "name the cluster as in %s; snapshot list shows the clusters", repository.InCluster(source, "CLUSTERID")))
-}
-
 // withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
 // running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
 // The current context counts as a selection, so commands that delete or restore must not use it.

@@ -20,7 +20,8 @@ func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
 	}
 	lab(5, "snapshot prune DIR/ --keep-last 1", "other clusters")
 	lab(5, "snapshot delete DIR/latest --yes --force", "other clusters")
-	dead(0, "snapshot prune DIR/ --keep-last 1 --dry-run", "would delete")
+	dead(5, "snapshot prune DIR/ --keep-last 1", "is unknown, and the backups are from")
+	dead(5, "snapshot delete DIR/latest --yes --force", "is unknown, and the backups are from")
 	for range 2 {
 		lab(0, "put a 1", "")
 		lab(0, "snapshot save DIR/", "")

@@ -72,7 +72,7 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *repoFlags, args []str
 		return missing
 	}
 	if slices.Contains(opts.Names, "latest") { // an ID means the same backup for every cluster
-		if err := f.limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
+		if err := limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
 			return err
 		}
 	}

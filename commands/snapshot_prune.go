@@ -31,9 +31,9 @@ for each backup. The rules count only good backups, and the newest good backup
 is always kept. Locked and unreadable backups are kept, too. Only the newest
 lineage is pruned, unless --lineage selects another; a lineage is a series of
 backups that are proven to come from the same cluster. The log of changes is
-pruned up to the oldest kept backup, or to the age that --keep-log sets. All
-clusters in REPO are pruned, unless --context, --endpoints or --cluster-id
-selects one.
+pruned up to the oldest kept backup, or to the age that --keep-log sets. Of
+several clusters in REPO, only the one that --cluster-id, the context or the
+endpoints select is pruned. Without such a setting, all clusters are pruned.
 
 Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
@@ -84,7 +84,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []stri
 	if err != nil {
 		return err
 	}
-	if err := f.limitDeletion(ctx, a, repo, target, &opts.Cluster); err != nil {
+	if err := limitPruning(ctx, a, repo, target, &opts.Cluster); err != nil {
 		return err
 	}
 	if !opts.DryRun {

@@ -107,6 +107,11 @@ func (f *Flags) ClusterTyped() bool {
 	return f.Typed("context") || f.Typed("endpoints")
 }
 
+// ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
+func (f *Flags) ClusterSelected() bool {
+	return f.sources["endpoints"] != "" || f.sources["discovery-srv"] != "" || f.Typed("discover")
+}
+
 // Typed reports whether a flag is on the command line. Call Fill first.
 func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
 
