@@ -133,7 +133,7 @@ func pathCompleter(flag string) completer {
 		return offerRepositories
 	case "cluster-id":
 		return offerClusterIDs
-	case "lineage":
+	case "lineage", "supersede":
 		return offerLineages
 	case "to-revision":
 		return offerRevisions

@@ -3,6 +3,7 @@ package commands_test
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -16,11 +17,14 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	do(0, "put late kept", "")
 	do(0, "snapshot archive DIR/r/ --once", "")
 	earlier := regexp.MustCompile(`(\S+)\n$`).FindStringSubmatch(do(0, "snapshot list DIR/r/ -o name", ""))[1]
-	servers.Members[0].Kill()
-	if err := os.RemoveAll(servers.Members[0].DataDir); err != nil {
-		t.Fatal(err)
+	loseData := func() {
+		servers.Members[0].Kill()
+		if err := os.RemoveAll(servers.Members[0].DataDir); err != nil {
+			t.Fatal(err)
+		}
+		servers.Start()
 	}
-	servers.Start()
+	loseData()
 	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(0, "snapshot save DIR/r/", "lost their data"))[1]
 
 	advice := "earlier history reached revision 5.*restore \\S+/r/" + earlier + " --plan --to-revision 5"
@@ -29,6 +33,11 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 		do(5, "snapshot restore --data-dir DIR/refused "+source, "is empty.*"+advice)
 		do(4, "db get "+source+" late", "is empty.*"+advice)
 	}
+	checks := []string{"snapshot age DIR/r/ --quiet", "snapshot verify DIR/r/ --quiet", "snapshot verify DIR/r/ --all --quiet"}
+	for _, check := range checks {
+		do(3, check, "may have lost data.*"+advice+`.*--supersede \w{16}`)
+	}
+	do(0, "snapshot verify DIR/r/"+earlier, "")
 	do(0, "snapshot restore --plan DIR/r/"+empty, "")
 	do(0, "snapshot restore --to-revision 5 --data-dir DIR/d DIR/r/"+earlier, "")
 	do(0, "db get DIR/d late", "kept")
@@ -36,9 +45,29 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	do(0, "put a 1", "")
 	do(0, "snapshot save DIR/r/", "")
 	do(0, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "warning: .*ends at revision 2.*"+advice)
+	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
+
+	// One save accepts the new start for all later backups. A copy leaves the repository as it is.
+	do(0, "snapshot copy DIR/r/ DIR/accepted/", "")
+	lineage := regexp.MustCompile(`"lineage": ?"(\w+)"`).FindStringSubmatch(do(0, "snapshot show DIR/r/"+earlier+" -w json", ""))[1]
+	do(0, "snapshot save DIR/accepted/ --supersede 0123", "--supersede 0123 has no effect")
+	do(3, "snapshot age DIR/accepted/", "--supersede "+lineage)
+	do(0, "snapshot save DIR/accepted/ --skip-unchanged --supersede "+lineage, "^Saved")
+	do(0, "snapshot save DIR/accepted/", "")
+	for _, check := range append(checks, "snapshot restore DIR/r/latest --quiet --data-dir DIR/quiet") {
+		do(0, strings.Replace(check, "DIR/r/", "DIR/accepted/", 1), "^$")
+	}
+
 	for range 3 {
 		do(0, "put a 1", "")
 	}
 	do(0, "snapshot save DIR/r/", "")
 	do(0, "db get DIR/r/latest a --quiet", `^[a1\s]*$`)
+	do(0, "snapshot age DIR/r/", "")
+
+	// An accepted loss does not hide the next one.
+	do(0, "snapshot save DIR/accepted/", "")
+	loseData()
+	do(0, "snapshot save DIR/accepted/ --supersede "+lineage, "ANOTHER HISTORY")
+	do(3, "snapshot age DIR/accepted/", "may have lost data")
 }

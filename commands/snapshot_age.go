@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -44,8 +45,9 @@ context selects one, too.
 ` + defaultRepositoryHelp + `
 
 Exit codes: 0 recent enough; 2 wrong usage or configuration; 3 too old or
-missing; 4 unknown: REPO could not be read, or the only backup that may be
-recent enough is unreadable or has a date in the future.`,
+missing, or the cluster has lost data since an earlier backup; 4 unknown: REPO
+could not be read, or the only backup that may be recent enough is unreadable or
+has a date in the future.`,
 		Example: "  etcdkit snapshot age s3://backups/prod/ --max 26h --verified-max 8d",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotAge(ctx, a, &f, args) }),
@@ -90,7 +92,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if age == nil {
 		return f.unknown(err)
 	}
-	err = judgeAge(err)
+	err = judgeAge(judgeSetback(err, location))
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}
@@ -109,6 +111,14 @@ func judgeAge(err error) error {
 		return cli.CannotTell(hint.With(err, "synchronize the clocks with NTP, then save a new backup"))
 	case errors.Is(err, repository.ErrUnread):
 		return cli.CannotTell(hint.With(err, "check that the folder or bucket is readable, then rerun"))
+	}
+	return unreachable(err)
+}
+
+// judgeSetback turns a cluster that may have lost data into a verdict with the next steps. It returns other errors as they are.
+func judgeSetback(err error, source string) error {
+	if s, found := errors.AsType[*repository.SetbackError](err); found {
+		return cli.Verdict(hint.With(err, "%s", s.Advice(store.WithSlash(repository.ParsePlace(source).Repository))))
 	}
 	return err
 }

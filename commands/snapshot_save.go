@@ -84,6 +84,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
+	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier lineage that the cluster replaces on purpose, so that age and verify report no data loss")
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup")
 	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
@@ -309,8 +310,8 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 		return errors.New("--stall-timeout and --max-duration cannot be negative")
 	case opts.Lock != (store.Lock{}) && !store.IsS3(target):
 		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
-	case (!f.keep.policy().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate) && !isRepository(target):
-		return hint.With(errors.New("--no-create, --keep, --keep-* and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+	case (!f.keep.policy().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !isRepository(target):
+		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
 	case opts.Signing.Key != nil && target == "-":
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:

@@ -33,6 +33,7 @@ type verifyFlags struct {
 	all, latest bool
 	chain       bool
 	cluster     string
+	listing     *repository.Listing // from which the backups were chosen
 }
 
 const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
@@ -55,8 +56,9 @@ With --level decoded or --drill, a missing identity is an error.
 
 ` + defaultRepositoryHelp + `
 
-Exit codes: 0 verified; 2 wrong usage; 3 damaged; 4 unknown: the backup could
-not be read, has neither a SHA-256 nor a manifest, or requires another identity.`
+Exit codes: 0 verified; 2 wrong usage; 3 damaged, or the cluster has lost data
+since an earlier backup; 4 unknown: the backup could not be read, has neither a
+SHA-256 nor a manifest, or requires another identity.`
 
 func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	f := &verifyFlags{}
@@ -140,7 +142,19 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
 		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)
 	}
+	if err == nil && verdict == nil && (len(names) == 0 || names[0] == "latest") {
+		verdict = f.checkSetback(ctx, source, chosen)
+	}
 	return errors.Join(err, verdict)
+}
+
+// checkSetback returns a verdict if the latest backup is intact, but lacks the data of an earlier history. It skips
+// backups of several clusters, because a restore leaves the emptied cluster behind under its old ID.
+func (f *verifyFlags) checkSetback(ctx context.Context, source string, chosen []*repository.Backup) error {
+	if latest, _ := repository.NewestGood(chosen, false); latest != nil {
+		return judgeSetback(f.listing.CheckSetback(ctx, latest), source)
+	}
+	return nil
 }
 
 // chooseAndVerify returns the chosen backups and their results. If another machine prunes the latest backup
@@ -247,8 +261,12 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 	if len(names) == 1 && f.latest {
 		return nil, cli.Usagef("--latest and NAME cannot be used together")
 	}
-	if f.all {
-		all, err := repository.List(ctx, repo, f.cluster)
+	var err error
+	if f.listing, err = repository.ReadListing(ctx, repo, f.cluster); err != nil {
+		return nil, err
+	}
+	if f.listing.Brief = f.all; f.all {
+		all, err := f.listing.Backups(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -261,7 +279,7 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 	if len(names) == 1 {
 		name = names[0]
 	}
-	b, all, err := repository.Choose(ctx, repo, repository.Choice{Cluster: f.cluster, Name: name})
+	b, all, err := f.listing.Choose(ctx, repository.Choice{Cluster: f.cluster, Name: name})
 	if err != nil {
 		return nil, err
 	}

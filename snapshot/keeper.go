@@ -144,11 +144,16 @@ func (k *keeper) unchanged(ctx context.Context, c *candidate) *repository.Manife
 	return &newest.Manifest
 }
 
-// serves reports whether an earlier backup has the labels, mark, recipients and signature
+// serves reports whether an earlier backup has the labels, marks, recipients and signature
 // that this run requests. Locks do not matter, because they can be added later.
 func (k *keeper) serves(b *repository.Backup) bool {
 	for key, value := range k.opts.Labels {
 		if have, ok := b.Labels[key]; !ok || have != value {
+			return false
+		}
+	}
+	for _, lineage := range k.opts.Supersede {
+		if slices.Contains(b.Apart, lineage) && !slices.Contains(b.Supersedes, lineage) {
 			return false
 		}
 	}

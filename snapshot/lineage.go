@@ -53,10 +53,30 @@ func (s *Saved) setLineage(e earlier) error {
 	if s.Manifest.Lineage == "" {
 		s.beginLineage(all, e.answers)
 		s.suggestUUID()
-		return nil
+	} else {
+		s.joinBefore(e)
 	}
-	s.joinBefore(e)
+	s.setSupersedes(heads(all))
 	return nil
+}
+
+// setSupersedes records the earlier histories that the operator has given up, in this run or before the last backup.
+func (s *Saved) setSupersedes(heads []*repository.Backup) {
+	m, accepted := s.Manifest, slices.Clone(s.supersede)
+	for i, b := range heads {
+		if i == 0 || b.Lineage == m.Lineage {
+			accepted = append(accepted, b.Supersedes...)
+		}
+		if slices.Contains(s.supersede, b.Lineage) {
+			accepted = append(accepted, b.Joined...)
+		}
+	}
+	m.Supersedes = slices.DeleteFunc(slices.Clone(m.Apart), func(lineage string) bool { return !slices.Contains(accepted, lineage) })
+	for _, lineage := range s.supersede {
+		if !slices.Contains(m.Apart, lineage) {
+			s.Warnings = append(s.Warnings, fmt.Sprintf("--supersede %s has no effect: this is not an earlier history of the cluster", lineage))
+		}
+	}
 }
 
 // continueLineage takes over the lineage of the newest backup that is proven to have the
@@ -165,11 +185,12 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s%s. "+
 			"This backup begins the new lineage %s, and pruning keeps all earlier backups. If it is the same cluster, "+
 			"delete old backups:%s", m.Unproven, cause, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
-	case wrong != "":
+	case wrong != "" && !slices.Contains(s.supersede, before):
 		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
 			"If the members have lost their data, restore that backup. "+
-			"If two clusters save here, give each its own folder or prefix. If you restored or reinstalled the cluster, no action is needed. "+
-			"This backup begins the new lineage %s; the old lineage %s is kept", wrong, m.Lineage, before))
+			"If two clusters save here, give each its own folder or prefix. "+
+			"This backup begins the new lineage %s; the old lineage %s is kept. "+
+			"If you restored or reinstalled the cluster on purpose, add --supersede %[3]s to one save", wrong, m.Lineage, before))
 	}
 }
 

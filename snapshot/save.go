@@ -67,6 +67,8 @@ type SaveOptions struct {
 	// returns receives the snapshot as etcd sends it.
 	Copy func(size int64) io.Writer
 
+	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest.
+	Supersede []string
 	// Apart is a lineage whose log of changes the cluster is known not to continue.
 	Apart string
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
@@ -121,10 +123,11 @@ type Saved struct {
 	Notes     []string
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 
-	target string   // see SaveOptions
-	after  position // of the cluster, after the snapshot
-	apart  []string // lineages whose logs of changes contradict the snapshot
-	logged string   // lineage whose log of changes leads to the snapshot
+	target    string   // see SaveOptions
+	after     position // of the cluster, after the snapshot
+	supersede []string // see SaveOptions
+	apart     []string // lineages whose logs of changes contradict the snapshot
+	logged    string   // lineage whose log of changes leads to the snapshot
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
@@ -219,7 +222,7 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, closeAll(usable)) }()
-	saved = &Saved{target: opts.Target}
+	saved = &Saved{target: opts.Target, supersede: opts.Supersede}
 	for _, c := range failed {
 		saved.Failed = append(saved.Failed, s.memberError(ctx, c.endpoint, c.err))
 	}

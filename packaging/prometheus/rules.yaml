@@ -117,7 +117,7 @@ groups:
         annotations:
           summary: The repository that {{ $labels.instance }} checks has no backup that is recent enough
           description: |-
-            The newest backup or the newest verified backup is too old, or the repository cannot be read. Show the reason:
+            The newest backup or the newest verified backup is too old, the cluster has lost data, or the repository cannot be read. Show the reason:
               etcdkit snapshot age @main --max 26h --verified-max 8d
 
       - alert: EtcdBackupNotVerified

@@ -48,7 +48,7 @@ type Freshness struct {
 // verified backup with verifiedLimit; zero means no limit. If the repository has backups of
 // several clusters, cluster is required. The error is ErrTooOld if a limit is exceeded,
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
-// only an unreadable backup may be new enough.
+// only an unreadable backup may be new enough. It is a *SetbackError if the newest backup may lack lost data.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
 	l, err := ReadListing(ctx, repo, cluster)
 	if err != nil {
@@ -91,6 +91,11 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	f.noteLostQuorum(all)
 	err = f.judge(judgeAge("good backup", good, limit, now).withUnread(unread),
 		judgeAge("verified backup", proven, verifiedLimit, now).withUnread(unread))
+	if newest != nil {
+		if lost := l.CheckSetback(ctx, newest); lost != nil { // a recent backup of an emptied cluster protects nothing
+			f.OK, f.Problems, err = false, append(f.Problems, lost.Error()), lost
+		}
+	}
 	return f, err
 }
 

@@ -38,6 +38,8 @@ type Manifest struct {
 	Joined   []string `json:"joined,omitempty"`
 	Apart    []string `json:"apart,omitempty"`
 	Unproven string   `json:"unproven,omitempty"`
+	// Supersedes are the lineages in Apart that the operator has given up, so their higher revisions are no loss.
+	Supersedes []string `json:"supersedes,omitempty"`
 	// Ordered is set if clocks disagree. It is later than the times of all backups that
 	// existed before this one.
 	Ordered time.Time `json:"ordered,omitzero"`

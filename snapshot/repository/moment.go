@@ -106,12 +106,8 @@ type routeFinder struct {
 
 // findRoute finds the newest backup from before a moment from which the log leads to it, so that it stays the same
 // while new backups arrive. It returns nil if the repository has no log, and only a backup can contain the revision.
-func findRoute(ctx context.Context, repo store.Store, c Choice, opts OpenOptions) (*route, error) {
-	m, location := opts.Moment, opts.typedLocation(repo)
-	l, err := ReadListing(ctx, repo, c.Cluster)
-	if err != nil {
-		return nil, err
-	}
+func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*route, error) {
+	m, location := opts.Moment, opts.typedLocation(l.Repo)
 	if err := l.oneCluster(ctx); err != nil && isLatest(c.Name) {
 		return nil, err
 	}

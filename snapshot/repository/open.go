@@ -209,35 +209,39 @@ func checkExists(location string) error {
 
 // OpenBackup opens a backup of a repository by its name, or the latest one.
 func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opts OpenOptions) (*Opened, error) {
-	o, err := openSelected(ctx, repo, cluster, name, opts)
+	l, err := ReadListing(ctx, repo, cluster)
+	if err != nil {
+		return nil, err
+	}
+	o, err := l.openSelected(ctx, cluster, name, opts)
 	if err != nil || !isLatest(name) {
 		return o, err
 	}
-	if err := o.checkSetback(ctx, repo, opts); err != nil {
+	if err := o.checkSetback(ctx, l, opts); err != nil {
 		return nil, errors.Join(err, o.Close())
 	}
 	return o, nil
 }
 
-func openSelected(ctx context.Context, repo store.Store, cluster, name string, opts OpenOptions) (*Opened, error) {
+func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts OpenOptions) (*Opened, error) {
 	c := Choice{Cluster: cluster, Name: name, AnyQuorum: opts.AnyQuorum, OlderOK: opts.OlderOK, Revision: opts.Revision, Damaged: opts.Damaged}
 	if opts.IsSet() {
-		r, err := findRoute(ctx, repo, c, opts)
+		r, err := l.findRoute(ctx, c, opts)
 		if err != nil {
 			return nil, err
 		}
 		if r != nil {
-			return r.openBase(ctx, repo, opts)
+			return r.openBase(ctx, l.Repo, opts)
 		}
 		if opts.LogOptional {
 			opts.Moment, c.Revision = Moment{}, 0
 		}
 	}
-	b, all, err := Choose(ctx, repo, c)
+	b, all, err := l.Choose(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	o, err := b.Open(ctx, repo, opts)
+	o, err := b.Open(ctx, l.Repo, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +260,7 @@ func openSelected(ctx context.Context, repo store.Store, cluster, name string, o
 		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first good backup that has reached revision %d", b.Name, opts.Revision))
 	case isLatest(name):
 		o.Notes = append(o.Notes, SkippedNotes(all, b)...)
-		o.latest = repo
+		o.latest = l.Repo
 	}
 	return o.withQuorumNote(), nil
 }

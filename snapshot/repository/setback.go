@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -15,20 +16,54 @@ import (
 // ErrEmptied means that the newest state is an empty database, although an earlier lineage has data.
 var ErrEmptied = errors.New("the newest state is empty")
 
-// setback describes an earlier history that reached a higher revision than the newest one. Members that lose
+// SetbackError describes an earlier history that reached a higher revision than the newest one. Members that lose
 // their disks start empty with the same cluster ID, and the next backup makes this state the latest.
-type setback struct {
+type SetbackError struct {
 	latest, earlier   *Backup // the last good backup of each history
 	revision, reached int64   // where each history ends, including its log
 }
 
-// findSetback compares a backup with the history before its own. It returns nil if that is not ahead.
-func (c *Contents) findSetback(latest *Backup) *setback {
+func (s *SetbackError) Error() string {
+	return fmt.Sprintf("the cluster may have lost data: its newest history ends at revision %d, %s", s.revision, s.contrast())
+}
+
+// rivals returns the lineages that have another history, and that no operator has declared as superseded.
+func (m *Manifest) rivals() []string {
+	return slices.DeleteFunc(slices.Clone(m.Apart), func(lineage string) bool { return slices.Contains(m.Supersedes, lineage) })
+}
+
+// CheckSetback returns a *SetbackError if an earlier history is ahead of the latest backup. It reads
+// backups only down to the last one of each earlier history.
+func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
+	rivals := latest.rivals()
+	if len(rivals) == 0 {
+		return nil
+	}
+	l = l.Of(latest.ClusterID)
+	all, err := l.Newest(ctx, FirstBatch, func(all []*Backup) bool {
+		return !slices.ContainsFunc(rivals, func(lineage string) bool {
+			return !slices.ContainsFunc(all, func(b *Backup) bool { return b.Good() && (b.Lineage == lineage || slices.Contains(b.Joined, lineage)) })
+		})
+	})
+	if err != nil {
+		return err
+	}
+	c := Contents{Backups: all}
+	c.Windows, _ = l.Windows(ctx, all) // without the log, the backups still show a setback
+	if s := c.findSetback(latest); s != nil {
+		return s
+	}
+	return nil
+}
+
+// findSetback compares a backup with the histories before its own. It returns nil if they are not ahead.
+func (c *Contents) findSetback(latest *Backup) *SetbackError {
+	rivals := latest.rivals()
 	for _, b := range slices.Backward(c.Backups) {
-		if b.ClusterID != latest.ClusterID || !b.Good() || !slices.Contains(latest.Apart, b.Lineage) {
+		if b.ClusterID != latest.ClusterID || !b.Good() || !slices.Contains(rivals, b.Lineage) {
 			continue
 		}
-		if s := (setback{latest: latest, earlier: b, revision: c.endAfter(latest), reached: c.endAfter(b)}); s.reached > s.revision {
+		if s := (SetbackError{latest: latest, earlier: b, revision: c.endAfter(latest), reached: c.endAfter(b)}); s.reached > s.revision {
 			return &s
 		}
 	}
@@ -44,15 +79,21 @@ func (c *Contents) endAfter(b *Backup) int64 {
 }
 
 // warning describes the setback, and how to restore the earlier history. location ends with a slash.
-func (s *setback) warning(location string) string {
-	return fmt.Sprintf("latest and @end select a history that ends at revision %d, %s; %s", s.revision, s.contrast(), s.next(location))
+func (s *SetbackError) warning(location string) string {
+	return fmt.Sprintf("latest and @end select a history that ends at revision %d, %s; %s", s.revision, s.contrast(), s.Advice(location))
 }
 
-func (s *setback) contrast() string {
+func (s *SetbackError) contrast() string {
 	return fmt.Sprintf("but an earlier history reached revision %d (last backup: %s)", s.reached, output.Time(s.earlier.CreatedAt))
 }
 
-func (s *setback) next(location string) string {
+// Advice says how to restore the earlier history, and how to accept the new one. location ends with a slash.
+func (s *SetbackError) Advice(location string) string {
+	return s.restoreAdvice(location) + "\nif you restored or reinstalled the cluster on purpose, add this flag to one snapshot save:\n" +
+		hint.Indent + "--supersede " + strings.Join(s.latest.rivals(), ",")
+}
+
+func (s *SetbackError) restoreAdvice(location string) string {
 	args := []string{"etcdkit", "snapshot", "restore", location + s.earlier.Name, "--plan"}
 	if s.reached > s.earlier.LatestRevision() {
 		args = append(args, "--to-revision", fmt.Sprint(s.reached))
@@ -61,19 +102,16 @@ func (s *setback) next(location string) string {
 }
 
 // checkSetback sets o.Warning if o is the newest state after a setback. It refuses an empty state.
-func (o *Opened) checkSetback(ctx context.Context, repo store.Store, opts OpenOptions) error {
-	if len(o.backup.Apart) == 0 || opts.IsSet() && opts.Revision != archive.End {
+func (o *Opened) checkSetback(ctx context.Context, l *Listing, opts OpenOptions) error {
+	if opts.IsSet() && opts.Revision != archive.End {
 		return nil
 	}
-	contents, err := ReadContents(ctx, repo, o.backup.ClusterID)
-	if contents == nil { // without the log, the backups still show a setback
+	err, location := l.CheckSetback(ctx, o.backup), opts.typedLocation(l.Repo)
+	switch s, found := errors.AsType[*SetbackError](err); {
+	case !found:
 		return err
-	}
-	s, location := contents.findSetback(o.backup), opts.typedLocation(repo)
-	switch {
-	case s == nil:
 	case s.revision == 1:
-		return hint.With(fmt.Errorf("%w, %s", ErrEmptied, s.contrast()), "%s\nto use the empty backup, name it: %s", s.next(location), location+s.latest.Name)
+		return hint.With(fmt.Errorf("%w, %s", ErrEmptied, s.contrast()), "%s\nto use the empty backup, name it: %s", s.restoreAdvice(location), location+s.latest.Name)
 	default:
 		o.Warning = s.warning(location)
 	}
