@@ -6,6 +6,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
 func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
@@ -45,4 +46,14 @@ func TestTheFolderOfAClusterBecomesNoRepository(t *testing.T) {
 		do(2, "snapshot "+command+" "+clusters[0]+"/", "folder of one cluster")
 		do(0, "snapshot "+command+" DIR/other/0123456789abcdef/", "")
 	}
+}
+
+func TestANewPrefixGetsAWarning(t *testing.T) {
+	server := s3test.Start(t, s3test.Options{})
+	server.Setenv(t)
+	do := lineChecker(t, "s3://"+server.Bucket(t), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	save := " --quiet --s3-region " + s3test.Region + " --s3-endpoint " + server.URL
+	do(0, "snapshot save DIR/"+save, "^$") // a mistyped bucket is an error
+	do(0, "snapshot save DIR/prod/"+save, "prod/ is a new repository")
+	do(0, "snapshot save DIR/prod/"+save, "^$")
 }

@@ -104,6 +104,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if opts.Repository, err = f.openTarget(ctx, a, target); err != nil {
 		return err
 	}
+	f.destination = newDestination(opts.Repository, f.Target)
 	conn, err := a.Connection()
 	if err != nil {
 		return err
@@ -153,6 +154,7 @@ func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) 
 	var last atomic.Pointer[archiver.Status]
 	opts.Saved = func(saved *snapshot.Saved) {
 		reportProblems(a, saved)
+		f.destination.check(a, saved)
 		m := saved.Manifest
 		last.Store(&archiver.Status{Active: true, Revision: m.RevisionAfter, CompleteUntil: m.CreatedAt})
 		a.Note("saved base %s from %s: %s, %s stored", m.Name, m.Endpoint, revisionOf(m), output.Bytes(m.StoredBytes))

@@ -35,9 +35,10 @@ func (t *monitoring) bind(fs *pflag.FlagSet) {
 
 // outcome is the result of a save.
 type outcome struct {
-	saved  *snapshot.Saved
-	pruned *retention.Pruned
-	target string
+	saved   *snapshot.Saved
+	pruned  *retention.Pruned
+	target  string
+	unusual string // see destination.check
 }
 
 // Metrics of the last successful run, which a failed run keeps.

@@ -40,6 +40,8 @@ type saveFlags struct {
 	metrics   []string
 	quorum    bool // required
 	noCreate  bool
+
+	destination destination // set if the target is a repository
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
@@ -138,7 +140,9 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return storeKind(err)
 	}
-	done.target = target
+	if done.target = target; isRepository(target) {
+		done.unusual = f.destination.check(a, done.saved)
+	}
 	if f.quorum && !done.saved.Manifest.Quorum {
 		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
 		printed = f.printSaved(a, done)
@@ -288,9 +292,10 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 		if err != nil {
 			return nil, err
 		}
-		if err := f.checkNewRepository(ctx, a, repo, target); err != nil {
+		if err := f.checkNewRepository(ctx, repo, target); err != nil {
 			return nil, err
 		}
+		f.destination = newDestination(repo, f.Target)
 		return snapshot.Save(ctx, src, repo, opts)
 	}
 	if info, err := os.Stat(target); err == nil && info.IsDir() {

@@ -42,8 +42,10 @@ func savedResult(o outcome) output.Result {
 		JSON: struct {
 			*repository.Manifest
 			Unchanged bool              `json:"unchanged"`
+			New       bool              `json:"newRepository,omitempty"`
+			Foreign   bool              `json:"foreignRepository,omitempty"`
 			Pruned    *retention.Pruned `json:"pruned,omitempty"`
-		}{m, o.saved.Unchanged, o.pruned},
+		}{m, o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
 		Routine: true,
 		Simple: func(w io.Writer) {
 			if o.saved.Unchanged {
@@ -57,7 +59,11 @@ func savedResult(o outcome) output.Result {
 			if output.IsScreen(w) && !isRepository(o.target) {
 				where = "the file " + where
 			}
-			output.Lead(w, 2, output.Good, "Saved ", fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
+			tone, lead := output.Good, "Saved "
+			if o.unusual != "" && output.IsScreen(w) {
+				tone, lead = output.Warning, "Saved to "+o.unusual+": "
+			}
+			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
 			output.Text(w, 2, savedDetails(o.target, m))
 			if o.pruned != nil {
 				fmt.Fprintln(w, prunedTotal(o.pruned))

@@ -206,7 +206,7 @@ func TestASaveToANewRepositoryAsksNothing(t *testing.T) {
 	t.Parallel()
 	cmd := program(t, "etcdkit", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "snapshot save typo/")
 	cmd.Dir = t.TempDir()
-	if text := onTerminal(t, 80, cmd); !strings.Contains(text, "is a new repository") || !strings.Contains(text, "Saved") {
+	if text := onTerminal(t, 80, cmd); !strings.Contains(text, "is a new repository") || !strings.Contains(text, "Saved to a NEW REPOSITORY") {
 		t.Errorf("want a warning and a backup:\n%s", text)
 	}
 }

@@ -56,7 +56,8 @@ func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) 
 
 // warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
 // They cannot follow the new cluster: its content does not distinguish a successor from a clone.
-func (k *keeper) warnNewCluster(ctx context.Context, m *repository.Manifest, endpoints []string) {
+func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []string) {
+	m := saved.Manifest
 	if len(k.clusters) == 0 || slices.Contains(k.clusters, m.ClusterID) {
 		return
 	}
@@ -73,6 +74,7 @@ func (k *keeper) warnNewCluster(ctx context.Context, m *repository.Manifest, end
 	for _, id := range k.clusters {
 		others = append(others, repository.DescribeCluster(last, id))
 	}
+	saved.ForeignRepository = true
 	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
 		"If this is the wrong repository, delete the new backup:%s\n"+
 		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",

@@ -123,6 +123,9 @@ type Saved struct {
 	Notes     []string
 	Cleaned   []retention.Leftover // leftovers of earlier runs
 
+	NewRepository     bool // the repository had no backups
+	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
+
 	target    string   // see SaveOptions
 	after     position // of the cluster, after the snapshot
 	supersede []string // see SaveOptions
@@ -169,7 +172,8 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		err = errors.Join(k.extendLock(ctx, saved.Manifest), k.recordSeen(ctx, saved.Manifest))
 	default:
 		if err = k.finish(ctx, saved); err == nil {
-			k.warnNewCluster(ctx, saved.Manifest, src.Endpoints)
+			saved.NewRepository = k.listing != nil && len(k.clusters) == 0
+			k.warnNewCluster(ctx, saved, src.Endpoints)
 		}
 	}
 	if err != nil {
