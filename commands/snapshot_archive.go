@@ -85,6 +85,10 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err != nil {
 		return err
 	}
+	if target == "status" {
+		return cli.Usage(hint.With(errors.New(`snapshot archive has no command "status"`),
+			"show what can be restored, and how recent the archive is:\n  etcdkit snapshot list\n  etcdkit snapshot age"))
+	}
 	if !isRepository(target) {
 		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
@@ -145,6 +149,9 @@ func explainArchive(err error, location string) error {
 // report sets the functions that tell the user and the monitoring what happens. Call done at the end.
 func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) {
 	opts.Report = func(e archiver.Event) {
+		if a.Redraws() && !f.Once { // systemd and container logs add the time themselves
+			e.Text = a.Now().UTC().Format("15:04:05 UTC: ") + e.Text
+		}
 		if e.Warning {
 			a.Warn("%s", e.Text)
 		} else {
@@ -183,8 +190,8 @@ func showArchive(a *app.App, last *atomic.Pointer[archiver.Status]) (stop func()
 	if !a.Redraws() || a.Global.Quiet {
 		return func() {}
 	}
-	line, terminal := progress.NewLine(a.Err), a.Err
-	a.Err = line
+	line, terminal := progress.NewLine(output.Unguarded(a.Err)), a.Err
+	a.Err = output.Guard(line) // a guard behind the line would escape the colours of warnings
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // the line stays until the end, also after Ctrl-C
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -66,6 +66,7 @@ func chainResult(links []*verify.Link) output.Result {
 				}
 				output.Text(w, 2, fmt.Sprintf("%s: from %s to %s, revision %d: %s%s", strings.ToUpper(string(l.Result)), l.From, to(l), l.Revision, l.Detail, output.Took(l.TookSeconds)))
 			}
+			writeChainVerdict(w, links)
 		},
 		Table: func() ([]string, [][]string) {
 			rows := make([][]string, len(links))
@@ -75,4 +76,21 @@ func chainResult(links []*verify.Link) output.Result {
 			return []string{"from", "to", "revision", "result", "detail", "took"}, rows
 		},
 	}
+}
+
+// writeChainVerdict concludes a log without damage. The error of the command concludes any other.
+func writeChainVerdict(w io.Writer, links []*verify.Link) {
+	gaps := 0
+	for _, l := range links {
+		if l.Result == verify.ResultGap {
+			gaps++
+		} else if l.Result != repository.ResultOK {
+			return
+		}
+	}
+	if gaps == 0 {
+		output.Lead(w, 2, output.Good, "INTACT: ", "every revision in the log can be restored")
+		return
+	}
+	output.Lead(w, 2, output.Warning, "INTACT, with "+output.Count(gaps, "gap")+": ", "all other revisions can be restored; a gap cannot be repaired")
 }

@@ -239,16 +239,18 @@ func windowDetails(w archive.Window, now time.Time) []string {
 		w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes), output.Elapsed(now.Sub(w.To)))}
 	if len(w.Untimed) > 0 {
 		longest := slices.MaxFunc(w.Untimed, func(a, b archive.Period) int { return cmp.Compare(a.To.Sub(a.From), b.To.Sub(b.From)) })
-		line := "only by revision: " + between(longest.From, longest.To)
+		line := "except " + between(longest.From, longest.To)
 		if more := len(w.Untimed) - 1; more > 0 {
 			line += ", and " + output.Count(more, "shorter period")
 		}
-		lines = append(lines, line)
+		lines = append(lines, line+": only by revision")
 	}
 	if w.GapSeconds > 0 {
 		lines = append(lines, fmt.Sprintf("begins after a gap of %s", output.Seconds(w.GapSeconds)))
 	}
-	lines = append(lines, gapsOf(w)...)
+	for _, gap := range gapsOf(w) {
+		lines = append(lines, "outside this window, "+gap)
+	}
 	if w.BrokenUpTo > 0 {
 		lines = append(lines, "BAD: "+w.Break())
 	}

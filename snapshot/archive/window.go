@@ -212,7 +212,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 	}
 	var some []Window
 	for i, w := range all {
-		if i > 0 {
+		if i > 0 && (len(some) > 0 || len(log) > 0 && log[0].first <= w.First) { // backups from before the log leave no gap
 			w.MissingBefore = w.First - all[i-1].Last - 1
 		}
 		if i+1 < len(all) && len(used[i+1]) == 0 && !f.idle.continues(lineage, all[i+1].Last) {

@@ -76,7 +76,11 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
-		a.note("another run holds the lock of this cluster; this one is on standby, and takes over at most %s after that run has ended", output.Duration(lockTTL))
+		if a.state.lockKey() != "" { // this run has lost its lock, and the lease may still exist
+			a.note("on standby until the previous lock expires; this takes at most %s, unless another run has taken over", output.Duration(lockTTL))
+		} else {
+			a.note("another run holds the lock of this cluster; this one is on standby, and takes over at most %s after that run has ended", output.Duration(lockTTL))
+		}
 		lock, err = etcdlock.Wait(ctx, client, LockKey, rand.Text(), lockTTL)
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)

@@ -13,6 +13,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -94,6 +96,9 @@ func (w *Watch) Close() {
 func (w *Watch) fillQueue() error {
 	for first := true; ; first = false {
 		r, err := w.stream.Recv()
+		if status.Code(err) == codes.Unavailable && rpctypes.Error(err) == err { //nolint:errorlint // an error of gRPC, not of etcd
+			return errDisconnected
+		}
 		if err != nil {
 			return fmt.Errorf("watch the cluster: %w", err)
 		}
@@ -238,3 +243,6 @@ func (p Position) Check(ctx context.Context, c Client) (err error) {
 	_, err = w.seek(ctx, c, &p)
 	return err
 }
+
+// errDisconnected replaces the text of gRPC for a connection that has ended.
+var errDisconnected = errors.New("the member has stopped, or the connection to it was lost")
