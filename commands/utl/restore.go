@@ -112,7 +112,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	}
 	cmd.Use = "restore SOURCE [--data-dir DIR]"
 	return t.native(cmd, restoreHelp, `  etcdkit snapshot restore backup.db --data-dir /var/lib/etcd
-  etcdkit snapshot restore latest --data-dir /var/lib/etcd
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan
   etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
@@ -249,7 +249,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
-	warnSingleMember(t, o, &r.Report.State, src.pinned)
+	defer warnSingleMember(t, o, &r.Report.State, src.pinned) // after the result, which fills a screen
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members = len(restore.Members(opts))

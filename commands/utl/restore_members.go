@@ -43,9 +43,9 @@ func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source str
 	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // the plan has all members, and the resolved revision
 		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=") || strings.HasPrefix(flag, "--to-")
 	})
-	t.Remind("the source had %d members, but without --initial-cluster, %s is a cluster of ONE member. "+
+	t.Remind("the source had %d members, but the restored cluster has only ONE member, because --initial-cluster is missing. "+
 		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",
-		len(state.Members), o.name, hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, o.point.args(), flags)...))
+		len(state.Members), hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, o.point.args(), flags)...))
 }
 
 // storedVoters returns the names of the voters and their --initial-cluster. It returns nothing

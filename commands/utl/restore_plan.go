@@ -72,14 +72,19 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 					step.restore[0] = strings.Replace(step.restore[0], src.Name, repository.ShortID(src.Name), 1)
 				}
 			}
-			printPlan(&script, plan, files, opts.DataDir)
+			if strings.HasPrefix(source, "@") { // the file of this user must not replace that of a node
+				name, _, _ := strings.Cut(source, "/")
+				fmt.Fprintf(&script, "# each node needs the repository %s in its configuration file\n", name)
+				files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return file == absolute(t.Global.File.Path) })
+			}
+			printPlan(&script, plan, files, opts.DataDir, output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
 }
 
-// printPlan prints a plan as commands for a shell, with comments.
-func printPlan(w io.Writer, plan []planStep, files []string, dataDir string) {
+// printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd.
+func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, brief bool) {
 	if len(plan) == 1 {
 		fmt.Fprint(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n\n")
 	} else {
@@ -97,7 +102,14 @@ func printPlan(w io.Writer, plan []planStep, files []string, dataDir string) {
 	var endpoints []string
 	for _, s := range plan {
 		endpoints = append(endpoints, s.start.Endpoints()...)
-		fmt.Fprintf(w, "# on %s\n%s\n# then start etcd%s\n%s\n\n", s.Member, strings.Join(s.restore, " \\\n  "), s.start.Advice(), s.start)
+		fmt.Fprintf(w, "# on %s\n%s\n", s.Member, strings.Join(s.restore, " \\\n  "))
+		if !brief {
+			fmt.Fprintf(w, "# then start etcd%s\n%s\n", s.start.Advice(), s.start)
+		}
+		fmt.Fprintln(w)
+	}
+	if brief {
+		fmt.Fprint(w, "# then start etcd on all nodes; each restore prints the command for its member\n\n")
 	}
 	fmt.Fprintf(w, "# finally, check the cluster%s\n%s\n", etcd.AddTLS(endpoints), hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(endpoints, ",")))
 }
