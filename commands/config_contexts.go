@@ -42,6 +42,9 @@ Exit codes: 0 listed; 2 the configuration file is invalid.`,
 
 // noContexts says why there are no contexts, and what to do.
 func noContexts(file *config.File) string {
+	if err := file.CheckEnabled(); err != nil {
+		return err.Error() + "; " + hint.Of(err)
+	}
 	if file.Path == "" {
 		return "no configuration file found; " + config.AddContext("NAME")
 	}

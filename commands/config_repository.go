@@ -222,8 +222,8 @@ func repositoriesResult(file *config.File) output.Result {
 
 // unknownRepositoryHint returns the next step for a name that is not one of the known repositories.
 func unknownRepositoryHint(a *app.App, known []string, name string) string {
-	if a.Global.ConfigFile == config.NoFile {
-		return `the configuration file is set to "none": unset the variable ETCDKIT_CONFIG, or name a file with --config`
+	if err := a.Global.File.CheckEnabled(); err != nil {
+		return err.Error() + ": " + hint.Of(err)
 	}
 	add := "add @" + name + ", with a folder or s3://BUCKET/PREFIX/ as URL:" + configCommand(a, "set-repository", name, "URL")
 	if len(known) == 0 {

@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -155,7 +154,7 @@ func (c Context) Shown() map[string]string {
 // they would read. Call Fill first.
 func (f *Flags) EditPath(env *cli.Env) (string, error) {
 	if f.ConfigFile == NoFile {
-		return "", hint.With(errors.New(`the configuration file is set to "none"`), "unset the variable ETCDKIT_CONFIG, or name a file with --config")
+		return "", errDisabled()
 	}
 	return cmp.Or(f.ConfigFile, f.File.Path, defaultPaths(env)[0]), nil
 }

@@ -55,6 +55,7 @@ type File struct {
 	Warnings     []string // valid but unsafe settings
 
 	defaults []string // the default files, nil if the user has named a file
+	disabled bool     // by NoFile
 }
 
 // Load reads the configuration file: path if it is set, otherwise the user's file,
@@ -65,7 +66,7 @@ func Load(path string, env *cli.Env) (*File, error) {
 	switch path {
 	case "":
 	case NoFile:
-		return &File{}, nil
+		return &File{disabled: true}, nil
 	default:
 		return read(path, env)
 	}
@@ -103,6 +104,18 @@ func (f *File) Searched() (lines string) {
 		lines += "HOME is not set, so ~/.config/etcdkit/config.yaml was skipped\n"
 	}
 	return lines
+}
+
+// CheckEnabled returns an error if NoFile has turned the configuration file off.
+func (f *File) CheckEnabled() error {
+	if f.disabled {
+		return errDisabled()
+	}
+	return nil
+}
+
+func errDisabled() error {
+	return hint.With(errors.New(`the configuration file is set to "none"`), "unset the variable ETCDKIT_CONFIG, or name a file with --config")
 }
 
 func isLink(path string) bool {
@@ -197,6 +210,9 @@ func (f *File) context(name string) (Context, error) {
 	if settings, ok := f.Contexts[name]; ok {
 		return settings, nil
 	}
+	if err := f.CheckEnabled(); err != nil {
+		return nil, fmt.Errorf("context %q: %w", name, err)
+	}
 	if f.Path == "" {
 		return nil, hint.With(fmt.Errorf("context %q: no configuration file found", name), "%sset --config, or %s", f.Searched(), AddContext(name))
 	}
@@ -223,5 +239,9 @@ func Known(what string, names []string, wrong string) string {
 	if len(names) == 0 {
 		return "the file has no " + what
 	}
-	return "known " + what + ": " + strings.Join(names, ", ")
+	known := "known " + what + ": " + strings.Join(names, ", ")
+	if nearest := Nearest(wrong, names); nearest != "" {
+		return known + "; did you mean " + nearest + "?"
+	}
+	return known
 }
