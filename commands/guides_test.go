@@ -81,7 +81,7 @@ func guideCommands(t *testing.T, path string) []guideCommand {
 // one cluster.
 func guides() []string {
 	return []string{
-		"../README.md", "../docs/getting-started.md", "../docs/backups.md", "../docs/restore.md", "../docs/health.md",
+		"../README.md", "../docs/getting-started.md", "../docs/backups.md", "../docs/backup-details.md", "../docs/restore.md", "../docs/health.md",
 		"../docs/files.md", "../docs/maintenance.md", "../docs/members.md", "../docs/disaster-recovery.md", "../docs/tls-and-auth.md", "../docs/disk.md",
 		"../docs/configuration.md", "../docs/from-etcdctl.md", "../docs/json.md", "../docs/monitoring.md",
 		"../docs/from-cron.md", "../docs/from-etcd-defrag.md", "../docs/from-k3s.md", "../docs/from-etcd-backup-restore.md", "../docs/kubeadm-to-s3.md",
