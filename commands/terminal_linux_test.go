@@ -164,7 +164,7 @@ func onTerminal(t *testing.T, columns int, cmd *exec.Cmd) string {
 func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
-	cmd := program(t, "etcdkit", endpoint, "snapshot archive "+t.TempDir()+"/ --interval 1s")
+	cmd := program(t, "etcdkit", endpoint, "snapshot archive "+t.TempDir()+"/new/ --interval 1s")
 	term := pty.Start(t, 80, cmd)
 	term.Wait("archived up to revision ")
 	written, err := program(t, "etcdkit", endpoint, "put a 1 -w json").Output()
@@ -178,6 +178,9 @@ func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 	term.End()
 	if shown := strings.TrimSpace(term.Raw()); !strings.HasSuffix(shown, "\r\x1b[Ketcdkit: "+now) {
 		t.Errorf("want the end of the archive in place of the last line:\n%q", shown)
+	}
+	if shown := term.Raw(); !strings.Contains(shown, "\x1b[33metcdkit: warning:") {
+		t.Errorf("want the warning about the new folder in colour:\n%q", shown)
 	}
 }
 
