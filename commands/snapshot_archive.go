@@ -191,7 +191,7 @@ func showArchive(a *app.App, last *atomic.Pointer[archiver.Status]) (stop func()
 		return func() {}
 	}
 	line, terminal := progress.NewLine(output.Unguarded(a.Err)), a.Err
-	a.Err = output.Guard(line) // a guard behind the line would escape the colours of warnings
+	a.Err = output.Guard(line)                              // a guard behind the line would escape the colours of warnings
 	ctx, cancel := context.WithCancel(context.Background()) //nolint:forbidigo // the line stays until the end, also after Ctrl-C
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -199,15 +199,19 @@ func withLabels(header []string, rows [][]string, all []*repository.Backup) ([]s
 
 // listTotal returns the line below a list of backups.
 func listTotal(all []*repository.Backup) string {
-	var stored int64
+	var size, stored int64
 	encrypted := 0
 	for _, b := range all {
-		stored += b.StoredBytes
+		size, stored = size+b.SnapshotBytes, stored+b.StoredBytes
 		if isEncryptedBackup(&b.Manifest) {
 			encrypted++
 		}
 	}
-	return fmt.Sprintf("%s, %d encrypted, %s stored", output.Count(len(all), "backup"), encrypted, output.Bytes(stored))
+	total := fmt.Sprintf("%s, %d encrypted, %s stored", output.Count(len(all), "backup"), encrypted, output.Bytes(stored))
+	if stored < size { // the column SIZE then adds up to more
+		total += " after compression"
+	}
+	return total
 }
 
 func isEncryptedBackup(m *repository.Manifest) bool {

@@ -118,7 +118,11 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 			return err
 		}
 		meter.Done()
-		return reportVerified(a, []*repository.Verification{v})
+		err = reportVerified(a, []*repository.Verification{v})
+		if errors.Is(err, cli.ErrVerdict) {
+			err = hint.With(err, "use another copy or an older backup; if the cluster is running, save a new backup now")
+		}
+		return err
 	}
 	repo, name, err := f.place(ctx, a, location, &f.cluster)
 	if err != nil {
@@ -342,7 +346,11 @@ func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
 	if v.Level != "" {
 		level = "level: " + string(v.Level)
 	}
-	fmt.Fprintf(w, "%s: ", v.Name)
+	name := v.Name
+	if output.IsScreen(w) {
+		name = repository.Label(name)
+	}
+	fmt.Fprintf(w, "%s: ", name)
 	output.Paint(w, tone, verdict)
 	fmt.Fprintf(w, " (%s)\n", level)
 }

@@ -35,7 +35,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"check consistency", "revision"},
 		{"defrag-all --all --dry-run", "defrag m1"},
 		{"snapshot save backups/ --yes", "Saved"},
-		{"snapshot restore backups/ --plan", "# on m3"},
+		{"snapshot restore backups/ --plan", "each restore prints the command"},
 		{"snapshot restore backups/ --data-dir $COLUMNS", "1. Start etcd"},
 		{"snapshot list backups/", "CREATED"},
 		{"snapshot verify backups/ --latest", "OK"},

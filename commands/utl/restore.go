@@ -249,7 +249,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
-	defer warnSingleMember(t, o, &r.Report.State, src.pinned) // after the result, which fills a screen
+	defer warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) // after the result, which fills a screen
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members = len(restore.Members(opts))

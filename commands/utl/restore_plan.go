@@ -67,10 +67,8 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			if unread {
 				script.WriteString("# the data is encrypted: add --identity FILE to each restore command\n")
 			}
-			if output.IsScreen(w) && src.repository != "" { // the full name does not fit a line
-				for _, step := range plan {
-					step.restore[0] = strings.Replace(step.restore[0], src.Name, repository.ShortID(src.Name), 1)
-				}
+			for _, step := range plan {
+				step.restore[0] = src.shown(output.IsScreen(w), step.restore[0])
 			}
 			if strings.HasPrefix(source, "@") { // the file of this user must not replace that of a node
 				name, _, _ := strings.Cut(source, "/")
@@ -83,7 +81,16 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	})
 }
 
-// printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd.
+// shown replaces the name of the backup in a text by its ID on a screen, where the name does not fit a line.
+func (s *restoreSource) shown(screen bool, text string) string {
+	if screen && s.repository != "" {
+		return strings.Replace(text, s.Name, repository.ShortID(s.Name), 1)
+	}
+	return text
+}
+
+// printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
+// and the peer URLs, which a restore takes from --initial-cluster.
 func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, brief bool) {
 	if len(plan) == 1 {
 		fmt.Fprint(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n\n")
@@ -102,6 +109,9 @@ func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, bri
 	var endpoints []string
 	for _, s := range plan {
 		endpoints = append(endpoints, s.start.Endpoints()...)
+		if brief {
+			s.restore = slices.DeleteFunc(slices.Clone(s.restore), func(part string) bool { return strings.HasPrefix(part, "--initial-advertise-peer-urls ") })
+		}
 		fmt.Fprintf(w, "# on %s\n%s\n", s.Member, strings.Join(s.restore, " \\\n  "))
 		if !brief {
 			fmt.Fprintf(w, "# then start etcd%s\n%s\n", s.start.Advice(), s.start)

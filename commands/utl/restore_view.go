@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
@@ -97,6 +98,9 @@ func (v restoredView) simple(w io.Writer) {
 		if commands != "" { // never broken, so that they can be copied
 			output.Commands(w, commands)
 		}
+	}
+	if output.IsScreen(w) {
+		v.Source = repository.Label(v.Source)
 	}
 	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
 	if v.dataTime != "" {

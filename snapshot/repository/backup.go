@@ -276,6 +276,9 @@ func nameWithoutQuorum(all []*Backup, err error) error {
 		return err
 	}
 	old, _ := Latest(all, true)
+	if old == nil && len(all) > 0 {
+		return hint.With(err, "snapshot list shows the state of each backup; use another copy of the repository, or save a new backup")
+	}
 	if old == nil {
 		return err
 	}

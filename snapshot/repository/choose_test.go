@@ -53,7 +53,7 @@ func TestWhichBackupLatestSelects(t *testing.T) {
 		"a newer one has no data":          {backups: "good no-data", says: "a newer backup cannot be used", next: "--older-ok"},
 		"a newer one cannot be read":       {backups: "good unreadable", says: "timeout", next: "--older-ok"},
 		"an older one is allowed":          {backups: "good good no-data", choice: choice{OlderOK: true}, want: 1},
-		"there is no older one":            {backups: "no-data", choice: choice{OlderOK: true}, says: "1 backup, but none is good: "},
+		"there is no older one":            {backups: "no-data", choice: choice{OlderOK: true}, says: "1 backup, but none is good: ", next: "save a new backup"},
 		"the only one cannot be read":      {backups: "unreadable", says: "1 of 1 backup cannot be read"},
 		"an empty repository":              {says: "has no backups"},
 		"only without quorum":              {backups: "no-quorum", says: "may be old", next: "--any-quorum"},

@@ -190,6 +190,14 @@ func splitSource(source string) (location, cluster, name string) {
 // ShortID returns the last part of the name of a backup, which is random.
 func ShortID(name string) string { return name[strings.LastIndex(name, "-")+1:] }
 
+// Label names a backup for people, by the ID that a list shows. It returns any other name, such as a path, as it is.
+func Label(name string) string {
+	if _, run, ok := parseBase(name); ok {
+		return "backup " + run
+	}
+	return name
+}
+
 // IsShortID reports whether s has the form of a short ID.
 func IsShortID(s string) bool { return isHex(s, RunDigits) }
 
