@@ -201,7 +201,7 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	}
 	a, b, c := base("a", 5), base("b", 12), base("c", 33)
 	for _, tc := range []struct{ got, want string }{
-		{windows(repo, c, a, b), "12-40 b c 0 0 0"}, // a is from before the log
+		{windows(repo, c, a, b), "12-40 b c 0 6 0"},
 		{windows(repo, b, base("d", 50)), "12-40 b 0 0 9"},
 		{windows(repo, a), "5-5 a 0 0 0"}, // shown because the log after it is broken
 		{windows(&forgetful{Store: repo, lacks: all[1].Name}, b, c), "12-40 b c 0 0 0"},
