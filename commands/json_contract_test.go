@@ -40,7 +40,7 @@ func TestFieldsOfTheJSONPageAreThere(t *testing.T) {
 		"top":                  {"top --count 1", nil},
 		"check consistency":    {"check consistency", []string{"ahead"}},
 		"defrag-all":           {"defrag-all --dry-run", []string{"ok", "tookSeconds", "problems", "health", "quotaUsed"}},
-		"snapshot show":        {"snapshot show " + repo + " latest", []string{"recipients", "revision", "keys", "joined", "apart", "unproven", "ordered", "memberLost"}},
+		"snapshot show":        {"snapshot show " + repo + " latest", []string{"recipients", "revision", "keys", "joined", "apart", "unproven", "ordered", "memberLost", "supersedes", "newRepository", "foreignRepository"}},
 		"snapshot list":        {"snapshot list " + repo, []string{"firstRevision", "lastRevision", "from", "to", "bases", "gapSeconds", "missingBefore", "missingAfter", "brokenUpTo", "untimed"}},
 		"snapshot verify":      {"snapshot verify " + repo + " --latest", []string{"links", "from", "to"}},
 		"snapshot age":         {"snapshot age " + repo, []string{"logRevision", "logEnd"}},
