@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/regular"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/wholefile"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -72,7 +73,7 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 // It ignores errors, because the record only improves a warning.
 func (d destination) swapPrevious(a *app.App, cluster string) string {
 	file := filepath.Join(a.StateDir(), "destinations", cluster)
-	previous, _ := os.ReadFile(file)
+	previous, _ := regular.ReadFile(file, 4096)
 	if string(previous) != d.place && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
 		_ = wholefile.Write(file, []byte(d.place), 0o600)
 	}
