@@ -2,7 +2,9 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
@@ -30,13 +34,15 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 		return nil, errors.Join(fmt.Errorf("open %s: %w", name, err), body.Close())
 	}
 	bound, size := m.Bound(plain, encoded)
-	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity}
-	v := &verified{Checked: stream.NewChecked(bound), stored: stored, manifest: m, name: name}
-	v.Lenient = opts.AnyTrailer
+	if !encoded { // the stored bytes are the snapshot, which is hashed anyway
+		stored.Hash = nil
+	}
+	d := &decoded{src: bound, stored: stored, manifest: m, name: name, anyTrailer: opts.AnyTrailer}
+	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity, decoded: d}
 	o.ReadCloser = struct {
 		io.Reader
 		io.Closer
-	}{v, closers{plain, body}}
+	}{&verified{decoded: d, hash: dbfile.NewTrailerHash()}, closers{plain, body}}
 	return o, nil
 }
 
@@ -48,39 +54,66 @@ type undecryptable struct {
 
 func (u undecryptable) Read([]byte) (int, error) { return 0, u.err }
 
-// verified is a reader that ends with io.EOF only if the data matches the manifest.
-type verified struct {
-	*stream.Checked
-	stored   *stream.Counted
-	manifest *Manifest
-	name     string
+// decoded reads a decrypted and decompressed snapshot. Its bytes count only if check accepts their hashes.
+type decoded struct {
+	src        io.Reader
+	stored     *stream.Counted // has no hash if the snapshot is stored as it is
+	manifest   *Manifest       // nil if there is none
+	name       string
+	anyTrailer bool // see OpenOptions
 }
 
-func (v *verified) Read(p []byte) (int, error) {
-	n, err := v.Checked.Read(p)
-	if err == nil {
-		return n, nil
+func (d *decoded) Read(p []byte) (int, error) {
+	n, err := d.src.Read(p)
+	if err == io.EOF { //nolint:errorlint // only an unwrapped EOF marks the end
+		// The decoder may not have read the stored object to its end.
+		if _, err = io.Copy(io.Discard, d.stored); err == nil {
+			return n, io.EOF
+		}
 	}
-	if err != io.EOF { //nolint:errorlint // only an unwrapped EOF marks the end
-		return n, fmt.Errorf("read %s: %w", v.name, err)
+	if err != nil {
+		return n, fmt.Errorf("read %s: %w", d.name, err)
 	}
-	// The decoder may not have read the stored object to its end.
-	if _, err := io.Copy(io.Discard, v.stored); err != nil {
-		return n, fmt.Errorf("read %s: %w", v.name, err)
-	}
-	if m := v.manifest; m != nil && (v.Sum != m.SnapshotSHA256 || v.stored.Sum() != m.StoredSHA256) {
-		return n, v.explainMismatch(fmt.Errorf("read %s: %w: %w", v.name, stream.ErrIncomplete, errOther))
-	}
-	return n, io.EOF
+	return n, nil
 }
 
-// explainMismatch adds a hint to the error if a file has a valid SHA-256 at its end but
-// differs from its manifest: another program has probably overwritten it.
-func (v *verified) explainMismatch(err error) error {
-	if v.Sum == "" || v.Lenient || v.manifest.Data != filepath.Base(v.name) {
+// check returns an error unless the snapshot that was read is complete and matches its manifest.
+func (d *decoded) check(c restore.Copied) error {
+	if err := stream.CheckTrailer(c.FileSize, c.DatabaseSHA256[:], c.Trailer); err != nil && !d.anyTrailer {
+		return fmt.Errorf("read %s: %w", d.name, err)
+	}
+	sum := hex.EncodeToString(c.FileSHA256[:])
+	storedSum := sum
+	if d.stored.Hash != nil {
+		storedSum = d.stored.Sum()
+	}
+	if m := d.manifest; m == nil || sum == m.SnapshotSHA256 && storedSum == m.StoredSHA256 {
+		return nil
+	}
+	err := fmt.Errorf("read %s: %w: %w", d.name, stream.ErrIncomplete, errOther)
+	if d.anyTrailer || d.manifest.Data != filepath.Base(d.name) {
 		return err
 	}
-	return hint.With(err, "the SHA-256 at the end of the snapshot is correct; if another program has overwritten an older snapshot with it, move %s elsewhere and try again", v.name+ManifestSuffix)
+	return hint.With(err, "the SHA-256 at the end of the snapshot is correct; if another program has overwritten an older snapshot with it, move %s elsewhere and try again", d.name+ManifestSuffix)
+}
+
+// verified is a reader that ends with io.EOF only if the data matches the manifest.
+type verified struct {
+	*decoded
+	hash *dbfile.TrailerHash
+	err  error // with which reading has ended
+}
+
+func (v *verified) Read(p []byte) (n int, _ error) {
+	if v.err != nil {
+		return 0, v.err
+	}
+	n, v.err = v.decoded.Read(p)
+	v.hash.Add(p[:n])
+	if v.err == io.EOF { //nolint:errorlint // only an unwrapped EOF marks the end
+		v.err = cmp.Or(v.check(*restore.CopiedOf(v.hash)), io.EOF)
+	}
+	return n, v.err
 }
 
 // closers closes all of its elements in order.

@@ -73,6 +73,9 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 // Source returns the snapshot and its log for a restore.
 func (o *Opened) Source() restore.Source {
 	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, CheckBase: o.checkBase, AuthRevision: o.AuthRevision}
+	if o.decoded != nil { // a restore hashes the snapshot itself
+		src.Reader, src.CheckHashes = o.decoded, o.decoded.check
+	}
 	if o.Manifest != nil {
 		src.Revision = o.Manifest.Revision
 	}

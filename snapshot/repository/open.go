@@ -56,6 +56,7 @@ type Opened struct {
 	// WithoutIdentity means that OpenOptions.IdentityOptional applies: there is a manifest, and no identity was given.
 	WithoutIdentity bool
 
+	decoded   *decoded                                // nil if the snapshot cannot be decrypted
 	checkBase func(context.Context, *mvccdb.DB) error // see restore.Source
 
 	latest   store.Store // the repository if the source selects its latest backup, else nil

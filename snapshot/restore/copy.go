@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"runtime/debug"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -206,19 +207,31 @@ func writeFreelist(f *os.File, patches []mvccdb.Patch) error {
 	return nil
 }
 
-// copyHashed writes src to out, and hashes it at the same time.
+// copyHashed writes src to out. Reading, hashing and writing each have a goroutine.
 func copyHashed(ctx context.Context, out *copyFile, src Source, progress func(done, total int64)) (*Copied, error) {
 	s := dbfile.NewTrailerHash()
-	err := out.appendWith(func(w *pieceWriter) error { return readPieces(ctx, src, s, w) }, func(size int64) { progress(size, src.Size) })
+	err := out.appendWith(func(w *pieceWriter) error {
+		read := make(chan []byte, copyPieces)
+		var hashing sync.WaitGroup
+		hashing.Go(func() {
+			for p := range read {
+				s.Add(p)
+				w.full <- p
+			}
+		})
+		defer hashing.Wait()
+		defer close(read)
+		return readPieces(ctx, src, w, read)
+	}, func(size int64) { progress(size, src.Size) })
 	if err != nil {
 		return nil, err
 	}
-	return copiedOf(s), nil
+	return src.checkHashed(s)
 }
 
-// readPieces reads and hashes src to its end, and passes it to w.
-func readPieces(ctx context.Context, src Source, s *dbfile.TrailerHash, w *pieceWriter) error {
-	for ctx.Err() == nil {
+// readPieces reads src to its end into the buffers of w, and sends them to read.
+func readPieces(ctx context.Context, src Source, w *pieceWriter, read chan<- []byte) error {
+	for first := true; ctx.Err() == nil; first = false {
 		p, err := w.nextPiece()
 		if err != nil {
 			return err
@@ -227,13 +240,12 @@ func readPieces(ctx context.Context, src Source, s *dbfile.TrailerHash, w *piece
 		if err != nil {
 			return err // names the source
 		}
-		if s.Size == 0 && !ended {
+		if first && !ended {
 			if err := src.checkBeginning(p[:n]); err != nil {
 				return err
 			}
 		}
-		s.Add(p[:n])
-		w.full <- p[:n]
+		read <- p[:n]
 		if ended {
 			return nil
 		}
@@ -258,8 +270,8 @@ func readPiece(r io.Reader, b []byte) (n int, ended bool, err error) {
 	return n, false, nil
 }
 
-// copiedOf returns the size and the hashes of the bytes that s has read.
-func copiedOf(s *dbfile.TrailerHash) *Copied {
+// CopiedOf returns the size and the hashes of the bytes that s has read.
+func CopiedOf(s *dbfile.TrailerHash) *Copied {
 	c := &Copied{FileSize: s.Size}
 	c.DatabaseSHA256, c.Trailer, c.FileSHA256 = s.Finish()
 	return c

@@ -161,7 +161,7 @@ func readForPlan(ctx context.Context, src Source, kept *planCopy) (*Copied, erro
 		}
 		ended = end
 	}
-	return copiedOf(s), nil
+	return src.checkHashed(s)
 }
 
 // planCopy is a temporary copy of a stream, which can be read at any offset. Its

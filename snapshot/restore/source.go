@@ -18,6 +18,9 @@ type Source struct {
 	Name   string // used in messages
 	Reader io.Reader
 	Size   int64 // in bytes, 0 if unknown; used for the progress and the check of free space
+	// CheckHashes, if set, gets the size and the hashes of all bytes of Reader. It returns an error if
+	// they are not those of the expected snapshot.
+	CheckHashes func(Copied) error
 	// At, if set, reads the same bytes at any offset. Only Plan uses it.
 	At io.ReaderAt
 	// Database means that this is the database of a data directory, which has no
@@ -37,6 +40,15 @@ type Source struct {
 	// AuthRevision is the revision of users and roles at Options.ToRevision, 0 if unknown. Changes does not contain
 	// them, so those of the snapshot are restored.
 	AuthRevision uint64
+}
+
+// checkHashed returns the size and the hashes of the source, after h has got all its bytes.
+func (s Source) checkHashed(h *dbfile.TrailerHash) (*Copied, error) {
+	c := CopiedOf(h)
+	if s.CheckHashes == nil {
+		return c, nil
+	}
+	return c, s.CheckHashes(*c)
 }
 
 func (s Source) checkBase(ctx context.Context, db *mvccdb.DB) error {

@@ -19,10 +19,9 @@ var ErrIncomplete = errors.New("invalid snapshot")
 // only if the SHA-256 is correct, so that no caller accepts a damaged snapshot.
 type Checked struct {
 	*dbfile.TrailerHash
-	src     io.Reader
-	Lenient bool   // accept a missing or wrong SHA-256 at the end
-	Sum     string // SHA-256 of all bytes, set at the end
-	Err     error
+	src io.Reader
+	Sum string // SHA-256 of all bytes, set at the end
+	Err error
 
 	Examiner *mvccdb.Examiner // nil if the stream is not examined
 	// Accept checks the result of the examiner. If it returns an error, reading ends with
@@ -60,14 +59,8 @@ func (c *Checked) Close() {
 
 func (c *Checked) end() error {
 	got, want, whole := c.Finish()
-	switch {
-	case c.Lenient:
-	case c.Size == 0:
-		return fmt.Errorf("%w: the file is empty", ErrIncomplete)
-	case want == nil:
-		return fmt.Errorf("%w: it ends after %d bytes without a SHA-256", ErrIncomplete, c.Size)
-	case !bytes.Equal(got[:], want):
-		return fmt.Errorf("%w: its SHA-256 is %x…, but the one at its end is %x…", ErrIncomplete, got[:6], want[:6])
+	if err := CheckTrailer(c.Size, got[:], want); err != nil {
+		return err
 	}
 	if c.Examiner != nil {
 		found, err := c.Examiner.Finish(context.Background()) //nolint:forbidigo // io.Reader has no context, and the rest is short
@@ -80,4 +73,18 @@ func (c *Checked) end() error {
 	}
 	c.Sum = hex.EncodeToString(whole[:])
 	return io.EOF
+}
+
+// CheckTrailer returns an error unless a snapshot of this size ends with sum, the SHA-256 of its database. trailer
+// is the SHA-256 at its end, or nil if there is none.
+func CheckTrailer(size int64, sum, trailer []byte) error {
+	switch {
+	case size == 0:
+		return fmt.Errorf("%w: the file is empty", ErrIncomplete)
+	case trailer == nil:
+		return fmt.Errorf("%w: it ends after %d bytes without a SHA-256", ErrIncomplete, size)
+	case !bytes.Equal(sum, trailer):
+		return fmt.Errorf("%w: its SHA-256 is %x…, but the one at its end is %x…", ErrIncomplete, sum[:6], trailer[:6])
+	}
+	return nil
 }
