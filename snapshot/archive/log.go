@@ -41,9 +41,6 @@ type Log struct {
 	mark func(Mark) // if set, Each calls it with each mark
 }
 
-// IsRemote reports whether the repository is a bucket.
-func (l *Log) IsRemote() bool { return store.IsS3(l.Repository.URL()) }
-
 // Segments returns the segments that contain the revisions after one up to another. Each begins
 // at the latest after the end of the one before it. It returns the reason if the log does not
 // contain all of these revisions.

@@ -252,8 +252,6 @@ func TestWhichChangesSurviveWithTheHistory(t *testing.T) {
 // oneChange is a log with a single change.
 type oneChange struct{}
 
-func (oneChange) IsRemote() bool { return false }
-
 func (oneChange) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) error {
 	var r mvccdb.Record
 	r.RawKey, r.RawValue = []byte("a"), []byte("bc")

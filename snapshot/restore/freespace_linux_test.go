@@ -39,7 +39,7 @@ func TestALogIsCopiedOnlyIfTheDiskHasRoom(t *testing.T) {
 		"room for its copy":       {room: 4.5 * unit, log: unit, downloads: 1},
 	} {
 		src, opts, log := baseWithLog(t, smallDisk(t, fmt.Sprint("size=", writeAheadLog+tc.room)), unit*9/10, tc.log)
-		log.remote, src.Revision = true, tc.revision
+		src.Revision = tc.revision
 		r, err := restore.Run(t.Context(), src, opts)
 		if fail(t, err); log.reads != tc.downloads || r.Report.LiveKeys != 2 {
 			t.Errorf("%s: %d downloads, %d keys; want %+v and 2 keys", name, log.reads, r.Report.LiveKeys, tc)
@@ -50,12 +50,13 @@ func TestALogIsCopiedOnlyIfTheDiskHasRoom(t *testing.T) {
 func TestARestoreReleasesBlocksOnlyIfTheDiskMayBecomeFull(t *testing.T) {
 	t.Parallel()
 	const unit, writeAheadLog = 1 << 20, 128 << 20
-	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, unit*9/10)}, {Key: []byte("a")}}
+	// The log is too large for a copy, so it is read twice.
+	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, unit*9/10)}, {Key: []byte("a"), Value: make([]byte, unit)}, {Key: []byte("a")}}
 	for room, want := range map[int]bool{2.5 * unit: true, 3.5 * unit: false} {
 		src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(smallDisk(t, fmt.Sprint("size=", writeAheadLog+room)))
 		var stat unix.Stat_t // at the last read of the log, which follows that of the base
 		src.Changes = &observedLog{ChangeLog: changesOf{t, database(t, puts)}, before: func() error { return unix.Stat(pathBelow(t, opts.DataDir, "db"), &stat) }}
-		opts.ToRevision, opts.SkipHashCheck = 3, true
+		opts.ToRevision, opts.SkipHashCheck = 4, true
 		_, err := restore.Run(t.Context(), src, opts)
 		if fail(t, err); stat.Blocks*512 < stat.Size/2 != want {
 			t.Errorf("with %d bytes of room: %d blocks for %d bytes; want released blocks: %t", room, stat.Blocks, stat.Size, want)
@@ -68,8 +69,7 @@ func TestAFullDiskIsReportedAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for files := 1; ; files++ {
 		disk := smallDisk(t, fmt.Sprint("size=256m,nr_inodes=", files))
-		src, opts, log := baseWithLog(t, disk, 1, 1)
-		log.remote = true
+		src, opts, _ := baseWithLog(t, disk, 1, 1)
 		_, err := restore.Run(t.Context(), src, opts)
 		if err == nil {
 			if pathBelow(t, disk, "0000000000000000-0000000000000000.wal") == "" || snapshottest.ContentOf(t, opts.DataDir) == "" {

@@ -24,13 +24,11 @@ type ChangeLog interface {
 	// calls lease for the leases of their keys, with a time to live in seconds, or 0 if
 	// that is unknown. It returns an error unless all changes are there.
 	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
-	// IsRemote reports whether the changes must be downloaded.
-	IsRemote() bool
 }
 
 // logRange is the part of a log that a restore applies. A restore needs it twice: to find the
-// changes that survive, and to write them. The first read of a remote log keeps a copy in a
-// temporary file if the disk has room for it.
+// changes that survive, and to write them. The first read keeps a copy in a temporary file if
+// the disk has room for it, so that the log is downloaded, hashed and decoded only once.
 type logRange struct {
 	log         ChangeLog // nil if there are no changes
 	after, upTo int64
@@ -88,41 +86,13 @@ func appendChange(b, key, value []byte) []byte {
 	return append(append(b, key...), value...)
 }
 
-// keepCopyIn makes read keep a copy of a remote log in a folder. A copy takes at most a third of the free
+// keepCopyIn makes read keep a copy of the log in a folder. A copy takes at most a third of the free
 // space, because the database can grow by more than its size.
 func (c *logRange) keepCopyIn(dir string) {
 	if free, err := freespace.Of(dir); err == nil {
 		c.room = (int64(free) - c.reserved - walSpace) / 3
 	}
-	if c.log.IsRemote() {
-		c.beginCopy(dir)
-	}
-}
-
-func (c *logRange) beginCopy(dir string) {
 	c.copy, _ = os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) // a restore also works without it
-}
-
-// readAhead reads a local log for the second time, and keeps a copy in which removed changes are empty. It does so only
-// if the snapshot is larger than the log: a core is then idle until the snapshot is copied.
-func (c *logRange) readAhead(ctx context.Context, dir string, isRemoved func(number uint32) bool) error {
-	if c.log == nil || c.log.IsRemote() || c.size > min(c.room, c.reserved) {
-		return nil
-	}
-	c.beginCopy(dir)
-	next, piece := uint32(0), []byte(nil)
-	err := c.readUnchanged(ctx, func(key, value []byte) error {
-		if isRemoved(next) {
-			key, value = nil, nil
-		}
-		if next, piece = next+1, appendChange(piece, key, value); len(piece) >= changePiece {
-			c.addToCopy(piece)
-			piece = piece[:0]
-		}
-		return nil
-	})
-	c.addToCopy(piece)
-	return err
 }
 
 // addToCopy appends to the copy. It drops a copy that becomes too large or cannot be written.
@@ -151,11 +121,6 @@ func (c *logRange) readAgain(ctx context.Context, fn func(key, value []byte) err
 	if c.copy != nil {
 		return c.readCopy(ctx, fn)
 	}
-	return c.readUnchanged(ctx, fn)
-}
-
-// readUnchanged is readAgain without a copy.
-func (c *logRange) readUnchanged(ctx context.Context, fn func(key, value []byte) error) error {
 	second := logRange{log: c.log, after: c.after, upTo: c.upTo}
 	err := second.read(ctx, func(r *mvccdb.Record) error { return fn(r.RawKey, r.RawValue) })
 	if err == nil && !bytes.Equal(second.digest, c.digest) {

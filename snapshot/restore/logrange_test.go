@@ -19,8 +19,6 @@ type countedLog struct {
 
 const countedChanges = 256
 
-func (*countedLog) IsRemote() bool { return true }
-
 func (l *countedLog) Each(_ context.Context, _, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error) (err error) {
 	l.reads++
 	for i := 0; i < countedChanges && err == nil; i++ {

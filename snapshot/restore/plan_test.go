@@ -135,8 +135,6 @@ type changesOf struct {
 	db []byte
 }
 
-func (changesOf) IsRemote() bool { return false }
-
 func (c changesOf) Each(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
 	err := errors.Join(lease(2, 90), lease(2, 0)) // it has expired meanwhile
 	for _, r := range snapshottest.Changes(c.t, c.db, after) {
@@ -287,8 +285,6 @@ func TestAWriteAheadLogThatHasVanishedIsNotIgnored(t *testing.T) {
 
 // brokenLog is a log of changes that cannot be read.
 type brokenLog struct{}
-
-func (brokenLog) IsRemote() bool { return false }
 
 func (brokenLog) Each(context.Context, int64, int64, func(*mvccdb.Record) error, func(id, ttl int64) error) error {
 	return errBroken

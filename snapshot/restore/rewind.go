@@ -89,15 +89,7 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 	})
 	if w.src.Revision > 0 {
 		w.changes.reserved = w.src.Size
-		g.Go(func() error {
-			if err := w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage); err != nil {
-				return err
-			}
-			if w.removedCount() < int(w.inLog)/2 { // copying so many changes takes longer than reading them later
-				return nil
-			}
-			return w.changes.readAhead(both, w.dir.stage, w.isRemovedFromLog)
-		})
+		g.Go(func() error { return w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)

@@ -29,12 +29,9 @@ import (
 // observedLog counts the reads of a log.
 type observedLog struct {
 	restore.ChangeLog
-	remote bool
 	before func() error // if set, it is called before each read, and can make it fail
 	reads  int
 }
-
-func (l *observedLog) IsRemote() bool { return l.remote }
 
 func (l *observedLog) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
 	if l.reads++; l.before != nil {
@@ -66,18 +63,17 @@ func TestABaseWithItsLogEqualsALaterSnapshot(t *testing.T) {
 	fail(t, err)
 	withHistory := map[bool]*mvccdb.Report{true: checked(t, later), false: checked(t, snapshottest.Take(t, c))}
 	for name, tc := range map[string]struct {
-		expected        int64
-		remote, history bool
-		reads           int
+		expected int64
+		history  bool
+		reads    int
 	}{
-		"a local log":                 {expected: first, reads: 2},
-		"a remote log":                {expected: first, remote: true, reads: 1},
-		"with the history":            {expected: first, history: true, reads: 2},
-		"an unknown revision":         {remote: true, reads: 1},
-		"a revision that is too low":  {expected: first - 3, remote: true, reads: 2},
-		"a revision that is too high": {expected: first + 3, remote: true, reads: 2},
+		"the right revision":          {expected: first, reads: 1},
+		"with the history":            {expected: first, history: true, reads: 1},
+		"an unknown revision":         {reads: 1},
+		"a revision that is too low":  {expected: first - 3, reads: 2},
+		"a revision that is too high": {expected: first + 3, reads: 2},
 	} {
-		log := &observedLog{ChangeLog: changesOf{t, later}, remote: tc.remote}
+		log := &observedLog{ChangeLog: changesOf{t, later}}
 		src, opts := snapshottest.Source(base), snapshottest.Single(t.TempDir())
 		src.Revision, src.Changes, opts.ToRevision, opts.KeepHistory = tc.expected, log, last, tc.history
 		r, err := restore.Run(t.Context(), src, opts)
@@ -143,23 +139,20 @@ func baseWithLog(t *testing.T, dir string, baseBytes, logBytes int) (restore.Sou
 	return src, opts, log
 }
 
-func TestALogThatFailsAtItsSecondReadLeavesNothingBehind(t *testing.T) {
+func TestALostCopyOfTheLogLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
-	for _, revision := range []int64{0, 2} { // with a known revision, the log is read ahead
-		src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
-		src.Revision, log.before = revision, func() error { return map[int]error{2: errBroken}[log.reads] }
-		_, err := restore.Run(t.Context(), src, opts)
-		if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
-			t.Errorf("got %v and %v, want the error of the log and no data directory", err, gone)
-		}
+	src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
+	opts.Accept = func(restore.Copied) error { return os.Truncate(pathBelow(t, opts.DataDir, "changes"), 0) }
+	_, err := restore.Run(t.Context(), src, opts)
+	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, restore.ErrChanged) || !os.IsNotExist(gone) {
+		t.Errorf("got %v and %v, want ErrChanged and no data directory", err, gone)
 	}
 }
 
 // The copy contains Secrets, and a plan has no folder of its own.
 func TestAPlanKeepsNoCopyOfTheLog(t *testing.T) {
 	t.Chdir(t.TempDir())
-	src, opts, log := baseWithLog(t, t.TempDir(), 1, 1)
-	log.remote = true
+	src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
 	_, err := restore.Plan(t.Context(), src, opts)
 	if left, _ := os.ReadDir("."); err != nil || len(left) > 0 {
 		t.Errorf("got %v, and the files %v", err, left)
@@ -205,19 +198,5 @@ func TestAnEmptyLastPageDoesNotMoveTheStartOfTheLog(t *testing.T) {
 	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, whole}, 13, true
 	if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, mvccdb.ErrDamaged) {
 		t.Errorf("got %v, want damage", err)
-	}
-}
-
-func TestALocalLogIsReadAheadOnlyBesideALargerSnapshot(t *testing.T) {
-	t.Parallel()
-	const baseBytes = 1 << 20
-	for logBytes, want := range map[int]int{baseBytes / 2: 2, baseBytes * 8: 1} {
-		src, opts, log := baseWithLog(t, t.TempDir(), baseBytes, logBytes)
-		early := 0
-		src.Revision, opts.Accept = 2, func(restore.Copied) error { early = log.reads; return nil }
-		r, err := restore.Run(t.Context(), src, opts)
-		if fail(t, err); early != want || log.reads != 2 || r.Report.LiveKeys != 2 {
-			t.Errorf("a log of %d bytes: %d of %d reads before the result is written, %d keys; want %d of 2, and 2 keys", logBytes, early, log.reads, r.Report.LiveKeys, want)
-		}
 	}
 }
