@@ -173,11 +173,13 @@ func keyLines(w io.Writer, title string, keys []keyUse) {
 	for _, k := range keys {
 		digits = max(digits, len(strconv.Itoa(k.Revisions)))
 	}
-	for _, k := range keys {
+	lines := make([]string, len(keys))
+	for i, k := range keys {
 		state := ""
 		if !k.Live {
 			state = ", deleted"
 		}
-		fmt.Fprintf(w, "  %8s  %*d  %q%s\n", output.Bytes(k.Bytes), digits, k.Revisions, k.Key, state)
+		lines[i] = fmt.Sprintf("  %8s  %*d  %q%s", output.Bytes(k.Bytes), digits, k.Revisions, k.Key, state)
 	}
+	output.Lines(w, lines)
 }

@@ -174,7 +174,7 @@ func writeDescribedTable(w io.Writer, margin string, t describe.Table) {
 		_ = rows.Add(cells) // w keeps its first error
 	}
 	_ = rows.Flush()
-	writeRowsFooter(w, margin, rows)
+	rows.Footer(margin)
 }
 
 // writeBranch writes a value on lines of its own.

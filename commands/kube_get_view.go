@@ -164,12 +164,8 @@ func (t *objectTable) begin(r objects.Resource) error {
 		header = append(header, c.Title)
 	}
 	t.stored = len(header)
-	out := output.AllColumns(t.out)      // as in kubectl, the width of the terminal changes neither columns nor names
 	if header[t.stored-1] == "message" { // long text comes last, and is wrapped
 		t.stored--
-		if !t.withLabels && len(t.labelColumns) == 0 {
-			out = t.out
-		}
 	}
 	header = slices.Insert(header, t.stored, t.shownStored(storedColumns()...)...)
 	for _, label := range t.labelColumns {
@@ -178,8 +174,9 @@ func (t *objectTable) begin(r objects.Resource) error {
 	if t.withLabels {
 		header = append(header, "labels")
 	}
-	t.rows = output.NewRows(out, header...)
+	t.rows = output.NewRows(t.out, header...)
 	t.rows.NoHeader = t.noHeaders
+	t.rows.Optional = slices.DeleteFunc(t.table.Optional(), func(title string) bool { return title == t.sortBy })
 	return nil
 }
 
@@ -288,17 +285,7 @@ func (t *objectTable) End() error {
 	}
 	err := t.rows.Flush()
 	if !t.watch.enabled {
-		writeRowsFooter(t.out, "", t.rows)
+		t.rows.Footer("")
 	}
 	return err
-}
-
-// writeRowsFooter reports what a table has omitted or shortened.
-func writeRowsFooter(w io.Writer, margin string, rows *output.Rows) {
-	if len(rows.Omitted) > 0 && !rows.NoHeader {
-		output.WideRemark(w, margin+"-o wide also shows: "+strings.Join(rows.Omitted, ", "))
-	}
-	if rows.Shortened {
-		output.WideRemark(w, margin+"-o wide shows the shortened cells in full")
-	}
 }

@@ -57,12 +57,14 @@ func (v *historyView) timeline(w io.Writer, width int) {
 	lines := strings.Split(table.String(), "\n")
 	output.Heading(w, lines[0])
 	room := max(width-len(hanging), 20)
+	var all []string
 	for i, e := range runs {
-		fmt.Fprintln(w, lines[i+1])
+		all = append(all, lines[i+1])
 		for _, text := range append(describeChanges(e.Changes, false), e.remarks()...) {
-			fmt.Fprintln(w, indent+strings.Join(wrapChange(output.Printable(text), room), "\n"+hanging))
+			all = append(all, strings.Split(indent+strings.Join(wrapChange(output.Printable(text), room), "\n"+hanging), "\n")...)
 		}
 	}
+	output.Lines(w, all)
 }
 
 // wrapChange breaks a long change after its path, which keeps the two values together.

@@ -81,20 +81,22 @@ type resourceView struct {
 	Objects    int      `json:"objects"`
 }
 
-// result sorts the resources. Its table has all columns on every terminal, as in kubectl.
+// result sorts the resources.
 func (v resourcesView) result(sortBy string, noHeaders bool) output.Result {
 	sort.SliceStable(v.Resources, func(i, j int) bool {
 		a, b := v.Resources[i], v.Resources[j]
 		return sortBy == "name" && a.Name < b.Name || sortBy == "kind" && a.Kind < b.Kind
 	})
-	return output.Result{JSON: v, Table: v.table, Other: map[output.Format]func(io.Writer) error{output.Name: v.names}, Simple: func(w io.Writer) {
+	optional := []string{"kind", "apiversion", "namespaced"}
+	return output.Result{JSON: v, Table: v.table, Optional: optional, Other: map[output.Format]func(io.Writer) error{output.Name: v.names}, Simple: func(w io.Writer) {
 		header, all := v.table()
-		rows := output.NewRows(output.AllColumns(w), header...)
-		rows.NoHeader = noHeaders
+		rows := output.NewRows(w, header...)
+		rows.NoHeader, rows.Optional = noHeaders, optional
 		for _, row := range all {
 			_ = rows.Add(row) // w keeps its first error
 		}
 		_ = rows.Flush()
+		rows.Footer("")
 	}}
 }
 

@@ -42,7 +42,11 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"snapshot age backups/ --max 1h", "newest backup"},
 		{"snapshot prune backups/ --keep-last 1 --dry-run", "keep"},
 		{"db du backups/", "/registry/"},
-		{"kube get pods -n payments", "CrashLoopBackOff"}, // with -A, whole names need more than 80 columns, as in kubectl
+		{"kube get pods -A", "CrashLoopBackOff"},
+		{"kube get pods -A --show-labels", "app=web"},
+		{"kube get all,pv,pvc,storageclasses,ingresses,nodes,crds,secrets,leases,clusterrolebindings -A", "deployment.apps/web"},
+		{"kube api-resources", "customresourcedefinitions"},
+		{"db keys backups/ -o table", "/registry/pods/"},
 		{"kube events -A", "MESSAGE"},
 		{"kube history deployment web -n shop", "kubectl"},
 		{"kube du", "pods"},

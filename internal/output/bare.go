@@ -7,22 +7,20 @@ import (
 	"slices"
 )
 
-// OnlyRows returns the rows of the table of r, each on one line, and nothing around them.
+// OnlyRows returns the rows of the table of r, and nothing around them.
 // An empty cell becomes a dash, which keeps the later cells in their places for awk.
 func (r Result) OnlyRows() Result {
 	return Result{Simple: func(w io.Writer) {
 		header, rows := r.Table()
 		header, rows = DefaultColumns(w, header, printableRows(rows), r.WideOnly...)
 		f := fit(header, rows, r.Optional, tableRoom(w))
-		columns := widths(f.header, f.rows)
-		var c canvas
 		for _, row := range f.rows {
 			for i, cell := range row {
 				row[i] = cmp.Or(cell, "-")
 			}
-			c.line(columns, f.header, row)
-			c.flush(w)
 		}
+		table := Rows{w: w, header: f.header, NoHeader: true}
+		_ = table.print(f.rows) // w keeps its first error
 	}}
 }
 

@@ -126,13 +126,6 @@ func (f fitted) above(w io.Writer) {
 	}
 }
 
-// below names the columns without room.
-func (f fitted) below(w io.Writer) {
-	if len(f.omitted) > 0 {
-		WideRemark(w, "-o wide also shows: "+strings.Join(f.omitted, ", "))
-	}
-}
-
 // columnsWidth is the width of a table that Columns writes.
 func columnsWidth(columns []int) int {
 	width := -gap

@@ -106,11 +106,12 @@ func TestARowsTableOmitsOptionalColumns(t *testing.T) {
 func TestALongNameIsShortenedInItsMiddle(t *testing.T) {
 	got := on(24, func(w io.Writer) {
 		rows := output.NewRows(w, "name", "status")
-		if rows.Add([]string{"metrics-server-lkfch7fcg2-drdgt", "Running"}) != nil || rows.Flush() != nil || !rows.Shortened {
-			t.Error("the row was not shortened")
+		if rows.Add([]string{"metrics-server-lkfch7fcg2-drdgt", "Running"}) != nil || rows.Flush() != nil {
+			t.Error("the row was not printed")
 		}
+		rows.Footer("")
 	})
-	if want := "NAME             STATUS\nmetrics…2-drdgt  Running\n"; got != want {
+	if want := "NAME             STATUS\nmetrics…2-drdgt  Running\n-o wide shows the\n  shortened cells in\n  full\n"; got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

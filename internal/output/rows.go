@@ -9,27 +9,28 @@ import (
 	"github.com/clipperhouse/displaywidth"
 )
 
-// rowsAtOnce is how many rows a [Rows] prints at once.
-const rowsAtOnce = 100
+// How many rows a [Rows] prints at once. A terminal waits for more, because they decide which columns it has room for.
+const rowsAtOnce, rowsAtOnceOnScreen = 100, 5000
 
-// Rows prints a table like [Columns], but while its rows arrive, in constant memory.
-// The first rows set the widths of the columns. If a later cell is wider, its column
-// becomes wider from there on. A terminal shortens the cells of the widest column to make room.
-// A terminal without room for the last column shows its cells below the rows.
+// Rows prints a table while its rows arrive, in constant memory. The first rows set the widths
+// of the columns. If a later cell is wider, its column becomes wider from there on.
+//
+// A terminal makes room in this order: it omits optional columns, breaks the text of the last
+// column or moves it below its row, shortens the widest cells, and omits the last columns.
 type Rows struct {
 	Optional []string // columns that a narrow terminal omits, the least important first
 	NoHeader bool     // omits the titles
 
-	Shortened bool     // a printed cell is incomplete
-	Omitted   []string // the titles of the columns without room
+	shortened bool     // a printed cell is incomplete
+	omitted   []string // the titles of the columns without room
 
 	w       io.Writer
 	header  []string
 	kept    []bool // the columns that the terminal has room for
 	columns []int
 	needed  []int // the widths of the longest cells so far
+	text    bool  // the last column has text that can be broken
 	below   bool  // the cells of the last column have lines of their own
-	blocks  bool  // the terminal is too narrow for columns
 	waiting [][]string
 }
 
@@ -38,7 +39,8 @@ func NewRows(w io.Writer, header ...string) *Rows { return &Rows{w: w, header: p
 
 // Add adds a row. The error is that of the writer.
 func (r *Rows) Add(row []string) error {
-	if r.waiting = append(r.waiting, row); len(r.waiting) < rowsAtOnce {
+	r.waiting = append(r.waiting, row)
+	if n := len(r.waiting); n < rowsAtOnce || n < rowsAtOnceOnScreen && tableRoom(r.w) > 0 {
 		return nil
 	}
 	return r.Flush()
@@ -49,58 +51,112 @@ func (r *Rows) Flush() error {
 	if len(r.waiting) == 0 {
 		return nil
 	}
-	var text canvas
-	rows, room, first := printableRows(r.waiting), tableRoom(r.w), r.columns == nil
+	rows := printableRows(r.waiting)
 	r.waiting = r.waiting[:0]
+	return r.print(rows)
+}
+
+// Footer reports what the table has omitted or shortened.
+func (r *Rows) Footer(margin string) {
+	switch omitted := strings.Join(r.omitted, ", "); {
+	case r.NoHeader:
+	case r.shortened && omitted != "":
+		WideRemark(r.w, margin+"-o wide shows the shortened cells in full, and also: "+omitted)
+	case r.shortened:
+		WideRemark(r.w, margin+"-o wide shows the shortened cells in full")
+	case omitted != "":
+		WideRemark(r.w, margin+"-o wide also shows: "+omitted)
+	}
+}
+
+// print writes printable rows, and the titles before the first ones.
+func (r *Rows) print(rows [][]string) error {
+	var text canvas
+	out, room, first := &sticky{w: r.w}, tableRoom(r.w), r.columns == nil
 	if first {
 		r.layOut(rows, room)
 	}
 	rows = chosenCells(rows, r.kept)
-	switch {
-	case r.blocks:
-		if !first {
-			fmt.Fprintln(&text)
-		}
-		text.blocks(r.header, rows)
-	default:
-		r.widen(rows, room)
-		if first && !r.NoHeader {
-			text.line(r.columns, nil, upper(r.header[:len(r.columns)]))
-			if r.below {
-				fmt.Fprintf(&text, "%*s%s\n", belowIndent, "", strings.ToUpper(r.header[len(r.columns)]))
-			}
-		}
-		for _, row := range rows {
-			r.line(&text, row, room)
+	r.widen(rows, room)
+	if first && !r.NoHeader {
+		r.line(&text, nil, upper(r.header), room)
+	}
+	for i, row := range rows {
+		if r.line(&text, r.header, row, room); (i+1)%rowsAtOnce == 0 {
+			text.flush(out)
 		}
 	}
-	out := &sticky{w: r.w}
 	text.flush(out)
 	return out.err
 }
 
 // layOut selects the columns and their widths from the first rows.
 func (r *Rows) layOut(rows [][]string, room int) {
-	r.kept = slices.Repeat([]bool{true}, len(r.header))
-	columns := widths(r.header, rows)
+	header, all := r.header, widths(r.header, rows)
+	r.kept = slices.Repeat([]bool{true}, len(header))
 	if room > 0 {
-		r.Omitted = makeRoom(r.header, columns, r.kept, printableRow(r.Optional), func(columns []int) bool { return columnsWidth(columns) <= room })
+		optional, beside := printableRow(r.Optional), slices.Clone(all)
+		if last := len(header) - 1; hasText(rows, last) && !slices.Contains(optional, header[last]) {
+			beside[last] = -gap // the text can move below its row
+		}
+		r.omitted = append(r.omitted, makeRoom(header, beside, r.kept, optional, func(columns []int) bool { return columnsWidth(columns) <= room })...)
 	}
-	r.header, r.columns = onlyKept(r.header, r.kept), onlyKept(columns, r.kept)
-	r.needed = slices.Clone(r.columns)
-	last := len(r.columns) - 1
-	if room > 0 && !narrow(r.columns, r.header, room) {
-		r.below = last > 1 && room >= belowIndent+narrowestText && narrow(r.columns[:last], r.header[:last], room)
-		r.blocks = !r.below
+	for last := len(header) - 1; ; last-- {
+		if !r.kept[last] {
+			continue
+		}
+		r.header, r.needed = onlyKept(header, r.kept), onlyKept(all, r.kept)
+		if r.arrange(rows, last, room) || len(r.header) == 1 {
+			return
+		}
+		r.kept[last], r.omitted = false, slices.Insert(r.omitted, 0, strings.ToLower(header[last]))
 	}
-	for _, row := range chosenCells(rows, r.kept) { // a long word would run over the edge
-		for word := range strings.FieldsSeq(row[last]) {
-			r.below = r.below || last > 1 && displaywidth.String(word) > r.columns[last]
+}
+
+// arrange sets the widths of the kept columns, and reports whether they fit. last is the index of the last one in rows.
+func (r *Rows) arrange(rows [][]string, last, room int) bool {
+	r.columns, r.text, r.below = slices.Clone(r.needed), false, false
+	excess, n := columnsWidth(r.columns)-room, len(r.columns)-1
+	if room == 0 || excess <= 0 {
+		return true
+	}
+	r.text = hasText(rows, last) || n == 1 && r.columns[0] < room/2 // a table of fields and values keeps each value whole
+	longestWord := 0
+	for _, row := range rows {
+		for _, word := range wrapCell(row[last], narrowestText) {
+			longestWord = max(longestWord, displaywidth.String(word))
 		}
 	}
-	if r.below {
-		r.columns = r.columns[:last]
+	if r.below = r.text && n > 1 && r.columns[n]-excess < max(narrowestText, longestWord); r.below {
+		r.columns = r.columns[:n]
 	}
+	return r.narrow(r.columns, room)
+}
+
+// hasText reports whether a column has long cells that can be broken.
+func hasText(rows [][]string, column int) bool {
+	return slices.ContainsFunc(rows, func(row []string) bool { return len(wrapCell(row[column], narrowestText)) > 1 })
+}
+
+// narrow shrinks the text of the last column, and then the widest columns. It reports whether the table fits.
+func (r *Rows) narrow(columns []int, room int) bool {
+	if last := len(columns) - 1; r.text && !r.below {
+		columns[last] = min(columns[last], max(narrowestText, columns[last]+room-columnsWidth(columns)))
+	}
+	for excess := columnsWidth(columns) - room; excess > 0; {
+		widest := -1
+		for i, c := range columns {
+			if c > max(narrowest, displaywidth.String(r.header[i])) && (widest < 0 || c > columns[widest]) {
+				widest = i
+			}
+		}
+		if widest < 0 {
+			return false
+		}
+		columns[widest]--
+		excess--
+	}
+	return true
 }
 
 // widen adapts the columns to further rows, unless the terminal has no room for the result.
@@ -108,37 +164,83 @@ func (r *Rows) widen(rows [][]string, room int) {
 	for i, width := range widths(r.header, rows) {
 		r.needed[i] = max(r.needed[i], width)
 	}
-	if columns := slices.Clone(r.needed[:len(r.columns)]); room == 0 || narrow(columns, r.header, room) {
+	if columns := slices.Clone(r.needed[:len(r.columns)]); room == 0 || r.narrow(columns, room) {
 		r.columns = columns
 	}
 }
 
-// shorten removes the middle of a text, because generated names differ at their end.
-func shorten(text string, width int) string {
+// Lines writes the printable rows of a table that has its own layout. A terminal shortens those that are too wide.
+func Lines(w io.Writer, lines []string) {
+	r := Rows{w: w}
+	for _, line := range lines {
+		if room := tableRoom(w); room > 0 {
+			line = r.shorten(line, room)
+		}
+		fmt.Fprintln(w, line)
+	}
+	r.Footer("")
+}
+
+// shorten removes the middle of a text that is too wide, because generated names differ at their end.
+func (r *Rows) shorten(text string, width int) string {
+	if width = max(width, 1); displaywidth.String(text) <= width {
+		return text
+	}
+	r.shortened = true
 	head, tail := displaywidth.TruncateString(text, width/2, "")+"…", []rune(text)
 	tail = tail[max(0, len(tail)-width):]
-	for displaywidth.String(head+string(tail)) > width {
+	for len(tail) > 0 && displaywidth.String(head+string(tail)) > width {
 		tail = tail[1:]
 	}
 	return head + string(tail)
 }
 
-// line adds a row, and below it the cell of a column without room.
-func (r *Rows) line(text *canvas, row []string, room int) {
-	last := len(row) - 1
-	for i, width := range r.columns[:len(r.columns)-1] {
-		if width >= narrowest && displaywidth.String(row[i]) > width {
-			row[i], r.Shortened = shorten(row[i], width), true
+// line adds a row. Without a header, the row consists of the titles.
+func (r *Rows) line(c *canvas, header, row []string, room int) {
+	start, last := 0, len(row)-1 // start is where the column of the cell begins
+	isHeading := room > 0 && displaywidth.String(row[0]) > r.columns[0] && strings.Join(row[1:], "") == ""
+	for i, cell := range row {
+		tone := Strong
+		if header != nil {
+			tone = toneOfCell(header[i], cell)
+		}
+		switch {
+		case isHeading:
+			c.paint(tone, r.shorten(cell, room))
+			c.WriteByte('\n')
+			return
+		case i == last && r.below:
+			if cell != "" {
+				fmt.Fprintf(c, "\n%*s", belowIndent, "")
+				c.paint(tone, r.broken(cell, belowIndent, room))
+			}
+		case i == last && r.text:
+			c.paint(tone, r.broken(cell, start, room))
+		default:
+			if room > 0 {
+				cell = r.shorten(cell, r.columns[i])
+			}
+			if c.paint(tone, cell); i < len(r.columns)-1 {
+				fmt.Fprintf(c, "%*s", r.columns[i]+gap-displaywidth.String(cell), "")
+			}
+			start += r.columns[i] + gap
 		}
 	}
-	if !r.below {
-		text.line(r.columns, r.header, row)
-		return
+	c.WriteByte('\n')
+}
+
+// broken returns the lines of a text that begins in the column start. A long word, such as a
+// checksum, begins further left on a line of its own, so it stays whole.
+func (r *Rows) broken(text string, start, room int) string {
+	var all strings.Builder
+	for i, line := range wrapCell(text, room-start) {
+		line = r.shorten(line, room)
+		if indent := min(start, room-displaywidth.String(line)); i > 0 || indent < start {
+			fmt.Fprintf(&all, "\n%*s", indent, "")
+		}
+		all.WriteString(line)
 	}
-	text.line(r.columns, r.header, row[:last])
-	for _, line := range Wrap(row[last], room-belowIndent, room-belowIndent) {
-		fmt.Fprintf(text, "%*s%s\n", belowIndent, "", line)
-	}
+	return all.String()
 }
 
 // belowIndent is the indentation of cells below their row.

@@ -31,7 +31,7 @@ func TestAWiderRowStaysOnOneLine(t *testing.T) {
 	for columns, want := range map[int]string{
 		0:  "A  B  C\n1  2  3\nlonger  2  3\n",
 		80: "A  B  C\n1  2  3\nlonger  2  3\n",
-		5:  "a: 1\nb: 2\nc: 3\n\na: longer\nb: 2\nc: 3\n",
+		5:  "A  B\n1  2\n…  2\n",
 	} {
 		var out strings.Builder
 		var w io.Writer = &out

@@ -1,11 +1,11 @@
 package output_test
 
 import (
-	"fmt"
 	"io"
 	"strings"
 	"testing"
-	"unicode/utf8"
+
+	"github.com/clipperhouse/displaywidth"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -35,22 +35,20 @@ func TestColumnsFitTheTerminal(t *testing.T) {
 		rows    [][]string
 		want    string
 	}{
-		"no terminal":   {0, keyHeader, keys, wide},
-		"a wide one":    {200, keyHeader, keys, wide},
-		"just enough":   {70, keyHeader, keys, wide},
-		"one too few":   {69, keyHeader, keys, "KEY                                                      KEYS  BYTES\nall                                                            \n/registry/é                                              7     1 KiB\n" + key + "\n                                                         12    20 MiB\n"},
-		"a narrow one":  {40, keyHeader, keys, "KEY                         KEYS  BYTES\nall                               \n/registry/é                 7     1 KiB\n" + key + "\n                            12    20 MiB\n"},
-		"far too small": {20, keyHeader, keys, "all\n\nkey:   /registry/é\nkeys:  7\nbytes: 1 KiB\n\nkey:   " + key + "\nkeys:  12\nbytes: 20 MiB\n"},
-		"many wide columns become blocks, empty cells left out": {
-			60, memberHeader, members,
-			"member:     m1\nendpoint:   https://10.0.0.1:2379\nrole:       leader\nfsync p99:  12.3 ms of 1200 (14.1 ms of 99000)\n\n" +
-				"member:     m2\nendpoint:   https://10.0.0.2:2379\nrole:       no answer\nfsync p99:  -\ncommit p99: 10.3 ms of 1200 (11.1 ms of 99000)\n",
+		"no terminal":  {0, keyHeader, keys, wide},
+		"a wide one":   {200, keyHeader, keys, wide},
+		"just enough":  {70, keyHeader, keys, wide},
+		"a narrow one": {42, keyHeader, keys, "KEY                           KEYS  BYTES\nall                                 \n/registry/é                   7     1 KiB\n/registry/apie…cedefinitions  12    20 MiB\n-o wide shows the shortened cells in full\n"},
+		"text moves below its row": {
+			80, memberHeader, members,
+			"MEMBER  ENDPOINT               ROLE       FSYNC P99\n    COMMIT P99\nm1      https://10.0.0.1:2379  leader     12.3 ms of 1200 (14.1 ms of 99000)\n" +
+				"m2      https://10.0.0.2:2379  no answer  -\n    10.3 ms of 1200 (11.1 ms of 99000)\n",
 		},
-		"names and values stay": {
-			20,
+		"a long value stays whole": {
+			70,
 			[]string{"field", "value"},
 			[][]string{{"sha-256", strings.Repeat("0", 64)}},
-			"FIELD    VALUE\nsha-256  " + strings.Repeat("0", 64) + "\n",
+			"FIELD    VALUE\nsha-256  \n      " + strings.Repeat("0", 64) + "\n",
 		},
 		"characters of two columns": {
 			0,
@@ -58,7 +56,7 @@ func TestColumnsFitTheTerminal(t *testing.T) {
 			[][]string{{"/日本", "1"}, {"/ab", "2"}},
 			"KEY    KEYS\n/日本  1\n/ab    2\n",
 		},
-		"no rows": {10, memberHeader, nil, "MEMBER  ENDPOINT  ROLE  FSYNC P99  COMMIT P99\n"},
+		"no rows": {80, memberHeader, nil, "MEMBER  ENDPOINT  ROLE  FSYNC P99  COMMIT P99\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := on(tc.columns, func(w io.Writer) { output.Columns(w, tc.header, tc.rows) })
@@ -69,28 +67,26 @@ func TestColumnsFitTheTerminal(t *testing.T) {
 	}
 }
 
-// Whatever the terminal, nothing is lost, and only a cell that is alone too wide
-// for the terminal makes a line wider than it.
-func TestNoCellIsCutOff(t *testing.T) {
-	header := []string{"name", "cluster", "created", "state", "verified"}
-	var rows [][]string
-	for i := range 5 {
-		rows = append(rows, []string{
-			fmt.Sprintf("%d", i), strings.Repeat("c", 3*i+1), strings.Repeat("d", 30-6*i), "good", strings.Repeat("v", 2*i+1),
-		})
-	}
-	for columns := 1; columns < 120; columns++ {
-		got := on(columns, func(w io.Writer) { output.Columns(w, header, rows) })
-		for _, row := range rows {
-			for _, cell := range row {
-				if !strings.Contains(got, cell) {
-					t.Fatalf("%d columns: %q is missing in\n%s", columns, cell, got)
+// No table is wider than the terminal, and each one says if -o wide shows more.
+func TestNoTableIsWiderThanTheTerminal(t *testing.T) {
+	header := []string{"name", "cluster", "created", "state", "detail"}
+	for _, detail := range []string{"v", strings.Repeat("v", 90), strings.Repeat("some words ", 9) + strings.Repeat("w", 50), strings.Repeat("日本=語,", 20)} {
+		rows := [][]string{{strings.Repeat("heading", 5), "", "", "", ""}}
+		for i := range 5 {
+			rows = append(rows, []string{strings.Repeat("n", 15*i+1), strings.Repeat("c", 3*i+1), strings.Repeat("d", 30-6*i), "good", detail})
+		}
+		for columns := 20; columns < 160; columns++ {
+			got := on(columns, func(w io.Writer) { output.Columns(w, header, rows, "created") })
+			for line := range strings.Lines(got) {
+				if n := displaywidth.String(strings.TrimSuffix(line, "\n")); n > columns {
+					t.Fatalf("%d columns: a line of %d in\n%s", columns, n, got)
 				}
 			}
-		}
-		for line := range strings.Lines(got) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > columns && columns > 40 {
-				t.Errorf("%d columns: a line of %d: %s", columns, n, line)
+			if incomplete := strings.Contains(got, "…") || !strings.Contains(got, "CREATED"); incomplete != strings.Contains(got, "-o wide") {
+				t.Fatalf("%d columns: wrong footer in\n%s", columns, got)
+			}
+			if strings.Contains(got, "n…") && strings.Contains(got, "CREATED") {
+				t.Fatalf("%d columns: a name is shortened to keep an optional column:\n%s", columns, got)
 			}
 		}
 	}
@@ -107,7 +103,7 @@ func TestATerminalGetsNoBox(t *testing.T) {
 	}{
 		"no terminal":            {0, box},
 		"room for columns":       {24, "NAME  STATUS  VALUE\nm1    ok      1\n"},
-		"no room for columns":    {10, "name:   m1\nstatus: ok\nvalue:  1\n"},
+		"no room for columns":    {18, "NAME  STATUS\nm1    ok\n-o wide also\n  shows: value\n"},
 		"wide enough for others": {200, "NAME  STATUS  VALUE\nm1    ok      1\n"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -75,6 +75,19 @@ func NewTable(r objects.Resource, wide bool) *Table {
 	return t
 }
 
+// Optional returns the titles of the columns that a narrow terminal omits to keep names whole, the least important
+// first: details from right to left, and then what shows the state of an object. Names and statuses always stay.
+func (t *Table) Optional() (titles []string) {
+	for _, c := range slices.Backward(t.Columns) {
+		if !slices.Contains([]string{"name", "status", "last seen", "reason", "object", "message"}, c.Title) || c.path == "status.reason" {
+			titles = append(titles, c.Title)
+		}
+	}
+	lastToGo := []string{"capacity", "claim", "port(s)", "restarts", "age", "ready"}
+	slices.SortStableFunc(titles, func(a, b string) int { return slices.Index(lastToGo, a) - slices.Index(lastToGo, b) })
+	return titles
+}
+
 // Cells returns the text of each column. Errors are those of [objects.Item.Decode].
 func (t *Table) Cells(i *objects.Item, r Row) ([]string, error) {
 	if t.decodes {
