@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,7 @@ func (o *playgroundOptions) check() error {
 }
 
 func (o *playgroundOptions) run(ctx context.Context, command []string) (err error) {
-	if err := o.check(); err != nil {
+	if err := cmp.Or(o.a.RefuseFormat("playground"), o.check()); err != nil {
 		return err
 	}
 	content, err := o.content()

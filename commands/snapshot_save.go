@@ -159,6 +159,9 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := a.RefuseFormat("snapshot save -"); err != nil && target == "-" {
+		return "", err
+	}
 	if advice := missingAtSign(a, target); advice != "" {
 		if !isRepository(target) {
 			return "", cli.Usage(hint.With(fmt.Errorf("ambiguous target %s: a configured repository has this name", target),

@@ -2,11 +2,13 @@ package app
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -62,6 +64,16 @@ func declaredFormats(cmd *cobra.Command) []output.Format {
 		all = append(all, output.Format(name))
 	}
 	return all
+}
+
+// RefuseFormat returns a usage error if the user typed a format for a command that prints no result. json is
+// accepted, because it applies to errors. A format from a variable or the configuration file is meant for other commands.
+func (a *App) RefuseFormat(command string) error {
+	format := output.Format(a.Global.WriteOut)
+	if !a.Global.Typed("write-out") && !a.Global.Typed("output") || format == output.Simple || format == output.JSON {
+		return nil
+	}
+	return cli.Usage(hint.With(fmt.Errorf("invalid output format %q: %s prints no result", format, command), "omit the format, or use -o json for errors as JSON"))
 }
 
 // WatchHint says what to use in place of kubectl's --watch.

@@ -43,7 +43,7 @@ func nameColumn(cmd *cobra.Command) string {
 // printsOnlyText reports whether cmd ignores the output format.
 func printsOnlyText(cmd *cobra.Command) bool {
 	switch pathOf(cmd) {
-	case "completion", "config example", "help", "options":
+	case "completion", "config example", "help", "options", "make-mirror", "playground", "snapshot archive":
 		return true
 	}
 	return cmd.HasSubCommands()

@@ -53,6 +53,9 @@ func runLock(ctx context.Context, t *tree, args []string, ttl int) error {
 	if ttl <= 0 && !t.upstream() {
 		return cli.Usagef("invalid --ttl %d: want at least 1 second", ttl)
 	}
+	if err := t.RefuseFormat("lock with a command"); err != nil && len(args) > 1 && !t.upstream() {
+		return err
+	}
 	return t.inSession(ctx, ttl, func(ctx context.Context, client *clientv3.Client, s *concurrency.Session) error {
 		m := concurrency.NewMutex(s, args[0])
 		if err := t.await(ctx, client, "the holder of the lock to release it", m.Lock); err != nil {
