@@ -25,7 +25,8 @@ import (
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, and for each
 member its lag, disk latency and requests. Panels below list problems with their
 next steps, requests, writers, leases, watchers and slow operations. Press ? for
-the keys, and c to switch to another context.
+the keys, a for the commands that act on the selected member, and c to switch to
+another context. The view itself changes nothing.
 
 The view needs only a connection to etcd, and works over slow links. Without a
 terminal, -o json prints one line per interval.
@@ -168,9 +169,9 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			// The history restarts when the user returns to this cluster.
 			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
-				a.AdviseNext(&t.Report, m.Endpoints)
+				nextStep := a.AdviseNext(&t.Report, m.Endpoints)
 				panels.tick.Store(t)
-				send(func(d *top.Data) { d.Tick = t })
+				send(func(d *top.Data) { d.Tick, d.NextStep = t, nextStep })
 				return nil
 			})
 		},

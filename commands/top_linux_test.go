@@ -44,6 +44,7 @@ func TestTopShowsAMemberThatIsKilled(t *testing.T) {
 	given.Kill()   // the view goes on through the others
 	shows(t, term, "2 of 3 voters alive")
 	shows(t, term, "no answer")
+	shows(t, term, given.Name+" stopped answering")
 	given.Start()
 	shows(t, term, "3 of 3 voters alive")
 	term.Resize(60, 20)

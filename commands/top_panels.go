@@ -45,8 +45,8 @@ func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []strin
 	if err != nil {
 		return nil, nil, err
 	}
-	if t := s.tick.Load(); t != nil && t.Serving() != nil {
-		conn = conn.At(t.Serving()[0])
+	if t := s.tick.Load(); t != nil && t.FirstServing() != "" {
+		conn = conn.At(t.FirstServing())
 	}
 	client, err := a.Dial(ctx, conn)
 	if err != nil {

@@ -21,8 +21,8 @@ const connecting = `alarm|auth|check|compaction|defrag|defrag-all|del|downgrade|
 func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 
 // AdviseNext applies NextStep to the problems of a report. A live view can outlive the member at its
-// endpoints, and the commands then name the members that still serve.
-func (a *App) AdviseNext(r *health.Report, endpoints []string) {
+// endpoints, and the commands then name the members that still serve. The function that it returns does the same for other texts.
+func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
 	var serving []string
 	lost, reached := false, false
 	for _, m := range r.Members {
@@ -38,6 +38,7 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) {
 	for i := range r.Problems {
 		r.Problems[i].Next = a.nextStepVia(r.Problems[i].Next, serving)
 	}
+	return func(text string) string { return a.nextStepVia(text, serving) }
 }
 
 func (a *App) nextStepVia(text string, endpoints []string) string {

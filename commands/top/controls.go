@@ -58,7 +58,7 @@ func (v View) choices() []line {
 
 // footer shows the keys for which there is room.
 func (v View) footer(width int) line {
-	keys := []string{"q quit", "? help", "Enter details", "/ filter", "s sort", "space pause", "c context", "up/down select"}
+	keys := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", "s sort", "space pause", "c context", "up/down select"}
 	switch {
 	case v.scope != nil:
 		keys = slices.Insert(keys, 2, "Esc back")
@@ -91,6 +91,7 @@ func helpLines() (all []line) {
 		{"1 to 6", "select a panel; Tab and the arrow keys select the next one"},
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
 		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
+		{"a", "show commands to paste: defragment, move the leader, save, replace"},
 		{"space", "pause all panels, or continue"},
 		{"s, S", "sort the list of the selected row by the next or the previous column"},
 		{"/", "show only rows that contain a text"},

@@ -13,9 +13,8 @@ import (
 // fact is a line of details.
 type fact struct{ name, value string }
 
-// factLines returns facts below each other. Those without a value are omitted.
-func factLines(facts []fact, width int) (all []line) {
-	label := 16
+// factLines returns facts below each other, with labels of at least this width. Those without a value are omitted.
+func factLines(facts []fact, label, width int) (all []line) {
 	for _, f := range facts {
 		if f.value != "" {
 			label = max(label, len(f.name)+gap)
@@ -45,12 +44,9 @@ func (d Data) memberDetail(i int) detail {
 				fact{"database", fmt.Sprintf("%s, %s in use, quota %s", output.Bytes(s.SizeBytes), output.Bytes(s.InUseBytes), output.Bytes(s.QuotaBytes))})
 		}
 		if load.Measured {
-			r, w := load.Requests, load.Watches
 			facts = append(facts,
 				fact{"fsync p99", lastValueText(load.Fsync)}, fact{"commit p99", lastValueText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
-				fact{"requests/s", fmt.Sprintf("%s range, %s txn, %s put, %s delete, %s watch, %s lease, %s other",
-					perSecond(r.Range), perSecond(r.Txn), perSecond(r.Put), perSecond(r.Delete), perSecond(r.Watch), perSecond(r.Lease), perSecond(r.Other))},
-				fact{"watchers", fmt.Sprintf("%d in %s, %d slow, %s events/s", w.Watchers, output.Count(w.Streams, "stream"), w.Slow, perSecond(w.Events))})
+				fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
 			for _, o := range load.Operations {
 				if o.Rate == 0 && o.Slow == 0 {
 					continue
@@ -58,7 +54,7 @@ func (d Data) memberDetail(i int) detail {
 				facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
 			}
 		}
-		all := factLines(facts, width)
+		all := factLines(facts, 16, width)
 		others := func(p health.Problem) bool { return p.Member != m.Label() }
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)

@@ -21,6 +21,8 @@ type Data struct {
 	Object    *Object
 	Leases    *live.LeaseList
 	Failed    [panels]error // why a panel has no new data
+	// NextStep adds the connection flags to the commands of a text. It may be nil.
+	NextStep func(string) string
 }
 
 // Screen is what the terminal can show.
@@ -42,6 +44,7 @@ type item struct {
 	key    string
 	lines  []line
 	detail detail
+	member string // the label of the member that the item is about, if any
 }
 
 // Draw returns the lines of the screen, exactly as many as it has rows. A line that is longer than
@@ -57,7 +60,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		keys[i] = items[i].key
 	}
 	v = v.selectIn(keys, len(members))
-	v.opened = v.opened && v.cursor.key != ""
+	v.opened, v.acting = v.opened && v.cursor.key != "", v.acting && v.cursor.key != ""
 	if name, ok := strings.CutPrefix(v.cursor.key, writerKey); ok && v.opened {
 		return Draw(d, v.entered(d.Writers, name), s)
 	}
@@ -72,11 +75,16 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		head, rows = summary, helpLines()
 	case v.object != nil:
 		head, rows = summary, d.objectLines(v, s.Columns)
+	case v.acting && len(items) > 0:
+		head, rows = summary, d.actionPage(items[v.cursor.at], s.Columns)
 	case v.opened:
 		head, rows = summary, items[v.cursor.at].detail(s.Columns)
 	default:
 		head = slices.Concat(head, []line{v.tabs(s.Columns)}, v.choices(), body.fixed)
 		rows = v.listed(body.items, s.Columns)
+		if v.Panel == Problems && v.filter == "" && len(items) > 0 {
+			rows = append(rows, d.overview(items[v.cursor.at].member, s, s.Rows-1-len(head)-len(rows))...)
+		}
 	}
 	all := max(0, s.Rows-len(head)-1)
 	room := all

@@ -32,11 +32,12 @@ func cluster() Data {
 	member := func(name, id string, number, applied uint64, peers ...string) health.Member {
 		return health.Member{
 			Name: name, ID: number, IDHex: id, Endpoint: "https://10.0.0." + id[15:] + ":2379", Listed: true, Reachable: true,
+			PeerURLs: []string{"https://10.0.0." + id[15:] + ":2380"}, Reads: &health.Reads{Count: 3},
 			Status:  &health.Status{Version: "3.6.16", LeaderID: 0xa1, Index: 90210, Applied: applied, Revision: 48123, SizeBytes: 220 << 20, InUseBytes: 96 << 20, QuotaBytes: 2 << 30},
 			Metrics: &health.Metrics{SampleSeconds: 2, PeerRoundTrips: trips(peers...)},
 		}
 	}
-	down := health.Member{Name: "control-2", ID: 0xa2, IDHex: "00000000000000a2", Endpoint: "https://10.0.0.2:2379", Listed: true, Error: "connection refused"}
+	down := health.Member{Name: "control-2", ID: 0xa2, IDHex: "00000000000000a2", Endpoint: "https://10.0.0.2:2379", PeerURLs: []string{"https://10.0.0.2:2380"}, Listed: true, Error: "connection refused"}
 	report := health.Report{
 		Verdict: health.Degraded,
 		Problems: []health.Problem{
@@ -67,6 +68,9 @@ func cluster() Data {
 			Report: report, Revision: 48123, RevisionRate: 31.5,
 			Growth: live.Growth{BytesPerSecond: 20480, QuotaSeconds: ptr(100000)},
 			Load:   []live.Load{load, {State: "no answer"}, leader},
+			Total:  load,
+			Course: []live.Moment{{Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},
+			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader"}, {Time: report.Time, Severity: health.Warning, Text: "control-2 stopped answering"}},
 		},
 		Writers: &objects.Rates{
 			Period:     10 * time.Second,
@@ -91,6 +95,7 @@ func silent() Data {
 	d := cluster()
 	now := *d.Tick
 	now.Verdict, now.Problems, now.Members = health.Unknown, nil, slices.Clone(now.Members)
+	now.Load, now.Total, now.Cluster.Alive = make([]live.Load, len(now.Members)), live.Load{}, 0
 	for i := range now.Members {
 		m := &now.Members[i]
 		m.Reachable, m.Status, m.Metrics, m.Error = false, nil, nil, "connection refused"
@@ -119,7 +124,7 @@ func lost() Data {
 	d.Tick.Verdict, d.Tick.Cluster.Alive, d.Tick.Cluster.Leader = health.Unhealthy, 0, "control-1"
 	d.Tick.Members[0].Reads = &health.Reads{Error: "timeout"}
 	d.Tick.Members[2].Reachable, d.Tick.Members[2].Status, d.Tick.Members[2].Error = false, nil, "connection refused"
-	d.Tick.Load[2].State = "no answer"
+	d.Tick.Members[2].Reads, d.Tick.Load[2].State = nil, "no answer"
 	why, next := health.LostQuorum(d.Tick.Facts)
 	d.Tick.Problems = []health.Problem{{Severity: health.Critical, Check: health.KindQuorum, Evidence: why, Next: next}}
 	return d
@@ -225,7 +230,7 @@ func TestScreens(t *testing.T) {
 	for name, keys := range map[string]string{
 		"problems": "", "requests": "2", "writers": "3", "managers": "3gg", "leases": "4", "watchers": "5", "slow": "6",
 		"help": "?", "sorted": "4ssss", "members": "sss", "filtered": "3/EVENT\r", "typing": "3/ev", "paused": " ", "selected": "3" + down + down,
-		"problem": "\r", "member": up + up + up + "\r", "writer": "3\r", "lease": "4" + down + down + "\r",
+		"actions": "a", "problem": "\r", "member": up + up + up + "\r", "writer": "3\r", "lease": "4" + down + down + "\r",
 	} {
 		for size, s := range map[string]Screen{"60x20": {Columns: 60, Rows: 20}, "80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
 			t.Run(name+"-"+size, func(t *testing.T) {
@@ -387,6 +392,7 @@ func TestNothingFromOutsideControlsTheTerminal(t *testing.T) {
 	d := cluster()
 	d.Tick.Members[0].Name = "m\x1b[2J\x07"
 	d.Tick.Problems[0].Evidence, d.Tick.Problems[0].Next = "e\x1b]0;x\x07", "n\u202e"
+	d.Tick.Events[0].Text = "m\x1b[2J is the leader"
 	d.Writers.Resources[0].Name = "w\r\n"
 	for panel := range panels {
 		lines, _ := Draw(d, View{Panel: panel}, Screen{Columns: 200, Rows: 50})

@@ -61,7 +61,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 			lag,
 			timingCell(load.Fsync, load.Measured, bars, fsyncLimit, s), timingCell(load.Commit, load.Measured, bars, commitLimit, s),
 			reads, writes, trip, size, inUse, version,
-		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i)})
+		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i), m.Label()})
 	}
 	return t
 }

@@ -108,8 +108,8 @@ func (d Data) problems(filter string, width int) (all []item) {
 			continue
 		}
 		show := func(width int) []line { return findingLines(f, width) }
-		key := fmt.Sprint("problem ", f.Severity, f.Check, f.Member == "", f.Next) // the evidence changes all the time
-		all = append(all, item{key, show(width), show})
+		key := fmt.Sprint(problemKey, f.Severity, f.Check, f.Member == "", f.Next) // the evidence changes all the time
+		all = append(all, item{key, show(width), show, f.Member})
 	}
 	if words := endedLine(ended); ended != nil && contains(words, filter) {
 		all = append(all, item{"ended problems", evidenceLines(severityPiece(health.Info), words, width), func(width int) (lines []line) {
@@ -117,7 +117,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 				lines = append(lines, findingLines(f, width)...)
 			}
 			return lines
-		}})
+		}, ""})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
 		all = append(all, item{lines: []line{{{"No problems found.", good}}}})
@@ -173,7 +173,7 @@ func findingLines(f *health.Finding, width int) (all []line) {
 			if lead != "" {
 				all = append(all, append(margin, styled(lead, plain)))
 			}
-			all = append(all, commandLines(step.text, width)...)
+			all = append(all, commandLines(step.text, indent, width)...)
 		default:
 			for _, l := range wrap(lead+step.text, plain, 0, width-indent) {
 				all = append(all, append(margin, l...))
@@ -186,8 +186,8 @@ func findingLines(f *health.Finding, width int) (all []line) {
 
 // commandLines breaks a command between words, with backslashes, so that a shell still reads it as one.
 // A word that is too long for the margin gets the whole width, and beyond that the terminal wraps it.
-func commandLines(command string, width int) (all []line) {
-	for _, margin := range []int{indent, 0} {
+func commandLines(command string, margin, width int) (all []line) {
+	for _, margin := range []int{margin, 0} {
 		var broken strings.Builder
 		output.Command(output.Screen(&broken, width), strings.Repeat(" ", margin)+output.Printable(command))
 		all = nil
@@ -231,13 +231,7 @@ func stepLines(next string) (all []stepLine) {
 }
 
 func (d Data) leases() (note string, rows []row) {
-	var changes live.Leases
-	for _, l := range d.Tick.Load { // renewals are counted by the leader, grants by every member
-		changes.Granted, changes.Renewed = max(changes.Granted, l.Leases.Granted), changes.Renewed+l.Leases.Renewed
-		changes.Revoked = max(changes.Revoked, l.Leases.Revoked)
-	}
-	note = fmt.Sprintf("%s; per second: %s granted, %s renewed, %s revoked or expired", output.Count(d.Leases.Total, "lease"),
-		perSecond(changes.Granted), perSecond(changes.Renewed), perSecond(changes.Revoked))
+	note = output.Count(d.Leases.Total, "lease") + "; per second: " + leasesText(d.Tick.Total.Leases)
 	if n := len(d.Leases.First); n < d.Leases.Total {
 		note += fmt.Sprintf("; showing the %d that expire first", n)
 	}
@@ -247,7 +241,7 @@ func (d Data) leases() (note string, rows []row) {
 			numberCell(output.Duration(l.TTL), l.TTL.Seconds()), numberCell(fmt.Sprint(l.Keys), float64(l.Keys)), textCell(l.Key),
 		}
 		all := func(width int) []line { return table{columns: columnsOf(Leases)}.all(cells, width) }
-		rows = append(rows, row{cells, "lease " + output.ID(uint64(l.ID)), all})
+		rows = append(rows, row{cells, "lease " + output.ID(uint64(l.ID)), all, ""})
 	}
 	return note, rows
 }
@@ -275,17 +269,17 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 			if len(trips) > 1 {
 				last.short = text(trips[0])
 			}
-			rows = append(rows, row{append(cells, last), key, d.memberDetail(i)})
+			rows = append(rows, row{append(cells, last), key, d.memberDetail(i), m.Label()})
 		case p == Watchers:
 			cells := []cell{name}
 			w := load.Watches
 			for _, n := range []int{w.Watchers, w.Streams, w.Slow, w.Pending} {
 				cells = append(cells, numberCell(fmt.Sprint(n), float64(n)))
 			}
-			rows = append(rows, row{append(cells, numberCell(perSecond(w.Events), w.Events)), key, d.memberDetail(i)})
+			rows = append(rows, row{append(cells, numberCell(perSecond(w.Events), w.Events)), key, d.memberDetail(i), m.Label()})
 		case p == Slow:
 			for _, o := range load.Operations {
-				rows = append(rows, row{operation(name, o), key + o.Name, d.memberDetail(i)})
+				rows = append(rows, row{operation(name, o), key + o.Name, d.memberDetail(i), m.Label()})
 			}
 		}
 	}

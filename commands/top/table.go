@@ -50,6 +50,7 @@ type row struct {
 	cells  []cell
 	key    string // identifies the row when the table is drawn again
 	detail detail
+	member string // as in item
 }
 
 // detail returns what is shown of a row when it is opened.
@@ -146,7 +147,7 @@ func (t table) draw(width int) (header line, items []item) {
 		titles[i].line = line{styled(c.title, strong)}
 	}
 	for _, r := range t.rows {
-		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail})
+		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail, member: r.member})
 	}
 	return t.join(titles, widths, width), items
 }
@@ -191,19 +192,25 @@ func padded(title string, width int) string {
 	return title + strings.Repeat(" ", max(0, width-len(title)))
 }
 
-// spark draws a series as bars, the newest at the right end. If the series has more values than
-// there is room, each bar is the largest of several.
-func spark(series []float64, width int, limit float64, bars []rune) string {
-	var b strings.Builder
-	n := min(len(series), width)
-	b.WriteString(strings.Repeat(" ", width-n))
+// peaks returns a series in so many values, the newest at the end. If the series is longer, each value
+// is the largest of several. Missing values are NaN.
+func peaks(series []float64, width int) []float64 {
+	all, n := slices.Repeat([]float64{math.NaN()}, max(0, width)), min(len(series), width)
 	for i := range n {
-		top := math.NaN()
+		top := &all[width-n+i]
 		for _, v := range series[i*len(series)/n : (i+1)*len(series)/n] {
-			if math.IsNaN(top) || v > top {
-				top = v
+			if math.IsNaN(*top) || v > *top {
+				*top = v
 			}
 		}
+	}
+	return all
+}
+
+// spark draws a series as bars, the newest at the right end.
+func spark(series []float64, width int, limit float64, bars []rune) string {
+	var b strings.Builder
+	for _, top := range peaks(series, width) {
 		if math.IsNaN(top) {
 			b.WriteByte(' ')
 			continue

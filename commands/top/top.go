@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -100,7 +99,7 @@ func (p *Program) Run(ctx context.Context) error {
 		case change := <-s.changes:
 			before := s.fresh.Tick
 			s.change(change, time.Now())
-			if before != nil && !slices.Equal(before.Serving(), s.fresh.Tick.Serving()) {
+			if before != nil && before.FirstServing() != s.fresh.Tick.FirstServing() {
 				s.startFeed(ctx) // the feed may be waiting for a member that hangs
 			}
 		case finish := <-s.opened:

@@ -52,6 +52,7 @@ type View struct {
 
 	help    bool
 	opened  bool // the details of the selected row are shown
+	acting  bool // the commands for the selected row are shown
 	typing  bool // the filter is being typed
 	filter  string
 	sorted  [panels]int // number of the column, 0 for the order of the panel
@@ -72,12 +73,12 @@ type cursor struct {
 	chosen bool   // by the user; otherwise the first row is selected, whichever it is
 }
 
-// memberKey begins the keys of members.
-const memberKey = "member "
+// The beginnings of the keys of members and of problems.
+const memberKey, problemKey = "member ", "problem "
 
 // chosenAgain returns the view without a selected row, after other rows are shown.
 func (v View) chosenAgain() View {
-	v.offset, v.cursor, v.opened = 0, cursor{}, false
+	v.offset, v.cursor, v.opened, v.acting = 0, cursor{}, false, false
 	return v
 }
 
@@ -98,12 +99,16 @@ func (v View) Press(key string) (_ View, quit bool) {
 		return v, false
 	case isPanelKey(key):
 		return v.showPanel(Panel(key[0] - '1')), false
+	case key == "a" && v.opened && !v.help:
+		v.opened = false
 	case v.showsPage():
 		return v.read(key), false
 	}
 	switch key {
 	case "enter":
 		v.opened, v.offset = true, 0
+	case "a":
+		v.acting, v.offset = true, 0
 	case "/":
 		v = v.chosenAgain()
 		v.typing, v.filter = true, ""
@@ -123,7 +128,7 @@ func (v View) Press(key string) (_ View, quit bool) {
 }
 
 // showsPage reports whether help or details replace the lists.
-func (v View) showsPage() bool { return v.help || v.opened || v.object != nil }
+func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.object != nil }
 
 // escaped returns from the objects of a group to the groups, or resets the filter and the order.
 func (v View) escaped() View {
@@ -155,7 +160,7 @@ func (v View) read(key string) View {
 		return v
 	}
 	if !v.help {
-		v.opened, v.object = false, nil
+		v.opened, v.acting, v.object = false, false, nil
 	}
 	v.help, v.offset = false, 0
 	return v
@@ -216,7 +221,7 @@ func (v View) selectIn(keys []string, members int) View {
 	}
 	at := slices.Index(keys, c.key)
 	switch {
-	case c.key == "", !c.chosen && !v.opened:
+	case c.key == "", !c.chosen && !v.opened && !v.acting:
 		if at = members; at == len(keys) {
 			at = 0
 		}
@@ -224,6 +229,6 @@ func (v View) selectIn(keys []string, members int) View {
 		at = c.at
 	}
 	at = max(0, min(at+c.moves, len(keys)-1))
-	v.cursor = cursor{key: keys[at], at: at, chosen: c.chosen || v.opened || c.moves != 0}
+	v.cursor = cursor{key: keys[at], at: at, chosen: c.chosen || v.opened || v.acting || c.moves != 0}
 	return v
 }

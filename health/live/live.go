@@ -22,7 +22,7 @@ type Monitor struct {
 	// Patience is the minimum time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
 	Patience time.Duration
 
-	last   *health.Report
+	last   *Tick
 	newest int64 // the last known revision
 	own    ownRequests
 
@@ -38,6 +38,10 @@ type Tick struct {
 	Growth       Growth  `json:"growth"`
 	GrowthKnown  bool    `json:"-"`    // a member has been measured for long enough
 	Load         []Load  `json:"load"` // of each member of Members, in the same order
+
+	Total  Load     `json:"-"` // the sums of all members
+	Course []Moment `json:"-"` // of the last Window, the newest last
+	Events []Event  `json:"-"` // the last maxEvents, the newest last
 }
 
 // Answered reports whether any member answered.
@@ -45,15 +49,14 @@ func (t *Tick) Answered() bool {
 	return slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Reachable })
 }
 
-// Serving returns the sorted endpoints of the voters that are alive.
-func (t *Tick) Serving() (endpoints []string) {
+// FirstServing returns the lowest endpoint of the voters that are alive, or "".
+func (t *Tick) FirstServing() (endpoint string) {
 	for _, m := range t.Members {
-		if !m.Learner && m.Life().Alive {
-			endpoints = append(endpoints, m.Endpoint)
+		if !m.Learner && m.Life().Alive && (endpoint == "" || m.Endpoint < endpoint) {
+			endpoint = m.Endpoint
 		}
 	}
-	slices.Sort(endpoints)
-	return endpoints
+	return endpoint
 }
 
 // RefusesWrites reports whether the quota is used up: an alarm NOSPACE is armed.
@@ -132,7 +135,8 @@ func (m *Monitor) add(report health.Report) *Tick {
 		t.Revision = m.newest
 	}
 	m.newest, t.RevisionRate = t.Revision, m.revisionRate(t)
-	m.last = &report
+	t.continueFrom(m.last)
+	m.last = t
 	return t
 }
 

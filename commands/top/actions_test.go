@@ -1,0 +1,49 @@
+package top
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+func TestTheCommandsFitTheSelectedRow(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		data       Data
+		keys       string
+		want, omit string
+	}{
+		"the leader":          {cluster(), up + up + up + "a", "etcdkit --context=prod move-leader --to-any", "promote"},
+		"a follower":          {cluster(), up + "a", "etcdkit --context=prod defrag-all --members 00000000000000a3", "--to-any"},
+		"from its details":    {cluster(), up + "\ra", "etcdkit --context=prod move-leader 00000000000000a3", "raft index"},
+		"a member is down":    {cluster(), "a", "member replace 00000000000000a2 --name control-2 --peer-urls https://10.0.0.2:2380 --dry-run", "defrag"},
+		"the whole cluster":   {cluster(), down + "a", "etcdkit --context=prod defrag-all --dry-run", "move-leader"},
+		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
+		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},
+		"no member is left":   {silent(), "a", "etcdkit --context=prod health", "replace"},
+		"Esc closes the page": {cluster(), "a\x1b", "1 Problems", "top changes nothing"},
+	} {
+		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
+		lines, _ := Draw(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
+		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {
+			t.Errorf("%s: want %q and no %q in\n%s", name, tc.want, tc.omit, screen)
+		}
+	}
+}
+
+func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Verdict, d.Tick.Problems, d.Tick.Gaps = health.Healthy, nil, nil
+	for size, s := range map[string]Screen{"80x24": {Columns: 80, Rows: 24}, "140x40": {Columns: 140, Rows: 40}} {
+		lines, _ := Draw(d, View{}, s)
+		compare(t, filepath.Join("testdata", "overview-"+size+".txt"), strings.Join(onScreen(t, lines, s.Columns), "\n")+"\n")
+	}
+	for rows := 13; rows < 60; rows++ {
+		if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: rows}); strings.Contains(strings.Join(lines, "\n"), "more line") {
+			t.Errorf("the overview does not fit %d rows:\n%s", rows, strings.Join(lines, "\n"))
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package live
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+// Moment is the whole cluster at one tick. A value that was not measured is NaN.
+type Moment struct {
+	Time             time.Time
+	Revisions, Reads float64 // per second
+	ReadSeconds      float64 // of linearizable reads at the slowest member
+	InUseBytes       float64 // of the largest database
+}
+
+// Event is a change that the monitor has seen.
+type Event struct {
+	Time     time.Time
+	Severity health.Severity
+	Text     string
+}
+
+const maxEvents = 50
+
+// continueFrom sets the sums, the course and the events. before is nil for the first tick.
+func (t *Tick) continueFrom(before *Tick) {
+	t.Total = t.total()
+	now := Moment{t.Time, math.NaN(), math.NaN(), math.NaN(), math.NaN()}
+	if t.Total.Measured {
+		now.Reads = t.Total.Requests.Range
+	}
+	for _, m := range t.Members {
+		if m.Status != nil && !(now.InUseBytes > float64(m.Status.InUseBytes)) {
+			now.InUseBytes = float64(m.Status.InUseBytes)
+		}
+		if m.Reads != nil && m.Reads.Error == "" && !(now.ReadSeconds > m.Reads.MedianSeconds) {
+			now.ReadSeconds = m.Reads.MedianSeconds
+		}
+	}
+	if before == nil {
+		t.Course = []Moment{now}
+		t.note(health.Info, "began to watch; the cluster is "+string(t.Verdict))
+		return
+	}
+	if t.Answered() && before.Answered() {
+		now.Revisions = t.RevisionRate
+	}
+	t.Course = append(slices.DeleteFunc(slices.Clone(before.Course), func(m Moment) bool { return t.Time.Sub(m.Time) > Window }), now)
+	t.Events = slices.Clip(before.Events)
+	t.noteMembers(before)
+	t.noteCluster(before)
+	t.Events = t.Events[max(0, len(t.Events)-maxEvents):]
+}
+
+// total adds up the load of the members. The members of a playground share their metrics, which count once.
+func (t *Tick) total() (sum Load) {
+	counted := map[string]bool{}
+	for i, m := range t.Members {
+		l := t.Load[i]
+		if !l.Measured || counted[strconv.FormatUint(m.ID, 16)] {
+			continue
+		}
+		for id := range m.Metrics.Last.ByLabel("etcd_server_id", "server_id") {
+			counted[id] = true
+		}
+		r, w := sum.Requests, sum.Watches
+		sum.Requests = Requests{
+			r.Range + l.Requests.Range, r.Txn + l.Requests.Txn, r.Put + l.Requests.Put, r.Delete + l.Requests.Delete,
+			r.Watch + l.Requests.Watch, r.Lease + l.Requests.Lease, r.Other + l.Requests.Other,
+		}
+		sum.Watches = Watches{w.Streams + l.Watches.Streams, w.Watchers + l.Watches.Watchers, w.Slow + l.Watches.Slow, w.Pending + l.Watches.Pending, w.Events + l.Watches.Events}
+		// Renewals are counted by the leader, grants by every member.
+		sum.Leases = Leases{max(sum.Leases.Granted, l.Leases.Granted), sum.Leases.Renewed + l.Leases.Renewed, max(sum.Leases.Revoked, l.Leases.Revoked)}
+		sum.Measured, sum.Operations = true, append(sum.Operations, l.Operations...)
+	}
+	return sum
+}
+
+func (t *Tick) note(severity health.Severity, text string) {
+	t.Events = append(t.Events, Event{t.Time, severity, text})
+}
+
+// noteMembers notes what has happened to each member.
+func (t *Tick) noteMembers(before *Tick) {
+	isListed := func(m health.Member) bool { return m.Listed }
+	haveLists := slices.ContainsFunc(t.Members, isListed) && slices.ContainsFunc(before.Members, isListed)
+	for _, old := range before.Members {
+		if haveLists && old.Listed && !slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.ID == old.ID }) {
+			t.note(health.Warning, old.Label()+" was removed")
+		}
+	}
+	for _, m := range t.Members {
+		i := slices.IndexFunc(before.Members, func(old health.Member) bool { return old.ID == m.ID })
+		if i < 0 && haveLists && m.Listed {
+			t.note(health.Info, m.Label()+" was added")
+		}
+		if i < 0 || m.ID == 0 {
+			continue
+		}
+		switch old := before.Members[i]; {
+		case old.Reachable && !m.Reachable:
+			t.note(health.Warning, m.Label()+" stopped answering")
+		case !old.Reachable && m.Reachable:
+			t.note(health.Info, m.Label()+" began to answer")
+		case old.Learner && !m.Learner:
+			t.note(health.Info, m.Label()+" was promoted to a voter")
+		case old.Metrics != nil && m.Metrics != nil && restarted(old.Metrics.Last, m.Metrics.Last):
+			t.note(health.Warning, m.Label()+" restarted")
+		case old.Status != nil && m.Status != nil && m.Status.SizeBytes < old.Status.SizeBytes:
+			t.note(health.Info, "the database file of "+m.Label()+" shrank")
+		}
+	}
+}
+
+// noteCluster notes changes of the leader, the alarm NOSPACE and the verdict.
+func (t *Tick) noteCluster(before *Tick) {
+	if leader := t.Cluster.Leader; leader != "" && leader != before.Cluster.Leader {
+		t.note(health.Info, leader+" is the leader")
+	}
+	if t.RefusesWrites() && !before.RefusesWrites() {
+		t.note(health.Critical, "the quota is used up; writes are refused")
+	}
+	if t.Verdict != before.Verdict {
+		severity := health.Critical
+		switch t.Verdict {
+		case health.Healthy:
+			severity = health.Info
+		case health.Degraded:
+			severity = health.Warning
+		}
+		t.note(severity, "the cluster is "+string(t.Verdict))
+	}
+}

@@ -1,0 +1,62 @@
+package live
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+func twoMembers(at time.Time) health.Report {
+	r := health.Report{Verdict: health.Healthy, Facts: health.Facts{Time: at, Cluster: health.Cluster{Leader: "m1"}}}
+	for i, name := range []string{"m1", "m2"} {
+		r.Members = append(r.Members, health.Member{
+			Name: name, ID: uint64(i + 1), Listed: true, Reachable: true, Status: &health.Status{Revision: 1, SizeBytes: 100, InUseBytes: int64(50 - i)},
+		})
+	}
+	return r
+}
+
+func TestChangesBecomeEvents(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*health.Report){
+		"":                               func(*health.Report) {},
+		"m2 is the leader":               func(r *health.Report) { r.Cluster.Leader = "m2" },
+		"m2 was removed":                 func(r *health.Report) { r.Members = r.Members[:1] },
+		"m3 was added":                   func(r *health.Report) { r.Members = append(r.Members, health.Member{Name: "m3", ID: 3, Listed: true}) },
+		"the database file of m1 shrank": func(r *health.Report) { r.Members[0].Status.SizeBytes = 60 },
+		"the cluster is unknown":         func(r *health.Report) { r.Verdict, r.Members, r.Cluster = health.Unknown, nil, health.Cluster{} },
+		"m2 stopped answering, the cluster is degraded": func(r *health.Report) {
+			r.Verdict, r.Members[1].Reachable = health.Degraded, false
+		},
+	} {
+		var m Monitor
+		begin := time.Now()
+		m.add(twoMembers(begin))
+		next := twoMembers(begin.Add(time.Second))
+		change(&next)
+		var texts []string
+		for _, e := range m.add(next).Events[1:] {
+			texts = append(texts, e.Text)
+		}
+		if got := strings.Join(texts, ", "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestTheCourseAndTheEventsAreLimited(t *testing.T) {
+	t.Parallel()
+	var m Monitor
+	var last *Tick
+	for i, begin := 0, time.Now(); i < 2*maxEvents; i++ {
+		r := twoMembers(begin.Add(time.Duration(i) * Window / 10))
+		r.Cluster.Leader = r.Members[i%2].Name
+		last = m.add(r)
+	}
+	if now := last.Course[len(last.Course)-1]; len(last.Course) != 11 || len(last.Events) != maxEvents || now.InUseBytes != 50 || !math.IsNaN(now.Reads) {
+		t.Errorf("%d moments, %d events, the last moment is %+v", len(last.Course), len(last.Events), now)
+	}
+}
