@@ -92,9 +92,10 @@ func diffStream(ctx context.Context, sides [2]keyspace.Side, found *differences)
 			})
 			return err
 		},
-		text:   keyChange.text,
-		paint:  output.Changes,
-		header: []string{"change", "key", "bytes in A", "revision in A", "bytes in B", "revision in B"},
+		text:     keyChange.text,
+		paint:    output.Changes,
+		header:   []string{"change", "key", "bytes in A", "revision in A", "bytes in B", "revision in B"},
+		optional: []string{"revision in A", "revision in B", "bytes in A", "bytes in B"},
 		row: func(c keyChange) []string {
 			return append(append([]string{c.Change, c.Key}, c.Before.cells()...), c.After.cells()...)
 		},

@@ -274,7 +274,7 @@ func (v kubeUsage) table() (header []string, rows [][]string) {
 }
 
 // minorUsage are the columns of kube du that a narrow terminal omits first.
-func minorUsage() []string { return []string{"managed fields", "revisions", "keys"} }
+func minorUsage() []string { return []string{"managed fields", "revisions", "keys", "quota"} }
 
 func (v kubeUsage) simple(w io.Writer) {
 	if v.short {

@@ -215,5 +215,5 @@ func (v writersView) simple(w io.Writer) {
 			rows = append(rows, r.row("  "))
 		}
 	}
-	output.Columns(w, writersHeader(), rows)
+	output.Columns(w, writersHeader(), rows, "deleted", "created", "writes", "bytes/s")
 }

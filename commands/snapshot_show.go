@@ -74,7 +74,7 @@ func showResult(b *repository.Backup) output.Result {
 	return output.Result{JSON: listedBackup{b, b.Good()}, Table: table, Simple: func(w io.Writer) {
 		_, rows := table()
 		for _, row := range rows {
-			fmt.Fprintf(w, "%-16s %s\n", row[0]+":", output.Printable(row[1]))
+			output.Lead(w, 4, output.Neutral, "", fmt.Sprintf("%-16s %s", row[0]+":", row[1])) // a checksum fits 80 columns
 		}
 	}}
 }

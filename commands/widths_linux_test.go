@@ -38,6 +38,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"snapshot restore backups/ --plan", "# on m3"},
 		{"snapshot restore backups/ --data-dir $COLUMNS", "1. Start etcd"},
 		{"snapshot list backups/", "CREATED"},
+		{"snapshot show backups/", "SHA-256"},
 		{"snapshot verify backups/ --latest", "OK"},
 		{"snapshot age backups/ --max 1h", "newest backup"},
 		{"snapshot prune backups/ --keep-last 1 --dry-run", "keep"},
