@@ -161,7 +161,7 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by resource", v.Resources)
 	section("by namespace", v.Namespaces)
 	header, rows := output.DefaultColumns(w, usageHeader("name"), rows, "size", "revisions")
-	output.Columns(w, header, rows)
+	output.Columns(w, header, rows, "keys", "history")
 	keyLines(w, "largest keys", v.Largest)
 	keyLines(w, "most revised keys", v.MostRevised)
 }

@@ -36,7 +36,7 @@ func TestTablesFitRealTerminals(t *testing.T) {
 		"health":               {"health --sample 0 --max-latency 1m", "\nMEMBER  STATUS  ", "  QUOTA USED  READS"},
 		"snapshot list":        {"snapshot list " + repo, "\nID        CREATED  ", "  REVISION  SIZE  "},
 		"member list -w table": {"member list -w table", "NAME  PEER ADDRS", "  PEER ADDRS  "},
-		"db du":                {"db du --depth 3 " + file, "/customresourcedefinitions/\n", "customresourcedefinitions/  59 B "},
+		"db du":                {"db du --depth 3 " + file, "-o wide also shows: keys", "customresourcedefinitions/  59 B "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for columns, want := range map[int]string{60: "", 80: tc.narrow, 200: tc.wide} {
