@@ -146,7 +146,9 @@ func (j *judge) metrics(m Member) {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
 			"the leader changed %s within %s", output.Count(int(n), "time"), output.Seconds(m.Metrics.SampleSeconds))
 	}
-	if n := m.Metrics.FailedProposals.Sample; n > 0 {
+	// A voter that is not alive has its own problem, which explains the failed proposals of the others.
+	isDown := func(other Member) bool { return other.Listed && !other.Learner && !other.Life().Alive }
+	if n := m.Metrics.FailedProposals.Sample; n > 0 && !slices.ContainsFunc(j.facts.Members, isDown) {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
 			"%s failed within %s", output.Count(int(n), "proposal"), output.Seconds(m.Metrics.SampleSeconds))
 	}

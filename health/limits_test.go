@@ -69,9 +69,13 @@ func TestLimitsOfJudgement(t *testing.T) {
 		"a commit in 25 ms":           {metrics(Metrics{BackendCommit: p99(0.025, 50)}), KindMetrics, none},
 		"a slower commit":             {metrics(Metrics{BackendCommit: p99(0.026, 50)}), KindMetrics, Warning},
 		"no failures":                 {metrics(Metrics{}), KindMetrics, none},
-		"a proposal failed":           {metrics(Metrics{FailedProposals: Count{Sample: 1}}), KindMetrics, Warning},
-		"4 slow applies in a second":  {metrics(Metrics{SampleSeconds: 1, SlowApplies: Count{Sample: 4}}), KindMetrics, none},
-		"5 slow applies in a second":  {metrics(Metrics{SampleSeconds: 1, SlowApplies: Count{Sample: 5}}), KindMetrics, Info},
+		"proposals fail while a voter is down": {func(f *Facts) {
+			metrics(Metrics{FailedProposals: Count{Sample: 1}})(f)
+			f.Members[1].Reachable, f.Members[1].Status, f.Members[1].Reads = false, nil, nil
+		}, KindMetrics, none},
+		"a proposal failed":          {metrics(Metrics{FailedProposals: Count{Sample: 1}}), KindMetrics, Warning},
+		"4 slow applies in a second": {metrics(Metrics{SampleSeconds: 1, SlowApplies: Count{Sample: 4}}), KindMetrics, none},
+		"5 slow applies in a second": {metrics(Metrics{SampleSeconds: 1, SlowApplies: Count{Sample: 5}}), KindMetrics, Info},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
