@@ -62,9 +62,7 @@ func (m *Meter) Update(done, total int64) {
 	m.last = t
 	line := m.job + ": " + describeTransfer(done, total, t.Sub(m.start))
 	if m.live {
-		m.drawn = true
-		output.Raw(m.w, eraseLine)
-		fmt.Fprint(m.w, line)
+		m.draw(line)
 		return
 	}
 	fmt.Fprintln(m.w, line)
@@ -80,9 +78,14 @@ func (m *Meter) Show(text string) {
 	if text != "" {
 		text = ": " + text
 	}
+	m.draw(m.job + text)
+}
+
+// draw replaces the live line. The terminal must not wrap it, because only its last row could be erased.
+func (m *Meter) draw(line string) {
+	const wrapOff, wrapOn = "\x1b[?7l", "\x1b[?7h"
 	m.drawn = true
-	output.Raw(m.w, eraseLine)
-	fmt.Fprint(m.w, m.job+text)
+	output.Raw(m.w, wrapOff+eraseLine+output.Printable(line)+wrapOn)
 }
 
 // Done clears the live line.

@@ -33,7 +33,7 @@ func TestMeter(t *testing.T) {
 		want  string
 	}{
 		"a log gets a line every 30 s":         {false, []time.Duration{time.Second, 28 * time.Second, time.Second}, "save: 3 B of 4 B (75%), 0 B/s, 10 s left\n"},
-		"a terminal line is redrawn and wiped": {true, []time.Duration{50 * time.Millisecond, 60 * time.Millisecond}, "\r\x1b[Ksave: 2 B of 4 B (50%)\r\x1b[K"},
+		"a terminal line is redrawn and wiped": {true, []time.Duration{50 * time.Millisecond, 60 * time.Millisecond}, "\x1b[?7l\r\x1b[Ksave: 2 B of 4 B (50%)\x1b[?7h\r\x1b[K"},
 		"a short job says nothing":             {true, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
