@@ -13,7 +13,7 @@ import (
 
 // connecting lists the commands that use the connection flags.
 const connecting = `alarm|auth|check|compaction|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
-	`kube (?:api-resources|describe|diff|events|get|history|writers)|member|move-leader|put|role|snapshot save|top|txn|user|watch`
+	`kube (?:api-resources|describe|diff|du|events|get|history|writers)|member|move-leader|put|role|snapshot save|top|txn|user|watch`
 
 // NextStep adds the connection flags that the user typed to the commands of a next step, so
 // that a pasted command reaches the same cluster. All hints, notes and reports pass through

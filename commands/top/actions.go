@@ -62,10 +62,13 @@ func (d Data) clusterActions() []action {
 		all = append(all, action{"save a backup", hint.Command("etcdkit", "snapshot", "save", "backups/")})
 	}
 	if d.hasQuorum() {
-		all = append(all, action{"defragment (plan)", hint.Command("etcdkit", "defrag-all", "--dry-run")})
+		all = append(all, action{"defragment (plan)", hint.Command("etcdkit", "defrag-all", "--dry-run")}, usageAction())
 	}
 	return all
 }
+
+// usageAction shows what fills the database. It is not a panel, because it reads all keys.
+func usageAction() action { return action{"show space used", hint.Command("etcdkit", "kube", "du")} }
 
 // memberActions returns the commands that fit the state of a member. They name it by its ID, which
 // another cluster refuses, because the same names exist in many clusters.
@@ -85,5 +88,5 @@ func (d Data) memberActions(i int) (all []action) {
 			all = append(all, action{"move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
 		}
 	}
-	return append(all, action{"save a backup", hint.Command("etcdkit", "snapshot", "save", "backups/")}, action{"replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
+	return append(all, action{"save a backup", hint.Command("etcdkit", "snapshot", "save", "backups/")}, usageAction(), action{"replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
 }

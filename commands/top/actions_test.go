@@ -33,6 +33,16 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 	}
 }
 
+// Enter must not open a member while the rows of a panel are on their way.
+func TestAnEmptyPanelSelectsNothing(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Writers = nil
+	if _, v := Draw(d, pressed(t, "3\r"), Screen{Columns: 80, Rows: 24}); v.opened || v.cursor.key != "" {
+		t.Errorf("selected %q", v.cursor.key)
+	}
+}
+
 func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 	t.Parallel()
 	d := cluster()

@@ -106,5 +106,6 @@ func helpLines() (all []line) {
 		text("Rates and p99 values are those since the last update."),
 		text("The requests with which top measures the members are not counted."),
 		text("A dimmed value is older than the last update."),
-		text("Bars show the last 10 minutes, the newest at the right."))
+		text("Bars show the last 10 minutes, the newest at the right."),
+		text("Half a bar is 10 ms for fsync and 25 ms for commit; a full one is 16 times that."))
 }

@@ -45,7 +45,7 @@ func (d Data) memberDetail(i int) detail {
 		}
 		if load.Measured {
 			facts = append(facts,
-				fact{"fsync p99", lastValueText(load.Fsync)}, fact{"commit p99", lastValueText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
+				fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
 				fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
 			for _, o := range load.Operations {
 				if o.Rate == 0 && o.Slow == 0 {
@@ -63,12 +63,13 @@ func (d Data) memberDetail(i int) detail {
 	}
 }
 
-// lastValueText returns the last value of a series, or "" for a series without values.
-func lastValueText(series []float64) string {
-	if at := lastValueIndex(series); at >= 0 {
-		return secondsOrDash(&series[at])
+// courseText returns the last value of a series and its range, which is the scale of its bars. It is "" without values.
+func courseText(series []float64) string {
+	values := slices.DeleteFunc(slices.Clone(series), math.IsNaN)
+	if len(values) == 0 {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("%s; %s to %s in the last 10 minutes", secondsOrDash(&values[len(values)-1]), secondsOrDash(new(slices.Min(values))), secondsOrDash(new(slices.Max(values))))
 }
 
 // lastValueIndex returns the index of the last value of a series, -1 if there is none. An update without events has no

@@ -75,7 +75,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		head, rows = summary, helpLines()
 	case v.object != nil:
 		head, rows = summary, d.objectLines(v, s.Columns)
-	case v.acting && len(items) > 0:
+	case v.acting, v.opened && strings.HasPrefix(v.cursor.key, problemKey):
 		head, rows = summary, d.actionPage(items[v.cursor.at], s.Columns)
 	case v.opened:
 		head, rows = summary, items[v.cursor.at].detail(s.Columns)

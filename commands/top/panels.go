@@ -120,7 +120,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 		}, ""})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
-		all = append(all, item{lines: []line{{{"No problems found.", good}}}})
+		all = append(all, item{lines: flow([]line{{{"No problems found.", good}}, d.unjudged()}, width)})
 	}
 	for _, g := range health.JoinGaps(d.Tick.Gaps) {
 		words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason
@@ -129,6 +129,15 @@ func (d Data) problems(filter string, width int) (all []item) {
 		}
 	}
 	return all
+}
+
+// unjudged explains why a high latency of a disk is not a problem.
+func (d Data) unjudged() line {
+	isHigh := func(series []float64, limit float64) bool { return len(series) > 0 && series[len(series)-1] > limit }
+	if !slices.ContainsFunc(d.Tick.Load, func(l live.Load) bool { return isHigh(l.Fsync, fsyncLimit) || isHigh(l.Commit, commitLimit) }) {
+		return nil
+	}
+	return line{{"A disk p99 is high, but the sample is too small to judge.", faint}}
 }
 
 // endedLine describes the first of several problems that have ended, and counts the others.

@@ -212,10 +212,10 @@ func (v View) moved(key string) View {
 }
 
 // selectIn moves the cursor in rows with these keys, of which the first ones are members. Until the user selects a
-// row, it is the first one of the panel, or the first member if the panel has none.
+// row, it is the first one of the panel. Without problems, it is the first member; another empty panel selects nothing.
 func (v View) selectIn(keys []string, members int) View {
 	c := v.cursor
-	if len(keys) == 0 {
+	if len(keys) == 0 || len(keys) == members && v.Panel != Problems && !c.chosen && c.moves == 0 {
 		v.cursor = cursor{}
 		return v
 	}
