@@ -240,7 +240,7 @@ func extractView(r *extract.Report, again string) output.Result {
 			if r.KeysMissing && strings.Contains(again, "=FILE ") {
 				line("  # FILE is the EncryptionConfiguration of the API server")
 			}
-			line("  %s", again)
+			output.Command(w, "  "+output.Printable(again))
 			fmt.Fprintln(w)
 		}
 		for _, reason := range slices.Sorted(maps.Keys(r.LeftOut)) {

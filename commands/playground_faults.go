@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -118,7 +120,13 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 	if answers != nil {
 		return strings.Join(answers, "\n")
 	}
-	return "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
+	mistake := ""
+	if verb := config.Nearest(words[0], []string{"kill", "stop", "isolate", "start", "restart", "status"}); verb != "" && verb != words[0] {
+		mistake = fmt.Sprintf("Unknown word %q. Did you mean %s?\n", words[0], verb)
+	} else if len(words) == 2 && !slices.ContainsFunc(members, func(m *faultyMember) bool { return m.isCalled(words[1]) }) {
+		mistake = fmt.Sprintf("No member is called %q.\n", words[1])
+	}
+	return mistake + "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
 }
 
 // inject applies a typed verb to the member and returns the answer, or "" for an unknown verb.

@@ -32,6 +32,7 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 		serves        bool
 	}{
 		{"kill m9\n", "a member: m1, m2, or all.", true},
+		{"kil m1\n", "Did you mean kill?", true},
 		{"isolate m2\n", "m2 is cut off", false},
 		{"status\n", "  isolated", false},
 		{"start m2\n", "m2 is running", true},

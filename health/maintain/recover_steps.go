@@ -128,5 +128,5 @@ func (r *recovery) prove(ctx context.Context, facts health.Facts) (string, error
 		}
 		return nil
 	})
-	return "a write took " + output.Duration(took), err
+	return "the write itself took " + output.Duration(took), err
 }
