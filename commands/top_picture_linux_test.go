@@ -19,7 +19,7 @@ import (
 
 // make picture draws docs/top.svg: the view of three members while controllers renew their leases.
 func TestDrawThePictureOfTop(t *testing.T) {
-	const columns, rows = 110, 22
+	const columns, rows = 110, 28
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Fsync: true})
 	client := etcdtest.Client(t, servers.Endpoints()...)
 	ctx, stop := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -40,7 +40,6 @@ func TestDrawThePictureOfTop(t *testing.T) {
 	term := pty.Start(t, columns, cmd)
 	term.Resize(columns, rows)
 	shows(t, term, "3 of 3 voters alive")
-	term.Type("3")
 	time.Sleep(40 * time.Second) // the bars need some history
 	screen := term.Screen()
 	for ; !isTypical(screen); screen = term.Screen() {
@@ -59,7 +58,7 @@ func TestDrawThePictureOfTop(t *testing.T) {
 // Nothing compacts this cluster, so a forecast for its quota would mislead.
 func isTypical(screen []string) bool {
 	text := strings.Join(screen, "\n")
-	return regexp.MustCompile(`(?s)HEALTHY.*growing by.*configmaps`).MatchString(text) &&
+	return regexp.MustCompile(`(?s)HEALTHY.*growing by.*No problems found`).MatchString(text) &&
 		!regexp.MustCompile(`\x1b\[3[13]m|quota full`).MatchString(text)
 }
 
