@@ -161,7 +161,7 @@ func (v usageView) simple(w io.Writer, limit int) {
 	section("by resource", v.Resources)
 	section("by namespace", v.Namespaces)
 	header, rows := output.DefaultColumns(w, usageHeader("name"), rows, "size", "revisions")
-	output.Columns(w, header, rows)
+	output.Columns(w, header, rows, "keys", "history")
 	keyLines(w, "largest keys", v.Largest)
 	keyLines(w, "most revised keys", v.MostRevised)
 }
@@ -173,11 +173,13 @@ func keyLines(w io.Writer, title string, keys []keyUse) {
 	for _, k := range keys {
 		digits = max(digits, len(strconv.Itoa(k.Revisions)))
 	}
-	for _, k := range keys {
+	lines := make([]string, len(keys))
+	for i, k := range keys {
 		state := ""
 		if !k.Live {
 			state = ", deleted"
 		}
-		fmt.Fprintf(w, "  %8s  %*d  %q%s\n", output.Bytes(k.Bytes), digits, k.Revisions, k.Key, state)
+		lines[i] = fmt.Sprintf("  %8s  %*d  %q%s", output.Bytes(k.Bytes), digits, k.Revisions, k.Key, state)
 	}
+	output.Lines(w, lines)
 }
