@@ -24,7 +24,7 @@ func TestTheDocumentedCommandLinesParse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := regexp.MustCompile(`(?m)^(?:    |ExecStart=|.*; )([/\w]*etcdkit snapshot [^\n|>;]*)`).FindAllStringSubmatch(string(raw), -1)
+	lines := regexp.MustCompile(`(?m)^(?:\$ |ExecStart=|.*; )?([/\w]*etcdkit snapshot [^\n|>;]*)`).FindAllStringSubmatch(string(raw), -1)
 	if len(lines) < 5 {
 		t.Fatalf("found only %q", lines)
 	}
@@ -61,7 +61,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	}
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
-	for row := range strings.Lines(read("../docs/backups.md")) {
+	for row := range strings.Lines(read("../docs/backup-details.md")) {
 		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])
@@ -71,6 +71,6 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	slices.Sort(allowed)
 	slices.Sort(needed)
 	if len(needed) == 0 || !slices.Equal(allowed, needed) {
-		t.Errorf("the policy allows %q; docs/backups.md says that backups need %q", allowed, needed)
+		t.Errorf("the policy allows %q; docs/backup-details.md says that backups need %q", allowed, needed)
 	}
 }

@@ -23,9 +23,10 @@ import (
 
 // guideCommand is a command line of a guide.
 type guideCommand struct {
-	where  string // file and line
-	line   string // without its prompt, continued lines joined
-	notRun string // why it is not run, from the comment before its block
+	where  string   // file and line
+	line   string   // without its prompt, continued lines joined
+	notRun string   // why it is not run, from the comment before its block
+	output []string // the lines that the guide shows below it
 }
 
 // guideCommands returns the command lines in a guide's code blocks, fenced or
@@ -62,26 +63,35 @@ func guideCommands(t *testing.T, path string) []guideCommand {
 			continue
 		}
 		block = true
+		if fence == "```console" && !strings.HasPrefix(text, "$ ") {
+			continue // what a command prints
+		}
 		where := filepath.Base(path) + ":" + strconv.Itoa(i+1)
 		for strings.HasSuffix(text, `\`) && i+1 < len(lines) {
 			i++
 			text = strings.TrimSuffix(text, `\`) + strings.TrimSpace(lines[i])
 		}
-		if fence == "```console" && !strings.HasPrefix(text, "$ ") {
-			continue // what a command prints
-		}
 		if line := regexp.MustCompile(`^(\$ )?(sudo )?(bin/)?`).ReplaceAllString(text, ""); regexp.MustCompile(`^(printf .*\| )?etcdkit `).MatchString(line) {
-			all = append(all, guideCommand{where, line, notRun})
+			all = append(all, guideCommand{where, line, notRun, sampleOutput(fence, lines[i+1:])})
 		}
 	}
 	return all
+}
+
+// sampleOutput returns the lines of a console block up to the next command.
+func sampleOutput(fence string, rest []string) []string {
+	if fence != "```console" {
+		return nil
+	}
+	return rest[:slices.IndexFunc(rest, func(line string) bool { return strings.HasPrefix(line, "$ ") || strings.HasSuffix(line, "```") })]
 }
 
 // guides are the pages whose commands are run, those that belong together on
 // one cluster.
 func guides() []string {
 	return []string{
-		"../README.md", "../docs/getting-started.md", "../docs/backups.md", "../docs/backup-details.md", "../docs/restore.md", "../docs/health.md",
+		"../README.md", "../docs/getting-started.md", "../docs/restore.md", "../docs/restore-details.md", "../docs/backups.md", "../docs/backup-details.md",
+		"../docs/health.md", "../docs/health-details.md", "../docs/configuration-details.md",
 		"../docs/files.md", "../docs/maintenance.md", "../docs/members.md", "../docs/disaster-recovery.md", "../docs/tls-and-auth.md", "../docs/disk.md",
 		"../docs/configuration.md", "../docs/from-etcdctl.md", "../docs/json.md", "../docs/monitoring.md",
 		"../docs/from-cron.md", "../docs/from-etcd-defrag.md", "../docs/from-k3s.md", "../docs/from-etcd-backup-restore.md", "../docs/kubeadm-to-s3.md",
@@ -90,7 +100,7 @@ func guides() []string {
 
 func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	t.Parallel()
-	for _, page := range append(guides(), "../docs/archive.md", "../docs/kubeadm-restore.md", "../docs/secrets.md", "../docs/kube.md", "../docs/kube-extract.md", "../docs/from-auger.md", "../docs/top.md", "../docs/troubleshooting.md") {
+	for _, page := range append(guides(), "../docs/archive.md", "../docs/kubeadm-restore.md", "../docs/secrets.md", "../docs/kube.md", "../docs/kube-details.md", "../docs/kube-extract.md", "../docs/from-auger.md", "../docs/top.md", "../docs/troubleshooting.md") {
 		for _, c := range guideCommands(t, page) {
 			_, line, _ := strings.Cut(c.line, "etcdkit ")
 			t.Run(c.where, func(t *testing.T) { commandstest.CheckLine(t, shellWords(line)) })
@@ -153,6 +163,7 @@ func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {
 	go objects.Run(t.Context(), client)
 	sh.run(t, "../docs/from-auger.md")
 	sh.run(t, "../docs/kube.md")
+	sh.run(t, "../docs/kube-details.md")
 }
 
 // guideShell is where the commands of guides run.
@@ -175,7 +186,7 @@ func newGuideShell(t *testing.T, cluster *etcdtest.Servers) *guideShell {
 	}
 	keyFiles(t, dir, "etcd")
 	sh := &guideShell{dir: dir, recipient: identity.Recipient().String(), env: []string{
-		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "XDG_STATE_HOME=" + dir, "DIR=" + cluster.Members[0].DataDir,
+		"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "XDG_STATE_HOME=" + dir + "/state", "DIR=" + cluster.Members[0].DataDir,
 		"ETCDKIT_ENDPOINTS=" + strings.Join(cluster.Endpoints(), ","),
 		"ETCDKIT_COMMAND_TIMEOUT=1m", // for a loaded machine
 	}}
@@ -230,7 +241,8 @@ func (sh *guideShell) here(line string) string {
 	sh.restores++
 	fresh := "--data-dir restored-" + strconv.Itoa(sh.restores)
 	line = regexp.MustCompile(`--data-dir \S+`).ReplaceAllString(line, fresh)
-	line = regexp.MustCompile(` --(endpoints|cacert|cert|key) \S+`).ReplaceAllString(line, "")
+	line = regexp.MustCompile(` --(endpoints|cacert|cert|key|initial-cluster-token) \S+`).ReplaceAllString(line, "")
+	line = regexp.MustCompile(`/[0-9a-f]{16}/[0-9a-f]{8} `).ReplaceAllString(line, "/latest ") // a backup that a plan names
 	line = regexp.MustCompile(`(/mnt/m\d\S*/etcd( |$))+`).ReplaceAllString(line, "m1 ")
 	return strings.NewReplacer(
 		"s3://", "bucket/", "/var/backups/", "folder/", "/var/lib/etcd", "m1", "/root/", "", "/etc/kubernetes/encryption.yaml", "encryption.yaml", "/etc/etcdkit/sign.key", "etcd.key", "age1...", sh.recipient,
