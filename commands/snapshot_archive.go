@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // archiveFlags are the flags of snapshot archive as they are typed.
@@ -85,8 +87,8 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err != nil {
 		return err
 	}
-	if target == "status" {
-		return cli.Usage(hint.With(errors.New(`snapshot archive has no command "status"`),
+	if slices.Contains([]string{"status", "list", "ls", "info"}, target) {
+		return cli.Usage(hint.With(fmt.Errorf("snapshot archive has no command %q", target),
 			"show what can be restored, and how recent the archive is:\n  etcdkit snapshot list\n  etcdkit snapshot age"))
 	}
 	if !isRepository(target) {
@@ -148,10 +150,10 @@ func explainArchive(err error, location string) error {
 
 // report sets the functions that tell the user and the monitoring what happens. Call done at the end.
 func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) {
+	if !f.Once {
+		a.TimeMessages()
+	}
 	opts.Report = func(e archiver.Event) {
-		if a.Redraws() && !f.Once { // systemd and container logs add the time themselves
-			e.Text = a.Now().UTC().Format("15:04:05 UTC: ") + e.Text
-		}
 		if e.Warning {
 			a.Warn("%s", e.Text)
 		} else {
@@ -164,7 +166,7 @@ func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) 
 		f.destination.check(a, saved)
 		m := saved.Manifest
 		last.Store(&archiver.Status{Active: true, Revision: m.RevisionAfter, CompleteUntil: m.CreatedAt})
-		a.Note("saved base %s from %s: %s, %s stored", m.Name, m.Endpoint, revisionOf(m), output.Bytes(m.StoredBytes))
+		a.Note("saved base %s from %s: %s, %s stored", repository.ShortID(m.Name), m.Endpoint, revisionOf(m), output.Bytes(m.StoredBytes))
 	}
 	write := func(archiver.Status) error { return nil }
 	if f.metricsFile != "" {

@@ -176,10 +176,10 @@ func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 	term.Wait(now + ", ")
 	term.Type("\x03")
 	term.End()
-	if shown := strings.TrimSpace(term.Raw()); !strings.HasSuffix(shown, "\r\x1b[Ketcdkit: "+now) {
+	if shown := strings.TrimSpace(term.Raw()); !regexp.MustCompile(`\r\x1b\[K\d\d:\d\d:\d\d etcdkit: ` + now + "$").MatchString(shown) {
 		t.Errorf("want the end of the archive in place of the last line:\n%q", shown)
 	}
-	if shown := term.Raw(); !strings.Contains(shown, "\x1b[33metcdkit: warning:") {
+	if shown := term.Raw(); !regexp.MustCompile(`\x1b\[33m[\d:]+ etcdkit: warning:`).MatchString(shown) {
 		t.Errorf("want the warning about the new folder in colour:\n%q", shown)
 	}
 }

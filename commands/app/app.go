@@ -43,6 +43,8 @@ type App struct {
 	allColumns bool // of tables, for --write-out wide
 	endless    bool // the user ends the command with Ctrl-C
 
+	timeLayout string // of the time before each message, "" for no time
+
 	selected selection
 	waiting  sync.Once
 

@@ -60,7 +60,15 @@ func TestReport(t *testing.T) {
 		"a failure for programs":        {hint.With(cause, "do"), []string{"-w=json"}, 1, "{\"error\":\"cause\",\"hint\":\"do\",\"exitCode\":1}\n"},
 		"an unknown flag, for programs": {nil, []string{"-w=json", "--nosuch"}, 2, "{\"error\":\"unknown flag: --nosuch\",\"hint\":\"read the help:\\n  etcdkit --help\",\"exitCode\":2}\n"},
 		"a server without words":        {status.Error(codes.Unavailable, ""), nil, 1, "etcdkit: error: rpc error: code = Unavailable desc =\n"},
-		"a signal":                      {&cli.SignalError{Signal: syscall.SIGTERM}, nil, 143, "etcdkit: error: interrupted by signal: terminated\n"},
+		"a member that stops": {
+			status.Error(codes.Unavailable, `closing transport due to: connection error: desc = "error reading from server: EOF", `+
+				`received prior goaway: code: NO_ERROR, debug data: "graceful_stop"`), nil, 1, "etcdkit: error: the member has closed the connection\n",
+		},
+		"a member that is down": {
+			status.Error(codes.Unavailable, `connection error: desc = "transport: Error while dialing: dial tcp a:1: connect: connection refused"`), nil, 1,
+			"etcdkit: error: a:1: connection refused\n",
+		},
+		"a signal": {&cli.SignalError{Signal: syscall.SIGTERM}, nil, 143, "etcdkit: error: interrupted by signal: terminated\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, stderr := run(t.Context(), t, func(context.Context, []string) error { return tc.err }, tc.args...)
@@ -272,6 +280,20 @@ func TestExpectClusterIDWithoutPermissions(t *testing.T) {
 	for want, kind := range map[string]error{output.ID(id): nil, "1": cli.ErrGuard} {
 		if _, err := clusterID(t, cluster, want, "guest", patience); !errors.Is(err, kind) {
 			t.Errorf("with %q: %v, want %v", want, err, kind)
+		}
+	}
+}
+
+func TestMessagesHaveTimesOutsideTheJournal(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	for journal, want := range map[string]string{"": output.Time(now) + " ", "8:1234": ""} {
+		var stderr strings.Builder
+		a := app.New("etcdkit", cli.Native, &cli.Env{Err: &stderr, Now: func() time.Time { return now }, Environ: []string{"JOURNAL_STREAM=" + journal}})
+		a.TimeMessages()
+		a.Warn("%v", status.Error(codes.Internal, "disk on fire"))
+		if want += "etcdkit: warning: disk on fire\n"; stderr.String() != want {
+			t.Errorf("got %q, want %q", stderr.String(), want)
 		}
 	}
 }

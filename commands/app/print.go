@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -98,6 +99,16 @@ func (a *App) Warn(format string, args ...any) {
 	a.printMessage("warning: ", a.NextStep(fmt.Sprintf(format, args...)))
 }
 
+// TimeMessages makes all further messages begin with the time, unless the journal of systemd adds it.
+func (a *App) TimeMessages() {
+	switch {
+	case a.Live:
+		a.timeLayout = time.TimeOnly
+	case a.Getenv("JOURNAL_STREAM") == "":
+		a.timeLayout = output.TimeLayout
+	}
+}
+
 // printMessage prints a message on standard error in one write, because other goroutines may also print.
 func (a *App) printMessage(kind, text string) {
 	label := a.Name + ": " + kind
@@ -105,13 +116,16 @@ func (a *App) printMessage(kind, text string) {
 		fmt.Fprintf(a.Err, "%s%s\n", label, text)
 		return
 	}
+	if a.timeLayout != "" {
+		label = a.Now().Local().Format(a.timeLayout) + " " + label
+	}
 	var message strings.Builder
 	screen := output.Screen(&message, a.ErrWidth)
 	if a.errColor() {
 		screen = output.Colored(screen)
 	}
 	tone := map[string]output.Tone{"error: ": output.Bad, "warning: ": output.Warning, "hint: ": output.Advised}[kind]
-	output.Message(screen, tone, label, text)
+	output.Message(screen, tone, label, withoutGRPCText(text))
 	output.Raw(a.Err, message.String()) // Message has made the text printable
 }
 

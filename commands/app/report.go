@@ -106,8 +106,24 @@ func errorText(err error) string {
 	if s, ok := status.FromError(err); ok && s.Message() != "" {
 		text = s.Message()
 	}
-	text = regexp.MustCompile(`rpc error: code = \w+ desc = (\S)`).ReplaceAllString(text, "$1") // inside a wrapped error
-	return strings.Join(strings.Split(strings.TrimSpace(text), "\n"), "; ")
+	return strings.Join(strings.Split(strings.TrimSpace(withoutGRPCText(text)), "\n"), "; ")
+}
+
+// withoutGRPCText replaces the words of gRPC in a message.
+func withoutGRPCText(text string) string {
+	if !strings.Contains(text, "desc = ") && !strings.Contains(text, "transport: ") && !strings.Contains(text, "error reading from server") {
+		return text
+	}
+	for _, r := range [][2]string{
+		{`rpc error: code = \w+ desc = (\S)`, "$1"},
+		{`closing transport due to: .*?, received prior goaway: code: NO_ERROR(, debug data: "\w*")?`, "the member has closed the connection"},
+		{`connection error: desc = "((?:[^"\\]|\\.)*)"`, "$1"},
+		{`transport: Error while dialing: (?:dial tcp (\S+ )connect: )?`, "$1"},
+		{`error reading from server: EOF`, "the connection was lost"},
+	} {
+		text = regexp.MustCompile(r[0]).ReplaceAllString(text, r[1])
+	}
+	return text
 }
 
 // Logger returns the log of the client library. It discards everything unless --debug

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -131,6 +132,23 @@ func Holder(ctx context.Context, client *clientv3.Client, key string) (lease cli
 		return lease, 0, err
 	}
 	return lease, time.Duration(ttl.TTL) * time.Second, nil
+}
+
+// ReleaseOwn releases each lock with a key whose value begins with owner. The caller must no longer rely on these
+// locks. A lock that etcd does not release expires by itself.
+func ReleaseOwn(ctx context.Context, client *clientv3.Client, key, owner string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	all, err := client.Get(ctx, key+"/", clientv3.WithPrefix())
+	if err != nil {
+		return explain(err)
+	}
+	for _, kv := range all.Kvs {
+		if owner != "" && strings.HasPrefix(string(kv.Value), owner) {
+			_, _ = client.Revoke(ctx, clientv3.LeaseID(kv.Lease))
+		}
+	}
+	return nil
 }
 
 // Lost returns a channel that is closed when the lock is no longer held. It is closed too late if the

@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"sync"
@@ -102,7 +103,10 @@ type archiver struct {
 	Options
 	out    *outbox
 	state  state
+	outage outage
 	saving sync.Mutex // held while a base is saved
+
+	lockOwner string // random; the value of each lock of this run begins with it
 
 	refused atomic.Int64 // last revision of the last segment that could not be stored
 
@@ -136,7 +140,7 @@ func (a *archiver) warn(format string, args ...any) {
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
-	a := &archiver{Options: o.withDefaults()}
+	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text()}
 	a.state.changed = make(chan struct{}, 1)
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	if a.out, err = openOutbox(ctx, a); err != nil {
@@ -165,7 +169,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 		if err != nil {
-			a.warn("%v", err)
+			a.reportFailure(err, "retrying")
 		}
 		retry.wait(ctx)
 	}

@@ -45,9 +45,9 @@ func (a *archiver) archive(ctx context.Context) error {
 		wg.Go(func() { a.keepBases(background) })
 		wg.Go(func() { a.keepIdle(background) })
 	}
-	retry, failures, reported, finished := pause{}, 0, "", false
+	retry, failures, finished := pause{}, 0, false
 	for {
-		started := time.Now()
+		started, member := time.Now(), a.member
 		done, err := a.step(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -61,16 +61,17 @@ func (a *archiver) archive(ctx context.Context) error {
 		case err == nil:
 			continue
 		case time.Since(started) > steady:
-			retry, failures, reported = pause{}, 0, ""
+			retry, failures = pause{}, 0
 		}
 		if !a.repair(err) {
 			if failures++; (a.Once || !a.begun) && failures > len(a.Source.Endpoints) {
 				return err
 			}
-			if text := err.Error(); text != reported {
-				a.warn("%s; retrying", text)
-				reported = text
+			next := "retrying"
+			if len(a.Source.Endpoints) > 1 && a.member == member+1 {
+				next = "trying the next member"
 			}
+			a.reportFailure(err, next)
 		}
 		retry.wait(ctx)
 	}
@@ -276,6 +277,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
 			a.state.stored(m)
+			a.reportRecovery(true)
 			return nil
 		},
 	}
@@ -285,6 +287,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 func (a *archiver) seen(s follower.Seen) {
 	a.state.setFollowing(true)
 	a.state.seen(s.Mark, s.AuthRevision)
+	a.reportRecovery(false)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
 		a.warn("times in the log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)

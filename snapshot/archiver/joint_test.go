@@ -155,6 +155,26 @@ func TestADeletedLockIsLost(t *testing.T) {
 	r.checkComplete(first, end)
 }
 
+// A lock remains if the cluster is down at its release.
+func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	r.awaitLog()
+	locks, err := r.client.Get(t.Context(), archiver.LockKey, clientv3.WithPrefix())
+	fail(t, err)
+	old, err := r.client.Grant(t.Context(), 3600)
+	fail(t, err)
+	_, err = r.client.Put(t.Context(), archiver.LockKey+"/old", string(locks.Kvs[0].Value), clientv3.WithLease(old.ID))
+	fail(t, err)
+	_, err = r.client.Revoke(t.Context(), clientv3.LeaseID(locks.Kvs[0].Lease))
+	fail(t, err)
+	etcdtest.Until(t, "a report", func(context.Context) bool { return r.reported("works again") || r.reported("on standby") })
+	if r.reported("on standby") {
+		t.Error("the run waits for its own lock")
+	}
+}
+
 // The changes after a gap cannot be restored until they have a base.
 func TestAFailedBaseIsSoonRetried(t *testing.T) {
 	t.Parallel()

@@ -70,18 +70,14 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	}
 	var lock *etcdlock.Lock
 	if err == nil {
-		lock, err = etcdlock.Try(ctx, client, LockKey, rand.Text(), lockTTL)
+		lock, err = a.acquire(ctx, client)
 	}
 	switch {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
-		if a.state.lockKey() != "" { // this run has lost its lock, and the lease may still exist
-			a.note("on standby until the previous lock expires; this takes at most %s, unless another run has taken over", output.Duration(lockTTL))
-		} else {
-			a.note("another run holds the lock of this cluster; this one is on standby, and takes over at most %s after that run has ended", output.Duration(lockTTL))
-		}
-		lock, err = etcdlock.Wait(ctx, client, LockKey, rand.Text(), lockTTL)
+		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
+		lock, err = etcdlock.Wait(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)
 	}
@@ -95,6 +91,15 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 		close(h.lost)
 	}()
 	return h, nil
+}
+
+// acquire gets the lock, unless another run holds it. It releases the earlier locks of this run first: they remain if the
+// cluster was unreachable at their release, and etcd renews all leases when it elects a leader.
+func (a *archiver) acquire(ctx context.Context, client *clientv3.Client) (*etcdlock.Lock, error) {
+	if err := etcdlock.ReleaseOwn(ctx, client, LockKey, a.lockOwner); err != nil {
+		return nil, err
+	}
+	return etcdlock.Try(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)
 }
 
 // awaitLoss waits until a lock is no longer held, or ctx is done. Its lease continues if a user deletes its key.
@@ -154,7 +159,7 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 		if sleep.For(ctx, relock) != nil {
 			return nil
 		}
-		lock, err := etcdlock.Try(ctx, client, LockKey, rand.Text(), lockTTL)
+		lock, err := a.acquire(ctx, client)
 		if err == nil {
 			a.state.setLock(lock.Key())
 			a.note("etcd grants leases again; this run now holds the lock")

@@ -1,0 +1,46 @@
+package archiver
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// outage is the time from a failure until archiving works again.
+type outage struct {
+	mu       sync.Mutex
+	since    time.Time // zero while archiving works
+	reported []string  // texts of its failures
+	unstored bool      // a segment was refused, so only a stored one ends the outage
+}
+
+// reportFailure reports a failure and what the run does next, but each failure only once in an outage.
+func (a *archiver) reportFailure(err error, next string) {
+	o := &a.outage
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.since.IsZero() {
+		o.since = time.Now()
+	}
+	o.unstored = errors.Is(err, errStore)
+	if text := err.Error(); !slices.Contains(o.reported, text) {
+		a.warn("%s; %s", strings.ReplaceAll(text, "\n", "; "), next)
+		o.reported = append(o.reported, text)
+	}
+}
+
+// reportRecovery ends an outage, if there is one. It is called after each segment, and after each read of a watched member.
+func (a *archiver) reportRecovery(storedSegment bool) {
+	o := &a.outage
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.since.IsZero() || o.unstored && !storedSegment {
+		return
+	}
+	a.note("archiving works again after %s, with %s", output.Duration(max(time.Second, time.Since(o.since).Round(time.Second))), a.state.watched())
+	o.since, o.reported, o.unstored = time.Time{}, nil, false
+}
