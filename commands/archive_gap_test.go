@@ -45,15 +45,60 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 	if _, err := client.Compact(t.Context(), last); err != nil {
 		t.Fatal(err)
 	}
-	missing := regexp.MustCompile(`the revisions \d+ to \d+`).FindString(archive())
-	if missing == "" {
+	missing := regexp.MustCompile(`the revisions (\d+) to (\d+)`).FindStringSubmatch(archive())
+	if missing == nil {
 		t.Fatal("the run has not found the gap")
 	}
-	for _, command := range []string{"snapshot list " + repo, "snapshot verify " + repo + " --chain"} {
-		if code, out, errs := kit(t, strings.Fields(command)...); code != 0 || !strings.Contains(out, missing) {
-			t.Errorf("%s: exit code %d, want %s\n%s%s", command, code, missing, out, errs)
+	do := lineChecker(t, repo, cluster.Endpoints()[0])
+	do(0, "snapshot list DIR", missing[1]+"-"+missing[2]+" +GAP")
+	do(3, "snapshot verify DIR --chain --quiet", missing[0]+".*has 1 gap")
+}
+
+// A log can begin after the oldest backup for three reasons. Only a loss is a gap.
+func TestOnlyALostBeginningOfTheLogIsAGap(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	intact := func(repo string) {
+		t.Helper()
+		do(0, "snapshot verify DIR/"+repo+" --chain", `\nOK: [^\n]*\n$`)
+		do(0, "snapshot verify DIR/"+repo+" --chain --quiet", "^$")
+		if out := do(0, "snapshot list DIR/"+repo, "1 window"); strings.Contains(out, "GAP") {
+			t.Errorf("%s has no gap:\n%s", repo, out)
 		}
 	}
+	do(0, "put a 1", "")
+	do(0, "snapshot save DIR/r/ --keep", "")
+	for range 2 {
+		do(0, "put a 2", "")
+		do(0, "snapshot archive DIR/r/ --once", "")
+	}
+	intact("r/")
+	do(0, "db history DIR/r/ a --prefix --quiet", `^REVISION[^:]*(:\d\d[^:]*)*$`)
+
+	first, _ := filepath.Glob(dir + "/r/*/log/0*")
+	do(0, "snapshot save DIR/r/", "")
+	do(0, "snapshot archive DIR/r/ --once", "")
+	second, _ := filepath.Glob(dir + "/r/*/log/0*")
+	do(0, "put a 3", "")
+	do(0, "snapshot archive DIR/r/ --once", "")
+	do(0, "snapshot copy DIR/r/ DIR/pruned/", "")
+	if len(first) == 0 || len(second) == len(first) {
+		t.Fatalf("%q, %q; want segments before the last base", first, second)
+	}
+	for _, path := range second {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	do(3, "snapshot verify DIR/r/ --chain --quiet", "5 to 8 are missing before.*has 1 gap")
+	do(0, "snapshot list DIR/r/", "GAP")
+	do(0, "db history DIR/r/ a --prefix --quiet", "warning: the revisions .* are missing")
+
+	do(0, "snapshot prune DIR/pruned/ --keep-last 1", "")
+	intact("pruned/")
+	do(0, "snapshot copy DIR/pruned/ DIR/copy/", "")
+	intact("copy/")
 }
 
 // After the loss of the cluster, the spool has the only copy of its last changes.

@@ -72,7 +72,7 @@ func TestAnIntactArchiveRaisesNoDoubts(t *testing.T) {
 	do(0, "db info DIR/@end", "proven")
 	do(0, "put a 2", "")
 	do(0, "snapshot save DIR/", "")
-	if out := do(0, "snapshot verify DIR/ --chain", "OK"); strings.Contains(out, "GAP") {
+	if out := do(0, "snapshot verify DIR/ --chain", "OK"); strings.Contains(out, "missing") {
 		t.Errorf("the log has only not reached the new backup yet:\n%s", out)
 	}
 }

@@ -57,7 +57,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	})
 
 	rev := func(i int64) string { return fmt.Sprint(base.Revision + i) }
-	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "every second from") || !strings.Contains(out, "revisions "+rev(0)+" to "+rev(20)+", 1 base") {
+	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "... "+rev(20)+" ") || !strings.Contains(out, "every second\n1 window, 1 base") {
 		t.Errorf("list:\n%s", out)
 	} else if !strings.Contains(out, "only by revision") {
 		t.Errorf("the log begins an hour after the base, but the list does not say so:\n%s", out)
@@ -112,7 +112,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 		t.Errorf("a time in the future: %s", errs)
 	}
 	do(2, "snapshot", "restore", repo, "--to-time", "yesterday", "--data-dir", filepath.Join(t.TempDir(), "x"))
-	if out, _ := do(0, "snapshot", "verify", repo, "--chain"); !strings.Contains(out, "OK: from "+base.Name) {
+	if out, _ := do(0, "snapshot", "verify", repo, "--chain"); !strings.Contains(out, "from "+repository.ShortID(base.Name)) {
 		t.Errorf("verify --chain:\n%s", out)
 	}
 }
@@ -143,7 +143,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	if err != nil || len(segments) != 3 || os.Remove(segments[1]) != nil {
 		t.Fatalf("%q, %v", segments, err)
 	}
-	do(3, "snapshot verify REPO/ --chain", "BAD.*revisions 7 to 9 are missing")
+	do(3, "snapshot verify REPO/ --chain", "bad .*revisions 7 to 9 are missing")
 	do(0, "snapshot list REPO/", "7 to 12 cannot be restored")
 	do(0, "snapshot age REPO/", "7 to 12 cannot be restored")
 	do(4, "db history REPO/ other", "7 to 12 cannot be restored")

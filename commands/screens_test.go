@@ -132,9 +132,12 @@ func sampleBackups() []*repository.Backup {
 }
 
 func sampleWindows() []archive.Window {
+	at := func(day, hour, minute int) time.Time { return time.Date(2026, 11, day, hour, minute, 39, 0, time.UTC) }
 	return []archive.Window{{
-		From: time.Date(2026, 11, 29, 20, 22, 39, 0, time.UTC), To: time.Date(2026, 12, 1, 7, 59, 58, 0, time.UTC),
-		First: 4200, Last: 48119, Bases: []string{"a", "b"}, Bytes: 31 << 20,
+		From: at(29, 20, 22), To: at(30, 20, 18), First: 4200, Last: 123456700, Bases: []string{"a"}, Bytes: 11 << 20,
+	}, {
+		From: at(30, 20, 22), To: time.Date(2026, 12, 1, 7, 59, 58, 0, time.UTC), GapSeconds: 240, MissingBefore: 88,
+		First: 123456789, Last: 123498119, Bases: []string{"b"}, Bytes: 20 << 20, Untimed: []archive.Period{{From: at(30, 22, 0), To: at(30, 22, 2)}},
 	}}
 }
 

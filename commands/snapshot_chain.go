@@ -1,48 +1,44 @@
 package commands
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
-// verifyChain verifies the logs of a repository.
-func verifyChain(ctx context.Context, a *app.App, repo store.Store, cluster string, opts verify.Options) error {
-	links, err := verify.Log(ctx, repo, cluster, opts)
+// reportChain prints the links of the logs. The last line is the verdict: OK, or the returned error. err says why
+// the verification has ended early.
+func reportChain(a *app.App, links []*verify.Link, err error) error {
 	if len(links) == 0 {
 		return err
 	}
-	bad, unknown := 0, 0
+	count := map[repository.Result]int{}
 	for _, l := range links {
-		switch l.Result {
-		case repository.ResultBad:
-			bad++
-		case repository.ResultUnknown:
-			unknown++
-		case repository.ResultOK, verify.ResultGap:
-		}
+		count[l.Result]++
 	}
-	err = errors.Join(a.Print(chainResult(links)), err)
-	switch {
+	intact := err == nil && count[repository.ResultOK] == len(links)
+	err = errors.Join(a.Print(chainResult(links, intact)), err)
+	switch bad, unknown, gaps := count[repository.ResultBad], count[repository.ResultUnknown], count[verify.ResultGap]; {
 	case bad > 0:
 		return errors.Join(err, cli.Verdict(fmt.Errorf("the log is damaged in %d of %s", bad, output.Count(len(links), "part"))))
 	case unknown > 0:
 		return errors.Join(err, cli.CannotTell(fmt.Errorf("could not verify %d of %s of the log", unknown, output.Count(len(links), "part"))))
+	case gaps > 0 && err == nil:
+		return cli.Verdict(hint.With(fmt.Errorf("the log has %s; all other revisions in it can be restored", output.Count(gaps, "gap")),
+			"make sure that snapshot archive is running. A gap cannot be filled; it is reported until snapshot prune has deleted the log before it"))
 	}
 	return err
 }
 
-func chainResult(links []*verify.Link) output.Result {
+func chainResult(links []*verify.Link, intact bool) output.Result {
 	to := func(l *verify.Link) string {
 		if l.To == "" {
 			return "the end of the log"
@@ -53,20 +49,14 @@ func chainResult(links []*verify.Link) output.Result {
 		JSON: struct {
 			Links []*verify.Link `json:"links"`
 		}{links},
-		Routine: !slices.ContainsFunc(links, func(l *verify.Link) bool { return l.Result != repository.ResultOK }),
+		Routine: intact,
 		Simple: func(w io.Writer) {
 			for _, l := range links {
-				if l.Result == verify.ResultGap {
-					where := "before " + l.To
-					if l.To == "" {
-						where = "after " + l.From
-					}
-					output.Text(w, 2, fmt.Sprintf("GAP: %s %s", l.Detail, where))
-					continue
-				}
-				output.Text(w, 2, fmt.Sprintf("%s: from %s to %s, revision %d: %s%s", strings.ToUpper(string(l.Result)), l.From, to(l), l.Revision, l.Detail, output.Took(l.TookSeconds)))
+				output.Lead(w, 9, output.ToneOf(string(l.Result)), string(l.Result), strings.Repeat(" ", 9-len(l.Result))+describeLink(l))
 			}
-			writeChainVerdict(w, links)
+			if intact {
+				output.Lead(w, 2, output.Good, "OK: ", "the log has no gaps, and every revision in it can be restored")
+			}
 		},
 		Table: func() ([]string, [][]string) {
 			rows := make([][]string, len(links))
@@ -78,19 +68,17 @@ func chainResult(links []*verify.Link) output.Result {
 	}
 }
 
-// writeChainVerdict concludes a log without damage. The error of the command concludes any other.
-func writeChainVerdict(w io.Writer, links []*verify.Link) {
-	gaps := 0
-	for _, l := range links {
-		if l.Result == verify.ResultGap {
-			gaps++
-		} else if l.Result != repository.ResultOK {
-			return
-		}
+// describeLink says where a link is, and what was found.
+func describeLink(l *verify.Link) string {
+	from, to := repository.ShortID(l.From), "the end"
+	if l.To != "" {
+		to = repository.ShortID(l.To)
 	}
-	if gaps == 0 {
-		output.Lead(w, 2, output.Good, "INTACT: ", "every revision in the log can be restored")
-		return
+	switch {
+	case l.Result != verify.ResultGap:
+		return fmt.Sprintf("from %s to %s, revision %d: %s%s", from, to, l.Revision, l.Detail, output.Took(l.TookSeconds))
+	case l.To == "":
+		return l.Detail + " after backup " + from
 	}
-	output.Lead(w, 2, output.Warning, "INTACT, with "+output.Count(gaps, "gap")+": ", "all other revisions can be restored; a gap cannot be repaired")
+	return l.Detail + " before backup " + to
 }

@@ -218,60 +218,6 @@ func isEncryptedBackup(m *repository.Manifest) bool {
 	return strings.HasSuffix(m.Data, codec.AgeSuffix) || len(m.Recipients) > 0
 }
 
-// writeWindows describes what can be restored from the logs, and how.
-func writeWindows(w io.Writer, windows []archive.Window, location string, now time.Time) {
-	if len(windows) == 0 {
-		return
-	}
-	fmt.Fprintln(w)
-	several := slices.ContainsFunc(windows, func(other archive.Window) bool { return other.Lineage != windows[0].Lineage })
-	for _, window := range windows {
-		output.Text(w, 2, fmt.Sprintf("window: every second from %s to %s", output.Time(window.FirstSecond()), output.Time(window.To)))
-		for _, line := range windowDetails(window, now) {
-			output.Text(w, 4, "  "+line)
-		}
-		if several { // a revision can then be in more than one window
-			output.Text(w, 4, fmt.Sprintf("  cluster %s, lineage %s", window.ClusterID, window.Lineage))
-		}
-	}
-	output.Text(w, 2, "to read or restore a moment, use "+endOfLogIn(location)+", or @REVISION or @TIME")
-}
-
-// windowDetails returns a line for each fact about a window.
-func windowDetails(w archive.Window, now time.Time) []string {
-	lines := []string{fmt.Sprintf("revisions %d to %d, %s, %s, complete up to %s ago",
-		w.First, w.Last, output.Count(len(w.Bases), "base"), output.Bytes(w.Bytes), output.Elapsed(now.Sub(w.To)))}
-	if len(w.Untimed) > 0 {
-		longest := slices.MaxFunc(w.Untimed, func(a, b archive.Period) int { return cmp.Compare(a.To.Sub(a.From), b.To.Sub(b.From)) })
-		line := "except " + between(longest.From, longest.To)
-		if more := len(w.Untimed) - 1; more > 0 {
-			line += ", and " + output.Count(more, "shorter period")
-		}
-		lines = append(lines, line+": only by revision")
-	}
-	if w.GapSeconds > 0 {
-		lines = append(lines, fmt.Sprintf("begins after a gap of %s", output.Seconds(w.GapSeconds)))
-	}
-	for _, gap := range gapsOf(w) {
-		lines = append(lines, "outside this window, "+gap)
-	}
-	if w.BrokenUpTo > 0 {
-		lines = append(lines, "BAD: "+w.Break())
-	}
-	return lines
-}
-
-// gapsOf describes the revisions that are missing before and after a window.
-func gapsOf(w archive.Window) (gaps []string) {
-	if w.MissingBefore > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log", w.First-w.MissingBefore, w.First-1))
-	}
-	if w.MissingAfter > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log, or not archived yet", w.Last+1, w.Last+w.MissingAfter))
-	}
-	return gaps
-}
-
 func listTable(all []*repository.Backup, now time.Time) ([]string, [][]string) {
 	rows := make([][]string, len(all))
 	for i, b := range all {

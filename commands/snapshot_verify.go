@@ -48,7 +48,7 @@ one of these levels:
              of the steps add up to the recovery time
 
 --chain verifies the log of changes instead: it replays the log from each backup
-to the next one, and compares all keys.
+to the next one, and compares all keys. A gap in the log counts as damage.
 
 The result is recorded beside the backup, for list, show and age. Without an
 identity, an encrypted backup is verified only to level stored, with a warning.
@@ -132,7 +132,9 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		names = append(names, name)
 	}
 	if f.chain {
-		return verifyChain(ctx, a, repo, f.cluster, opts)
+		links, err := verify.Log(ctx, repo, f.cluster, opts)
+		meter.Done()
+		return reportChain(a, links, err)
 	}
 	chosen, results, err := f.chooseAndVerify(ctx, a, repo, source, names, opts)
 	if len(chosen) == 0 {

@@ -41,8 +41,9 @@ func TestPruningKeepsTheLogOfKeptBackups(t *testing.T) {
 	if reasons := strings.Join(pruned.Decisions[0].Reasons, ", "); !pruned.Decisions[0].Keep || !strings.Contains(reasons, "log") || l.logObjects() != before {
 		t.Errorf("with a rule for the log: the first backup has %q, and %d of %d objects are left", reasons, l.logObjects(), before)
 	}
+	const record = 1 // the object that says up to where the log was pruned
 	pruned = prune(retention.Policy{Last: 1})
-	if len(pruned.Logs) != 1 || !pruned.Logs[0].Deleted || pruned.Logs[0].UpTo != second.Revision || l.logObjects() != before-pruned.Logs[0].Objects || l.logObjects() == 0 {
+	if len(pruned.Logs) != 1 || !pruned.Logs[0].Deleted || pruned.Logs[0].UpTo != second.Revision || l.logObjects() != before-pruned.Logs[0].Objects+record || l.logObjects() == 0 {
 		t.Errorf("without a rule for the log: %+v, and %d of %d objects are left", pruned.Logs, l.logObjects(), before)
 	}
 	for _, rev := range []int64{second.Revision + 1, l.at.First - 1} {

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
@@ -74,6 +75,8 @@ type SaveOptions struct {
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
 	// continue, or "". A contradiction overrides this proof.
 	Continues func() string
+	// Base is set by an archiver.
+	Base archive.Role
 
 	examineFile bool // examine the stored file instead of the stream
 
@@ -290,7 +293,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		ClusterID: output.ID(c.status.Header.GetClusterId()), MemberID: output.ID(c.status.Header.GetMemberId()), MemberName: c.name(ctx),
 		Endpoint: c.endpoint, Quorum: c.quorum, EtcdVersion: c.status.Version, StorageVersion: c.status.StorageVersion,
 		RevisionBefore: c.revision, Compression: opts.Compression, Recipients: opts.RecipientNames(), Labels: maps.Clone(opts.Labels), Keep: opts.Keep,
-		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run}, ToolVersion: opts.ToolVersion,
+		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run, Base: opts.Base}, ToolVersion: opts.ToolVersion,
 		RaftTerm: c.status.RaftTerm, AppliedIndex: c.status.RaftAppliedIndex,
 	}
 	m.Name = repository.BaseName(start, c.status.Header.GetMemberId(), run)

@@ -149,16 +149,17 @@ func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest,
 	return nil
 }
 
-// finish copies the time without changes, and removes segments that were merged since an earlier copy.
+// finish copies the time without changes and the record of pruning, and removes segments that were merged since an earlier copy.
 func (c *logCopier) finish(ctx context.Context) error {
-	idle := Folder(c.ClusterID) + idleName
-	objects, err := c.From.List(ctx, idle)
-	if err != nil {
-		return err
-	}
-	for _, o := range slices.Backward(objects) { // the signature precedes its record
-		if _, err := store.Copy(ctx, c.From, c.To, o.Key, nil); err != nil && !errors.Is(err, store.ErrNotExist) {
+	for _, name := range []string{idleName, prunedName} {
+		objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
+		if err != nil {
 			return err
+		}
+		for _, o := range slices.Backward(objects) { // the signature precedes its record
+			if _, err := store.Copy(ctx, c.From, c.To, o.Key, nil); err != nil && !errors.Is(err, store.ErrNotExist) {
+				return err
+			}
 		}
 	}
 	there, err := c.To.List(ctx, Folder(c.ClusterID))

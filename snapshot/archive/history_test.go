@@ -199,9 +199,17 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 		}
 		return strings.Join(text, "; ")
 	}
+	as := func(b archive.Base, role archive.Role) archive.Base {
+		b.Role = role
+		return b
+	}
 	a, b, c := base("a", 5), base("b", 12), base("c", 33)
 	for _, tc := range []struct{ got, want string }{
-		{windows(repo, c, a, b), "12-40 b c 0 6 0"},
+		{windows(repo, c, a, b), "12-40 b c 0 6 0"}, // nothing proves where the log began
+		{windows(repo, a, as(b, archive.FirstBase), c), "12-40 b c 0 0 0"},
+		{windows(repo, a, as(b, archive.LaterBase), c), "12-40 b c 0 6 0"},
+		{windows(repo, as(a, archive.LaterBase), as(b, archive.FirstBase), c), "12-40 b c 0 6 0"}, // an earlier log was deleted
+		{windows(repo, as(a, archive.FirstBase), base("plain", 9), c), "33-40 c 0 27 0"},          // a backup in the gap does not shorten it
 		{windows(repo, b, base("d", 50)), "12-40 b 0 0 9"},
 		{windows(repo, a), "5-5 a 0 0 0"}, // shown because the log after it is broken
 		{windows(&forgetful{Store: repo, lacks: all[1].Name}, b, c), "12-40 b c 0 0 0"},
@@ -214,6 +222,22 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	stored(t, repo, "other")
 	if got, want := windows(repo, b, c), "12-20 b 0 0 0; 33-40 c 13 12 0"; got != want {
 		t.Errorf("after a gap, beside another lineage: %q, want %q", got, want)
+	}
+	// Pruning excuses only what it was told to delete, and only in its lineage.
+	for _, tc := range []struct {
+		lineage string
+		upTo    int64
+		want    string
+	}{{"other", 33, "33-40 c 0 27 0"}, {"l", 20, "33-40 c 0 12 0"}, {"l", 33, "33-40 c 0 0 0"}} {
+		objects, err := repo.List(t.Context(), archive.Folder(cluster))
+		fail(t, err)
+		_, err = archive.Trim(t.Context(), repo, cluster, objects, archive.TrimOptions{UpTo: tc.upTo, Lineages: []string{tc.lineage}, Now: time.Now().Add(time.Hour)})
+		fail(t, err)
+		fail(t, repo.Delete(t.Context(), all[1].Key()))
+		if got := windows(repo, a, c); got != tc.want {
+			t.Errorf("after pruning %s up to %d: %q, want %q", tc.lineage, tc.upTo, got, tc.want)
+		}
+		stored(t, repo, "l")
 	}
 }
 

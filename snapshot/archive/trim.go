@@ -64,7 +64,9 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 			return t, err
 		}
 	}
-	t.Deleted = !opts.DryRun && t.Objects > 0
+	if t.Deleted = !opts.DryRun && t.Objects > 0; t.Deleted {
+		RecordPruned(ctx, repo, clusterID, opts.UpTo, opts.Lineages...)
+	}
 	return t, nil
 }
 

@@ -18,6 +18,7 @@ type Base struct {
 	Revision int64
 	At       time.Time // when the cluster had certainly reached Revision
 	Bytes    int64     // of its stored data
+	Role     Role
 }
 
 // Window is a span of revisions and time without a gap. Each state in it can be restored.
@@ -33,7 +34,7 @@ type Window struct {
 	// GapSeconds is the time between the end of the window before this one and From.
 	GapSeconds float64 `json:"gapSeconds,omitempty"`
 	// MissingBefore and MissingAfter are the numbers of revisions that neither the log nor a backup contains, between the
-	// window and the backup before or after it.
+	// window and the backup before or after it. Revisions before the start of the log, and pruned ones, are not missing.
 	MissingBefore int64 `json:"missingBefore,omitempty"`
 	MissingAfter  int64 `json:"missingAfter,omitempty"`
 	// BrokenUpTo is the end of the log, if a missing or damaged segment follows the window and no backup follows that.
@@ -212,7 +213,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 	}
 	var some []Window
 	for i, w := range all {
-		if i > 0 && (len(some) > 0 || len(log) > 0 && log[0].first <= w.First) { // backups from before the log leave no gap
+		if i > 0 {
 			w.MissingBefore = w.First - all[i-1].Last - 1
 		}
 		if i+1 < len(all) && len(used[i+1]) == 0 && !f.idle.continues(lineage, all[i+1].Last) {
@@ -230,6 +231,9 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			w.To = Later(w.To, f.idle.Until.To)
 		case w.BrokenUpTo == 0:
 			continue // a backup without a log
+		}
+		if len(some) == 0 {
+			w.MissingBefore = f.missingBeforeFirst(ctx, w, bases, log)
 		}
 		some = append(some, w)
 	}

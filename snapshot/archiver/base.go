@@ -45,12 +45,12 @@ func revisionOf(base *repository.Manifest) int64 {
 
 // save saves a base, if possible from a member other than the watched one. Only the goroutine that follows the
 // cluster may pass a copy.
-func (a *archiver) save(ctx context.Context, reason string, copied *databaseCopy) (*repository.Manifest, error) {
+func (a *archiver) save(ctx context.Context, reason string, role archive.Role, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
 	opts := a.Save
-	opts.Apart, opts.Continues = a.state.apartLineage(), a.state.continued
+	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage(), a.state.continued, role
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func() string {
 			db, err := copied.openDatabase()
@@ -99,7 +99,11 @@ func (a *archiver) watchProvesEnd(ctx context.Context) bool {
 
 // begin saves the first base, after which the log begins.
 func (a *archiver) begin(ctx context.Context, reason string) error {
-	base, err := a.save(ctx, reason, nil)
+	role := archive.FirstBase
+	if a.state.awaitsBase() {
+		role = archive.LaterBase
+	}
+	base, err := a.save(ctx, reason, role, nil)
 	if err != nil {
 		return err
 	}
@@ -113,7 +117,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	c := &databaseCopy{dir: a.Temp}
 	defer c.close()
 	from := a.Save.Now()
-	base, err := a.save(ctx, reason, c)
+	base, err := a.save(ctx, reason, archive.LaterBase, c)
 	if err != nil && a.baseFirst != "" { // the log continues without it, because the changes could be lost meanwhile
 		a.state.renew(reason)
 	}
@@ -247,7 +251,7 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	if reason == "" {
 		return false, nil
 	}
-	base, err := a.save(ctx, reason, nil)
+	base, err := a.save(ctx, reason, archive.LaterBase, nil)
 	if err == nil {
 		a.state.switchTo(base)
 	}

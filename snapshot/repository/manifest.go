@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
@@ -96,6 +97,8 @@ type Writer struct {
 	Host    string `json:"host,omitempty"`
 	Context string `json:"context,omitempty"` // name of the cluster in the configuration file of Host
 	Run     string `json:"run"`               // random, 8 hex digits
+
+	Base archive.Role `json:"base,omitempty"`
 }
 
 // EarliestRevision returns the lowest revision that the backup can have.

@@ -65,7 +65,7 @@ func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive
 func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	for _, b := range all {
 		if b.ClusterID == cluster && b.Good() && !b.Assumed {
-			bases = append(bases, archive.Base{Name: b.Name, Lineage: b.Lineage, Revision: b.LatestRevision(), At: b.CompletedAt(), Bytes: b.StoredBytes})
+			bases = append(bases, archive.Base{Name: b.Name, Lineage: b.Lineage, Revision: b.LatestRevision(), At: b.CompletedAt(), Bytes: b.StoredBytes, Role: b.Writer.Base})
 		}
 	}
 	return bases

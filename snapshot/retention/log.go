@@ -123,6 +123,11 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 		if len(plan.Logs[plan.cluster]) == 0 || slices.Contains(p.spared, plan.cluster) {
 			continue
 		}
+		for _, d := range plan.decisions {
+			if b := d.Backup; d.Deleted && b.Writer.Base == archive.FirstBase { // it was the proof of where the log began
+				archive.RecordPruned(ctx, plan.Repo, plan.cluster, b.LatestRevision(), b.Lineage)
+			}
+		}
 		upTo := plan.upTo
 		if upTo == 0 {
 			var err error

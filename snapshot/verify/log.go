@@ -52,6 +52,9 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 	}
 	var links []*Link
 	for _, w := range windows {
+		if w.MissingBefore > 0 {
+			links = append(links, gap("", w.Bases[0], w.First-w.MissingBefore, w.First-1))
+		}
 		v := &chainVerifier{repo: repo, opts: opts, log: &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
 		var before *repository.Backup
 		for _, name := range w.Bases {
@@ -66,9 +69,6 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			links = append(links, v.verify(ctx, before, nil, end))
 		case w.First == w.Last:
 			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
-		}
-		if w.MissingBefore > 0 {
-			links = append(links, gap("", w.Bases[0], w.First-w.MissingBefore, w.First-1))
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
 			links = append(links, gap(before.Name, "", w.Last+1, w.Last+w.MissingAfter))

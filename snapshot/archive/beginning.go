@@ -1,0 +1,65 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+// Role says why an archiver has saved a base. It is "" for other backups.
+type Role string
+
+// Roles of a base.
+const (
+	FirstBase Role = "first" // the archiver found neither a log nor a gap before it
+	LaterBase Role = "later"
+)
+
+// prunedName is the object that contains, for each lineage, the revision up to which its log was pruned.
+const prunedName = "pruned" + manifestSuffix
+
+// missingBeforeFirst returns the number of revisions that are missing before the first window of a lineage. It is 0
+// if the log is proven to be complete since it was started, or since it was pruned. Without this proof, its first segments may
+// have been lost. bases are sorted by revision.
+func (f *windowFinder) missingBeforeFirst(ctx context.Context, w Window, bases []Base, log []*stretch) int64 {
+	after := w.First - w.MissingBefore - 1 // the last revision before the missing ones
+	switch i := slices.IndexFunc(bases, func(b Base) bool { return b.Role != "" }); {
+	case i >= 0 && bases[i].Revision < w.First: // a log has followed this base
+		after = min(after, bases[i].Revision)
+	case i >= 0 && bases[i].Revision == w.First && bases[i].Role == FirstBase, w.MissingBefore == 0:
+		return 0
+	}
+	begin := w.First
+	if len(log) > 0 && log[0].last >= w.First { // pruning can delete a base and keep the log after it
+		begin = min(begin, log[0].first-1)
+	}
+	pruned := readPruned(ctx, f.repo, f.clusterID)[w.Lineage]
+	if pruned >= begin {
+		return 0
+	}
+	return w.First - max(after, pruned) - 1
+}
+
+// readPruned returns the revision up to which the log of each lineage was pruned. The result is empty if that is unknown.
+func readPruned(ctx context.Context, repo store.Store, clusterID string) (upTo map[string]int64) {
+	raw, err := (&Log{Repository: repo, ClusterID: clusterID}).readManifest(ctx, Folder(clusterID)+prunedName)
+	if err != nil || json.Unmarshal(raw, &upTo) != nil || upTo == nil {
+		return map[string]int64{}
+	}
+	return upTo
+}
+
+// RecordPruned stores that the log of some lineages is no longer needed up to a revision. It ignores a failure, because the
+// credentials may only permit deleting. The pruned part then counts as a gap.
+func RecordPruned(ctx context.Context, repo store.Store, clusterID string, revision int64, lineages ...string) {
+	upTo := readPruned(ctx, repo, clusterID)
+	for _, lineage := range lineages {
+		upTo[lineage] = max(upTo[lineage], revision)
+	}
+	if raw, err := json.Marshal(upTo); err == nil {
+		_, _ = repo.Put(ctx, Folder(clusterID)+prunedName, bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))})
+	}
+}
