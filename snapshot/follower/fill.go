@@ -12,11 +12,12 @@ import (
 
 // Fill continues a log at a position with the changes in a snapshot of the cluster, and returns the
 // new end of the log. Reading many old changes with a watch would slow the cluster down. The snapshot was
-// taken between two times.
+// taken between two times, of which the second is the present.
 //
 // The error is a *CompactedError if the snapshot lacks changes after the log, and ErrHistory if the
 // snapshot has another history.
 func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, to time.Time) (Position, error) {
+	readAt := time.Now()
 	state, err := db.State(ctx)
 	if err != nil {
 		return at, err
@@ -52,7 +53,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		return s.end, fmt.Errorf("continue the log with a snapshot: %w", err)
 	}
 	if s.open != nil {
-		mark, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: from, To: to})
+		mark, _, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: from, To: to}, readAt)
 		s.pending = []archive.Mark{mark}
 		err = s.writeMarks()
 	}

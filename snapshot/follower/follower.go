@@ -140,8 +140,8 @@ func (f *Follower) begin(at Position) *segments {
 	if s.timing.After = at.First - 1; at.Timing != nil {
 		s.timing = *at.Timing
 	}
-	if s.times.behind = at.BehindSince; at.LastMark != nil {
-		s.times.from, s.times.to = at.LastMark.From, at.LastMark.To
+	if s.times = at.times; s.times.readAt.IsZero() && at.LastMark != nil {
+		s.times = timeline{from: at.LastMark.From, to: at.LastMark.To, behind: at.BehindSince}
 	}
 	return s
 }
@@ -209,15 +209,10 @@ func (s *segments) addReading(ctx context.Context, m reading) error {
 	if m.auth != 0 {
 		s.auth = m.auth
 	}
-	last := s.times.to
-	mark, corrected := s.times.add(m.Mark)
-	s.end.BehindSince = s.times.behind
+	mark, behind, corrected := s.times.add(m.Mark, m.readAt)
+	s.end.BehindSince, s.end.times = s.times.behind, s.times
 	if s.Seen != nil {
-		seen := Seen{Mark: mark, AuthRevision: s.auth, Corrected: corrected}
-		if last.Sub(m.To) > markInterval {
-			seen.Behind = last.Sub(m.To)
-		}
-		s.Seen(seen)
+		s.Seen(Seen{Mark: mark, AuthRevision: s.auth, Behind: behind, Corrected: corrected})
 	}
 	if corrected { // the times in one segment never decrease
 		if err := s.seal(ctx); err != nil {
@@ -341,5 +336,6 @@ func (s *segments) seal(ctx context.Context) error {
 	before := s.end
 	s.end = AfterSegment(m)
 	s.end.LastMark, s.end.LastContent, s.end.unreadLeases = before.LastMark, content, before.unreadLeases
+	s.end.times = s.times
 	return nil
 }

@@ -23,8 +23,9 @@ const (
 // reading is what was read from the cluster at one moment.
 type reading struct {
 	archive.Mark
-	offset int64 // see Manifest.RaftOffset
-	auth   int64 // see Manifest.AuthRevision, 0 if it was not read
+	readAt time.Time // To by the monotonic clock
+	offset int64     // see Manifest.RaftOffset
+	auth   int64     // see Manifest.AuthRevision, 0 if it was not read
 }
 
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
@@ -77,7 +78,7 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	if err != nil {
 		return m, err
 	}
-	m.Revision, m.To = r.Header.GetRevision(), f.Now()
+	m.Revision, m.To, m.readAt = r.Header.GetRevision(), f.Now(), time.Now()
 	m.offset = index - m.Revision
 	if f.Reached != nil {
 		f.Reached(m.Revision)

@@ -63,6 +63,7 @@ type Position struct {
 	BehindSince time.Time
 
 	unreadLeases map[int64]bool // of archived keys; only the run that has archived the keys knows them
+	times        timeline       // of the run that has written the last mark; zero in another run
 }
 
 // AfterSegment returns the position after a segment.

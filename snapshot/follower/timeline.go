@@ -10,28 +10,36 @@ import (
 // that has just started may still have a wrong clock.
 const TrustAfter = 10 * time.Minute
 
-// timeline is the order of the times in a log, across all runs that write it. Times never decrease, so a clock that is
-// behind changes nothing. If it stays behind, an earlier clock was ahead, and the log is corrected: otherwise all
-// changes would get the same time until the right one has caught up.
+// timeline is the order of the times in a log, across all runs that write it. If a clock is set back, either time can be
+// the right one. The end of each mark then continues the earlier times, so no change looks older than it may be. If the clock
+// stays behind, the log follows it.
 type timeline struct {
 	from, to time.Time // of the newest mark
-	behind   time.Time // by the present clock, when it was first behind to; zero if it is not
+	readAt   time.Time // when this process read that mark, zero if another one did; only its monotonic clock counts
+	behind   time.Time // by the present clock, when it was first behind; zero if it is not
 }
 
-// add returns a mark with the times for the log. corrected means that the times before this mark were ahead, and that
-// this one is earlier.
-func (t *timeline) add(m archive.Mark) (_ archive.Mark, corrected bool) {
+// add returns a mark with the times for the log, and how much its clock is behind, or 0 if that is little. corrected means that
+// the times before this mark were ahead, and that this one is earlier.
+func (t *timeline) add(m archive.Mark, readAt time.Time) (_ archive.Mark, behind time.Duration, corrected bool) {
 	m.From, m.To = m.From.Round(0).UTC(), m.To.Round(0).UTC() // the monotonic clock hides that the wall clock was set back
-	switch {
-	case t.to.Sub(m.To) <= archive.MaxSkew:
-		t.behind = time.Time{}
-	case t.behind.IsZero() || m.To.Before(t.behind):
-		t.behind = m.To
-	case m.To.Sub(t.behind) >= TrustAfter:
-		*t, corrected = timeline{}, true
+	least := t.to.Add(time.Millisecond)                       // a time selects one mark
+	continued := t.to.Add(markInterval)
+	if !t.readAt.IsZero() {
+		continued = archive.Later(least, t.to.Add(readAt.Sub(t.readAt)))
 	}
-	t.from, t.to = archive.Later(m.From, t.from), archive.Later(m.To, t.to)
-	t.to = archive.Later(t.to, t.from)
+	switch behind = continued.Sub(m.To); {
+	case behind <= markInterval:
+		t.behind, behind = time.Time{}, 0
+	case t.behind.IsZero() || m.To.Before(t.behind):
+		t.behind, least = m.To, continued
+	case m.To.Sub(t.behind) < TrustAfter:
+		least = continued
+	case behind > archive.MaxSkew: // else the clock soon catches up
+		*t, least, corrected = timeline{}, m.To, true
+	}
+	t.from, t.readAt = archive.Later(m.From, t.from), readAt
+	t.to = archive.Later(archive.Later(m.To, least), t.from)
 	m.From, m.To = t.from, t.to
-	return m, corrected
+	return m, behind, corrected
 }

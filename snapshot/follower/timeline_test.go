@@ -105,7 +105,7 @@ func TestTimesDecreaseOnlyAfterAClockThatWasAhead(t *testing.T) {
 		zero := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 		for i, s := range steps {
 			at := zero.Add(time.Duration(s.clock) * time.Minute)
-			m, _ := line.add(archive.Mark{From: at, To: at})
+			m, _, _ := line.add(archive.Mark{From: at, To: at}, time.Time{})
 			if got := int(m.To.Sub(zero) / time.Minute); got != s.want {
 				t.Errorf("%s, step %d: minute %d, want %d", name, i, got, s.want)
 			}
@@ -120,11 +120,40 @@ func TestASmallStepBackIsReported(t *testing.T) {
 	s.addPuts(t, 5, 0)
 	for _, second := range []int64{100, 70} {
 		at := time.Unix(second, 0)
-		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 5, From: at, To: at}}); err != nil {
+		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 5, From: at, To: at}, readAt: time.Unix(1, 0)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if behind != 30*time.Second {
+	if behind.Round(time.Second) != 30*time.Second {
 		t.Errorf("the clock is %s behind, want 30s", behind)
+	}
+}
+
+// Either clock can be the right one, so the marks must contain the times of both. This also holds after a new connection.
+func TestAClockThatIsSetBackMakesNoChangeOlder(t *testing.T) {
+	t.Parallel()
+	var marks []archive.Mark
+	s := newSegments(Follower{Seen: func(seen Seen) { marks = append(marks, seen.Mark) }})
+	noon := time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+	const step = 30 * time.Second
+	for passed := time.Duration(0); passed < TrustAfter+2*step; passed += time.Second {
+		right, clock := noon.Add(passed), noon.Add(passed)
+		if passed >= step {
+			clock = clock.Add(-step)
+		}
+		s = s.begin(s.end)
+		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 4, From: clock, To: clock}, readAt: right}); err != nil {
+			t.Fatal(err)
+		}
+		m := marks[len(marks)-1]
+		if passed < TrustAfter && (!m.To.Equal(right) || m.From.After(archive.Later(clock, noon.Add(step)))) {
+			t.Fatalf("after %s: %+v, want %s to %s", passed, m, clock, right)
+		}
+		if passed > 0 && !m.To.After(marks[len(marks)-2].To) {
+			t.Fatalf("after %s: %s is not later than the mark before", passed, m.To)
+		}
+	}
+	if last := marks[len(marks)-1]; last.To.Sub(last.From) >= time.Second {
+		t.Errorf("the last mark is %+v, want the time of the clock", last)
 	}
 }
