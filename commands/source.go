@@ -132,8 +132,8 @@ func (f *sourceFlags) decodeOpened(ctx context.Context, a *app.App, source strin
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
-	if end, ok := backup.LaterChanges(ctx); ok {
-		f.warnLaterChanges(a, source, backup.Manifest.LatestRevision(), end.Revision)
+	if end, _ := backup.LaterChanges(ctx); end > 0 {
+		f.warnLaterChanges(a, source, backup.Manifest.LatestRevision(), end)
 	}
 	if backup.Manifest != nil {
 		taken = backup.Manifest.CreatedAt

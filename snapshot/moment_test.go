@@ -126,7 +126,7 @@ func TestEveryMomentInALogIsRestored(t *testing.T) {
 		{repository.Moment{Revision: second.Revision + 4}, second.Revision + 4},
 		{repository.Moment{Revision: archive.End}, last},
 		{repository.Moment{Time: l.timeOf(second.Revision + 9).Add(30 * time.Second)}, second.Revision + 9},
-		{repository.Moment{Time: l.first.CreatedAt.Add(30 * time.Minute)}, second.Revision}, // no mark is from before it
+		{repository.Moment{Time: l.first.CreatedAt.Add(30 * time.Minute)}, l.first.Revision}, // the log contradicts the time of the second backup
 	} {
 		r, value, err := l.restore(tc.moment)
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -24,14 +24,14 @@ type laterChanges struct {
 
 // findLaterChanges returns nil unless source selects the latest backup, and a log continues it.
 func findLaterChanges(ctx context.Context, o *repository.Opened, source string) *laterChanges {
-	end, ok := o.LaterChanges(ctx)
-	if !ok {
+	end, mark := o.LaterChanges(ctx)
+	if end == 0 {
 		return nil
 	}
 	return &laterChanges{
-		summary: fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to revision %d (%s)",
-			o.Manifest.LatestRevision(), end.Revision, output.Time(end.To)),
-		last:   end.Revision,
+		summary: fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to %s",
+			o.Manifest.LatestRevision(), archive.Dated(end, mark)),
+		last:   end,
 		source: o.Repository(source) + o.Manifest.ClusterID + "/@end",
 		bare:   repository.ParsePlace(source).Name == "",
 	}

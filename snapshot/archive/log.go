@@ -7,7 +7,6 @@ import (
 	"io"
 	"math"
 	"path"
-	"time"
 
 	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
@@ -135,10 +134,7 @@ func lastGood(base int64, found []*Manifest) string {
 		return fmt.Sprintf("; the backup before it has revision %d", base)
 	}
 	last := found[len(found)-1]
-	if last.NewestMark() == nil {
-		return fmt.Sprintf("; the log is complete up to revision %d", last.Last)
-	}
-	return fmt.Sprintf("; the log is complete up to revision %d (%s)", last.Last, last.NewestMark().To.Format(time.RFC3339))
+	return "; the log is complete up to " + Dated(last.Last, last.NewestMark())
 }
 
 // Each calls change for each change after one revision up to another, and lease for the

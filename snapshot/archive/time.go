@@ -116,3 +116,19 @@ func Later(a, b time.Time) time.Time {
 
 // RoundUp returns the first whole second that is not before t. As a moment, it includes what was written by t.
 func RoundUp(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second) }
+
+// FormatTime formats the time of a mark. It rounds up to a millisecond, so the result selects this mark as a moment.
+func FormatTime(t time.Time) string {
+	return t.Add(time.Millisecond - 1).UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+// Dated describes a revision with the last mark up to it, which can be nil. A log can end with revisions that no time selects.
+func Dated(revision int64, last *Mark) string {
+	switch {
+	case last == nil:
+		return fmt.Sprintf("revision %d", revision)
+	case last.Revision != revision:
+		return fmt.Sprintf("revision %d (%s for revision %d)", revision, FormatTime(last.To), last.Revision)
+	}
+	return fmt.Sprintf("revision %d (%s)", revision, FormatTime(last.To))
+}

@@ -42,8 +42,12 @@ type Window struct {
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
 
-	timing *Timing // at the end of the window, nil if it is unknown
+	timing   *Timing // at the end of the window, nil if it is unknown
+	unmarked int64   // number of revisions that were written after To
 }
+
+// End returns the time with which the window ends, and the revision that this time selects.
+func (w Window) End() *Mark { return &Mark{Revision: w.Last - w.unmarked, From: w.To, To: w.To} }
 
 // Break describes the revisions up to BrokenUpTo.
 func (w Window) Break() string {
@@ -277,15 +281,15 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 			return err
 		}
 	}
-	var end time.Time
+	end := &Mark{Revision: w.First, To: w.To}
 	for _, m := range segments {
 		if m.Lineage != w.Lineage {
 			return errLineage
 		}
-		if w.timing = m.Timing; m.NewestMark() != nil {
-			end = m.NewestMark().To
+		if w.timing = m.Timing; m.NewestMark() != nil && m.NewestMark().To.After(w.To) {
+			end = m.NewestMark()
 		}
 	}
-	w.To = Later(w.To, end)
+	w.To, w.unmarked = end.To, w.Last-end.Revision
 	return nil
 }

@@ -215,7 +215,9 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.Watch, present archive.Mark) (done bool, err error) {
 	if a.fresh = false; a.Once {
 		f.UpTo = present.Revision
-		a.state.seen(present, 0)
+		if a.end.LastMark == nil || present.To.After(a.end.LastMark.To) { // else the clock is behind
+			a.state.seen(present, 0)
+		}
 	}
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -290,7 +292,7 @@ func (a *archiver) seen(s follower.Seen) {
 		a.warn("times in the log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)
 		a.state.renew("earlier times in the log are wrong")
 	case s.Behind > 0 && !a.behind:
-		a.warn("the clock is %s behind the last time in the log; new changes get that time until the clock has caught up, for at most %s, so --to-time cannot distinguish them",
+		a.warn("the clock is %s behind the last time in the log; for up to %s, the log continues its earlier times, so --to-time may select an older revision",
 			behind, output.Duration(follower.TrustAfter))
 	}
 	a.behind = s.Behind > 0 && !s.Corrected
@@ -344,10 +346,10 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 	a.state.begin(next)
 }
 
-// timeOf returns the time of the last archived change, as the end of a message.
+// timeOf returns the last time in the log, as the end of a message.
 func timeOf(end *follower.Position) string {
 	if end.LastMark == nil {
 		return ""
 	}
-	return fmt.Sprintf(" (the last archived change is from %s)", end.LastMark.To.Format(time.RFC3339))
+	return fmt.Sprintf(" (the last time in the log is %s, at revision %d)", archive.FormatTime(end.LastMark.To), end.LastMark.Revision)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // Errors of Age.
@@ -38,10 +39,11 @@ type Freshness struct {
 	VerifiedMaxSeconds float64   `json:"verifiedMaxSeconds,omitempty"`
 	// LogRevision is the last revision in the log, if the log continues the newest backup. That backup
 	// is then as old as the end of the log.
-	LogRevision int64     `json:"logRevision,omitempty"`
-	LogEnd      time.Time `json:"logEnd,omitzero"`
-	Problems    []string  `json:"problems,omitempty"`
-	Notes       []string  `json:"notes,omitempty"` // wrong clocks and unreadable backups
+	LogRevision int64         `json:"logRevision,omitempty"`
+	LogEnd      time.Time     `json:"logEnd,omitzero"`
+	LogMark     *archive.Mark `json:"-"` // LogEnd with the revision that it selects
+	Problems    []string      `json:"problems,omitempty"`
+	Notes       []string      `json:"notes,omitempty"` // wrong clocks and unreadable backups
 }
 
 // Age compares the age of the newest good backup with limit, and the age of the newest
@@ -125,7 +127,7 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 	}
 	for _, w := range windows {
 		if w.Lineage == newest.Lineage && slices.Contains(w.Bases, newest.Name) {
-			f.LogRevision, f.LogEnd = w.Last, w.To
+			f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
 			if w.BrokenUpTo > 0 {
 				f.Notes = append(f.Notes, w.Break())
 			}

@@ -1,7 +1,6 @@
 package repository
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -10,41 +9,43 @@ import (
 
 // leadToEnd selects the last revision of a history. idle, which can be nil, shows whether the log was once longer.
 func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
-	r.revision, r.at = h.Last, completeUntil(lastTime(h), h.Last, idle)
-	note := fmt.Sprintf("the log ends at revision %d", h.Last)
-	if !r.at.IsZero() {
-		note += fmt.Sprintf(" (%s)", formatMillisecond(r.at))
+	end := completeUntil(lastMark(h), h.Last, idle)
+	if r.revision = h.Last; end != nil {
+		r.at = end.To
 	}
-	r.notes = append(r.notes, note)
+	r.notes = append(r.notes, "the log ends at "+archive.Dated(h.Last, end))
 	if idle != nil && idle.Revision > h.Last {
-		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, formatMillisecond(idle.To))
+		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, archive.FormatTime(idle.To))
 	}
 }
 
-// lastTime returns the time of the last mark in a history, or zero.
-func lastTime(h *archive.History) time.Time {
+// lastMark returns the last mark in a history, or nil.
+func lastMark(h *archive.History) *archive.Mark {
 	for _, m := range slices.Backward(h.Segments) {
 		if m.LastMark != nil {
-			return m.LastMark.To
+			return m.LastMark
 		}
 	}
-	return time.Time{}
+	return nil
 }
 
-// completeUntil returns the end of a log whose last segment ends at a time and a revision. idle can be nil.
-func completeUntil(at time.Time, revision int64, idle *archive.Mark) time.Time {
-	if idle != nil && idle.Revision == revision {
-		return archive.Later(at, idle.To)
+// completeUntil returns the last mark of a log that ends at a revision: that of its segments, or idle. Both can be nil.
+func completeUntil(last *archive.Mark, revision int64, idle *archive.Mark) *archive.Mark {
+	if idle != nil && idle.Revision == revision && (last == nil || idle.To.After(last.To)) {
+		return idle
 	}
-	return at
+	return last
 }
 
-// roundedToEnd returns the time of the last mark if at is that time rounded up, as a history prints it, and
-// the intact log ends before at. Otherwise it returns at.
+// roundedToEnd returns the time with which a history ends if at is that time rounded up, as messages and histories print it.
+// Otherwise it returns at.
 func roundedToEnd(at time.Time, h *archive.History, idle *archive.Mark) time.Time {
-	last := lastTime(h)
-	if h.Broken == nil && at.Equal(archive.RoundUp(last)) && (idle == nil || idle.Revision <= h.Last && idle.To.Before(at)) {
-		return last
+	last := lastMark(h)
+	if end := completeUntil(last, h.Last, idle); end != nil && at.After(end.To) && at.Sub(end.To) < time.Millisecond {
+		return end.To
+	}
+	if last != nil && h.Broken == nil && at.Equal(archive.RoundUp(last.To)) && (idle == nil || idle.Revision <= h.Last && idle.To.Before(at)) {
+		return last.To
 	}
 	return at
 }

@@ -10,7 +10,6 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -247,43 +246,8 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	if f.Time.IsZero() {
 		return f.resolveEnd(ctx, r, before)
 	}
-	upTo := int64(archive.End)
-	if after != nil {
-		upTo = after.LatestRevision() + 1 // the next segment can begin with a mark
-	}
-	f.lineage = before.Lineage
-	log := f.logOf(before)
-	idle := log.LastIdle(ctx) // first, because the log grows
-	h, err := log.History(ctx, before.LatestRevision(), upTo)
-	if err != nil {
-		return err
-	}
-	base := archive.Mark{Revision: before.LatestRevision(), From: before.CreatedAt, To: before.CompletedAt()}
-	at := roundedToEnd(f.Time, h, idle)
-	found, next, err := log.At(ctx, h, base, at)
-	if f.coarseOK && errors.Is(err, codec.ErrNoIdentity) {
-		log.Coarse = true
-		found, next, err = log.At(ctx, h, base, at)
-		r.noteDoubt("the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
-	}
-	if err != nil && after != nil && after.EarliestRevision() == h.Last && after.LatestRevision() == h.Last && f.Time.Before(after.CreatedAt) {
-		// Nothing was written between the end of the log and the next backup.
-		found, next, err = &archive.Mark{Revision: h.Last, To: f.Time}, nil, nil
-	}
-	if err != nil {
-		return f.refuse(ctx, err)
-	}
-	r.revision, r.at = found.Revision, found.To
-	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, formatMillisecond(found.To))
-	if next != nil && next.Revision > found.Revision {
-		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, formatMillisecond(next.To))
-	}
-	r.notes = append(r.notes, note)
-	return nil
+	return f.resolveTime(ctx, r, before, after)
 }
-
-// formatMillisecond formats a time so that two marks within a second differ.
-func formatMillisecond(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
 // chooseBase sets the backup from which the log leads to the revision. A backup that was still being stored when the
 // revision was written is only chosen if no older one fits. Otherwise, a member that is restored later could get

@@ -36,7 +36,10 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	}
 	text := "the repository can restore:"
 	for _, w := range windows {
-		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, formatSecond(w.FirstSecond()), formatSecond(w.To))
+		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, archive.FormatTime(w.From), archive.FormatTime(w.To))
+		if end := w.End(); end.Revision < w.Last {
+			text += fmt.Sprintf(" (revision %d)", end.Revision)
+		}
 		if w.Lineage != windows[len(windows)-1].Lineage {
 			text += fmt.Sprintf("\n%[1]s%[1]s(an earlier history: select a time, or the backup %[2]s)", hint.Indent, w.Bases[0])
 		}
@@ -62,8 +65,8 @@ func explainOutside(windows []archive.Window, at time.Time) error {
 	}
 	for i, w := range windows[1:] {
 		if before := windows[i]; at.After(before.To) && at.Before(w.From) {
-			return fmt.Errorf("%w: %s is in a gap of %s, between revision %d of %s and revision %d of %s", ErrMoment, formatSecond(at),
-				span(before.To, w.From), before.Last, formatMillisecond(before.To), w.First, formatMillisecond(w.From))
+			return fmt.Errorf("%w: %s is in a gap of %s, between %s and %s", ErrMoment, formatSecond(at),
+				span(before.To, w.From), archive.Dated(before.Last, before.End()), archive.Dated(w.First, &archive.Mark{Revision: w.First, To: w.From}))
 		}
 	}
 	return nil

@@ -32,6 +32,7 @@ type timeline struct {
 	segments map[int64]*archive.Manifest    // by first revision
 	name     string                         // of the backup to open
 	opts     repository.OpenOptions
+	markOf   func(revision int64) *archive.Mark // if set, it replaces the marks of writeLog; it can return nil
 }
 
 // minute returns a time in the hour before the clock of synctest starts.
@@ -84,7 +85,14 @@ func (l *timeline) writeLog(c codec.Codec, authRevision int64) {
 			value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), CreateRevision: n, ModRevision: n, Version: 1})
 			l.must(err)
 			r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: mvcc.RevToBytes(mvcc.Revision{Main: n}, mvcc.NewRevBytes()), RawValue: value})
-			l.must(errors.Join(err, w.Event(&r), w.Mark(archive.Mark{Revision: n, From: minute(n), To: minute(n)})))
+			l.must(errors.Join(err, w.Event(&r)))
+			mark := &archive.Mark{Revision: n, From: minute(n), To: minute(n)}
+			if l.markOf != nil {
+				mark = l.markOf(n)
+			}
+			if mark != nil {
+				l.must(w.Mark(*mark))
+			}
 		}
 		m, err := w.Seal()
 		l.must(err)
@@ -262,7 +270,7 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before its beginning", omits: "@end"},
 		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after its end", omits: "earlier history"},
 		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "/@end"},
-		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revisions 10 to 40, 1999-12-31T23:10:00Z to 1999-12-31T23:40:00Z\nfor the newest state"},
+		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revisions 10 to 40, 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
 		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revisions 10 to 15", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
 		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
 		"in the second gap":    {moment: during(27), err: repository.ErrMoment, says: "between revision 25 ", change: func(l *timeline) { l.loseSegments(16, 26) }},

@@ -92,21 +92,18 @@ func (o *Opened) Older(source string) string {
 	return o.Repository(source) + o.older.ClusterID + "/" + o.older.Name
 }
 
-// LaterChanges returns the last change of the log after the latest backup. ok is false if there is none, or if the source
-// selects another state.
-func (o *Opened) LaterChanges(ctx context.Context) (end archive.Mark, ok bool) {
+// LaterChanges returns the last revision of the log after the latest backup, and its last mark, which can be nil. The
+// revision is 0 if there is no such log, or if the source selects another state.
+func (o *Opened) LaterChanges(ctx context.Context) (revision int64, last *archive.Mark) {
 	if o.latest == nil {
-		return end, false
+		return 0, nil
 	}
 	newest, err := archive.Newest(ctx, o.latest, o.backup.ClusterID, o.backup.LatestRevision())
 	if err != nil || newest == nil || newest.Lineage != o.backup.Lineage || newest.Last <= o.backup.LatestRevision() {
-		return end, false
+		return 0, nil
 	}
-	end = *cmp.Or(newest.NewestMark(), &archive.Mark{To: o.backup.CompletedAt()})
-	end.Revision = newest.Last
 	log := &archive.Log{Repository: o.latest, ClusterID: o.backup.ClusterID, Lineage: o.backup.Lineage}
-	end.To = completeUntil(end.To, end.Revision, log.LastIdle(ctx))
-	return end, true
+	return newest.Last, completeUntil(newest.NewestMark(), newest.Last, log.LastIdle(ctx))
 }
 
 // Taken returns when the data was current, at least.

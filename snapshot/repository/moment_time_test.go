@@ -1,0 +1,110 @@
+package repository_test
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// remark writes the log again, with marks that end late and lie between two milliseconds. Some revisions get no mark.
+func (l *timeline) remark(late time.Duration, without ...int64) {
+	l.markOf = func(n int64) *archive.Mark {
+		if len(without) > 0 && n == without[0] {
+			without = without[1:]
+			return nil
+		}
+		return &archive.Mark{Revision: n, From: minute(n), To: minute(n).Add(late + 1234567*time.Nanosecond)}
+	}
+	l.writeLog(codec.Codec{}, 0)
+}
+
+func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
+	t.Parallel()
+	const at = `(?P<time>1999-\S+Z)`
+	pairs := []*regexp.Regexp{
+		regexp.MustCompile(`revision (?P<revision>\d+) (?:\(|was the newest one at )` + at + `(?:\)|;|\n)`),
+		regexp.MustCompile(`up to (?P<revision>\d+) were written after that, until ` + at),
+		regexp.MustCompile(at + ` (?:for |\()revision (?P<revision>\d+)`),
+		regexp.MustCompile(`revisions (?P<revision>\d+) to \d+, ` + at),
+		regexp.MustCompile(`revisions \d+ to (?P<revision>\d+), \S+ to ` + at + `\n`),
+	}
+	for name, change := range map[string]func(*timeline){
+		"complete":                 func(l *timeline) { l.remark(0) },
+		"a gap":                    func(l *timeline) { l.remark(0); l.loseSegments(16) },
+		"changes after last marks": func(l *timeline) { l.remark(0, 15, 40); l.loseSegments(16) },
+		"idle": func(l *timeline) {
+			l.remark(0)
+			idle := archive.Mark{Revision: 40, To: minute(42).Add(time.Microsecond)}
+			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: idle, Until: idle}.Store(l.t.Context(), l))
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTimeline(t)
+			l.apply(change)
+			open := func(m repository.Moment) (revision int64, text string) {
+				o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: m})
+				if err != nil {
+					return 0, err.Error() + "\n" + hint.Of(err) + "\n"
+				}
+				defer o.Close()
+				return o.Revision, strings.Join(o.Notes, "\n") + "\n"
+			}
+			printed := ""
+			for _, m := range []repository.Moment{during(13), during(17), during(39), during(50), atRevision(18), atRevision(41), atRevision(archive.End)} {
+				_, text := open(m)
+				printed += text
+			}
+			checked := 0
+			for _, pair := range pairs {
+				for _, match := range pair.FindAllStringSubmatch(printed, -1) {
+					when, err := time.Parse(time.RFC3339, match[pair.SubexpIndex("time")])
+					l.must(err)
+					if got, text := open(repository.Moment{Time: when}); strconv.FormatInt(got, 10) != match[pair.SubexpIndex("revision")] {
+						t.Errorf("%s: the time in %q selects revision %d: %s", name, match[0], got, text)
+					}
+					checked++
+				}
+			}
+			if checked < 8 {
+				t.Errorf("%s: only %d times were found in:\n%s", name, checked, printed)
+			}
+		})
+	}
+}
+
+func TestATimeNeverSelectsALaterRevision(t *testing.T) {
+	// savedAt adds backups of revisions by a clock that is behind.
+	savedAt := func(revisions map[int64]int64) func(*timeline) {
+		return func(l *timeline) {
+			for at, revision := range revisions {
+				b := l.backup(at)
+				b.Revision, b.RevisionBefore, b.RevisionAfter, b.Ordered = revision, revision, revision, minute(revision)
+			}
+		}
+	}
+	checkMoments(t, map[string]momentCase{
+		"a backup by a slow clock":   {moment: during(33), base: 30, revision: 33, says: "a clock was wrong", change: savedAt(map[int64]int64{32: 38})},
+		"many of them":               {moment: during(34), base: 30, revision: 34, change: savedAt(map[int64]int64{31: 36, 32: 37, 33: 38, 34: 39})},
+		"before the first right one": {moment: during(7), err: repository.ErrMoment, change: savedAt(map[int64]int64{5: 38})},
+		"a backup by a right clock":  {moment: during(30), base: 20, revision: 30, omits: "clock"},
+		"a clock was set back":       {moment: during(23), base: 20, revision: 23, says: "uncertain by about 20 s", change: func(l *timeline) { l.remark(20 * time.Second) }},
+		"a failed read before a backup of the end": {moment: during(33), err: store.ErrUnreachable, change: func(l *timeline) {
+			savedAt(map[int64]int64{50: 40})(l)
+			l.Errs["Get "+l.segments[31].DataKey()] = store.ErrUnreachable
+		}},
+		"changes after the last mark": {moment: during(39), err: archive.ErrTime, change: func(l *timeline) {
+			savedAt(map[int64]int64{50: 40})(l)
+			l.remark(0, 40)
+		}},
+	})
+}
