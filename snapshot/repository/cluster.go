@@ -21,6 +21,8 @@ type AmbiguousError struct {
 	Clusters []string  // sorted
 	backups  []*Backup // oldest first; includes the last one of each cluster, if it is readable
 	first    []*Backup // the first one of each cluster, nil if they are unknown
+	// alive is the last time at which a log or an unchanged save has seen each cluster.
+	alive map[string]time.Time
 }
 
 func (e *AmbiguousError) Error() string {
@@ -44,7 +46,11 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 	if len(clusters) < 2 {
 		return nil
 	}
-	return &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx), first: l.firstOfEach(ctx)}
+	e := &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx)}
+	if e.alive = l.lastAlive(ctx, e.backups); e.alive != nil {
+		e.first = l.firstOfEach(ctx)
+	}
+	return e
 }
 
 // LastOfEach returns the last backup of each cluster, or nil if they cannot be read.
@@ -111,6 +117,7 @@ func lastOf(all []*Backup, cluster string) *Backup {
 }
 
 // SavedFrom returns the last backup of the only cluster that was last saved from one of these endpoints, or nil.
+// It also returns nil if this cluster looks replaced: its successor may have been saved from another member.
 // A loopback address means a different cluster on each machine, so it counts only for backups that host has saved.
 func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backup) {
 	for _, cluster := range e.Clusters {
@@ -125,6 +132,9 @@ func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backu
 			return nil
 		}
 		only = b
+	}
+	if only != nil && e.mayBeReplaced(only) {
+		return nil
 	}
 	return only
 }

@@ -1,6 +1,7 @@
 package repository_test
 
 import (
+	"errors"
 	"regexp"
 	"strconv"
 	"strings"
@@ -107,4 +108,31 @@ func TestATimeNeverSelectsALaterRevision(t *testing.T) {
 			l.remark(0, 40)
 		}},
 	})
+}
+
+// A cluster that continues its log after a restored copy was started has not been replaced.
+func TestAClusterWithANewerLogHasNoSuccessor(t *testing.T) {
+	t.Parallel()
+	const copied = "00000000000000dd"
+	for began, want := range map[int64]string{35: "", 45: copied} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTimeline(t)
+			describe := func(m *repository.Manifest) {
+				m.Endpoint, m.MemberName, m.Fingerprint = "a:1", "m1", &repository.Fingerprint{Below: 31, Keys: []string{"2 9 3 a -"}}
+			}
+			l.apply(func(l *timeline) { describe(l.backup(30)); l.backup(30).AppliedIndex = 60 })
+			l.Add(t, time.Since(minute(began)), func(m *repository.Manifest) {
+				describe(m)
+				m.ClusterID, m.Revision, m.AppliedIndex = copied, 50, 8
+			})
+			_, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(archive.End)})
+			ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
+			if !ok {
+				t.Fatal(err)
+			}
+			if got, _ := ambiguous.Successor([]string{"a:1"}, "here"); got != want {
+				t.Errorf("a copy from minute %d: got the successor %q, want %q", began, got, want)
+			}
+		})
+	}
 }

@@ -3,7 +3,11 @@ package repository
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // firstOfEach returns the first backup of each cluster, or nil if they cannot be read.
@@ -15,6 +19,35 @@ func (l *Listing) firstOfEach(ctx context.Context) []*Backup {
 	}
 	backups, _ := l.ReadEach(ctx, first) // without them, no cluster counts as a successor
 	return backups
+}
+
+// lastAlive returns when each cluster was last seen without a new backup, or nil if a log cannot be read.
+func (l *Listing) lastAlive(ctx context.Context, last []*Backup) map[string]time.Time {
+	windows, err := l.Windows(ctx, last)
+	if err != nil {
+		return nil
+	}
+	alive := make(map[string]time.Time)
+	for _, w := range windows {
+		alive[w.ClusterID] = archive.Later(alive[w.ClusterID], w.To)
+	}
+	for _, o := range l.Seen {
+		alive[o.Cluster] = archive.Later(alive[o.Cluster], o.At)
+	}
+	return alive
+}
+
+// beganAfter reports whether the first backup of a cluster is newer than everything of another one, whose last backup is old.
+func (e *AmbiguousError) beganAfter(cluster string, old *Backup) bool {
+	first := lastOf(e.first, cluster)
+	return first != nil && first.CreatedAt.After(old.Order()) && first.CreatedAt.After(e.alive[old.ClusterID])
+}
+
+// mayBeReplaced reports whether a later cluster has the data or the context of a last backup.
+func (e *AmbiguousError) mayBeReplaced(old *Backup) bool {
+	return slices.ContainsFunc(e.backups, func(b *Backup) bool {
+		return e.beganAfter(b.ClusterID, old) && (b.hasDataOf(&old.Manifest) || b.MaySucceed(&old.Manifest, nil))
+	})
 }
 
 // Successor returns the cluster that has replaced all others at these endpoints, and these others. In doubt, it returns "".
@@ -42,14 +75,13 @@ func (e *AmbiguousError) Successor(endpoints []string, host string) (cluster str
 
 // replacedBy returns the clusters among some whose place and data a cluster has taken over.
 func (e *AmbiguousError) replacedBy(cluster string, among, endpoints []string) (replaced []string) {
-	first, last := lastOf(e.first, cluster), lastOf(e.backups, cluster)
-	if first == nil || last == nil {
+	last := lastOf(e.backups, cluster)
+	if last == nil {
 		return nil
 	}
 	for _, id := range among {
 		old := lastOf(e.backups, id)
-		if id != cluster && old != nil && first.CreatedAt.After(old.Order()) &&
-			last.hasPlaceOf(&old.Manifest, endpoints) && last.hasDataOf(&old.Manifest) {
+		if id != cluster && old != nil && e.beganAfter(cluster, old) && last.hasPlaceOf(&old.Manifest, endpoints) && last.hasDataOf(&old.Manifest) {
 			replaced = append(replaced, id)
 		}
 	}

@@ -35,6 +35,9 @@ func TestOnlyARestoredClusterIsASuccessor(t *testing.T) {
 		if got, _ := e.Successor([]string{"a:1", "b:1"}, "here"); (got == "bb") != want || got == "aa" {
 			t.Errorf("%s: selected %q", name, got)
 		}
+		if got := e.SavedFrom([]string{"a:1"}, "here"); got != nil {
+			t.Errorf("%s: the endpoint of the old cluster selected %s", name, got.ClusterID)
+		}
 		if got := hint.Of(AdviseCluster(e, "r/")); strings.Contains(got, "these\nNEW, replaced aa") != want {
 			t.Errorf("%s: got the hint %q", name, got)
 		}
