@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -71,6 +72,7 @@ func (r *historyReader) windowsOf(found *repository.Contents) (windows []archive
 	}
 	for _, w := range found.Windows {
 		if slices.Contains(apart, w.Lineage) {
+			r.app.Note("ignored the log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
 			continue
 		}
 		if w.BrokenUpTo > 0 {

@@ -14,7 +14,9 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	do := lineChecker(t, t.TempDir(), servers.Endpoints()[0])
 	do(0, "snapshot archive DIR/r/ --once", "")
-	do(0, "put late kept", "")
+	for range 10 {
+		do(0, "put late kept", "")
+	}
 	do(0, "snapshot archive DIR/r/ --once", "")
 	earlier := regexp.MustCompile(`(\S+)\n$`).FindStringSubmatch(do(0, "snapshot list DIR/r/ -o name", ""))[1]
 	loseData := func() {
@@ -27,7 +29,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	loseData()
 	empty := regexp.MustCompile(`ID (\w{8})`).FindStringSubmatch(do(0, "snapshot save DIR/r/", "lost their data"))[1]
 
-	advice := "earlier history reached revision 5.*restore \\S+/r/" + earlier + " --plan --to-revision 5"
+	advice := "earlier history reached revision 14.*restore \\S+/r/" + earlier + " --plan --to-revision 14"
 	do(0, "snapshot list DIR/r/", "warning: .*"+advice)
 	for _, source := range []string{"DIR/r/", "DIR/r/latest", "DIR/r/@end"} {
 		do(5, "snapshot restore --data-dir DIR/refused "+source, "is empty.*"+advice)
@@ -39,12 +41,19 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	}
 	do(0, "snapshot verify DIR/r/"+earlier, "")
 	do(0, "snapshot restore --plan DIR/r/"+empty, "")
-	do(0, "snapshot restore --to-revision 5 --data-dir DIR/d DIR/r/"+earlier, "")
+	do(0, "snapshot restore --to-revision 14 --data-dir DIR/d DIR/r/"+earlier, "")
 	do(0, "db get DIR/d late", "kept")
 
-	do(0, "put a 1", "")
+	// The archiver writes its lock to the empty cluster.
+	do(0, "snapshot archive DIR/r/ --once", "")
+	do(5, "snapshot restore --data-dir DIR/refused DIR/r/@end", "is empty.*"+advice)
+	do(1, "db history DIR/r/ late --prefix", "ignored the log from")
+
+	for range 8 {
+		do(0, "put a 1", "")
+	}
 	do(0, "snapshot save DIR/r/", "")
-	do(0, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "warning: .*ends at revision 2.*"+advice)
+	do(0, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "warning: .*ends at revision 11.*"+advice)
 	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
 
 	// One save accepts the new start for all later backups. A copy leaves the repository as it is.

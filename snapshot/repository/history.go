@@ -123,6 +123,20 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	}
 }
 
+// noteOtherHistory adds a note if an earlier history has the revision of a route, too.
+func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
+	if len(r.base.Apart) == 0 || !isLatest(f.choice.Name) {
+		return
+	}
+	all, _ := f.Backups(ctx) // the route does not need the earlier history
+	windows, _ := f.Windows(ctx, all)
+	for _, w := range windows {
+		if slices.Contains(r.base.Apart, w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
+			r.noteDoubt("an earlier history also has a revision %d; to select it, use a time, or this revision of the backup %s", r.revision, f.location+w.Bases[0])
+		}
+	}
+}
+
 // lostBase returns the last backup before the moment if it is damaged, and if the log does not replace it. Otherwise it returns nil.
 func (f *routeFinder) lostBase(all []*Backup, windows []archive.Window) (lost *Backup) {
 	for _, b := range all {

@@ -154,6 +154,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 	}
 	if r.spare = f.spareBase(r); !m.RequiresLog() {
 		f.noteUnconnected(ctx, r)
+		f.noteOtherHistory(ctx, r)
 	}
 	if logOptional && m.RequiresLog() { // the note about the end of the log is enough
 		r.notes = slices.DeleteFunc(r.notes, func(note string) bool { return note == r.describe() })

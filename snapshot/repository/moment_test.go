@@ -331,8 +331,12 @@ func (l *timeline) loseData(n int64) {
 func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
 	end := atRevision(archive.End)
 	checkMoments(t, map[string]momentCase{
-		"an unproven backup":          {moment: end, base: 30, revision: 40, says: "the log is newer", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
-		"a backup after a rollback":   {moment: end, base: 35, revision: 35, change: func(l *timeline) { l.backup(35).Lineage, l.backup(35).Apart = "new", []string{"l"} }},
+		"an unproven backup":        {moment: end, base: 30, revision: 40, says: "the log is newer", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
+		"a backup after a rollback": {moment: end, base: 35, revision: 35, change: func(l *timeline) { l.backup(35).Lineage, l.backup(35).Apart = "new", []string{"l"} }},
+		"a revision of both histories": {moment: atRevision(35), base: 50, says: "an earlier history also has", change: func(l *timeline) {
+			b := l.backup(50)
+			b.Lineage, b.Apart, b.Revision = "new", []string{"l"}, 35
+		}},
 		"before a gap":                {moment: atRevision(13), base: 10, says: "earlier history", change: func(l *timeline) { l.loseSegments(26) }},
 		"without a gap":               {moment: atRevision(13), base: 10, omits: "earlier history"},
 		"a lost base":                 {moment: atRevision(13), err: repository.ErrBase, says: "19991231T231000Z", change: func(l *timeline) { l.loseData(10) }},

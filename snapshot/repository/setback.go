@@ -14,7 +14,11 @@ import (
 )
 
 // ErrEmptied means that the newest state is an empty database, although an earlier lineage has data.
-var ErrEmptied = errors.New("the newest state is empty")
+var ErrEmptied = errors.New("the newest state is empty or nearly empty")
+
+// lockRevisions is the revision up to which an archived cluster counts as empty. Each run of the archiver writes and deletes its
+// lock, and the manifests do not say which keys were written.
+const lockRevisions = 10
 
 // SetbackError describes an earlier history that reached a higher revision than the newest one. Members that lose
 // their disks start empty with the same cluster ID, and the next backup makes this state the latest.
@@ -110,8 +114,8 @@ func (o *Opened) checkSetback(ctx context.Context, l *Listing, opts OpenOptions)
 	switch s, found := errors.AsType[*SetbackError](err); {
 	case !found:
 		return err
-	case s.revision == 1:
-		return hint.With(fmt.Errorf("%w, %s", ErrEmptied, s.contrast()), "%s\nto use the empty backup, name it: %s", s.restoreAdvice(location), location+s.latest.Name)
+	case s.revision == 1, s.revision <= lockRevisions && len(l.Logs[o.backup.ClusterID]) > 0:
+		return hint.With(fmt.Errorf("%w, %s", ErrEmptied, s.contrast()), "%s\nto use the newest backup anyway, name it: %s", s.restoreAdvice(location), location+s.latest.Name)
 	default:
 		o.Warning = s.warning(location)
 	}
