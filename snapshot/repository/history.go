@@ -60,6 +60,9 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 	log := f.logOf(base)
 	idle := log.LastIdle(ctx) // first, because the log grows
 	h, err := log.History(ctx, base.LatestRevision(), archive.End)
+	if err == nil && (h.Last < archive.LastListed(base.ClusterID, f.Logs[base.ClusterID]) || idle != nil && h.Last < idle.Revision) {
+		h, err = log.History(ctx, base.LatestRevision(), archive.End) // its listing may have been incomplete
+	}
 	if err != nil {
 		return err
 	}

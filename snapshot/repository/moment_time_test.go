@@ -1,6 +1,7 @@
 package repository_test
 
 import (
+	"context"
 	"errors"
 	"regexp"
 	"strconv"
@@ -135,4 +136,30 @@ func TestAClusterWithANewerLogHasNoSuccessor(t *testing.T) {
 			}
 		})
 	}
+}
+
+// shortListing is a repository whose first listing of the log lacks the last segment.
+type shortListing struct {
+	*timeline
+	listed bool
+}
+
+func (s *shortListing) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	all, err := s.timeline.List(ctx, prefix)
+	if prefix == archive.Folder(repositorytest.ClusterID) && !s.listed {
+		all, s.listed = all[:len(all)-2], true
+	}
+	return all, err
+}
+
+func TestOneIncompleteListingDoesNotShortenTheLog(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := newTimeline(t)
+		o, err := repository.OpenBackup(t.Context(), &shortListing{timeline: l}, "", "latest", repository.OpenOptions{Moment: atRevision(archive.End)})
+		l.must(err)
+		if l.must(o.Close()); o.Revision != 40 {
+			t.Errorf("the log ends at revision %d, want 40", o.Revision)
+		}
+	})
 }
