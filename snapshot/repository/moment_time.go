@@ -93,7 +93,7 @@ func (f *routeFinder) findMark(ctx context.Context, log *archive.Log, before, af
 func describeMarks(found, next *archive.Mark) string {
 	note := fmt.Sprintf("revision %d was the newest one at %s", found.Revision, archive.FormatTime(found.To))
 	if span := found.To.Sub(found.From); span >= time.Second { // a clock was set back, or a read or a backup took that long
-		note += fmt.Sprintf(" (uncertain by about %s)", output.Duration(span.Round(time.Second)))
+		note += fmt.Sprintf(" (uncertain by %s or more)", output.Duration(span.Round(time.Second)))
 	}
 	if next != nil && next.Revision > found.Revision {
 		note += fmt.Sprintf("; the revisions up to %d were written after that, until %s", next.Revision, archive.FormatTime(next.To))

@@ -99,7 +99,7 @@ func TestATimeNeverSelectsALaterRevision(t *testing.T) {
 		"many of them":               {moment: during(34), base: 30, revision: 34, change: savedAt(map[int64]int64{31: 36, 32: 37, 33: 38, 34: 39})},
 		"before the first right one": {moment: during(7), err: repository.ErrMoment, change: savedAt(map[int64]int64{5: 38})},
 		"a backup by a right clock":  {moment: during(30), base: 20, revision: 30, omits: "clock"},
-		"a clock was set back":       {moment: during(23), base: 20, revision: 23, says: "uncertain by about 20 s", change: func(l *timeline) { l.remark(20 * time.Second) }},
+		"a clock was set back":       {moment: during(23), base: 20, revision: 23, says: "uncertain by 20 s", change: func(l *timeline) { l.remark(20 * time.Second) }},
 		"a failed read before a backup of the end": {moment: during(33), err: store.ErrUnreachable, change: func(l *timeline) {
 			savedAt(map[int64]int64{50: 40})(l)
 			l.Errs["Get "+l.segments[31].DataKey()] = store.ErrUnreachable
