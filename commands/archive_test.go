@@ -205,7 +205,7 @@ func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 		t.Fatal(err)
 	}
 	write()
-	old := regexp.MustCompile("users and roles are restored from revision 3, because the log does not contain them; they were changed before revision [0-9]+")
+	old := regexp.MustCompile("users and roles are restored from revision 3, because the log does not contain them; they were changed since")
 	if _, errs := do(plan...); !old.MatchString(errs) {
 		t.Errorf("the plan says nothing about the new user: %s", errs)
 	}

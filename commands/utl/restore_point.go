@@ -144,7 +144,7 @@ func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUse
 			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
 	}
 	if oldUsers > 0 {
-		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed before revision %d", oldUsers, revision))
+		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed since", oldUsers))
 	}
 	return all
 }

@@ -25,8 +25,9 @@ type Idle struct {
 	Until     Mark   `json:"until"` // the newest mark of the same revision
 	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
 	LastTransaction string  `json:"lastTransaction,omitempty"`
-	Lock            string  `json:"lock,omitempty"`   // as in a Manifest
-	Timing          *Timing `json:"timing,omitempty"` // of the last segment
+	Lock            string  `json:"lock,omitempty"`         // as in a Manifest
+	Timing          *Timing `json:"timing,omitempty"`       // of the last segment
+	AuthRevision    int64   `json:"authRevision,omitempty"` // at Until, as in a Manifest
 	ContentProof
 }
 
@@ -44,6 +45,14 @@ func (l *Log) LastIdle(ctx context.Context) *Mark {
 		return &i.Until
 	}
 	return nil
+}
+
+// IdleAuthRevision returns the newest known revision of users and roles if the log ends at a revision, else 0.
+func (l *Log) IdleAuthRevision(ctx context.Context, last int64) int64 {
+	if i := readIdle(ctx, l.Repository, l.ClusterID); i.continues(l.Lineage, last) {
+		return i.AuthRevision
+	}
+	return 0
 }
 
 const (

@@ -196,7 +196,7 @@ func (s *state) idle() *archive.Idle {
 	}
 	return &archive.Idle{
 		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.lock, Timing: s.timing,
-		ContentProof: s.proof,
+		ContentProof: s.proof, AuthRevision: s.auth,
 	}
 }
 

@@ -1,6 +1,8 @@
 package repository
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -48,4 +50,19 @@ func roundedToEnd(at time.Time, h *archive.History, idle *archive.Mark) time.Tim
 		return last.To
 	}
 	return at
+}
+
+// followUsers considers users and roles that were changed after the revision of a route, but before its moment. Such a change
+// creates no revision. The route therefore uses the last backup of exactly this revision, or else a restore reports the change.
+func (f *routeFinder) followUsers(ctx context.Context, r *route, m Moment) {
+	for _, b := range f.bases() {
+		exact := b.EarliestRevision() == r.revision && b.LatestRevision() == r.revision
+		if exact && (m.Time.IsZero() || f.isBefore(b)) {
+			r.notes[len(r.notes)-1] = fmt.Sprintf("using backup %s, which contains revision %d", b.Name, r.revision)
+			r.base, r.log = b, nil
+		}
+	}
+	if m.Time.IsZero() {
+		r.auth = max(r.auth, f.logOf(r.base).IdleAuthRevision(ctx, r.revision))
+	}
 }

@@ -152,6 +152,9 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 	if err := f.chooseBase(ctx, r); err != nil {
 		return nil, err
 	}
+	if m.RequiresLog() && !logOptional {
+		f.followUsers(ctx, r, m)
+	}
 	if r.spare = f.spareBase(r); !m.RequiresLog() {
 		f.noteUnconnected(ctx, r)
 		f.noteOtherHistory(ctx, r)

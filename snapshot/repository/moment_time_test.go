@@ -98,7 +98,7 @@ func TestATimeNeverSelectsALaterRevision(t *testing.T) {
 		"a backup by a slow clock":   {moment: during(33), base: 30, revision: 33, says: "a clock was wrong", change: savedAt(map[int64]int64{32: 38})},
 		"many of them":               {moment: during(34), base: 30, revision: 34, change: savedAt(map[int64]int64{31: 36, 32: 37, 33: 38, 34: 39})},
 		"before the first right one": {moment: during(7), err: repository.ErrMoment, change: savedAt(map[int64]int64{5: 38})},
-		"a backup by a right clock":  {moment: during(30), base: 20, revision: 30, omits: "clock"},
+		"a backup by a right clock":  {moment: during(30), base: 30, revision: 30, omits: "clock"},
 		"a clock was set back":       {moment: during(23), base: 20, revision: 23, says: "uncertain by 20 s", change: func(l *timeline) { l.remark(20 * time.Second) }},
 		"a failed read before a backup of the end": {moment: during(33), err: store.ErrUnreachable, change: func(l *timeline) {
 			savedAt(map[int64]int64{50: 40})(l)
@@ -162,4 +162,37 @@ func TestOneIncompleteListingDoesNotShortenTheLog(t *testing.T) {
 			t.Errorf("the log ends at revision %d, want 40", o.Revision)
 		}
 	})
+}
+
+// A change of users or roles creates no revision, so the log does not end after it.
+func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		moment repository.Moment
+		saved  bool
+		base   int64
+		auth   uint64
+	}{
+		"without a backup":         {atRevision(archive.End), false, 30, 7},
+		"with a backup":            {atRevision(archive.End), true, 50, 7},
+		"a time after the backup":  {during(52), true, 50, 0},
+		"a time before the backup": {during(45), true, 30, 0},
+		"the last revision":        {atRevision(40), true, 30, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTimeline(t)
+			l.apply(func(l *timeline) {
+				if tc.saved {
+					l.backup(50).Revision = 40
+				}
+			})
+			since, until := archive.Mark{Revision: 40, To: minute(40)}, archive.Mark{Revision: 40, To: minute(55)}
+			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, AuthRevision: 7}.Store(t.Context(), l))
+			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: tc.moment})
+			l.must(err)
+			if l.must(o.Close()); o.Name != l.backup(tc.base).Name || o.Revision != 40 || o.AuthRevision != tc.auth {
+				t.Errorf("%s: revision %d of %s with the users of %d; want the backup of minute %d and %d", name, o.Revision, o.Name, o.AuthRevision, tc.base, tc.auth)
+			}
+		})
+	}
 }
