@@ -60,6 +60,9 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 	log := f.logOf(base)
 	idle := log.LastIdle(ctx) // first, because the log grows
 	h, err := log.History(ctx, base.LatestRevision(), archive.End)
+	if err == nil && (h.Last < archive.LastListed(base.ClusterID, f.Logs[base.ClusterID]) || idle != nil && h.Last < idle.Revision) {
+		h, err = log.History(ctx, base.LatestRevision(), archive.End) // its listing may have been incomplete
+	}
 	if err != nil {
 		return err
 	}
@@ -120,6 +123,20 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	if err != nil || !slices.ContainsFunc(windows, func(w archive.Window) bool { return r.base.isIn(w) && latest.isIn(w) }) {
 		r.noteDoubt("the log does not lead from revision %d to the latest backup %s; "+
 			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name)
+	}
+}
+
+// noteOtherHistory adds a note if an earlier history has the revision of a route, too.
+func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
+	if len(r.base.Apart) == 0 || !isLatest(f.choice.Name) {
+		return
+	}
+	all, _ := f.Backups(ctx) // the route does not need the earlier history
+	windows, _ := f.Windows(ctx, all)
+	for _, w := range windows {
+		if slices.Contains(r.base.Apart, w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
+			r.noteDoubt("an earlier history also has a revision %d; to select it, use a time, or this revision of the backup %s", r.revision, f.location+w.Bases[0])
+		}
 	}
 }
 
