@@ -238,7 +238,7 @@ func (c *Copied) checkTrailer(src Source, skipHash bool) error {
 			"the file is incomplete, or was copied from a data directory; if it was copied, add --skip-hash-check to restore it without this check")
 	case c.Trailer != nil && !skipHash && string(c.Trailer) != string(c.DatabaseSHA256[:]):
 		return hint.With(fmt.Errorf("%s: %w", src.Name, &ChecksumError{Want: c.Trailer, Got: c.DatabaseSHA256[:]}),
-			"use another backup, or add --skip-hash-check to restore the data as it is")
+			"use another backup; --skip-hash-check skips only this check, so it helps only if the pages of the database are undamaged")
 	}
 	return nil
 }
