@@ -114,12 +114,22 @@ func (o *Opened) checkSetback(ctx context.Context, l *Listing, opts OpenOptions)
 	switch s, found := errors.AsType[*SetbackError](err); {
 	case !found:
 		return err
-	case s.revision == 1, s.revision <= lockRevisions && len(l.Logs[o.backup.ClusterID]) > 0:
+	case s.revision == 1, s.revision <= lockRevisions && len(l.Logs[o.backup.ClusterID]) > 0 && o.backup.mayHaveOnlyLocks():
 		return hint.With(fmt.Errorf("%w, %s", ErrEmptied, s.contrast()), "%s\nto use the newest backup anyway, name it: %s", s.restoreAdvice(location), location+s.latest.Name)
 	default:
 		o.Warning = s.warning(location)
 	}
 	return nil
+}
+
+// mayHaveOnlyLocks reports whether each known key of a backup was written once, and in a transaction of its own.
+func (b *Backup) mayHaveOnlyLocks() bool {
+	for _, p := range b.Fingerprint.Prints() {
+		if p.Version > 1 || p.Name == "-" {
+			return false
+		}
+	}
+	return true
 }
 
 // SetbackWarnings returns a warning for each cluster whose latest backup follows a setback.
