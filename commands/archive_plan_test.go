@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -189,4 +190,22 @@ func TestAPlanStaysValidWhileTheArchiveGrows(t *testing.T) {
 		do(0, line, "")
 	}
 	do(0, "snapshot restore "+strings.Fields(plan[0])[2]+" --to-revision end"+members, "other members from .* --to-revision 11")
+}
+
+// The database that a killed command has rebuilt is not encrypted.
+func TestARebuiltDatabaseOfAKilledRunIsRemoved(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "snapshot archive DIR/r/ --once", "")
+	do(0, "put key value", "")
+	do(0, "snapshot archive DIR/r/ --once", "")
+	left := dir + "/etcdkit-past-0123456789abcdef"
+	if err := errors.Join(os.Mkdir(left, 0o700), os.WriteFile(left+"/in-use", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	do(0, "db get DIR/r/ key --scratch DIR", "value")
+	if _, err := os.Stat(left); err == nil {
+		t.Error("the folder still exists")
+	}
 }

@@ -71,6 +71,7 @@ func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repositor
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
+	_, _ = pastFolders().Sweep(f.scratch) // a killed run leaves decrypted data; New reports an unusable folder
 	folder, err := pastFolders().New(f.scratch)
 	if err != nil {
 		return nil, taken, fmt.Errorf("create a folder for the database: %w", err)
