@@ -262,6 +262,7 @@ func TestFillRefuses(t *testing.T) {
 func TestTheFileIsReadStrictly(t *testing.T) {
 	for name, tc := range map[string]struct{ text, want, hint string }{
 		"not YAML":                            {"contexts:\n  a: [", "line 2: did not find expected node content", ""},
+		"a password that is an alias":         {"contexts: {a: {password: *hunter2}}", ": a value that begins with * names an unknown anchor", "quotes"},
 		"not a mapping":                       {"- a", "line 1: the file: want a mapping of names to values, got a list", ""},
 		"an unknown key":                      {"\ncontex: a", `line 2: unknown key "contex"`, "did you mean context?"},
 		"a second document":                   {"context: a\n---\ncontext: b", "line 2: the file contains a second YAML document", ""},

@@ -233,5 +233,8 @@ func yamlError(err error) error {
 	if types, ok := errors.AsType[*yaml.TypeError](err); ok {
 		return errors.New(strings.Join(types.Errors, "; "))
 	}
+	if strings.Contains(err.Error(), "unknown anchor") { // the parser quotes the name, which may be a password
+		return hint.With(errors.New("a value that begins with * names an unknown anchor"), "put the value in quotes, or define the anchor before it")
+	}
 	return errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 }
