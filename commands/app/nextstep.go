@@ -12,8 +12,11 @@ import (
 )
 
 // connecting lists the commands that use the connection flags.
-const connecting = `alarm|auth|check|compaction|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
-	`kube (?:api-resources|describe|diff|du|events|get|history|writers)|member|move-leader|put|role|snapshot save|top|txn|user|watch`
+const connecting = `alarm|auth|check|compaction|db du|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
+	`kube (?:api-resources|describe|diff|du|events|extract|get|history|writers)|member|move-leader|put|role|snapshot (?:archive|save)|top|txn|user|watch`
+
+// readingDefault lists the other commands that next steps suggest for the default repository, which the context selects.
+const readingDefault = `db (?:diff|get|history|keys)|snapshot (?:age|list)`
 
 // NextStep adds the connection flags that the user typed to the commands of a next step, so
 // that a pasted command reaches the same cluster. All hints, notes and reports pass through
@@ -23,17 +26,21 @@ func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 // AdviseNext applies NextStep to the problems of a report. A live view can outlive the member at its
 // endpoints, and the commands then name the members that still serve. The function that it returns does the same for other texts.
 func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
-	var serving []string
+	var serving, answering []string
 	lost, reached := false, false
 	for _, m := range r.Members {
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
 		lost, reached = lost || !m.Reachable, reached || given && m.Reachable
 		if !m.Learner && m.Life().Alive {
 			serving = append(serving, m.Endpoint)
+		} else if !m.Learner && m.Life().Seen {
+			answering = append(answering, m.Endpoint)
 		}
 	}
 	if reached || !lost {
 		serving = nil
+	} else if serving == nil { // without quorum, a member can still be checked and saved
+		serving = answering
 	}
 	for i := range r.Problems {
 		r.Problems[i].Next = a.nextStepVia(r.Problems[i].Next, serving)
@@ -80,11 +87,30 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 	if a.Dialect != cli.Native || len(args) == 0 {
 		return line
 	}
-	flags := strings.ReplaceAll(hint.ShellLine(args...), "$", "$$")
-	command := regexp.MustCompile(`\betcdkit (` + connecting + `)($|[^\w-])`)
-	line = command.ReplaceAllString(line, "etcdkit "+flags+" $1$2")
-	scan := regexp.MustCompile(`\betcdkit (secrets scan)($| -)`) // without a SOURCE, which it would read instead
-	return scan.ReplaceAllString(line, "etcdkit "+flags+" $1$2")
+	line = withFlags(line, `(`+connecting+`)($|[^\w-])`, args)
+	line = withFlags(line, `(secrets scan)($| -)`, args) // without a SOURCE, which it would read instead
+	line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
+	if strings.Contains(line, " --config") {
+		return line
+	}
+	return withFlags(line, `(config |\w.* '?@)()`, onlyFlags(args, "--config")) // another file may give @NAME to another repository
+}
+
+// withFlags inserts flags before each command that matches a pattern with two groups.
+func withFlags(line, pattern string, flags []string) string {
+	if len(flags) == 0 {
+		return line
+	}
+	quoted := strings.ReplaceAll(hint.ShellLine(flags...), "$", "$$")
+	return regexp.MustCompile(`\betcdkit `+pattern).ReplaceAllString(line, "etcdkit "+quoted+" $1$2")
+}
+
+// onlyFlags returns the arguments that set one of the named flags.
+func onlyFlags(args []string, names ...string) []string {
+	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
+		name, _, _ := strings.Cut(arg, "=")
+		return !slices.Contains(names, name)
+	})
 }
 
 // UnselectedContexts returns a next step if the configuration file has contexts but selects none, else "".
