@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
@@ -94,4 +96,44 @@ func TestTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 		out, err := program(t, "etcdkit", endpoints, healthLine).Output()
 		return err == nil && strings.Contains(string(out), "DEGRADED")
 	})
+}
+
+// The only member of a cluster is defragmented only after a question, however it is selected.
+func TestDefragmentingTheOnlyMemberAsks(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for _, flags := range []string{"--all", "--members m1"} {
+		term := pty.Start(t, 200, program(t, "etcdkit", endpoint, "defrag-all "+flags))
+		term.Wait("serves no requests")
+		term.Type("n\r")
+		if text := term.End(); strings.Contains(text, "defrag m1") {
+			t.Errorf("%s: defragmented after no:\n%s", flags, text)
+		}
+	}
+}
+
+// The commands of top work on a cluster without Kubernetes, and save to the repository of the context.
+func TestTheCommandsOfTopWorkWhenTheyArePasted(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := filepath.Join(dir, "config.yaml")
+	config := fmt.Sprintf("contexts: {lab: {endpoints: [%q], repository: own}}\nrepositories: {own: {url: %s/own/}}",
+		etcdtest.Start(t, embedded.Options{}).Endpoints()[0], dir)
+	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	term := pty.Start(t, 300, program(t, "etcdkit", "", "top --color never --context lab --config "+file))
+	shows(t, term, "1 of 1 voters alive")
+	term.Type("kkka")
+	shows(t, term, "top changes nothing")
+	shows(t, term, "show space used")
+	shows(t, term, "save a backup")
+	for _, m := range regexp.MustCompile(`(?:save a backup|show space used) +(.*)`).FindAllStringSubmatch(strings.Join(term.Screen(), "\n"), -1) {
+		if out, err := paste(t, "", dir, m[1]); err != nil {
+			t.Errorf("%s: %v\n%s", m[1], err, out)
+		}
+	}
+	if _, err := os.Stat(filepath.Join(dir, "own")); err != nil {
+		t.Errorf("no backup in the repository of the context: %v", err)
+	}
 }

@@ -91,7 +91,7 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 		return err
 	}
 	opts.Force = a.Global.Force
-	if opts.All && !opts.dryRun && a.InTTY { // a job cannot answer
+	if (opts.All || len(opts.Members) > 0) && !opts.dryRun && a.InTTY { // a job cannot answer
 		if err := confirmStandstill(ctx, a); err != nil {
 			return err
 		}

@@ -162,6 +162,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 	}
 	settings.Options.Shown = "top"
 	panels := &panelSource{}
+	repo, _ := a.Global.DefaultRepository(a.Env) // without one, the view suggests a folder
 	return top.Source{
 		Endpoints: strings.Join(settings.Endpoints, ", "),
 		Context:   a.Global.ContextInUse(),
@@ -171,7 +172,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				nextStep := a.AdviseNext(&t.Report, m.Endpoints)
 				panels.tick.Store(t)
-				send(func(d *top.Data) { d.Tick, d.NextStep = t, nextStep })
+				send(func(d *top.Data) { d.Tick, d.NextStep, d.Repository = t, nextStep, repo.Location })
 				return nil
 			})
 		},

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -59,7 +60,7 @@ func (d Data) hasQuorum() bool {
 func (d Data) clusterActions() []action {
 	all := []action{{"check health", hint.Command("etcdkit", "health")}}
 	if d.Tick.Answered() {
-		all = append(all, action{"save a backup", hint.Command("etcdkit", "snapshot", "save", "backups/")})
+		all = append(all, d.saveAction())
 	}
 	if d.hasQuorum() {
 		all = append(all, action{"defragment (plan)", hint.Command("etcdkit", "defrag-all", "--dry-run")}, usageAction())
@@ -67,8 +68,13 @@ func (d Data) clusterActions() []action {
 	return all
 }
 
+// saveAction saves to the default repository, whose settings may encrypt the backup, or else to a local folder.
+func (d Data) saveAction() action {
+	return action{"save a backup", hint.Command("etcdkit", "snapshot", "save", cmp.Or(d.Repository, "backups/"))}
+}
+
 // usageAction shows what fills the database. It is not a panel, because it reads all keys.
-func usageAction() action { return action{"show space used", hint.Command("etcdkit", "kube", "du")} }
+func usageAction() action { return action{"show space used", hint.Command("etcdkit", "db", "du")} }
 
 // memberActions returns the commands that fit the state of a member. They name it by its ID, which
 // another cluster refuses, because the same names exist in many clusters.
@@ -88,5 +94,5 @@ func (d Data) memberActions(i int) (all []action) {
 			all = append(all, action{"move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
 		}
 	}
-	return append(all, action{"save a backup", hint.Command("etcdkit", "snapshot", "save", "backups/")}, usageAction(), action{"replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
+	return append(all, d.saveAction(), usageAction(), action{"replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
 }

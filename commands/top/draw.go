@@ -21,6 +21,8 @@ type Data struct {
 	Object    *Object
 	Leases    *live.LeaseList
 	Failed    [panels]error // why a panel has no new data
+	// Repository is the default repository of the cluster, "" without one.
+	Repository string
 	// NextStep adds the connection flags to the commands of a text. It may be nil.
 	NextStep func(string) string
 }
