@@ -88,7 +88,11 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 		return line
 	}
 	line = withFlags(line, `(`+connecting+`)($|[^\w-])`, args)
-	line = withFlags(line, `(secrets scan)($| -)`, args) // without a SOURCE, which it would read instead
+	line = withFlags(line, `(secrets scan)($| -| REPO)`, args) // not with a file, which it would read instead
+	// Without the flags, prune would delete the backups of the current context, or those of all clusters.
+	line = withFlags(line, `(snapshot prune)( )`, slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
+		return strings.HasPrefix(arg, "--expect-cluster-id=") // prune refuses it
+	}))
 	line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
 	if strings.Contains(line, " --config") {
 		return line
