@@ -26,7 +26,7 @@ func cronJobs(t *testing.T) (jobs []cronJob) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	job, variable := regexp.MustCompile(`^(?:\S+ ){5}root (.*etcdkit .*)$`), regexp.MustCompile(`^[A-Z]+=\S+$`)
+	job, variable := regexp.MustCompile(`^(?:\S+ ){5}root (.*etcdkit .*)$`), regexp.MustCompile(`^[A-Z_]+=\S+$`)
 	for _, page := range append(pages, "../README.md") {
 		raw, err := os.ReadFile(page)
 		if err != nil {
@@ -53,14 +53,16 @@ type cronMachine struct{ root string }
 func newCronMachine(t *testing.T, bin, endpoint, repo, keys string) cronMachine {
 	t.Helper()
 	m := cronMachine{t.TempDir()}
-	for _, dir := range []string{"usr/bin", "usr/local/bin", "root/.config/etcdkit"} {
+	for _, dir := range []string{"usr/bin", "usr/local/bin", "root/.config/etcdkit", "etc/etcdkit"} {
 		if err := os.MkdirAll(filepath.Join(m.root, dir), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
 	installed(t, filepath.Join(m.root, bin))
 	m.write(t, "usr/bin/curl", "#!/bin/sh\necho \"$*\" >>"+m.root+"/pings\n", 0o700) // calls nobody
-	m.write(t, "root/.config/etcdkit/config.yaml", "context: here\ncontexts: {here: {endpoints: ["+endpoint+"]}}\nrepositories: {main: {url: "+repo+"}}\n", 0o600)
+	contexts := "context: here\ncontexts: {here: {endpoints: [" + endpoint + "]}}\n"
+	m.write(t, "root/.config/etcdkit/config.yaml", contexts, 0o600) // hides the file of the system, in which the guides store @main
+	m.write(t, "etc/etcdkit/config.yaml", contexts+"repositories: {main: {url: "+repo+"}}\n", 0o600)
 	if keys != "" {
 		m.createKeys(t)
 		m.write(t, "etc/etcdkit/backup.env", keys, 0o600)
