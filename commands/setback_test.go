@@ -55,6 +55,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	do(0, "snapshot save DIR/r/", "")
 	do(0, "snapshot restore DIR/r/latest --quiet --data-dir DIR/new", "warning: .*ends at revision 11.*"+advice)
 	do(3, "snapshot age DIR/r/ -w json", `"ok": ?false`)
+	do(0, "snapshot copy DIR/r/ DIR/twice/", "")
 
 	// One save accepts the new start for all later backups. A copy leaves the repository as it is.
 	do(0, "snapshot copy DIR/r/ DIR/accepted/", "")
@@ -79,4 +80,8 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	loseData()
 	do(0, "snapshot save DIR/accepted/ --supersede "+lineage, "ANOTHER HISTORY")
 	do(3, "snapshot age DIR/accepted/", "may have lost data")
+
+	// After two losses, the advice skips the short history between them.
+	do(0, "snapshot save DIR/twice/", "ANOTHER HISTORY")
+	do(3, "snapshot age DIR/twice/", strings.Replace(advice, "/r/", "/twice/", 1))
 }

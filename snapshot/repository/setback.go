@@ -61,17 +61,18 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 }
 
 // findSetback compares a backup with the histories before its own. It returns nil if they are not ahead.
-func (c *Contents) findSetback(latest *Backup) *SetbackError {
-	rivals := latest.rivals()
+// It selects the history that went furthest, because members can lose their data several times in a row.
+func (c *Contents) findSetback(latest *Backup) (furthest *SetbackError) {
+	rivals, revision := latest.rivals(), c.endAfter(latest)
 	for _, b := range slices.Backward(c.Backups) {
 		if b.ClusterID != latest.ClusterID || !b.Good() || !slices.Contains(rivals, b.Lineage) {
 			continue
 		}
-		if s := (SetbackError{latest: latest, earlier: b, revision: c.endAfter(latest), reached: c.endAfter(b)}); s.reached > s.revision {
-			return &s
+		if reached := c.endAfter(b); reached > revision && (furthest == nil || reached > furthest.reached) {
+			furthest = &SetbackError{latest: latest, earlier: b, revision: revision, reached: reached}
 		}
 	}
-	return nil
+	return furthest
 }
 
 // endAfter returns the last revision that can be restored from a backup.
