@@ -155,16 +155,22 @@ func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string 
 	if len(l.Clusters()) > 1 {
 		return affixed("", describedClusters(ctx, l), "/")
 	}
-	return backupNames(l)
+	_, begun := path.Split(p.typed)
+	return backupIDs(l, begun)
 }
 
-// backupNames returns the names of the backups, the newest first.
-func backupNames(l *repository.Listing) (names []string) {
+// backupIDs returns the IDs of the backups, the newest first, each with its time. If only the full name of a backup continues
+// the begun word, it replaces the ID.
+func backupIDs(l *repository.Listing, begun string) (names []string) {
 	if len(l.Clusters()) == 1 {
 		names = []string{"latest"}
 	}
 	for _, o := range slices.Backward(l.Manifests) {
-		names = append(names, o.Base)
+		name := repository.ShortID(o.Base)
+		if !strings.HasPrefix(name, begun) && strings.HasPrefix(o.Base, begun) {
+			name = o.Base
+		}
+		names = append(names, name+"\t"+output.Time(o.At))
 	}
 	return names
 }
@@ -193,7 +199,7 @@ func offerBackups(ctx context.Context, p *prompt) []string {
 	if p.configured && p.cmd.Name() == "delete" && lacksRepository(p.App, p.firstArgument()) {
 		return exceptWords(p.defaultBackups(ctx), p.args)
 	}
-	return backupNames(p.listing(ctx, p.firstArgument()))
+	return backupIDs(p.listing(ctx, p.firstArgument()), p.typed)
 }
 
 func offerClusterIDs(ctx context.Context, p *prompt) []string {

@@ -34,6 +34,7 @@ func (f *saveFlags) checkNewRepository(ctx context.Context, repo store.Store, lo
 type destination struct {
 	typed, place string // as the user has named it, and as repository.PlaceOf names it
 	prepared     bool   // the folder or the bucket existed before the save, so its name is not mistyped
+	archive      bool   // the backups are the bases of an archive
 }
 
 // newDestination must be called before the first write.
@@ -58,6 +59,10 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 		return "the repository of ANOTHER CLUSTER"
 	case !saved.NewRepository, d.prepared && previous == "":
 		return ""
+	case d.archive && previous == "": // an archive often gets a repository of its own
+		a.Note("%s is a new repository", d.typed)
+	case d.archive && moved:
+		a.Warn("%s is a new repository; the previous archive of this cluster is in %s", d.typed, previous)
 	case moved:
 		a.Warn("%s is a new repository; the previous backup of this cluster went to %s\nIf the path is mistyped, save again, and delete this backup:%s",
 			d.typed, previous, hint.Command("etcdkit", "snapshot", "delete", d.typed, repository.ShortID(saved.Manifest.Name), "--force"))
@@ -69,10 +74,13 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 	return "a NEW REPOSITORY"
 }
 
-// swapPrevious records where this user saves a cluster, and returns the previous place, or "".
+// swapPrevious records where this user saves or archives a cluster, and returns the previous place, or "".
 // It ignores errors, because the record only improves a warning.
 func (d destination) swapPrevious(a *app.App, cluster string) string {
 	file := filepath.Join(a.StateDir(), "destinations", cluster)
+	if d.archive {
+		file += ".archive"
+	}
 	previous, _ := regular.ReadFile(file, 4096)
 	if string(previous) != d.place && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
 		_ = wholefile.Write(file, []byte(d.place), 0o600)

@@ -114,6 +114,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return err
 	}
 	f.destination = newDestination(opts.Repository, f.Target)
+	f.destination.archive = true
 	conn, err := a.Connection()
 	if err != nil {
 		return err

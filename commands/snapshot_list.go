@@ -142,23 +142,34 @@ func listResult(found *repository.Contents, location string, now time.Time) outp
 	}
 }
 
-// writeBackupsByCluster writes a table for each cluster.
+// writeBackupsByCluster writes a table for each cluster. All tables have the same columns.
 func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time) {
+	header, rows := withShortIDs(listTable(all, now))
+	header, rows = withLabels(header, rows, all)
+	column := slices.Index(header, "cluster")
+	for i, row := range rows {
+		rows[i] = slices.Delete(row, column, column+1)
+	}
+	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList()...)
+	omitted := output.WithoutRoom(w, header, rows, optionalInList(all)...)
+	header, rows = output.DefaultColumns(w, header, rows, omitted...)
 	for i, cluster := range repository.Clusters(all) {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		own := slices.DeleteFunc(slices.Clone(all), func(b *repository.Backup) bool { return b.ClusterID != cluster })
-		output.Text(w, 2, "cluster "+repository.DescribeCluster(own, cluster))
-		header, rows := withShortIDs(listTable(own, now))
-		header, rows = withLabels(header, rows, own)
-		column := slices.Index(header, "cluster")
-		for i, row := range rows {
-			rows[i] = slices.Delete(row, column, column+1)
+		var own []*repository.Backup
+		var ownRows [][]string
+		for j, b := range all {
+			if b.ClusterID == cluster {
+				own, ownRows = append(own, b), append(ownRows, rows[j])
+			}
 		}
-		header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList()...)
-		output.Columns(w, header, rows, optionalInList(own)...)
+		output.Text(w, 2, "cluster "+repository.DescribeCluster(own, cluster))
+		output.Columns(w, header, ownRows)
 		output.Text(w, 2, listTotal(own))
+	}
+	if len(omitted) > 0 {
+		output.WideRemark(w, "-o wide also shows: "+strings.Join(omitted, ", "))
 	}
 }
 

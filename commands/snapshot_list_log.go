@@ -90,7 +90,7 @@ func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
 	t.add(from, next.FirstSecond(), revisionSpan(after+1, next.First-1), text)
 }
 
-// addWindow adds a window, divided at the periods without times. The revisions at these limits are unknown.
+// addWindow adds a window, divided at the periods without times. The revisions at these limits are unknown, so the first row has all of them.
 func (t *periodTable) addWindow(w archive.Window) {
 	first, at := len(t.rows), w.FirstSecond()
 	untimed, text := w.Untimed, "only by revision"
@@ -99,24 +99,20 @@ func (t *periodTable) addWindow(w archive.Window) {
 	}
 	for _, p := range untimed {
 		if p.From.Sub(at) >= time.Second {
-			t.add(at, p.From, "...", "every second")
+			t.add(at, p.From, "same window", "every second")
 			at = p.From
 		}
 		end := archive.RoundUp(p.To)
 		if end.After(w.To) {
 			end = w.To
 		}
-		t.add(at, end, "...", text)
+		t.add(at, end, "same window", text)
 		at = end
 	}
 	if len(untimed) == 0 || w.To.Sub(at) >= time.Second {
-		t.add(at, w.To, "...", "every second")
+		t.add(at, w.To, "same window", "every second")
 	}
-	if rows := t.rows[first:]; len(rows) == 1 {
-		rows[0][2] = revisionSpan(w.First, w.Last)
-	} else {
-		rows[0][2], rows[len(rows)-1][2] = fmt.Sprint(w.First, " ..."), fmt.Sprint("... ", w.Last)
-	}
+	t.rows[first][2] = revisionSpan(w.First, w.Last)
 }
 
 func revisionSpan(first, last int64) string {

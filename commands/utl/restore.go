@@ -252,7 +252,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	defer warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) // after the result, which fills a screen
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
-	v.members = len(restore.Members(opts))
+	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.Start, v.backups, v.dataTime = v.start.Line(), src.newPlace(r), src.dataTime(r, t.Now())
 	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
 }

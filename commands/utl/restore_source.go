@@ -205,8 +205,12 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 
 // adviseOlder adds the command that restores the next older backup to the error of a damaged one.
 func (s *restoreSource) adviseOlder(err error, flags []string) error {
-	if s.older == "" || !verify.IsDamage(err) {
+	if s.repository == "" || !verify.IsDamage(err) {
 		return err
+	}
+	if s.older == "" {
+		return hint.With(err, "this backup is damaged, and no good one before it is known; to choose another one, run:%s",
+			hint.Command("etcdkit", "snapshot", "list", s.repository))
 	}
 	return hint.With(err, "this backup is damaged; to restore the newest good one before it, run:%s",
 		hint.Command(append([]string{"etcdkit", "snapshot", "restore", s.older}, flags...)...))

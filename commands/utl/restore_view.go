@@ -57,6 +57,7 @@ type restoredView struct {
 	members  int    // of the new cluster
 	backups  string // see newPlace
 	dataTime string // "" if unknown
+	withLog  bool   // changes after the backup were applied
 }
 
 func restoredViewOf(r *restore.Restored) restoredView {
@@ -101,6 +102,9 @@ func (v restoredView) simple(w io.Writer) {
 	}
 	if output.IsScreen(w) {
 		v.Source = repository.Label(v.Source)
+	}
+	if v.withLog {
+		v.Source += " with its log"
 	}
 	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
 	if v.dataTime != "" {

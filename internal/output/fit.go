@@ -86,6 +86,11 @@ func DefaultColumns(w io.Writer, header []string, rows [][]string, wideOnly ...s
 	return onlyKept(header, kept), chosenCells(rows, kept)
 }
 
+// WithoutRoom returns the optional columns that [Columns] would omit. Tables that belong together can then omit the same ones.
+func WithoutRoom(w io.Writer, header []string, rows [][]string, optional ...string) []string {
+	return fit(printableRow(header), printableRows(rows), optional, tableRoom(w)).omitted
+}
+
 // WideRemark writes a remark about -o wide, unless this [Screen] already has one.
 func WideRemark(w io.Writer, text string) {
 	if done := screenOf(w).wideRemarked; done == nil || !done.Swap(true) {

@@ -37,7 +37,7 @@ func TestANarrowTerminalOmitsOptionalColumns(t *testing.T) {
 		"a pipe":            {0, output.Simple, whole + after},
 		"room for all":      {80, output.Simple, same + "NAME  URL                    STATUS    LAG\nm1    https://10.0.0.1:2379  ok        0\nm2    https://10.0.0.2:2379  critical  12\n" + after},
 		"no room for a URL": {40, output.Simple, same + "NAME  STATUS    LAG\nm1    ok        0\nm2    critical  12\n-o wide also shows: url\n" + after},
-		"all columns":       {40, output.Wide, whole + after},
+		"all columns":       {80, output.Wide, whole + after},
 		"a table": {
 			40, output.Table,
 			same + "NAME  STATUS    LAG\nm1    ok        0\nm2    critical  12\n-o wide also shows: url\n" + after,

@@ -20,9 +20,14 @@ const rowsAtOnce, rowsAtOnceOnScreen = 100, 5000
 type Rows struct {
 	Optional []string // columns that a narrow terminal omits, the least important first
 	NoHeader bool     // omits the titles
+	// Remarked is the title of a column whose cells can end with a remark in parentheses. A narrow terminal omits these first.
+	Remarked string
+	// Undivided keeps each row on one line, even if a terminal shows all columns and has no room for them.
+	Undivided bool
 
 	shortened bool     // a printed cell is incomplete
 	omitted   []string // the titles of the columns without room
+	brief     []int    // the columns whose remarks are omitted
 
 	w       io.Writer
 	header  []string
@@ -31,6 +36,7 @@ type Rows struct {
 	needed  []int // the widths of the longest cells so far
 	text    bool  // the last column has text that can be broken
 	below   bool  // the cells of the last column have lines of their own
+	divided bool  // a part of the table was printed, see parts
 	waiting [][]string
 }
 
@@ -40,7 +46,7 @@ func NewRows(w io.Writer, header ...string) *Rows { return &Rows{w: w, header: p
 // Add adds a row. The error is that of the writer.
 func (r *Rows) Add(row []string) error {
 	r.waiting = append(r.waiting, row)
-	if n := len(r.waiting); n < rowsAtOnce || n < rowsAtOnceOnScreen && tableRoom(r.w) > 0 {
+	if n := len(r.waiting); n < rowsAtOnce || n < rowsAtOnceOnScreen && roomOf(r.w) > 0 {
 		return nil
 	}
 	return r.Flush()
@@ -73,7 +79,13 @@ func (r *Rows) Footer(margin string) {
 func (r *Rows) print(rows [][]string) error {
 	var text canvas
 	out, room, first := &sticky{w: r.w}, tableRoom(r.w), r.columns == nil
-	if first {
+	if parts := r.parts(rows); len(parts) > 1 {
+		return r.printParts(rows, parts)
+	}
+	if i := slices.Index(r.header, r.Remarked); first && i >= 0 && r.Remarked != "" && room > 0 && columnsWidth(widths(r.header, rows)) > room {
+		r.brief = []int{i}
+	}
+	if r.cutRemarks(rows); first {
 		r.layOut(rows, room)
 	}
 	rows = chosenCells(rows, r.kept)
@@ -88,6 +100,15 @@ func (r *Rows) print(rows [][]string) error {
 	}
 	text.flush(out)
 	return out.err
+}
+
+// cutRemarks removes the remarks that have no room.
+func (r *Rows) cutRemarks(rows [][]string) {
+	for _, row := range rows {
+		for _, i := range r.brief {
+			row[i], _, _ = strings.Cut(row[i], " (")
+		}
+	}
 }
 
 // layOut selects the columns and their widths from the first rows.

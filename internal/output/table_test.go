@@ -150,3 +150,35 @@ func TestTextIsBrokenBetweenWords(t *testing.T) {
 		})
 	}
 }
+
+func TestAllColumnsAreDividedAmongTablesThatFit(t *testing.T) {
+	header, rows := []string{"namespace", "name", "status", "node"}, [][]string{{"shop", "web", "Running", "node-1"}}
+	const whole = "NAMESPACE  NAME  STATUS   NODE\nshop       web   Running  node-1\n"
+	for columns, want := range map[int]string{
+		32: whole,
+		31: "NAMESPACE  NAME  STATUS\nshop       web   Running\n\nNAMESPACE  NAME  NODE\nshop       web   node-1\n",
+		20: whole, // the names leave too little room
+	} {
+		if got := on(columns, func(w io.Writer) { output.Columns(output.AllColumns(w), header, rows) }); got != want {
+			t.Errorf("%d columns: got\n%swant\n%s", columns, got, want)
+		}
+	}
+}
+
+func TestRemarksAreOmittedBeforeColumns(t *testing.T) {
+	for columns, want := range map[int]string{
+		80: "NAME  RESTARTS\nweb   812 (5m ago)\ndb    3 (1h ago)\n",
+		16: "NAME  RESTARTS\nweb   812\ndb    3\n",
+	} {
+		got := on(columns, func(w io.Writer) {
+			rows := output.NewRows(w, "name", "restarts")
+			rows.Optional, rows.Remarked = []string{"restarts"}, "restarts"
+			for _, row := range [][]string{{"web", "812 (5m ago)"}, {"db", "3 (1h ago)"}} {
+				_, _ = rows.Add(row), rows.Flush()
+			}
+		})
+		if got != want {
+			t.Errorf("%d columns: got\n%swant\n%s", columns, got, want)
+		}
+	}
+}

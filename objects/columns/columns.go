@@ -83,7 +83,7 @@ func (t *Table) Optional() (titles []string) {
 			titles = append(titles, c.Title)
 		}
 	}
-	lastToGo := []string{"capacity", "claim", "port(s)", "restarts", "age", "ready"}
+	lastToGo := []string{"capacity", "claim", "port(s)", "age", "restarts", "ready"}
 	slices.SortStableFunc(titles, func(a, b string) int { return slices.Index(lastToGo, a) - slices.Index(lastToGo, b) })
 	return titles
 }
