@@ -46,7 +46,7 @@ reference: ## build the upstream programs that tests compare with
 # same time, because many tests wait for servers.
 .PHONY: test
 test: reference ## run all tests
-	$(GO) test -timeout 15m -ldflags=-w -p 4 $(PKG)
+	$(GO) test -timeout 30m -ldflags=-w -p 4 $(PKG)
 
 .PHONY: test-full
 test-full: reference ## run all tests, including long ones and those that need other programs

@@ -44,6 +44,23 @@ func damagedLatest(t *testing.T) (repo, good, newest string) {
 	return repo, names[0], names[2]
 }
 
+func TestADamagedBackupWithoutAnOlderOneHasANextStep(t *testing.T) {
+	t.Parallel()
+	repo, good, newest := damagedLatest(t)
+	if err := os.Remove(good + ".json"); err != nil {
+		t.Fatal(err)
+	}
+	manifests, _ := filepath.Glob(repo + "*/*.json")
+	oldest := strings.TrimSuffix(manifests[0], ".json")
+	if oldest == newest {
+		oldest = strings.TrimSuffix(manifests[1], ".json")
+	}
+	code, _, errs := kit(t, "snapshot", "restore", repo+filepath.Base(oldest), "--data-dir", filepath.Join(t.TempDir(), "d"))
+	if code != 1 || !strings.Contains(errs, "etcdkit snapshot list "+repo) {
+		t.Errorf("exit code %d, want 1 and a next step:\n%s", code, errs)
+	}
+}
+
 // The damage of a backup that no verification has read is found during the restore. --older-ok then uses the next older one.
 func TestOlderOKSkipsDamageFoundDuringTheRestore(t *testing.T) {
 	t.Parallel()

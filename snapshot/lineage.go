@@ -46,6 +46,9 @@ func (s *Saved) setLineage(e earlier) error {
 		return fmt.Errorf("read earlier backups: %w", e.err)
 	}
 	all := e.backups
+	if last := heads(all); len(last) > 0 && len(last[0].Recipients) > 0 && len(s.Manifest.Recipients) == 0 {
+		s.Warnings = append(s.Warnings, "this backup is NOT ENCRYPTED, but the previous one is; to encrypt backups, add --encrypt-to")
+	}
 	if !s.continueLineage(all, e.answers) && e.more != nil && len(all) > 0 {
 		all = e.more()
 		s.continueLineage(all, e.answers)

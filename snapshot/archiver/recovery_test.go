@@ -296,3 +296,28 @@ func TestAnEncryptedLogContinuesWithoutATemporaryCopy(t *testing.T) {
 		t.Errorf("the cause of the gap was not reported: %q", r.events)
 	}
 }
+
+func TestTheEndOfEncryptionIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.Save.Recipients = []age.Recipient{id.Recipient()}
+	for range 3 {
+		r.once()
+		r.write(2)
+	}
+	if r.reported("NOT ENCRYPTED") {
+		t.Errorf("an encrypted log got a warning: %q", r.events)
+	}
+	r.Save.Recipients = nil
+	for _, want := range []bool{true, false} {
+		saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+		if fail(t, err); strings.Contains(strings.Join(saved.Warnings, " "), "NOT ENCRYPTED") != want {
+			t.Errorf("a backup has the warnings %q; want one about encryption: %t", saved.Warnings, want)
+		}
+	}
+	if r.once(); !r.reported("NOT ENCRYPTED") {
+		t.Errorf("the log continues without a warning: %q", r.events)
+	}
+}

@@ -35,6 +35,9 @@ func (a *archiver) resume(ctx context.Context) error {
 			end.LastContent = known.LastContent
 		}
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
+		if len(newest.Recipients) > 0 && len(a.Save.Recipients) == 0 {
+			a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the log are; to encrypt them, restart with --encrypt-to")
+		}
 	}
 	if base != nil {
 		a.resumeAtBase(ctx, base, newest)
