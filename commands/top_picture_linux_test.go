@@ -58,7 +58,7 @@ func TestDrawThePictureOfTop(t *testing.T) {
 // Nothing compacts this cluster, so a forecast for its quota would mislead.
 func isTypical(screen []string) bool {
 	text := strings.Join(screen, "\n")
-	return regexp.MustCompile(`(?s)HEALTHY.*growing by.*No problems found`).MatchString(text) &&
+	return regexp.MustCompile(`(?s)HEALTHY.*growth[^\n]*iB/s.*No problems found`).MatchString(text) &&
 		!regexp.MustCompile(`\x1b\[3[13]m|quota full`).MatchString(text)
 }
 

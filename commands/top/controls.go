@@ -68,6 +68,9 @@ func (v View) footer(width int) line {
 	if v.showsPage() {
 		keys = []string{"q quit", "Esc back", "up/down scroll"}
 	}
+	if v.opened && !v.help {
+		keys = append(keys, "a actions")
+	}
 	if v.menu != nil {
 		keys = []string{"q quit", "Esc back", "Enter switch", "up/down select"}
 	}

@@ -41,6 +41,15 @@ func (s Screen) bars() []rune {
 	return []rune("▁▂▃▄▅▆▇█")
 }
 
+// rule returns the line between the members and the panel.
+func (s Screen) rule() line {
+	stroke := "─"
+	if s.ASCII {
+		stroke = "-"
+	}
+	return line{{strings.Repeat(stroke, s.Columns), faint}}
+}
+
 // item is a part of a list that can be selected if it has a key.
 type item struct {
 	key    string
@@ -67,7 +76,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return Draw(d, v.entered(d.Writers, name), s)
 	}
 	if head = slices.Concat(head, v.listed(members, s.Columns)); d.Tick != nil {
-		head = append(head, nil)
+		head = append(head, s.rule())
 	}
 	var rows []line
 	switch {
@@ -77,7 +86,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		head, rows = summary, helpLines()
 	case v.object != nil:
 		head, rows = summary, d.objectLines(v, s.Columns)
-	case v.acting, v.opened && strings.HasPrefix(v.cursor.key, problemKey):
+	case v.acting:
 		head, rows = summary, d.actionPage(items[v.cursor.at], s.Columns)
 	case v.opened:
 		head, rows = summary, items[v.cursor.at].detail(s.Columns)
@@ -174,7 +183,7 @@ func (d Data) members(v View, s Screen) (head []line, members []item) {
 	if d.silent() {
 		members = dimmed(members)
 	}
-	return append(flow(d.summary(), s.Columns), nil, titles), members
+	return append(d.summary(s.Columns), nil, titles), members
 }
 
 // silent reports whether no member answers any more.

@@ -135,9 +135,11 @@ func TestLostQuorumIsTheHeadline(t *testing.T) {
 	t.Parallel()
 	lines, _ := Draw(lost(), View{}, Screen{Columns: 80, Rows: 40})
 	screen := strings.Join(lines, "\n")
-	if !strings.HasPrefix(screen, "UNHEALTHY   quorum is lost: 1 of 3 voters answers, 2 are needed\n") || strings.Contains(screen, "quota full in") || strings.Contains(screen, "leader control-1") {
+	if !strings.HasPrefix(screen, "UNHEALTHY quorum is lost: 1 of 3 voters answers, 2 are needed\n") || strings.Contains(screen, "quota full in") || strings.Contains(screen, "leader    control-1") {
 		t.Errorf("got\n%s", screen)
 	}
+	lines, _ = Draw(lost(), pressed(t, "\r"), Screen{Columns: 80, Rows: 40})
+	screen = strings.Join(lines, "\n")
 	if url := "https://github.com/etcdkit/etcdkit/blob/main/docs/disaster-recovery.md"; !strings.Contains(screen, url+"\n") {
 		t.Errorf("the address is broken:\n%s", screen)
 	}
@@ -151,25 +153,10 @@ func TestTheHeadlineHasNoDeadLeaderAndNoForecastWithoutSpace(t *testing.T) {
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
 	screen := strings.Join(lines, "\n")
 	for text, want := range map[string]bool{
-		"leader control-2": false, "the leader does not answer": true, "quota full in": false, "quota used up, writes refused": true,
+		"leader    control-2": false, "leader    does not answer": true, "quota full in": false, "quota used up, writes refused": true,
 	} {
 		if strings.Contains(screen, text) != want {
 			t.Errorf("%q: want %v in\n%s", text, want, screen)
-		}
-	}
-}
-
-// A late update must not move the table.
-func TestALateUpdateKeepsTheLines(t *testing.T) {
-	t.Parallel()
-	for columns := 40; columns < 200; columns++ {
-		d, s := cluster(), Screen{Columns: columns, Rows: 24}
-		before, _ := Draw(d, View{}, s)
-		d.Silence = 15 * time.Second
-		late, _ := Draw(d, View{}, s)
-		table := func(l string) bool { return strings.HasPrefix(l, "MEMBER") }
-		if a, b := slices.IndexFunc(before, table), slices.IndexFunc(late, table); a != b || !strings.Contains(strings.Join(late, "\n"), "no update for 15 s") {
-			t.Errorf("%d columns: the table moves from line %d to %d:\n%s", columns, a, b, strings.Join(late, "\n"))
 		}
 	}
 }
@@ -182,10 +169,10 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk"})
 	}
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      ended recently: control-1: slow reads (Enter shows 2 more)") || strings.Count(screen, "slow reads") != 1 {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      ended: control-1, control-3: slow reads\n") || strings.Count(screen, "slow reads") != 1 {
 		t.Errorf("got\n%s", screen)
 	}
-	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "ended recently") })
+	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "ended: ") })
 	lines, _ = Draw(d, View{}, Screen{Columns: 80, Rows: whole})
 	if last := lines[whole-2]; !strings.HasSuffix(last, " more lines") {
 		t.Errorf("the last line is %q, want how many are missing", last)

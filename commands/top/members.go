@@ -26,10 +26,14 @@ func (d Data) memberRows(by int, s Screen) (titles line, members []item) {
 
 func memberColumns() []column {
 	return []column{
-		words("MEMBER", 0), words("STATE", 0), numberColumn("LAG", 1),
+		words("MEMBER", 0),
+		{title: "STATE", least: len("no answer")},
+		{title: "LAG", right: true, rank: 1, least: len("5000")},
 		{title: "FSYNC P99", rank: 2},
 		{title: "COMMIT P99", rank: 3},
-		numberColumn("READS/S", 6), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7), numberColumn("DB SIZE", 4), numberColumn("IN USE", 8),
+		numberColumn("READS/S", 6), numberColumn("WRITES/S", 5), numberColumn("ROUND TRIP", 7),
+		{title: "DB SIZE", right: true, rank: 4, least: len("1000 MiB")},
+		{title: "IN USE", right: true, rank: 8, least: len("1000 MiB")},
 		{title: "VERSION", rank: 9},
 	}
 }
@@ -84,8 +88,9 @@ func (d Data) state(m health.Member, load live.Load) piece {
 	if lost, _ := health.LostQuorum(d.Tick.Facts); (lost != "" || cutOff) && m.Reachable && !m.Learner {
 		return piece{"no leader", bad} // it may still take itself for the leader
 	}
-	if output.ToneOf(load.State) == output.Bad { // as in health
-		return piece{load.State, bad}
+	word := strings.Replace(load.State, "defragmenting", "defrag", 1) // fits the column
+	if output.ToneOf(load.State) == output.Bad {                      // as in health
+		return piece{word, bad}
 	}
 	l := good
 	for _, p := range d.Tick.Problems { // the most severe first
@@ -94,7 +99,7 @@ func (d Data) state(m health.Member, load live.Load) piece {
 			break
 		}
 	}
-	return piece{load.State, l}
+	return piece{word, l}
 }
 
 func lookOfSeverity(s health.Severity) look {

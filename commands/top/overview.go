@@ -12,14 +12,17 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// overview fills the rows that the problems leave. The last events get room first, then the charts, the sums, the
-// commands for the selected member, and the requests of each member.
+// overview fills the rows that the problems leave. The last event gets room first, then the charts, more events, the
+// sums, the commands for the selected member, and the requests of each member.
 func (d Data) overview(member string, s Screen, room int) []line {
 	const chartFrame = 3 // an empty line, the titles and the scales
 	if room < 2 {
 		return nil
 	}
 	events := min(max(1, s.Rows/8), len(d.Tick.Events), room-1)
+	if spare := room - 1 - (chartFrame + 1); spare > 0 {
+		events = min(events, spare)
+	}
 	left := room - 1 - events
 	take := func(lines []line) []line {
 		if len(lines) > left {

@@ -12,40 +12,65 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// summary returns the state of the cluster in parts.
-func (d Data) summary() []line {
-	t, c := d.Tick, d.Tick.Cluster
-	verdict := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}
-	if d.Context != "" {
-		verdict = append(verdict, piece{text: "   context "}, styled(d.Context, strong))
+// summary returns the state of the cluster. Only the width decides how many lines it has and where its fields are.
+func (d Data) summary(width int) []line {
+	const leastLeft, mostLeft, right = 30, 48, 50
+	leader, revision, database, change := d.fields()
+	if width < leastLeft+right {
+		return []line{d.headline(), leader, revision, database, change}
 	}
+	left := min(mostLeft, width-right)
+	beside := func(a, b line) line { return append(a.cut(left-gap).pad(left, false), b...) }
+	return []line{d.headline(), beside(leader, database), beside(revision, change)}
+}
+
+// headline returns the verdict, the context and the state of the quorum.
+func (d Data) headline() line {
+	t, c := d.Tick, d.Tick.Cluster
+	l := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}.pad(indent, false)
+	if d.Context != "" {
+		l = append(l, piece{"context ", faint}, styled(d.Context, strong), piece{text: "   "})
+	}
+	lost, _ := health.LostQuorum(t.Facts)
+	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
+	case d.silent():
+		return append(l, styled(fmt.Sprintf("no answer for %s; last values of %s", output.Duration(d.Silence), d.Last.Time.Local().Format(time.TimeOnly)), bad))
+	case !t.Answered():
+		return append(l, piece{"no member answers", bad})
+	case !d.hasStatus():
+		return append(l, piece{"the members refuse to report their status", warning})
+	case failure != "":
+		return append(l, styled(failure, bad))
+	case c.Voters == 0:
+		return append(l, piece{text: "unknown quorum"})
+	}
+	return append(l, piece{text: fmt.Sprintf("%d of %d voters alive, tolerates %s", c.Alive, c.Voters, output.Count(c.CanLose, "more failure"))})
+}
+
+// hasStatus reports whether any member has returned its status.
+func (d Data) hasStatus() bool {
+	return slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Status != nil })
+}
+
+// fields returns the labelled values below the headline. A value that is unknown or would mislead is a dash.
+func (d Data) fields() (leader, revision, database, change line) {
+	t, dash := d.Tick, text("-")
+	leader, revision, database, change = dash, dash, dash, dash
 	switch {
 	case d.silent():
-		return []line{
-			verdict, d.late(), text("leader " + cmp.Or(d.Last.Cluster.Leader, "unknown")).dimmed(),
-			text(fmt.Sprintf("revision %d", d.Last.Revision)).dimmed(), d.known().database().dimmed(),
+		leader, revision = text(cmp.Or(d.Last.Cluster.Leader, "-")).dimmed(), text(fmt.Sprint(d.Last.Revision)).dimmed()
+		database = d.known().database().dimmed()
+	case d.hasStatus():
+		revision, database = text(fmt.Sprintf("%d, %s/s", t.Revision, perSecond(t.RevisionRate))), d.database()
+		if lost, _ := health.LostQuorum(t.Facts); lost == "" {
+			leader, change = d.leader(), growth(t)
 		}
-	case !t.Answered():
-		return []line{verdict, {styled("no member answers", bad)}}
-	case !slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Status != nil }):
-		return []line{verdict, {styled("the members refuse to report their status", warning)}}
 	}
-	revision := text(fmt.Sprintf("revision %d, %s/s", t.Revision, perSecond(t.RevisionRate)))
-	if late := d.late(); late != nil { // in its place, so that the lines below do not move
-		revision = late.pad(revision.width(), false)
+	labelled := func(label string, value line) line { return append(line{{label, faint}}, value...) }
+	if revision = labelled("revision  ", revision); d.Silence > 0 && !d.silent() {
+		revision = line{styled("no update for "+output.Duration(d.Silence), bad)}
 	}
-	if lost, _ := health.LostQuorum(t.Facts); lost != "" {
-		return []line{verdict, {styled(lost, bad)}, revision, d.database()}
-	}
-	quorum := text("unknown quorum")
-	if stalled := health.Stalled(t.Facts); stalled != "" {
-		quorum = line{styled(stalled, bad)}
-	} else if c.Voters > 0 {
-		quorum = text(fmt.Sprintf("%d of %d voters alive, tolerates %s", c.Alive, c.Voters, output.Count(c.CanLose, "more failure")))
-	}
-	return []line{
-		verdict, d.leader(), quorum, revision, d.database(), growth(t),
-	}
+	return labelled("leader    ", leader), revision, labelled("database  ", database), labelled("growth    ", change)
 }
 
 // leader names the leader. The members may still follow one that has died.
@@ -53,22 +78,11 @@ func (d Data) leader() line {
 	name := d.Tick.Cluster.Leader
 	switch {
 	case name == "":
-		return line{styled("no leader", bad)}
+		return line{styled("not elected", bad)}
 	case slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable }):
-		return line{styled("the leader does not answer", bad)}
+		return line{styled("does not answer", bad)}
 	}
-	return text("leader " + name)
-}
-
-// late warns that the cluster may have changed since the last values.
-func (d Data) late() line {
-	switch {
-	case d.silent():
-		return line{styled(fmt.Sprintf("no answer for %s; last values of %s", output.Duration(d.Silence), d.Last.Time.Local().Format(time.TimeOnly)), bad)}
-	case d.Silence == 0:
-		return nil
-	}
-	return line{styled("no update for "+output.Duration(d.Silence), bad)}
+	return text(name)
 }
 
 func lookOf(v health.Verdict) look {
@@ -90,11 +104,11 @@ func (d Data) database() line {
 		}
 	}
 	if largest.SizeBytes == 0 {
-		return nil
+		return text("-")
 	}
-	words := fmt.Sprintf("database %s, %s in use", output.Bytes(largest.SizeBytes), output.Bytes(largest.InUseBytes))
+	words := fmt.Sprintf("%s, %s in use", output.Bytes(largest.SizeBytes), output.Bytes(largest.InUseBytes))
 	if largest.QuotaBytes > 0 {
-		words += fmt.Sprintf(", %.1f%% of the quota", 100*largest.QuotaUsed())
+		words += fmt.Sprintf(", %.1f%% of quota", 100*largest.QuotaUsed())
 	}
 	return text(words)
 }
@@ -107,18 +121,18 @@ func growth(t *live.Tick) line {
 	case t.RefusesWrites():
 		return line{styled("quota used up, writes refused", bad)}
 	case g.BytesPerSecond == 0 && !t.GrowthKnown:
-		return text("measuring growth")
-	case g.BytesPerSecond == 0: // keeps its place, so that the lines below do not move
-		return text("no growth seen")
+		return text("measuring")
+	case g.BytesPerSecond == 0:
+		return text("0 B/s")
 	case g.BytesPerSecond < 0:
 		return text("shrinking by " + speed)
 	case g.QuotaSeconds == nil:
-		return text("growing by " + speed)
+		return text(speed)
 	}
 	left := time.Duration(*g.QuotaSeconds * float64(time.Second))
 	l := plain
 	if left < 24*time.Hour {
 		l = warning
 	}
-	return line{styled("growing by "+speed+", quota full in "+output.Elapsed(left), l)}
+	return line{styled(speed+", quota full in "+output.Elapsed(left), l)}
 }

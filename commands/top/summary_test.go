@@ -1,8 +1,10 @@
 package top
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 )
@@ -30,5 +32,33 @@ func TestAMissingPermissionDoesNotLookLikeAMissingLeader(t *testing.T) {
 	lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 24})
 	if !strings.Contains(lines[0], "refuse to report their status") {
 		t.Error(lines[0])
+	}
+}
+
+func TestTheFrameNeverMoves(t *testing.T) {
+	t.Parallel()
+	healthy, late, busy := cluster(), cluster(), cluster()
+	healthy.Tick.Members[1], healthy.Tick.Load[1] = healthy.Tick.Members[0], healthy.Tick.Load[0]
+	late.Silence = 75 * time.Second
+	busy.Tick.Load[0].State = "defragmenting"
+	busy.Tick.Members[0].Status.Applied, busy.Tick.Members[0].Status.SizeBytes = 86000, 1000<<20
+	for _, columns := range []int{40, 60, 79, 80, 81, 100, 140, 200} {
+		frame := func(d Data) (places []int, titles, screen string) {
+			lines, _ := Draw(d, View{}, Screen{Columns: columns, Rows: 24})
+			for _, label := range []string{"leader  ", "database  ", "growth  ", "MEMBER", "─", "[1 Problems]"} {
+				row := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, label) })
+				if places = append(places, row, strings.Index(lines[row], label)); label == "MEMBER" {
+					titles = lines[row]
+				}
+			}
+			return places, titles, strings.Join(lines, "\n")
+		}
+		places, titles, before := frame(healthy)
+		for name, d := range map[string]Data{"degraded": cluster(), "lost": lost(), "silent": silent(), "late": late, "busy": busy} {
+			got, gotTitles, after := frame(d)
+			if !slices.Equal(got, places) || gotTitles != titles || name == "late" && !strings.Contains(after, "no update for 1 min 15 s") {
+				t.Errorf("%s, %d columns: the screen changes from\n%s\nto\n%s", name, columns, before, after)
+			}
+		}
 	}
 }

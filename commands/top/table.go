@@ -22,6 +22,8 @@ type column struct {
 	// room is the width that the last column needs at least: the edge of the screen may cut the rest.
 	// 0 means that it needs its whole width.
 	room int
+	// least is the width that the column has even if its cells are shorter, so that it keeps its place when they change.
+	least int
 }
 
 // words returns a column of text, which always stays.
@@ -97,7 +99,7 @@ func contains(s, filter string) bool {
 func (t table) widths() []int {
 	all := make([]int, len(t.columns))
 	for i, c := range t.columns {
-		all[i] = text(c.title).width()
+		all[i] = max(c.least, text(c.title).width())
 		for _, r := range t.rows {
 			all[i] = max(all[i], r.cells[i].width())
 		}

@@ -1,0 +1,279 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// problems lists one row for each problem, then one for those that have ended, and then the missing evidence. The
+// worst problem also shows its first step, unless it is an info.
+func (d Data) problems(filter string, width int) (all []item) {
+	now, ended := live.Ended(slices.DeleteFunc(slices.Clone(d.Tick.Problems), func(p health.Problem) bool {
+		return !contains(p.Member+": "+p.Evidence+" "+p.Next, filter)
+	}))
+	groups, names := groupProblems(now), 0
+	for _, g := range groups {
+		names = max(names, g.subject().width()+gap)
+	}
+	for i, g := range groups {
+		lines := []line{slices.Concat(line{severityPiece(g[0].Severity)}, g.subject().pad(names, false), text(g.text())).cut(width)}
+		if i == 0 && g[0].Severity != health.Info {
+			lines = append(lines, g.firstStep(width)...)
+		}
+		all = append(all, item{problemKey + kindOf(g[0]), lines, problemDetail(g), g[0].Member})
+	}
+	if len(ended) > 0 {
+		first := groupProblems(ended)[0]
+		row := line{severityPiece(health.Info), styled("ended: "+first.subject().plain()+": "+first.text(), faint)}
+		all = append(all, item{"ended problems", []line{withMore(row, len(ended)-len(first), width)}, problemDetail(ended), ""})
+	}
+	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
+		all = append(all, item{lines: flow([]line{{{"No problems found.", good}}, d.unjudged()}, width)})
+	}
+	return append(all, d.gaps(filter, width)...)
+}
+
+// gaps lists what could not be checked. Below problems, it takes one row.
+func (d Data) gaps(filter string, width int) []item {
+	var texts []string
+	for _, g := range health.JoinGaps(d.Tick.Gaps) {
+		if words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason; contains(words, filter) {
+			texts = append(texts, "not checked: "+words)
+		}
+	}
+	whole := func(width int) (all []line) {
+		for _, words := range texts {
+			all = append(all, wrap(words, faint, 2, width)...)
+		}
+		return all
+	}
+	if len(d.Tick.Problems) == 0 || len(texts) == 0 {
+		return []item{{lines: whole(width)}}
+	}
+	return []item{{"gaps", []line{withMore(text(texts[0]).dimmed(), len(texts)-1, width)}, whole, ""}}
+}
+
+// withMore returns a row that ends with the number of entries that it omits.
+func withMore(row line, more, width int) line {
+	if more == 0 {
+		return row.cut(width)
+	}
+	note := line{{fmt.Sprintf(" (and %d more)", more), faint}}
+	return slices.Concat(row.cut(width-note.width()), note)
+}
+
+// problemGroup is the same problem on one or more members, sorted by their names.
+type problemGroup []health.Problem
+
+// groupProblems joins the problems of the same kind, and keeps the order of the kinds.
+func groupProblems(problems []health.Problem) (all []problemGroup) {
+	places := map[string]int{}
+	for _, p := range problems {
+		kind := kindOf(p)
+		if _, ok := places[kind]; !ok {
+			places[kind], all = len(all), append(all, nil)
+		}
+		all[places[kind]] = append(all[places[kind]], p)
+	}
+	for _, g := range all {
+		slices.SortStableFunc(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
+	}
+	return all
+}
+
+var (
+	// asides matches the parts of the evidence that a row omits: remarks, limits and the address of a silent member.
+	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|(answer) at \S*[^:\s]`)
+	// measurement matches a word that is a measured number.
+	measurement = regexp.MustCompile(`^\d{1,9}(\.\d+)?%?$`)
+)
+
+// briefWords returns the words of a problem for its row.
+func briefWords(p health.Problem) []string {
+	return strings.Fields(asides.ReplaceAllString(p.Evidence, "$1"))
+}
+
+// kindOf returns a text that is equal for problems whose rows differ only in the member and in measured numbers.
+func kindOf(p health.Problem) string {
+	words := briefWords(p)
+	for i, word := range words {
+		words[i] = measurement.ReplaceAllString(word, "#")
+	}
+	return fmt.Sprint(p.Severity, p.Check, p.Member == "", words)
+}
+
+// subject names the members, or counts them if their names are too long for a row.
+func (g problemGroup) subject() line {
+	const longest = 20
+	var names []string
+	for _, p := range g {
+		names = append(names, cmp.Or(p.Member, "cluster"))
+	}
+	names = slices.Compact(names)
+	if all := text(strings.Join(names, ", ")); len(names) == 1 || all.width() <= longest {
+		return all
+	}
+	return text(output.Count(len(names), "member"))
+}
+
+// text describes the problem briefly. A number that differs between the members becomes a range.
+func (g problemGroup) text() string {
+	byValue := func(a, b string) int {
+		x, _ := strconv.ParseFloat(strings.TrimSuffix(a, "%"), 64)
+		y, _ := strconv.ParseFloat(strings.TrimSuffix(b, "%"), 64)
+		return cmp.Compare(x, y)
+	}
+	values := make([][]string, len(briefWords(g[0])))
+	for _, p := range g {
+		for i, word := range briefWords(p) {
+			values[i] = append(values[i], word)
+		}
+	}
+	words := make([]string, len(values))
+	for i, v := range values {
+		words[i] = strings.Join(slices.Compact([]string{slices.MinFunc(v, byValue), slices.MaxFunc(v, byValue)}), "-")
+	}
+	return strings.Join(words, " ")
+}
+
+// firstStep returns the first line of the next step with its commands, and says if there are further steps.
+func (g problemGroup) firstStep(width int) []line {
+	steps, n := strings.Split(g[0].Next, "\n"), 1
+	for n < len(steps) && (strings.HasPrefix(steps[n], " ") || strings.HasSuffix(steps[n-1], ":")) {
+		n++
+	}
+	all := nextLines(strings.Join(steps[:n], "\n"), width)
+	if n == len(steps) && !slices.ContainsFunc(g, func(p health.Problem) bool { return p.Next != g[0].Next }) {
+		return all
+	}
+	const note = "(Enter shows more)"
+	if last := len(all) - 1; last >= 0 && all[last][len(all[last])-1].look == plain && all[last].width()+len(note) < width { // not beside a command
+		all[last] = append(all[last], piece{" " + note, faint})
+		return all
+	}
+	return append(all, line{{strings.Repeat(" ", indent) + note, faint}})
+}
+
+// unjudged explains why a high latency of a disk is not a problem.
+func (d Data) unjudged() line {
+	isHigh := func(series []float64, limit float64) bool { return len(series) > 0 && series[len(series)-1] > limit }
+	if !slices.ContainsFunc(d.Tick.Load, func(l live.Load) bool { return isHigh(l.Fsync, fsyncLimit) || isHigh(l.Commit, commitLimit) }) {
+		return nil
+	}
+	return line{{"A disk p99 is high, but the sample is too small to judge.", faint}}
+}
+
+// indent is the width of the column with the severities.
+const indent = 10
+
+func severityPiece(s health.Severity) piece {
+	return piece{fmt.Sprintf("%-*s", indent, s), lookOfSeverity(s)}
+}
+
+// evidenceLines returns wrapped text beside the column of severities.
+func evidenceLines(first piece, words string, width int) (all []line) {
+	for _, l := range wrap(words, plain, 0, width-indent) {
+		all = append(all, append(line{first}, l...))
+		first = piece{text: strings.Repeat(" ", indent)}
+	}
+	return all
+}
+
+// problemDetail returns the whole text of problems, with their next steps.
+func problemDetail(problems []health.Problem) detail {
+	return func(width int) (all []line) {
+		for i, f := range health.Findings(problems) {
+			if i > 0 {
+				all = append(all, nil)
+			}
+			all = append(all, findingLines(f, width)...)
+		}
+		return all
+	}
+}
+
+// findingLines returns what was found and the next step.
+func findingLines(f *health.Finding, width int) (all []line) {
+	first := severityPiece(f.Severity)
+	for _, e := range f.Lines {
+		all, first = append(all, evidenceLines(first, e.String(), width)...), piece{text: strings.Repeat(" ", indent)}
+	}
+	return append(all, nextLines(f.Next, width)...)
+}
+
+// nextLines returns a next step. A command has lines of its own, so that it can be copied.
+func nextLines(next string, width int) (all []line) {
+	margin := line{{text: strings.Repeat(" ", indent)}}
+	lead := "next: "
+	for _, step := range stepLines(next) {
+		switch {
+		case step.isCommand && len(lead+step.text) <= width-indent:
+			all = append(all, append(margin, styled(lead+step.text, advised)))
+		case step.isCommand:
+			if lead != "" {
+				all = append(all, append(margin, styled(lead, plain)))
+			}
+			all = append(all, commandLines(step.text, indent, width)...)
+		default:
+			for _, l := range wrap(lead+step.text, plain, 0, width-indent) {
+				all = append(all, append(margin, l...))
+			}
+		}
+		lead = ""
+	}
+	return all
+}
+
+// commandLines breaks a command between words, with backslashes, so that a shell still reads it as one.
+// A word that is too long for the margin gets the whole width, and beyond that the terminal wraps it.
+func commandLines(command string, margin, width int) (all []line) {
+	for _, margin := range []int{margin, 0} {
+		var broken strings.Builder
+		output.Command(output.Screen(&broken, width), strings.Repeat(" ", margin)+output.Printable(command))
+		all = nil
+		for l := range strings.Lines(broken.String()) {
+			all = append(all, unbroken(strings.TrimSuffix(l, "\n"), width)...)
+		}
+		if !slices.ContainsFunc(all, line.isJoined) {
+			break
+		}
+	}
+	return all
+}
+
+// stepLine is a line of a next step.
+type stepLine struct {
+	text      string
+	isCommand bool
+}
+
+// stepLines takes the commands of a next step out of its sentences.
+func stepLines(next string) (all []stepLine) {
+	for l := range strings.SplitSeq(next, "\n") {
+		if strings.HasPrefix(l, "https://") { // must reach the clipboard in one piece, too
+			all = append(all, stepLine{l, true})
+			continue
+		}
+		begin := strings.Index(l, "etcdkit ")
+		if begin < 0 || begin > 0 && !strings.HasSuffix(l[:begin], ": ") && strings.TrimSpace(l[:begin]) != "" {
+			all = append(all, stepLine{text: l})
+			continue
+		}
+		if words := strings.TrimSpace(l[:begin]); words != "" {
+			all = append(all, stepLine{text: words})
+		}
+		command, words, explained := strings.Cut(l[begin:], " (")
+		if all = append(all, stepLine{command, true}); explained {
+			all = append(all, stepLine{text: "(" + words})
+		}
+	}
+	return all
+}

@@ -1,0 +1,37 @@
+package top
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+func TestProblemsAreAListThatLeavesRoomForCharts(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Problems = []health.Problem{{
+		Severity: health.Warning, Member: "m4", Check: health.KindReach, Evidence: "no answer at https://m4:2379: connection refused",
+		Next: "start etcd on m4\nif it is lost, replace it:\n  etcdkit member replace m4",
+	}}
+	for member, took := range map[string]string{"m1": "147 ms", "m2": "1.2 s", "m3": "99.5 ms"} {
+		d.Tick.Problems = append(d.Tick.Problems, health.Problem{
+			Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "reads take " + took + " (median of 3), above the limit of 50 ms", Next: "check its disk",
+		})
+	}
+	for _, tc := range []struct{ keys, want, omit string }{
+		{"", "warning   m4      no answer: connection refused", "https://m4"},
+		{"", "next: start etcd on m4 (Enter shows more)\n", "member replace"},
+		{"", "\ninfo      m1, m3  reads take 99.5-147 ms\n", "check its disk"},
+		{"", "\ninfo      m2      reads take 1.2 s\n", "median"},
+		{"", "REVISIONS/S", "more line"},
+		{"\r", "etcdkit member replace m4", "COMMANDS FOR"},
+		{"/m3\r\r", "m3: reads take 99.5 ms (median of 3), above the limit of 50 ms\n          next: check its disk", "m1"},
+		{"/certs\r\r", "not checked: control-2: certs: connection refused", "1 Problems"},
+	} {
+		lines, _ := Draw(d, pressed(t, tc.keys), Screen{Columns: 80, Rows: 24})
+		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {
+			t.Errorf("%q: want %q and no %q in\n%s", tc.keys, tc.want, tc.omit, screen)
+		}
+	}
+}
