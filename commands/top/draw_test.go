@@ -69,7 +69,7 @@ func cluster() Data {
 			Growth: live.Growth{BytesPerSecond: 20480, QuotaSeconds: ptr(100000)},
 			Load:   []live.Load{load, {State: "no answer"}, leader},
 			Total:  load,
-			Course: []live.Moment{{Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},
+			Course: []live.Moment{{Time: report.Time.Add(-4 * time.Second), Revisions: math.NaN(), Reads: 60, InUseBytes: 90 << 20}, {Revisions: 80, Reads: 240, ReadSeconds: 0.004, InUseBytes: 93 << 20}, {Time: report.Time, Revisions: 31.5, Reads: 120, ReadSeconds: 0.001, InUseBytes: 96 << 20}},
 			Events: []live.Event{{Time: report.Time, Text: "control-1 is the leader"}, {Time: report.Time, Severity: health.Warning, Text: "control-2 stopped answering"}},
 		},
 		Writers: &objects.Rates{

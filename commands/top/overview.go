@@ -15,7 +15,7 @@ import (
 // overview fills the rows that the problems leave. The last event gets room first, then the charts, more events, the
 // sums, the commands for the selected member, and the requests of each member.
 func (d Data) overview(member string, s Screen, room int) []line {
-	const chartFrame = 3 // an empty line, the titles and the scales
+	const chartFrame = 3 // the time span, the titles and the scales
 	if room < 2 {
 		return nil
 	}
@@ -96,20 +96,31 @@ func (d Data) charts(s Screen, height int) []line {
 	all = all[:max(1, min(len(all), (s.Columns+between)/(leastWidth+between)))]
 	width := (s.Columns+between)/len(all) - between
 	lines := make([]line, 1+height+2)
+	course := d.Tick.Course
+	if len(course) > 1 {
+		span := course[len(course)-1].Time.Sub(course[0].Time).Round(time.Second)
+		lines[0] = line{{"last " + output.Duration(span), faint}}.pad(len(all)*(width+between)-between, true)
+		if math.IsNaN(course[0].Revisions) { // the first measurement has no rates
+			course = course[1:]
+		}
+	}
 	for n, c := range all {
-		series, now, low, high := make([]float64, len(d.Tick.Course)), "-", math.Inf(1), 0.0
-		for i, m := range d.Tick.Course {
+		series, now, low, high := make([]float64, len(course)), "-", math.Inf(1), 0.0
+		for i, m := range course {
 			if series[i], now = c.value(m), "-"; !math.IsNaN(series[i]) {
 				now, low, high = c.format(series[i]), min(low, series[i]), max(high, series[i])
 			}
 		}
 		scale := "max " + c.format(high)
 		if !c.zoomed || low > high {
-			low = 0
+			if low = 0; ceiling(series) < high {
+				high = ceiling(series)
+				scale += ", clipped at " + c.format(high)
+			}
 		} else if c.format(low) != c.format(high) {
 			scale = c.format(low) + " to " + c.format(high)
 		}
-		column := slices.Concat([]line{{{c.title, strong}, {" " + now, plain}}}, chart(peaks(series, width), low, high, height, s.bars()), []line{{{scale, faint}}})
+		column := slices.Concat([]line{{{c.title, strong}, {" " + now, plain}}}, chart(stretched(series, width), low, high, height, s.bars()), []line{line{{scale, faint}}.cut(width)})
 		for i, l := range column {
 			if n > 0 {
 				lines[i+1] = lines[i+1].pad(n*(width+between), false)
@@ -120,6 +131,29 @@ func (d Data) charts(s Screen, height int) []line {
 	return lines
 }
 
+// ceiling returns the top of a scale on which rare spikes do not flatten the usual values. It is infinite without such spikes.
+func ceiling(series []float64) float64 {
+	const spike, headroom = 10, 2 // multiples of the 90th percentile
+	values := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(series), math.IsNaN)))
+	if last := len(values) - 1; last > 0 {
+		if usual := values[last*9/10]; usual > 0 && values[last] > spike*usual {
+			return headroom * usual
+		}
+	}
+	return math.Inf(1)
+}
+
+// stretched returns a series in so many values. If the series is shorter, its values are repeated.
+func stretched(series []float64, width int) []float64 {
+	all := peaks(series, width)
+	if 0 < len(series) && len(series) < width {
+		for i := range all {
+			all[i] = series[i*len(series)/width]
+		}
+	}
+	return all
+}
+
 // chart draws values from low to high as bars of several rows. A missing value is a dot.
 func chart(values []float64, low, high float64, height int, bars []rune) (all []line) {
 	for row := height - 1; row >= 0; row-- {
@@ -127,7 +161,7 @@ func chart(values []float64, low, high float64, height int, bars []rune) (all []
 		for _, v := range values {
 			level := 0 // the highest part of the bar in this row
 			if v > low {
-				level = int(math.Ceil((v-low)/(high-low)*float64(height*len(bars)))) - 1
+				level = int(math.Ceil((min(v, high)-low)/(high-low)*float64(height*len(bars)))) - 1
 			}
 			switch level -= row * len(bars); {
 			case level < 0:
