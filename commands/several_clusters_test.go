@@ -98,14 +98,13 @@ func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 			t.Errorf("%s did not use the old cluster: %s", check, errs)
 		}
 	}
-	for _, reason := range []string{"connected to", "one of your endpoints"} { // a cluster that needs a restore is usually down
-		out, errs := do("snapshot restore " + repo + "@end --plan --endpoints " + first.Endpoints()[0])
-		if !strings.Contains(errs, reason) || strings.Contains(out, next[3]) {
-			t.Errorf("restore did not use the old cluster: %s%s", out, errs)
-		}
-		if reason == "connected to" {
-			first.Members[0].Kill()
-		}
+	plan := "snapshot restore " + repo + "@end --plan --endpoints " + first.Endpoints()[0]
+	if out, errs := do(plan); !strings.Contains(errs, "connected to") || strings.Contains(out, next[3]) {
+		t.Errorf("restore did not use the old cluster: %s%s", out, errs)
+	}
+	first.Members[0].Kill() // the endpoint may now belong to the restored cluster
+	if code, _, errs := kit(t, strings.Fields(plan)...); code == 0 || !command.MatchString(errs) {
+		t.Errorf("exit code %d, want a choice between both clusters:\n%s", code, errs)
 	}
 	testPlaces(t, repo, next[3], do)
 }
