@@ -28,6 +28,7 @@ func TestEveryRevisionSurvivesKills(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, proofMembers)
 	p := &pair{rig: r}
+	defer p.explainFailure()
 	p.start()
 	first := r.awaitLog()
 	p.start()
@@ -145,6 +146,17 @@ func (p *pair) stop() {
 	for _, a := range p.running() {
 		a.Stop()
 	}
+}
+
+// explainFailure logs what the last archivers have reported, and the revisions in the log, if the test has failed.
+func (p *pair) explainFailure() {
+	if !p.t.Failed() {
+		return
+	}
+	for i, a := range p.all[max(0, len(p.all)-4):] {
+		p.t.Logf("archiver %d:\n%s", i, a.Log())
+	}
+	p.t.Logf("the log has the revisions %v", spans(p.t, p.Repository))
 }
 
 // gaps returns what the archivers have reported about gaps.
