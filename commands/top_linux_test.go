@@ -183,6 +183,18 @@ func TestTopCanBeStoppedAndContinued(t *testing.T) {
 	}
 }
 
+// timeout(1) runs its command in the background. A full screen would stop the command there, beyond the reach of SIGTERM.
+func TestHealthWatchPrintsLinesInTheBackground(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `set -m; "$0" health --watch & read -r _; kill $!; wait $!; echo "code $?"`, installed(t, t.TempDir()))
+	shell.Env = append(program(t, "etcdkit", endpoint, "").Env, "PATH=/usr/bin:/bin")
+	term := pty.Start(t, 200, shell)
+	term.Wait("1 of 1 voter")
+	term.Type("\n")
+	term.Wait("code 143")
+}
+
 // found returns what the first group of the pattern matches on the terminal.
 func found(t *testing.T, term *pty.Terminal, pattern string) string {
 	t.Helper()

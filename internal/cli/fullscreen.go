@@ -23,6 +23,8 @@ type rawTerminal interface {
 	Terminal
 	// makeRaw stops the terminal from handling keys itself, until restore.
 	makeRaw() (restore func() error, err error)
+	// inBackground reports whether another job owns the terminal. A change of its settings would then stop this process.
+	inBackground() bool
 	// startRescue makes sure that the terminal is restored if the process dies before stop.
 	startRescue() (stop func())
 	Size() (columns, rows int)
@@ -48,7 +50,7 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 		return nil, err
 	}
 	raw, ok := t.(rawTerminal)
-	if !ok || e.Getenv("TERM") == "dumb" {
+	if !ok || e.Getenv("TERM") == "dumb" || raw.inBackground() {
 		return nil, errors.Join(ErrNoTerminal, t.Close())
 	}
 	f := &FullScreen{rawTerminal: raw, endRescue: raw.startRescue(), continued: make(chan os.Signal, 1)}

@@ -33,10 +33,16 @@ func openTerminal() (Terminal, error) {
 
 // Close also turns the echo back on if a password prompt is still open.
 func (t terminal) Close() error {
-	if t.before != nil {
+	if t.before != nil && !t.inBackground() {
 		_ = term.Restore(int(t.Fd()), t.before)
 	}
 	return t.File.Close()
+}
+
+func (t terminal) inBackground() bool {
+	group, err := unix.IoctlGetInt(int(t.Fd()), unix.TIOCGPGRP)
+	own := int64(unix.Getpgrp())
+	return err == nil && int64(group) != own && int64(group) != own<<32 // on s390x, the kernel fills the upper half
 }
 
 func (t terminal) makeRaw() (restore func() error, err error) {

@@ -29,6 +29,8 @@ func (t terminal) Read(p []byte) (int, error)  { return t.in.Read(p) }
 func (t terminal) Write(p []byte) (int, error) { return t.out.Write(p) }
 func (t terminal) Close() error                { return errors.Join(t.in.Close(), t.out.Close()) }
 
+func (t terminal) inBackground() bool { return false }
+
 func (t terminal) makeRaw() (restore func() error, err error) {
 	out, mode := windows.Handle(t.out.Fd()), uint32(0)
 	if err := windows.GetConsoleMode(out, &mode); err != nil {
