@@ -165,6 +165,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		if ctx.Err() != nil && errors.Is(err, ErrLost) { // it would end anyway
 			return nil
 		}
+		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
 		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early {
 			return err
 		}

@@ -175,6 +175,25 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 	}
 }
 
+// A run can be suspended directly after a takeover, before it has archived anything.
+func TestARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	opts, connections := r.Options, new(atomic.Int32)
+	opts.Dial = func(ctx context.Context, endpoint string) (archiver.Client, error) {
+		if connections.Add(1) > 1 {
+			return r.Dial(ctx, endpoint)
+		}
+		if _, err := r.client.Delete(ctx, archiver.LockKey, clientv3.WithPrefix()); err != nil {
+			return nil, err
+		}
+		<-ctx.Done()
+		return nil, context.Cause(ctx)
+	}
+	start(t, opts)
+	r.awaitLog()
+}
+
 // The changes after a gap cannot be restored until they have a base.
 func TestAFailedBaseIsSoonRetried(t *testing.T) {
 	t.Parallel()
