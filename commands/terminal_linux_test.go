@@ -165,6 +165,11 @@ func TestAnArchiveShowsHowFarItIs(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	cmd := program(t, "etcdkit", endpoint, "snapshot archive "+t.TempDir()+"/new/ --interval 1s")
+	earlier := program(t, "etcdkit", endpoint, "snapshot archive "+t.TempDir()+"/ --once") // its other folder causes a warning
+	earlier.Env = cmd.Env
+	if out, err := earlier.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	term := pty.Start(t, 80, cmd)
 	term.Wait("archived up to revision ")
 	written, err := program(t, "etcdkit", endpoint, "put a 1 -w json").Output()
