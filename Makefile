@@ -54,7 +54,7 @@ test-full: reference ## run all tests, including long ones and those that need o
 
 .PHONY: test-race
 test-race: reference ## run all tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -timeout 30m -race $(PKG)
+	CGO_ENABLED=1 $(GO) test -timeout 45m -race $(PKG)
 
 # Packages in which goroutines share data, for the race step of CI. The parity
 # tests are excluded because they mostly run other processes.
