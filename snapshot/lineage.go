@@ -63,7 +63,7 @@ func (s *Saved) setLineage(e earlier) error {
 	return nil
 }
 
-// setSupersedes records the earlier histories that the operator has given up, in this run or before the last backup.
+// setSupersedes records the earlier histories that the operator has replaced on purpose, in this run or before the last backup.
 func (s *Saved) setSupersedes(heads []*repository.Backup) {
 	m, accepted := s.Manifest, slices.Clone(s.supersede)
 	for i, b := range heads {

@@ -11,7 +11,7 @@ import (
 // in clear text, so a fingerprint must not reveal data to somebody who guesses: it contains
 // no values, and only 4 bits of the hash of a key's name, which 1 in 16 wrong guesses also
 // matches. Only random UUIDs, which every Kubernetes object has, are hashed in full,
-// because nobody can guess 122 random bits.
+// because 122 random bits cannot be guessed.
 type Fingerprint struct {
 	// Below is the revision up to which Keys is complete, 0 if that is unknown.
 	Below int64 `json:"below,omitempty"`

@@ -39,7 +39,7 @@ type Manifest struct {
 	Joined   []string `json:"joined,omitempty"`
 	Apart    []string `json:"apart,omitempty"`
 	Unproven string   `json:"unproven,omitempty"`
-	// Supersedes are the lineages in Apart that the operator has given up, so their higher revisions are no loss.
+	// Supersedes are the lineages in Apart that the operator has replaced on purpose. They are not reported as lost data.
 	Supersedes []string `json:"supersedes,omitempty"`
 	// Ordered is set if clocks disagree. It is later than the times of all backups that
 	// existed before this one.
