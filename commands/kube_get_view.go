@@ -262,16 +262,7 @@ func (t *objectTable) cells(i *objects.Item) (cells []string, writer string, err
 		if t.canOpen {
 			t.skip(err)
 		}
-		for _, c := range t.table.Columns {
-			cell := "-"
-			if c.Title == "name" {
-				cell = row.Name
-			} else if len(cells) == 1 {
-				cell = "(encrypted)"
-			}
-			cells = append(cells, cell)
-		}
-		return cells, "(" + encrypted.Error() + ")", nil
+		return t.table.Unread(row.Name, "(encrypted)"), "(" + encrypted.Error() + ")", nil
 	case err != nil:
 		return nil, "", err
 	}

@@ -24,9 +24,9 @@ import (
 
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, and for each
 member its lag, disk latency and requests. Panels below list problems with their
-next steps, requests, writers, leases, watchers and slow operations. Press ? for
-the keys, a for the commands that act on the selected member, and c to switch to
-another context. The view itself changes nothing.
+next steps, requests, writers, leases, watchers, slow operations, and the stored
+objects. Press ? for the keys, c to switch to another context, and a to copy a
+command that acts on the selected row. The view itself changes nothing.
 
 The view needs only a connection to etcd, and works over slow links. Without a
 terminal, -o json prints one line per interval.
@@ -151,7 +151,15 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Contexts: contexts,
 		Open:     func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
-	return app.Judged(p.Run(ctx))
+	command, err := p.Run(ctx)
+	if err != nil || command == "" {
+		return app.Judged(err)
+	}
+	if err := terminal.Close(); err != nil {
+		return err
+	}
+	output.Commands(a.Screen(a.Out), command) // in one line, for a triple click
+	return nil
 }
 
 // source returns the feeds of the selected cluster.
@@ -177,6 +185,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			})
 		},
 		Panels: o.panels(a, panels),
+		List:   func(l top.Listing) top.Feed { return o.list(a, panels, l) },
 		Object: func(w *objects.Written) top.Feed { return o.object(a, panels, w) },
 	}, nil
 }

@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"os"
@@ -89,7 +90,46 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 	}
 }
 
-// If nobody answers, the last values stay on the screen with their age. When the members are there again, the view goes on.
+func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	client := etcdtest.Client(t, endpoint)
+	for _, name := range []string{"api", "db"} {
+		value := `{"kind":"Secret","apiVersion":"v1","metadata":{"name":"` + name + `"},"type":"Opaque","data":{"password":"aHVudGVy"}}`
+		if _, err := client.Put(t.Context(), "/registry/secrets/shop/"+name, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry")
+	term := pty.Start(t, 100, cmd)
+	for _, step := range [][2]string{
+		{"", "1 of 1 voter"},
+		{"7", "2 keys by resource or folder"},
+		{"\r", "Opaque"},
+		{"/db\r", "secrets > 1 key"},
+		{"\r", "password: "},
+		{"a", "COMMANDS FOR secrets shop/db"},
+		{"jy", "Copied."},
+	} {
+		term.Type(step[0])
+		shows(t, term, step[1])
+	}
+	term.Type("\r")
+	term.End()
+	const command = "etcdkit kube get /registry/secrets/shop/db -o yaml"
+	_, after, _ := strings.Cut(term.Raw(), "\x1b[?1049l")
+	if err := cmd.Wait(); err != nil || !strings.Contains(after, command) {
+		t.Errorf("%v; after the view: %q", err, after)
+	}
+	if !strings.Contains(term.Raw(), "\x1b]52;c;"+base64.StdEncoding.EncodeToString([]byte(command))+"\a") {
+		t.Error("the command was not copied")
+	}
+	if strings.Contains(term.Raw(), "aHVudGVy") || strings.Contains(term.Raw(), "hunter") {
+		t.Error("top showed the value")
+	}
+}
+
+// If nobody answers, no member keeps its role on the screen. When the members are there again, the view goes on.
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
@@ -100,15 +140,15 @@ func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	for _, m := range servers.Members {
 		m.Kill()
 	}
-	shows(t, term, "last values of ")
+	shows(t, term, "no member has answered since ")
+	shows(t, term, "leader    unknown")
+	shows(t, term, "critical ")
 	shows(t, term, "start etcd there")
-	screen := strings.Join(term.Screen(), "\n")
 	for _, m := range servers.Members {
-		if !strings.Contains(screen, "\n"+m.Name+" ") {
-			t.Errorf("%s has no name:\n%s", m.Name, screen)
-		}
+		row := regexp.MustCompile(`\n` + m.Name + ` +no answer since `)
+		etcdtest.Until(t, m.Name+" without an answer", func(context.Context) bool { return row.MatchString(strings.Join(term.Screen(), "\n")) })
 	}
-	if strings.Contains(screen, "revision 0") || !strings.Contains(screen, "no answer for ") {
+	if screen := strings.Join(term.Screen(), "\n"); strings.Contains(screen, "revision  0") {
 		t.Errorf("the last values are gone:\n%s", screen)
 	}
 	servers.Start()

@@ -108,8 +108,26 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 			cells[3], cells[4], cells[5] = "-", "-", "nothing changed"
 		}
 		page.Changes = append(page.Changes, cells[:len(page.Header)])
-		if page.Patch == "" { // a write may have changed nothing
+		if page.Patch == "" && i > 0 { // a write may have changed nothing, and the first one has nothing to compare with
 			_, page.Patch, _ = strings.Cut(e.Diff, " @@\n") // without the names of files
 		}
 	}
+	if !h.Opaque && len(records) > 0 {
+		page.YAML = maskedYAML(ctx, r, records[0])
+	}
+}
+
+// maskedYAML returns an object as kube get prints it by default, or "" if it cannot be read.
+func maskedYAML(ctx context.Context, r *objects.Reader, record *keyspace.Record) string {
+	item, ok := r.Item(ctx, record)
+	if !ok {
+		return ""
+	}
+	o, err := item.Decode(objects.NewDecoder())
+	if err != nil {
+		return ""
+	}
+	new(shownFields).apply(o)
+	text, _ := output.MarshalYAML(o) // the page is of use without it
+	return string(text)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 const (
@@ -20,6 +21,8 @@ const (
 	writersPeriod = 10 * time.Second
 	// shownLeases limits the requests for details of leases.
 	shownLeases = 20
+	// listPause is how many times longer top pauses after a list of keys than it took to read it.
+	listPause = 20
 )
 
 // panels returns the feeds of the panels that ask the cluster for more than its metrics.
@@ -30,7 +33,8 @@ func (o topOptions) panels(a *app.App, source *panelSource) map[top.Panel]top.Fe
 // panelSource opens the cluster for a panel. It looks for the etcd prefixes of Kubernetes only once, because this
 // takes many requests, which the view would count as those of the cluster.
 type panelSource struct {
-	tick atomic.Pointer[live.Tick] // the last measurement
+	tick   atomic.Pointer[live.Tick] // the last measurement
+	groups atomic.Pointer[readList]  // the last list of groups, because it takes a read of all keys
 
 	mu       sync.Mutex
 	known    bool
@@ -117,6 +121,45 @@ func (o topOptions) leases(a *app.App, source *panelSource) top.Feed {
 			if err := sleep.For(ctx, o.interval); err != nil {
 				return err
 			}
+		}
+	}
+}
+
+// readList is a list, and the time from which it may be read again.
+type readList struct {
+	*browse.List
+	due time.Time
+}
+
+// list sends the groups of keys, or the objects of one group.
+func (o topOptions) list(a *app.App, source *panelSource, l top.Listing) top.Feed {
+	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
+		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, keys.Close()) }()
+		reader, last := &objects.Reader{Keys: keys.Source, Prefixes: prefixes}, &source.groups
+		if l.Group != "" {
+			last = new(atomic.Pointer[readList])
+		}
+		for {
+			if known := last.Load(); known != nil {
+				send(func(d *top.Data) { d.List = known.List })
+				if err := sleep.For(ctx, time.Until(known.due)); err != nil {
+					return err
+				}
+			}
+			began, list := time.Now(), (*browse.List)(nil)
+			if l.Group == "" {
+				list, err = browse.Groups(ctx, reader)
+			} else {
+				list, err = browse.Members(ctx, reader, l.Group, l.Filter, a.Now())
+			}
+			if err != nil {
+				return err
+			}
+			last.Store(&readList{list, time.Now().Add(max(o.interval, listPause*time.Since(began)))})
 		}
 	}
 }

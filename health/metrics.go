@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -248,6 +249,9 @@ func measure(first, second Samples, apart time.Duration) *Metrics {
 		QuotaBytes:      int64(second.Value(metricQuota)),
 		Defragmenting:   second.Defragmenting(),
 		Snapshots:       second.Snapshots(),
+	}
+	if shared := len(second.ByLabel("etcd_server_id", "server_id")); shared > 1 { // in a playground, each member adds to one counter
+		m.LeaderChanges.Sample = math.Ceil(m.LeaderChanges.Sample / float64(shared))
 	}
 	for _, peer := range second.peers() {
 		if t := timing(first.histogram(metricPeerRTT, peer), second.histogram(metricPeerRTT, peer)); t != nil {

@@ -2,17 +2,47 @@ package top
 
 import (
 	"cmp"
+	"encoding/base64"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
 )
 
-// action is a command that an operator can paste. The view never runs it.
+// action is a command that an operator can copy. The view never runs it.
 type action struct {
 	purpose string
-	command string // as hint.Command returns it
+	command string
+}
+
+// offer is the page of commands. The selection follows a command, not its place, because the list changes with the cluster.
+type offer struct {
+	command string // the selected one, as the screen shows it
+	moves   int    // by how many commands the keys have moved the selection since
+	copied  bool   // the command was sent to the clipboard
+}
+
+// pressed returns the page after a key that selects or copies a command. ok is false for other keys.
+func (o offer) pressed(key string) (_ offer, ok bool) {
+	steps := stepsOfKey(key)
+	o.moves, o.copied = o.moves+steps, key == "y" && o.command != ""
+	return o, steps != 0 || key == "y"
+}
+
+// selectIn moves the selection, and returns its index.
+func (o offer) selectIn(list []action) (_ offer, at int) {
+	at = max(0, slices.IndexFunc(list, func(a action) bool { return a.command == o.command }))
+	at = max(0, min(at+o.moves, len(list)-1))
+	return offer{command: list[at].command, copied: o.copied && list[at].command == o.command}, at
+}
+
+// clipboard returns the sequence OSC 52, with which a terminal copies a text, also over SSH.
+func clipboard(text string) string {
+	return "\x1b]52;c;" + base64.StdEncoding.EncodeToString([]byte(text)) + "\a"
 }
 
 // memberIndex returns the index of the member with this label, or -1.
@@ -20,35 +50,81 @@ func (d Data) memberIndex(label string) int {
 	return slices.IndexFunc(d.Tick.Members, func(m health.Member) bool { return label != "" && m.Label() == label })
 }
 
-// actionPage returns the next step of a selected problem, and the commands for its member or else for the cluster.
-func (d Data) actionPage(selected item, width int) (all []line) {
-	if strings.HasPrefix(selected.key, problemKey) {
-		all = append(selected.detail(width), nil)
+// actionPage returns the commands for a row, and the view with one of them selected.
+func (d Data) actionPage(selected item, v View, width int) (fixed []line, items []item, _ View) {
+	subject, list := d.actionsFor(selected)
+	var at int
+	v.offer, at = v.offer.selectIn(list)
+	note := line{{"top runs nothing. y copies the command; Enter quits and prints it.", faint}}
+	if v.offer.copied {
+		note = line{{"Copied. If your terminal blocks this, press Enter to print the command.", good}}
 	}
-	all = append(all, d.actions(d.memberIndex(selected.member), width)[1:]...)
-	return slices.Concat(all, []line{nil}, wrap("top changes nothing. Paste a command into a shell; press space first to keep the screen still.", faint, 0, width))
+	for i, a := range list {
+		lines := a.lines(width)
+		if i == at {
+			lines[0] = lines[0].highlighted(width)
+		}
+		items = append(items, item{key: a.command, lines: lines})
+	}
+	return []line{{styled("COMMANDS FOR "+subject, strong)}, note, nil}, items, v
 }
 
-// actions returns an empty line and the commands for the member with this index, or with -1 for the cluster.
-func (d Data) actions(i, width int) []line {
-	const label = 19
+// actionsFor returns the commands for an object, or the next steps of a problem and the commands for its member or
+// else for the cluster. The list is never empty, and its commands are printable.
+func (d Data) actionsFor(selected item) (subject string, all []action) {
 	subject, list := "the cluster", d.clusterActions()
-	if i >= 0 {
+	if i := d.memberIndex(selected.member); i >= 0 {
 		subject, list = d.Tick.Members[i].Label(), d.memberActions(i)
+	} else if found := objectActions(selected.object); found != nil {
+		subject, list = selected.object.Name, found
 	}
-	all := []line{nil, {styled("COMMANDS FOR "+subject, strong)}}
+	for _, step := range stepLines(selected.next) {
+		if step.isCommand && strings.HasPrefix(step.text, "etcdkit ") {
+			all = append(all, action{"next step", output.Printable(step.text)})
+		}
+	}
 	for _, a := range list {
 		if d.NextStep != nil {
 			a.command = d.NextStep(a.command)
 		}
-		title, command := line{{padded(a.purpose, label), faint}}, strings.TrimSpace(a.command)
-		if beside := append(title, styled(command, advised)); beside.width() <= width {
-			all = append(all, beside)
-		} else {
-			all = append(append(all, title), commandLines(command, gap, width)...)
-		}
+		a.command = output.Printable(strings.TrimSpace(a.command))
+		all = append(all, a)
 	}
-	return all
+	seen := map[string]bool{}
+	return subject, slices.DeleteFunc(all, func(a action) bool {
+		repeated := seen[a.command]
+		seen[a.command] = true
+		return repeated
+	})
+}
+
+// lines returns the purpose with the command beside it, or else below it.
+func (a action) lines(width int) []line {
+	const label = 19
+	title := line{{padded(a.purpose, label), faint}}
+	if beside := append(title, styled(a.command, advised)); beside.width() <= width {
+		return []line{beside}
+	}
+	return append([]line{title}, commandLines(a.command, gap, width)...)
+}
+
+// objectActions returns the commands that read an object or a key. A key that is a token or is not printable has no commands.
+func objectActions(o *objects.Rate) []action {
+	if o == nil {
+		return nil
+	}
+	key := o.Object.Key
+	switch {
+	case kube.ShownKey([]byte(key)) != key || output.Printable(key) != key || strings.HasPrefix(key, "-"):
+		return nil
+	case o.Name == key: // outside Kubernetes
+		return []action{{"print the value", hint.Command("etcdkit", "get", key)}, {"watch it", hint.Command("etcdkit", "watch", key)}}
+	}
+	return []action{
+		{"describe", hint.Command("etcdkit", "kube", "describe", key)},
+		{"print as YAML", hint.Command("etcdkit", "kube", "get", key, "-o", "yaml")},
+		{"show its history", hint.Command("etcdkit", "kube", "history", key)},
+	}
 }
 
 // hasQuorum reports whether etcd can accept a change.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/objects"
 )
 
 func TestTheCommandsFitTheSelectedRow(t *testing.T) {
@@ -23,7 +24,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
 		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},
 		"no member is left":   {silent(), "a", "etcdkit --context=prod health", "replace"},
-		"Esc closes the page": {cluster(), "a\x1b", "1 Problems", "top changes nothing"},
+		"Esc closes the page": {cluster(), "a\x1b", "1 Problems", "top runs nothing"},
 	} {
 		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
 		lines, _ := Draw(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
@@ -54,6 +55,32 @@ func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 	for rows := 13; rows < 60; rows++ {
 		if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: rows}); strings.Contains(strings.Join(lines, "\n"), "more line") {
 			t.Errorf("the overview does not fit %d rows:\n%s", rows, strings.Join(lines, "\n"))
+		}
+	}
+}
+
+// The user gets the command that was highlighted, even if the list has changed in the meantime.
+func TestTheSelectionFollowsItsCommand(t *testing.T) {
+	t.Parallel()
+	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	_, v := Draw(d, pressed(t, up+"a"+down+down), s)
+	d.Tick.Members[0].Learner = true // one command replaces the first two
+	_, v = Draw(d, v, s)
+	if v, quit := v.Press("enter"); !quit || v.Command != "etcdkit snapshot save backups/" {
+		t.Errorf("quit: %v, with %q", quit, v.Command)
+	}
+	if v, _ := v.Press("q"); v.Command != "" {
+		t.Errorf("q prints %q", v.Command)
+	}
+}
+
+func TestAKeyThatCannotBeShownHasNoCommands(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[string]bool{
+		"/app/a b": true, "/app/a\nrm -rf x": false, "--prefix": false, "/openshift.io/oauth/accesstokens/secret": false,
+	} {
+		if got := objectActions(&objects.Rate{Name: key, Object: &objects.Written{Key: key}}); (got != nil) != want {
+			t.Errorf("%q: %v", key, got)
 		}
 	}
 }

@@ -44,8 +44,8 @@ func (v View) choices() []line {
 	if v.members > 0 {
 		parts = append(parts, "members sorted by "+memberColumns()[v.members-1].title)
 	}
-	if by := v.sorted[v.Panel]; by > 0 {
-		parts = append(parts, "sorted by "+columnsOf(v.Panel)[by-1].title)
+	if by := v.sorted[v.Panel]; by > 0 && by <= len(v.panelColumns()) {
+		parts = append(parts, "sorted by "+v.panelColumns()[by-1].title)
 	}
 	if v.filter != "" {
 		parts = append(parts, "filter: "+v.filter)
@@ -68,7 +68,11 @@ func (v View) footer(width int) line {
 	if v.showsPage() {
 		keys = []string{"q quit", "Esc back", "up/down scroll"}
 	}
-	if v.opened && !v.help {
+	switch {
+	case v.help:
+	case v.acting:
+		keys = []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
+	case v.showsPage():
 		keys = append(keys, "a actions")
 	}
 	if v.menu != nil {
@@ -91,10 +95,11 @@ func (v View) footer(width int) line {
 
 func helpLines() (all []line) {
 	for _, row := range [][2]string{
-		{"1 to 6", "select a panel; Tab and the arrow keys select the next one"},
+		{"1 to 7", "select a panel; Tab and the arrow keys select the next one"},
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
 		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
-		{"a", "show commands to paste: defragment, move the leader, save, replace"},
+		{"a", "list commands for the row: defragment, move the leader, describe, ..."},
+		{"y, Enter", "in that list: copy the command, or quit and print it"},
 		{"space", "pause all panels, or continue"},
 		{"s, S", "sort the list of the selected row by the next or the previous column"},
 		{"/", "show only rows that contain a text"},
@@ -106,9 +111,9 @@ func helpLines() (all []line) {
 		all = append(all, line{{fmt.Sprintf("%-10s", row[0]), strong}, {row[1], plain}})
 	}
 	return append(all, nil,
-		text("Rates and p99 values are those since the last update."),
+		text("Rates and p99 values are those since the last update; dimmed ones are older."),
+		text("A yellow p99 is above its limit. It becomes a problem if enough writes are slow."),
 		text("The requests with which top measures the members are not counted."),
-		text("A dimmed value is older than the last update."),
 		text("Bars show the last 10 minutes, the newest at the right."),
 		text("Half a bar is 10 ms for fsync and 25 ms for commit; a full one is 16 times that."))
 }

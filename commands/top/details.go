@@ -21,13 +21,8 @@ func factLines(facts []fact, label, width int) (all []line) {
 		}
 	}
 	for _, f := range facts {
-		if f.value == "" {
-			continue
-		}
-		title := line{{padded(f.name, label), faint}}
-		for _, l := range wrap(f.value, plain, 0, width-label) {
-			all = append(all, append(title, l...))
-			title = line{{text: strings.Repeat(" ", label)}}
+		if f.value != "" {
+			all = append(all, linesBeside(line{{padded(f.name, label), faint}}, f.value, width)...)
 		}
 	}
 	return all

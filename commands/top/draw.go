@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // Data is what was measured. A part that is nil has not been measured yet.
@@ -18,6 +19,7 @@ type Data struct {
 	Last      *live.Tick    // the last one in which a member answered
 	Silence   time.Duration // since the last measurement, if the next one is late; since Last if nobody answers
 	Writers   *objects.Rates
+	List      *browse.List
 	Object    *Object
 	Leases    *live.LeaseList
 	Failed    [panels]error // why a panel has no new data
@@ -55,7 +57,9 @@ type item struct {
 	key    string
 	lines  []line
 	detail detail
-	member string // the label of the member that the item is about, if any
+	member string        // the label of the member that the item is about, if any
+	next   string        // the next step of a problem
+	object *objects.Rate // that Enter opens, if any
 }
 
 // Draw returns the lines of the screen, exactly as many as it has rows. A line that is longer than
@@ -64,37 +68,34 @@ type item struct {
 func Draw(d Data, v View, s Screen) ([]string, View) {
 	head, members := d.members(v, s)
 	summary := head[:max(0, len(head)-1)] // without the titles of the members
+	v.columns = d.listColumns(v)
 	body := d.panel(v, s.Columns)
-	items := slices.DeleteFunc(slices.Concat(members, body.items), func(i item) bool { return i.key == "" })
-	keys := make([]string, len(items))
-	for i := range items {
-		keys[i] = items[i].key
-	}
-	v = v.selectIn(keys, len(members))
-	v.opened, v.acting = v.opened && v.cursor.key != "", v.acting && v.cursor.key != ""
-	if name, ok := strings.CutPrefix(v.cursor.key, writerKey); ok && v.opened {
-		return Draw(d, v.entered(d.Writers, name), s)
+	v, selected := v.selectAmong(members, body.items)
+	if name, ok := strings.CutPrefix(selected.key, groupKey); ok && v.opened {
+		return Draw(d, v.entered(name), s)
 	}
 	if head = slices.Concat(head, v.listed(members, s.Columns)); d.Tick != nil {
 		head = append(head, s.rule())
 	}
 	var rows []line
+	followed, key := []item(nil), "" // the list whose selected item stays visible
 	switch {
 	case v.menu != nil:
 		return s.fill(slices.Concat(summary, v.menu.lines(s.Columns, s.Rows-len(summary)-1)), v.footer(s.Columns)), v
 	case v.help:
 		head, rows = summary, helpLines()
+	case v.acting:
+		head, followed, v = d.actionPage(selected, v, s.Columns)
+		head, rows, key = slices.Concat(summary, head), View{}.listed(followed, s.Columns), v.offer.command
 	case v.object != nil:
 		head, rows = summary, d.objectLines(v, s.Columns)
-	case v.acting:
-		head, rows = summary, d.actionPage(items[v.cursor.at], s.Columns)
 	case v.opened:
-		head, rows = summary, items[v.cursor.at].detail(s.Columns)
+		head, rows = summary, selected.detail(s.Columns)
 	default:
 		head = slices.Concat(head, []line{v.tabs(s.Columns)}, v.choices(), body.fixed)
-		rows = v.listed(body.items, s.Columns)
-		if v.Panel == Problems && v.filter == "" && len(items) > 0 {
-			rows = append(rows, d.overview(items[v.cursor.at].member, s, s.Rows-1-len(head)-len(rows))...)
+		rows, followed, key = v.listed(body.items, s.Columns), body.items, v.cursor.key
+		if v.Panel == Problems && v.filter == "" && selected.key != "" {
+			rows = append(rows, d.overview(selected, s, s.Rows-1-len(head)-len(rows))...)
 		}
 	}
 	all := max(0, s.Rows-len(head)-1)
@@ -102,8 +103,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if len(rows) > all { // the last line says how many are missing
 		room = max(0, all-1)
 	}
-	if !v.showsPage() {
-		v.offset = v.follow(body.items, room)
+	if followed != nil {
+		v.offset = follow(followed, key, v.offset, room)
 	}
 	v.offset = min(v.offset, max(0, len(rows)-room))
 	shown := clip(rows[v.offset:], room, s.Columns)
@@ -111,6 +112,26 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		shown = append(slices.Clip(shown), line{{output.Count(below, "more line"), faint}})
 	}
 	return s.fill(slices.Concat(head, shown), v.footer(s.Columns)), v
+}
+
+// selectAmong moves the cursor, and returns the selected item. An object stays selected while its page is open.
+func (v View) selectAmong(members, rows []item) (_ View, selected item) {
+	if v.object != nil {
+		return v, item{key: v.cursor.key, object: v.object}
+	}
+	items := slices.DeleteFunc(slices.Concat(members, rows), func(i item) bool { return i.key == "" })
+	keys := make([]string, len(items))
+	for i := range items {
+		keys[i] = items[i].key
+	}
+	if v = v.selectIn(keys, len(members)); v.cursor.key == "" {
+		v.opened, v.acting = false, false
+		return v, item{}
+	}
+	if selected = items[v.cursor.at]; v.opened && selected.object != nil {
+		v.opened, v.object = false, selected.object
+	}
+	return v, selected
 }
 
 // clip returns the lines for which there is room. If it breaks a line that goes on below, it marks
@@ -138,13 +159,13 @@ func (v View) listed(items []item, width int) (all []line) {
 	return all
 }
 
-// follow returns the offset at which the selected item is visible.
-func (v View) follow(items []item, room int) int {
+// follow returns the offset, near the present one, at which the item with this key is visible.
+func follow(items []item, key string, offset, room int) int {
 	begin := 0
 	for _, i := range items {
 		end := begin + len(i.lines)
-		if i.key != "" && i.key == v.cursor.key {
-			return min(max(v.offset, end-room), begin)
+		if i.key != "" && i.key == key {
+			return min(max(offset, end-room), begin)
 		}
 		begin = end
 	}
@@ -175,13 +196,10 @@ func (d Data) members(v View, s Screen) (head []line, members []item) {
 	if d.Tick == nil {
 		return append(wrap("Connecting to "+d.Endpoints+". The first rates take a second.", plain, 0, s.Columns), nil), nil
 	}
-	titles, members := d.known().memberRows(v.members, s)
+	titles, members := d.memberRows(v.members, s)
 	if most := max(1, s.Rows/2-1); len(members) > most { // the panel needs room, too
 		hidden := len(members) - most + 1
 		members = append(members[:most-1:most-1], item{lines: []line{text("and " + output.Count(hidden, "more member"))}})
-	}
-	if d.silent() {
-		members = dimmed(members)
 	}
 	return append(d.summary(s.Columns), nil, titles), members
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 var update = flag.Bool("update", false, "write the screens in testdata anew")
@@ -83,6 +84,10 @@ func cluster() Data {
 			},
 			Managers: []objects.Rate{{Name: "kubelet", Writes: 205}},
 		},
+		List: &browse.List{Columns: []browse.Column{{Title: "name"}, {Title: "keys", Number: true}}, Rows: []browse.Row{
+			{Name: "pods", Cells: []browse.Cell{{Text: "pods"}, {Text: "70", Value: 70}}},
+			{Name: "\x1b[2J/", Cells: []browse.Cell{{Text: "\x1b[2J/"}, {Text: "2", Value: 2}}},
+		}},
 		Leases: &live.LeaseList{Total: 412, First: []live.Lease{
 			{ID: 0x70cc, Remaining: 7 * time.Second, TTL: time.Hour, Keys: 3, Key: "events shop/web\x1b[2J.17"},
 			{ID: 0x70cd, Remaining: 90 * time.Second, TTL: time.Hour, Keys: 1, Key: "masterleases 10.0.0.1"},
@@ -99,21 +104,24 @@ func silent() Data {
 	for i := range now.Members {
 		m := &now.Members[i]
 		m.Reachable, m.Status, m.Metrics, m.Error = false, nil, nil, "connection refused"
-		now.Problems = append(now.Problems, health.Problem{Severity: health.Warning, Member: m.Name, Check: health.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
+		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second))}
+		now.Problems = append(now.Problems, health.Problem{Severity: health.Critical, Member: m.Name, Check: health.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
 	}
 	d.Last, d.Tick, d.Silence = d.Tick, &now, 12*time.Second
 	return d
 }
 
-// If nobody answers, the last values stay on the screen, dimmed, and the panel of problems says what is wrong now.
+// If nobody answers, every state says so. Only the sizes and the panels keep their last values, dimmed.
 func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string]string{"silent": "", "silent-requests": "2"} {
 		lines, _ := Draw(silent(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		compare(t, filepath.Join("testdata", name+"-80x24.txt"), strings.Join(onScreen(t, lines, 80), "\n")+"\n")
 	}
-	lines, _ := Draw(silent(), View{}, Screen{Columns: 80, Rows: 24, Colour: true})
-	if i := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "control-3") }); i < 0 || !strings.HasPrefix(lines[i], "\x1b[2m") {
+	lines, _ := Draw(silent(), View{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
+	if i := slices.IndexFunc(lines, func(l string) bool {
+		return strings.Contains(l, "31.2") && strings.Contains(l, "control-3 ") && !strings.Contains(l, "\x1b[7")
+	}); i < 0 || !strings.HasPrefix(lines[i], "\x1b[2m") {
 		t.Errorf("the old values are not dimmed:\n%q", lines)
 	}
 }
@@ -185,7 +193,7 @@ func TestTheFirstRowIsSelectedFromTheStart(t *testing.T) {
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
 	_, v := Draw(d, pressed(t, "3"), s)
 	slices.Reverse(d.Writers.Resources)
-	if _, v = Draw(d, v, s); v.cursor.key != "writer events" {
+	if _, v = Draw(d, v, s); v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %q, want the first writer", v.cursor.key)
 	}
 	d.Tick.Problems, d.Tick.Gaps = nil, nil
@@ -215,7 +223,7 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 func TestScreens(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string]string{
-		"problems": "", "requests": "2", "writers": "3", "managers": "3gg", "leases": "4", "watchers": "5", "slow": "6",
+		"problems": "", "requests": "2", "writers": "3", "managers": "3gg", "leases": "4", "watchers": "5", "slow": "6", "objects": "7",
 		"help": "?", "sorted": "4ssss", "members": "sss", "filtered": "3/EVENT\r", "typing": "3/ev", "paused": " ", "selected": "3" + down + down,
 		"actions": "a", "problem": "\r", "member": up + up + up + "\r", "writer": "3\r", "lease": "4" + down + down + "\r",
 	} {
@@ -282,11 +290,11 @@ func TestTheSelectionFollowsItsRow(t *testing.T) {
 		d.Writers.Resources = append([]objects.Rate{{Name: fmt.Sprint("r", len(d.Writers.Resources))}}, d.Writers.Resources...)
 	}
 	lines, v := Draw(d, v, s)
-	if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "\x1b[7;1m") && strings.Contains(l, "events") }) || v.cursor.key != "writer events" {
+	if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "\x1b[7;1m") && strings.Contains(l, "events") }) || v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %+v in\n%s", v.cursor, strings.Join(lines, "\n"))
 	}
 	d.Writers.Resources = d.Writers.Resources[:3]
-	if _, v = Draw(d, v, s); v.cursor.key != "writer "+d.Writers.Resources[2].Name {
+	if _, v = Draw(d, v, s); v.cursor.key != groupKey+d.Writers.Resources[2].Name {
 		t.Errorf("the row is gone: selected %+v", v.cursor)
 	}
 }

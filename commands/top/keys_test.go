@@ -142,3 +142,19 @@ func TestHelpOpensAboveDetails(t *testing.T) {
 		t.Error("the help does not return to the details")
 	}
 }
+
+func TestTwoPagesAreNeverMixed(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	p, now := newPainter(&out), time.Unix(0, 0)
+	p.now = func() time.Time { return now }
+	page := func(letter string) []string { return slices.Repeat([]string{strings.Repeat(letter, 200)}, 60) }
+	for done := false; !done; now = now.Add(time.Second) {
+		done, _ = p.paint(page("a"), 200, 60)
+	}
+	out.Reset()
+	p.turned = true
+	if done, _ := p.paint(page("b"), 200, 60); done || !strings.HasPrefix(out.String(), "\x1b[1;1H\x1b[J\x1b[1;1H") {
+		t.Errorf("done: %v, wrote %.20q", done, out.String())
+	}
+}

@@ -49,25 +49,32 @@ func (d Data) memberTable(s Screen, bars int) table {
 			lag, version = numberCell(fmt.Sprint(behind), float64(behind)), textCell(st.Version)
 			size, inUse = bytesCell(st.SizeBytes), bytesCell(st.InUseBytes)
 		}
-		reads, writes, trip := none, none, none
+		reads, writes, longest := none, none, none
 		if load.Measured {
-			r, longest := load.Requests, longestTrip(m)
+			r := load.Requests
 			reads, writes = numberCell(perSecond(r.Range), r.Range), numberCell(perSecond(r.Writes()), r.Writes())
-			trip = numberCell(secondsOrDash(longest), orZero(longest))
+			if trips := d.peerTrips(m); len(trips) > 0 {
+				longest = numberCell(output.Seconds(trips[0].p99), trips[0].p99)
+			}
 		}
 		state := cell{line: line{d.state(m, load)}}
 		if since := d.silentSince(load); since != "" {
 			state.rest = line{{" " + since, bad}}
 		}
-		t.rows = append(t.rows, row{[]cell{
+		t.rows = append(t.rows, d.memberRow(i, memberKey+m.IDHex+m.Endpoint, []cell{
 			textCell(m.Label()),
 			state,
 			lag,
 			timingCell(load.Fsync, load.Measured, bars, fsyncLimit, s), timingCell(load.Commit, load.Measured, bars, commitLimit, s),
-			reads, writes, trip, size, inUse, version,
-		}, memberKey + m.IDHex + m.Endpoint, d.memberDetail(i), m.Label()})
+			reads, writes, longest, size, inUse, version,
+		}))
 	}
 	return t
+}
+
+// memberRow returns a row about the member with this index.
+func (d Data) memberRow(i int, key string, cells []cell) row {
+	return row{cells: cells, key: key, detail: d.memberDetail(i), member: d.Tick.Members[i].Label()}
 }
 
 // byName returns the indexes of the members in the order of their names.
@@ -122,16 +129,6 @@ func timingCell(series []float64, measured bool, bars int, limit float64, s Scre
 		}
 	}
 	return cell{line: line{{fmt.Sprintf("%-8s ", now), l}, {spark(series, bars, limit, s.bars()), faint}}, value: value}
-}
-
-// longestTrip returns the round trip to the slowest peer.
-func longestTrip(m health.Member) (longest *float64) {
-	for _, t := range peerTrips(m) {
-		if p := p99(t); p != nil && (longest == nil || *p > *longest) {
-			longest = p
-		}
-	}
-	return longest
 }
 
 // silentSince says when a member stopped answering, "" if it answers.

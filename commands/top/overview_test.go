@@ -8,17 +8,51 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 )
 
-func TestAYoungChartFillsItsWidthAndClipsASpike(t *testing.T) {
+func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 	t.Parallel()
 	d := Data{Tick: &live.Tick{}}
-	for i, rate := range []float64{274, 1, 2, 2} {
+	for i, rate := range []float64{274, 1, 2.5, 2.5} {
 		d.Tick.Course = append(d.Tick.Course, live.Moment{Time: time.Unix(int64(2*i), 0), Revisions: rate})
 	}
-	var got []string
-	for _, l := range d.charts(Screen{Columns: 24}, 1) {
-		got = append(got, strings.TrimSpace(l.plain()))
+	got := ""
+	for _, l := range d.charts(Screen{Columns: 28}, 2) {
+		got += "\n" + strings.TrimRight(l.plain(), " ")
 	}
-	if want := "last 6 s\nREVISIONS/S 2.0\n██████▂▂▂▂▂▂▄▄▄▄▄▄▄▄▄▄▄▄\nmax 274, clipped at 4.0"; strings.Join(got, "\n") != want {
-		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), want)
+	want := `
+REVISIONS/S 2.5 max 274
+    5.0│                █
+       │                █▄██
+      0└-40 s────────────now`
+	if got != want {
+		t.Errorf("got%s\nwant%s", got, want)
+	}
+}
+
+func TestAScaleEndsAtARoundValue(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ value, unit, want float64 }{
+		{0, 1000, 1}, {31.5, 1000, 50}, {100, 1000, 100}, {0.004, 1000, 0.005}, {96 << 20, 1024, 100 << 20}, {600 << 20, 1024, 1 << 30},
+	} {
+		if got := roundedUp(tc.value, tc.unit); got < 0.999*tc.want || got > 1.001*tc.want {
+			t.Errorf("%v: got %v, want %v", tc.value, got, tc.want)
+		}
+	}
+}
+
+func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Problems[1].Evidence = strings.Repeat("many words ", 20) + "end"
+	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
+	if screen := strings.Join(lines, "\n"); strings.Count(screen, "words") != 20 || !strings.Contains(screen, "end\n") {
+		t.Error(screen)
+	}
+}
+
+func TestADeadPeerHasNoRoundTrip(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	if got := strings.Join(d.trips(d.Tick.Members[0]), ", "); got != "control-1 800 µs" {
+		t.Error(got)
 	}
 }

@@ -24,7 +24,8 @@ type painter struct {
 	w             io.Writer
 	shown         []string // what the terminal shows
 	columns, rows int
-	next          int // the line to begin with, so that lines that always change do not hold up the others
+	next          int  // the line to begin with, so that lines that always change do not hold up the others
+	turned        bool // a key may have opened another page
 	budget        *rate.Limiter
 	now           func() time.Time
 }
@@ -68,7 +69,10 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 		p.columns, p.rows, p.shown = columns, rows, make([]string, len(lines))
 		out.WriteString("\x1b[2J")
 	}
-	done = true
+	if p.turned {
+		out.WriteString(p.eraseOldPage(lines))
+	}
+	done, p.turned = true, false
 	first := p.next
 	for n := range lines {
 		i := (first + n) % len(lines)
@@ -96,4 +100,23 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 		_, err = io.WriteString(p.w, out.String())
 	}
 	return done, err
+}
+
+// eraseOldPage returns what erases the screen from its first changed line, if the new lines cannot be written at once.
+// Otherwise the lines of two pages would be mixed for a moment.
+func (p *painter) eraseOldPage(lines []string) string {
+	first, size := -1, 0
+	for i, l := range lines {
+		if l != p.shown[i] {
+			if size += len(l); first < 0 {
+				first = i
+			}
+		}
+	}
+	if size <= bytesPerSecond {
+		return ""
+	}
+	clear(p.shown[first:])
+	p.next = first
+	return fmt.Sprintf("\x1b[%d;1H\x1b[J", first+1)
 }

@@ -57,12 +57,12 @@ func (d Data) panel(v View, width int) content {
 	if v.Panel == Problems {
 		return content{items: d.problems(v.filter, width)}
 	}
-	if v.Paused && (v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil) {
+	if v.Paused && (v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil || v.Panel == Objects && v.columns == nil) {
 		return sentence("Nothing was measured here before the pause. Press space to continue.", plain, width)
 	}
 	live := !d.silent()
 	d = d.known()
-	t := table{columns: columnsOf(v.Panel)}
+	t := table{columns: v.panelColumns()}
 	note, empty := "", "No member has readable metrics."
 	switch v.Panel {
 	case Writers:
@@ -79,19 +79,25 @@ func (d Data) panel(v View, width int) content {
 		}
 		note, t.rows = d.leases()
 		empty = "No leases."
+	case Objects:
+		if v.columns == nil {
+			return sentence("Reading keys.", plain, width)
+		}
+		note, t.rows = listRows(d.List)
+		empty = "No keys."
 	default:
 		note, t.rows = d.loads(v.Panel)
 	}
 	found := t.sorted(v.sorted[v.Panel]).matching(v.filter)
 	titles, items := found.draw(width)
 	if !live {
-		items = dimmed(items)
+		items, note = dimmed(items), "No member answers. These are the last values."
 	}
 	fixed := wrap(note, faint, 0, width)
 	switch {
 	case len(items) > 0:
 		return content{append(fixed, titles), items}
-	case len(t.rows) > 0:
+	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
 		empty = fmt.Sprintf("No row contains %q.", v.filter)
 	}
 	return content{fixed, sentence(empty, plain, width).items}
@@ -108,7 +114,7 @@ func (d Data) leases() (note string, rows []row) {
 			numberCell(output.Duration(l.TTL), l.TTL.Seconds()), numberCell(fmt.Sprint(l.Keys), float64(l.Keys)), textCell(l.Key),
 		}
 		all := func(width int) []line { return table{columns: columnsOf(Leases)}.all(cells, width) }
-		rows = append(rows, row{cells, "lease " + output.ID(uint64(l.ID)), all, ""})
+		rows = append(rows, row{cells: cells, key: "lease " + output.ID(uint64(l.ID)), detail: all})
 	}
 	return note, rows
 }
@@ -136,17 +142,17 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 			if len(trips) > 1 {
 				last.short = text(trips[0])
 			}
-			rows = append(rows, row{append(cells, last), key, d.memberDetail(i), m.Label()})
+			rows = append(rows, d.memberRow(i, key, append(cells, last)))
 		case p == Watchers:
 			cells := []cell{name}
 			w := load.Watches
 			for _, n := range []int{w.Watchers, w.Streams, w.Slow, w.Pending} {
 				cells = append(cells, numberCell(fmt.Sprint(n), float64(n)))
 			}
-			rows = append(rows, row{append(cells, numberCell(perSecond(w.Events), w.Events)), key, d.memberDetail(i), m.Label()})
+			rows = append(rows, d.memberRow(i, key, append(cells, numberCell(perSecond(w.Events), w.Events))))
 		case p == Slow:
 			for _, o := range load.Operations {
-				rows = append(rows, row{operation(name, o), key + o.Name, d.memberDetail(i), m.Label()})
+				rows = append(rows, d.memberRow(i, key+o.Name, operation(name, o)))
 			}
 		}
 	}
@@ -160,25 +166,32 @@ func operation(member cell, o live.Operation) []cell {
 	}
 }
 
-// trips lists the round trip times to the peers of a member, the longest first. A member that has never started
-// has no name and no round trips.
+// trips lists the round trip times to the peers of a member, the longest first.
 func (d Data) trips(m health.Member) (all []string) {
-	for _, t := range peerTrips(m) {
-		for _, peer := range d.Tick.Members {
-			if peer.ID != 0 && peer.Name != "" && peerID(peer) == t.To {
-				all = append(all, peer.Label()+" "+secondsOrDash(p99(t)))
-			}
-		}
+	for _, t := range d.peerTrips(m) {
+		all = append(all, t.peer+" "+output.Seconds(t.p99))
 	}
 	return all
 }
 
-// peerTrips returns the round trips to other members, the longest first. The members of a playground share
-// their metrics, which also contain those to the member itself.
-func peerTrips(m health.Member) []health.Trip {
-	trips := slices.DeleteFunc(slices.Clone(m.Metrics.PeerRoundTrips), func(t health.Trip) bool { return t.To == peerID(m) || p99(t) == nil })
-	slices.SortStableFunc(trips, func(a, b health.Trip) int { return cmp.Compare(*p99(b), *p99(a)) })
-	return trips
+// trip is the round trip to a peer.
+type trip struct {
+	peer string
+	p99  float64 // in seconds
+}
+
+// peerTrips returns the round trips to the other members that answer, the longest first. The metrics keep the last
+// values of a peer that has stopped. In a playground, they also contain those to the member itself.
+func (d Data) peerTrips(m health.Member) (all []trip) {
+	for _, t := range m.Metrics.PeerRoundTrips {
+		for _, peer := range d.Tick.Members {
+			if peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To && p99(t) != nil {
+				all = append(all, trip{peer.Label(), *p99(t)})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
+	return all
 }
 
 // peerID returns the ID of a member as the metrics have it.

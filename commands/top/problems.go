@@ -13,8 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// problems lists one row for each problem, then one for those that have ended, and then the missing evidence. The
-// worst problem also shows its first step, unless it is an info.
+// problems lists the problems, then one row for those that have ended, and then the missing evidence. An info takes
+// one row. The worst problem also shows its first step, unless it is an info.
 func (d Data) problems(filter string, width int) (all []item) {
 	now, ended := live.Ended(slices.DeleteFunc(slices.Clone(d.Tick.Problems), func(p health.Problem) bool {
 		return !contains(p.Member+": "+p.Evidence+" "+p.Next, filter)
@@ -24,19 +24,23 @@ func (d Data) problems(filter string, width int) (all []item) {
 		names = max(names, g.subject().width()+gap)
 	}
 	for i, g := range groups {
-		lines := []line{slices.Concat(line{severityPiece(g[0].Severity)}, g.subject().pad(names, false), text(g.text())).cut(width)}
+		lead := append(line{severityPiece(g[0].Severity)}, g.subject().pad(names, false)...)
+		lines := []line{slices.Concat(lead, text(g.text())).cut(width)}
+		if g[0].Severity != health.Info {
+			lines = linesBeside(lead, g.text(), width)
+		}
 		if i == 0 && g[0].Severity != health.Info {
 			lines = append(lines, g.firstStep(width)...)
 		}
-		all = append(all, item{problemKey + kindOf(g[0]), lines, problemDetail(g), g[0].Member})
+		all = append(all, item{key: problemKey + kindOf(g[0]), lines: lines, detail: problemDetail(g), member: g[0].Member, next: g[0].Next})
 	}
 	if len(ended) > 0 {
 		first := groupProblems(ended)[0]
 		row := line{severityPiece(health.Info), styled("ended: "+first.subject().plain()+": "+first.text(), faint)}
-		all = append(all, item{"ended problems", []line{withMore(row, len(ended)-len(first), width)}, problemDetail(ended), ""})
+		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
-		all = append(all, item{lines: flow([]line{{{"No problems found.", good}}, d.unjudged()}, width)})
+		all = append(all, item{lines: []line{{{"No problems found.", good}}}})
 	}
 	return append(all, d.gaps(filter, width)...)
 }
@@ -58,7 +62,7 @@ func (d Data) gaps(filter string, width int) []item {
 	if len(d.Tick.Problems) == 0 || len(texts) == 0 {
 		return []item{{lines: whole(width)}}
 	}
-	return []item{{"gaps", []line{withMore(text(texts[0]).dimmed(), len(texts)-1, width)}, whole, ""}}
+	return []item{{key: "gaps", lines: []line{withMore(text(texts[0]).dimmed(), len(texts)-1, width)}, detail: whole}}
 }
 
 // withMore returns a row that ends with the number of entries that it omits.
@@ -90,8 +94,8 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 }
 
 var (
-	// asides matches the parts of the evidence that a row omits: remarks, limits and the address of a silent member.
-	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|(answer) at \S*[^:\s]`)
+	// asides matches the parts of the evidence that a row omits: remarks, limits, the length of the sample, and the address of a silent member.
+	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*| within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
 	// measurement matches a word that is a measured number.
 	measurement = regexp.MustCompile(`^\d{1,9}(\.\d+)?%?$`)
 )
@@ -162,15 +166,6 @@ func (g problemGroup) firstStep(width int) []line {
 	return append(all, line{{strings.Repeat(" ", indent) + note, faint}})
 }
 
-// unjudged explains why a high latency of a disk is not a problem.
-func (d Data) unjudged() line {
-	isHigh := func(series []float64, limit float64) bool { return len(series) > 0 && series[len(series)-1] > limit }
-	if !slices.ContainsFunc(d.Tick.Load, func(l live.Load) bool { return isHigh(l.Fsync, fsyncLimit) || isHigh(l.Commit, commitLimit) }) {
-		return nil
-	}
-	return line{{"A disk p99 is high, but the sample is too small to judge.", faint}}
-}
-
 // indent is the width of the column with the severities.
 const indent = 10
 
@@ -178,11 +173,11 @@ func severityPiece(s health.Severity) piece {
 	return piece{fmt.Sprintf("%-*s", indent, s), lookOfSeverity(s)}
 }
 
-// evidenceLines returns wrapped text beside the column of severities.
-func evidenceLines(first piece, words string, width int) (all []line) {
-	for _, l := range wrap(words, plain, 0, width-indent) {
-		all = append(all, append(line{first}, l...))
-		first = piece{text: strings.Repeat(" ", indent)}
+// linesBeside returns wrapped text that begins beside lead.
+func linesBeside(lead line, words string, width int) (all []line) {
+	margin := lead.width()
+	for _, l := range wrap(words, plain, 0, width-margin) {
+		all, lead = append(all, slices.Concat(lead, l)), line{}.pad(margin, false)
 	}
 	return all
 }
@@ -204,7 +199,7 @@ func problemDetail(problems []health.Problem) detail {
 func findingLines(f *health.Finding, width int) (all []line) {
 	first := severityPiece(f.Severity)
 	for _, e := range f.Lines {
-		all, first = append(all, evidenceLines(first, e.String(), width)...), piece{text: strings.Repeat(" ", indent)}
+		all, first = append(all, linesBeside(line{first}, e.String(), width)...), piece{text: strings.Repeat(" ", indent)}
 	}
 	return append(all, nextLines(f.Next, width)...)
 }

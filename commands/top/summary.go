@@ -34,7 +34,7 @@ func (d Data) headline() line {
 	lost, _ := health.LostQuorum(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
 	case d.silent():
-		return append(l, styled(fmt.Sprintf("no answer for %s; last values of %s", output.Duration(d.Silence), d.Last.Time.Local().Format(time.TimeOnly)), bad))
+		return append(l, styled(fmt.Sprintf("no member has answered since %s (%s)", d.Last.Time.Local().Format(time.TimeOnly), output.Duration(d.Silence)), bad))
 	case !t.Answered():
 		return append(l, piece{"no member answers", bad})
 	case !d.hasStatus():
@@ -58,8 +58,7 @@ func (d Data) fields() (leader, revision, database, change line) {
 	leader, revision, database, change = dash, dash, dash, dash
 	switch {
 	case d.silent():
-		leader, revision = text(cmp.Or(d.Last.Cluster.Leader, "-")).dimmed(), text(fmt.Sprint(d.Last.Revision)).dimmed()
-		database = d.known().database().dimmed()
+		leader, revision, database = text("unknown"), text(fmt.Sprint(d.Last.Revision)).dimmed(), d.known().database().dimmed()
 	case d.hasStatus():
 		revision, database = text(fmt.Sprintf("%d, %s/s", t.Revision, perSecond(t.RevisionRate))), d.database()
 		if lost, _ := health.LostQuorum(t.Facts); lost == "" {
@@ -134,5 +133,5 @@ func growth(t *live.Tick) line {
 	if left < 24*time.Hour {
 		l = warning
 	}
-	return line{styled(speed+", quota full in "+output.Elapsed(left), l)}
+	return line{styled(speed+", quota full in about "+output.Roughly(left), l)}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
 )
 
 // gap is the space between columns.
@@ -53,6 +54,7 @@ type row struct {
 	key    string // identifies the row when the table is drawn again
 	detail detail
 	member string // as in item
+	object *objects.Rate
 }
 
 // detail returns what is shown of a row when it is opened.
@@ -149,7 +151,7 @@ func (t table) draw(width int) (header line, items []item) {
 		titles[i].line = line{styled(c.title, strong)}
 	}
 	for _, r := range t.rows {
-		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail, member: r.member})
+		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail, member: r.member, object: r.object})
 	}
 	return t.join(titles, widths, width), items
 }
@@ -178,13 +180,7 @@ func (t table) all(cells []cell, width int) (lines []line) {
 		label = max(label, len(c.title)+gap)
 	}
 	for i, c := range cells {
-		title := line{piece{text: padded(t.columns[i].title, label), look: faint}}
-		for j, l := range wrap(strings.TrimSpace(c.plain()), plain, 0, width-label) {
-			if j > 0 {
-				title = line{piece{text: strings.Repeat(" ", label)}}
-			}
-			lines = append(lines, append(title, l...))
-		}
+		lines = append(lines, linesBeside(line{{padded(t.columns[i].title, label), faint}}, c.plain(), width)...)
 	}
 	return lines
 }

@@ -33,6 +33,7 @@ type Source struct {
 	Context   string                      // of the configuration file, "" without one
 	Cluster   Feed                        // its failure ends the program
 	Panels    map[Panel]Feed              // feeds that run only while their panel is shown
+	List      func(Listing) Feed          // runs while the panel Objects shows this list
 	Object    func(*objects.Written) Feed // runs while the page of this object is open
 }
 
@@ -68,17 +69,19 @@ type session struct {
 	measured time.Time // when the last measurement arrived
 	answered time.Time // when the last one arrived in which a member answered
 
-	source Source                  // that is shown
-	stop   context.CancelFunc      // ends the feed of the panel
-	leave  context.CancelFunc      // ends the feed of the cluster
-	fail   context.CancelCauseFunc // ends the program
+	source  Source                  // that is shown
+	stop    context.CancelFunc      // ends the feed of the panel
+	listing Listing                 // that this feed reads
+	leave   context.CancelFunc      // ends the feed of the cluster
+	fail    context.CancelCauseFunc // ends the program
 
 	followed *objects.Rate      // the object whose feed runs
 	unfollow context.CancelFunc // ends that feed
 }
 
-// Run shows the view until the user quits, ctx ends or the cluster can no longer be measured.
-func (p *Program) Run(ctx context.Context) error {
+// Run shows the view until the user quits, ctx ends or the cluster can no longer be measured. It returns the
+// command that the user has chosen to print, if any.
+func (p *Program) Run(ctx context.Context) (command string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{
@@ -95,7 +98,7 @@ func (p *Program) Run(ctx context.Context) error {
 		quit, err := false, error(nil)
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return "", context.Cause(ctx)
 		case change := <-s.changes:
 			before := s.fresh.Tick
 			s.change(change, time.Now())
@@ -116,11 +119,12 @@ func (p *Program) Run(ctx context.Context) error {
 			}
 		}
 		if quit || err != nil {
-			return err
+			return s.view.Command, err
 		}
+		s.followListing(ctx)
 		s.followObject(ctx)
 		if err := s.paint(); err != nil {
-			return err
+			return "", err
 		}
 	}
 }
@@ -220,13 +224,18 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 		if s.view, quit = s.view.Press(key); quit {
 			return true, nil
 		}
-		if s.view.opened && s.Screen.Columns > 0 { // the next key applies to what Enter has opened
+		if (s.view.opened || s.view.acting) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
 			_, s.view = Draw(s.shown, s.view, s.Screen)
+		}
+		if key == "y" && s.view.acting && s.view.offer.copied {
+			if _, err := io.WriteString(s.painter.w, clipboard(s.view.offer.command)); err != nil {
+				return false, err
+			}
 		}
 		if s.view.Panel != panel {
 			s.startFeed(ctx)
 		}
-		s.stale = true
+		s.stale, s.painter.turned = true, true
 	}
 	return false, nil
 }
@@ -236,6 +245,9 @@ func (s *session) startFeed(ctx context.Context) {
 	s.stop()
 	s.fresh.Writers, s.fresh.Leases, s.fresh.Failed = nil, nil, [panels]error{}
 	feed, panel := s.source.Panels[s.view.Panel], s.view.Panel
+	if s.listing = s.view.listing(); panel == Objects {
+		feed = s.source.List(s.listing)
+	}
 	if feed == nil {
 		s.stop = func() {}
 		return

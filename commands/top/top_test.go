@@ -39,7 +39,8 @@ func TestASignalEndsTheViewOnATerminalThatHangs(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		idle := func(ctx context.Context, _ func(func(*Data))) error { <-ctx.Done(); return context.Cause(ctx) }
-		ended <- (&Program{Terminal: terminal, Source: Source{Cluster: idle}}).Run(ctx)
+		_, err := (&Program{Terminal: terminal, Source: Source{Cluster: idle}}).Run(ctx)
+		ended <- err
 	}()
 	<-terminal.written
 	signal := errors.New("a signal")

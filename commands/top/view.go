@@ -19,11 +19,12 @@ const (
 	Leases
 	Watchers
 	Slow
+	Objects
 	panels
 )
 
 func (p Panel) title() string {
-	return [panels]string{"Problems", "Requests", "Writers", "Leases", "Watchers", "Slow"}[p]
+	return [panels]string{"Problems", "Requests", "Writers", "Leases", "Watchers", "Slow", "Objects"}[p]
 }
 
 // group is what the writers are grouped by.
@@ -49,6 +50,8 @@ func (g group) of(r *objects.Rates) []objects.Rate {
 type View struct {
 	Panel  Panel
 	Paused bool
+	// Command is the command with which the user has quit, if any.
+	Command string
 
 	help    bool
 	opened  bool // the details of the selected row are shown
@@ -60,7 +63,9 @@ type View struct {
 	group   group
 	offset  int // lines scrolled away
 	cursor  cursor
-	scope   *scope        // nil unless the objects of one group of writers are listed
+	offer   offer         // while acting
+	columns []column      // of the list of objects that was drawn last
+	scope   *scope        // nil unless the objects of one group are listed
 	object  *objects.Rate // nil unless the page of an object is open
 	menu    *contextMenu  // nil unless it is open
 }
@@ -73,8 +78,8 @@ type cursor struct {
 	chosen bool   // by the user; otherwise the first row is selected, whichever it is
 }
 
-// The beginnings of the keys of members and of problems.
-const memberKey, problemKey = "member ", "problem "
+// The beginnings of the keys of members, of problems, and of rows that stand for several objects.
+const memberKey, problemKey, groupKey = "member ", "problem ", "group "
 
 // chosenAgain returns the view without a selected row, after other rows are shown.
 func (v View) chosenAgain() View {
@@ -99,8 +104,10 @@ func (v View) Press(key string) (_ View, quit bool) {
 		return v, false
 	case isPanelKey(key):
 		return v.showPanel(Panel(key[0] - '1')), false
-	case key == "a" && v.opened && !v.help:
+	case key == "a" && !v.acting && !v.help:
 		v.opened = false
+	case v.acting && !v.help:
+		return v.act(key)
 	case v.showsPage():
 		return v.read(key), false
 	}
@@ -108,7 +115,7 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case "enter":
 		v.opened, v.offset = true, 0
 	case "a":
-		v.acting, v.offset = true, 0
+		v.acting, v.offset, v.offer = true, 0, offer{}
 	case "/":
 		v = v.chosenAgain()
 		v.typing, v.filter = true, ""
@@ -119,10 +126,24 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case "S":
 		v = v.sortedNext(-1)
 	case "g":
-		v = v.chosenAgain()
-		v.group, v.scope = (v.group+1)%groups, nil
+		if v.Panel == Writers {
+			v = v.chosenAgain()
+			v.group, v.scope = (v.group+1)%groups, nil
+		}
 	default:
 		v = v.moved(key)
+	}
+	return v, false
+}
+
+// act handles a key on the page of commands. Enter quits with the selected command, and other keys close the page.
+func (v View) act(key string) (_ View, quit bool) {
+	if key == "enter" {
+		v.Command = v.offer.command
+		return v, v.Command != ""
+	}
+	if v.offer, v.acting = v.offer.pressed(key); !v.acting {
+		v.offset = 0
 	}
 	return v, false
 }
@@ -134,7 +155,7 @@ func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.obje
 func (v View) escaped() View {
 	v = v.chosenAgain()
 	if v.scope != nil && v.filter == "" {
-		v.cursor, v.filter, v.scope = v.scope.cursor, v.scope.filter, nil
+		v.cursor, v.filter, v.sorted[v.Panel], v.scope = v.scope.cursor, v.scope.filter, v.scope.sorted, nil
 		return v
 	}
 	v.filter, v.sorted[v.Panel], v.members = "", 0, 0
@@ -144,13 +165,21 @@ func (v View) escaped() View {
 // sortedNext sorts the list of the selected row by another column. The list of problems has no columns.
 func (v View) sortedNext(step int) View {
 	next := func(by int, columns []column) int { return (by + step + len(columns) + 1) % (len(columns) + 1) }
-	if columns := columnsOf(v.Panel); columns != nil && !strings.HasPrefix(v.cursor.key, memberKey) {
+	if columns := v.panelColumns(); columns != nil && !strings.HasPrefix(v.cursor.key, memberKey) {
 		v = v.chosenAgain()
 		v.sorted[v.Panel] = next(v.sorted[v.Panel], columns)
 		return v
 	}
 	v.members = next(v.members, memberColumns())
 	return v
+}
+
+// panelColumns returns the columns of the list below the members.
+func (v View) panelColumns() []column {
+	if v.Panel == Objects {
+		return v.columns
+	}
+	return columnsOf(v.Panel)
 }
 
 // read scrolls the help or the details. Other keys close the page that is shown.
@@ -160,7 +189,7 @@ func (v View) read(key string) View {
 		return v
 	}
 	if !v.help {
-		v.opened, v.acting, v.object = false, false, nil
+		v.opened, v.object = false, nil
 	}
 	v.help, v.offset = false, 0
 	return v
@@ -194,6 +223,9 @@ func isPanelKey(key string) bool { return len(key) == 1 && key[0] >= '1' && key[
 func (v View) showPanel(panel Panel) View {
 	if panel != v.Panel || v.showsPage() || v.scope != nil {
 		v = v.chosenAgain()
+	}
+	if v.scope != nil {
+		v.filter, v.sorted[v.Panel] = "", v.scope.sorted
 	}
 	v.Panel, v.help, v.scope, v.object, v.menu = panel, false, nil, nil, nil
 	return v

@@ -19,14 +19,16 @@ type Object struct {
 	Header  []string    // of Changes
 	Changes [][]string  // the newest first
 	Patch   string      // unified diff of the newest change, without secrets
+	YAML    string      // the object without secrets; "" for other keys
 	Err     error       // why it could not be read
 }
 
-// scope is a group of writes whose objects are listed.
+// scope is a group whose objects are listed.
 type scope struct {
 	name   string
 	cursor cursor // in the list of groups
 	filter string // of that list
+	sorted int    // likewise
 }
 
 func groupName(name string) string { return cmp.Or(name, "(no namespace)") }
@@ -55,11 +57,16 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 			name = strings.TrimPrefix(name, v.scope.name+" ")
 		}
 		writes, bytes := float64(w.Writes)/period, float64(w.Bytes)/period
-		rows = append(rows, row{cells: []cell{
+		next := row{key: groupKey + w.Name}
+		if by == byObject {
+			next = row{key: "object " + w.Name, object: &w}
+		}
+		next.cells = []cell{
 			numberCell(perSecond(writes), writes), numberCell(output.Bytes(int64(bytes)), bytes),
 			numberCell(fmt.Sprint(w.Created), float64(w.Created)), numberCell(fmt.Sprint(w.Deleted), float64(w.Deleted)),
 			textCell(name),
-		}, key: writerKey + w.Name})
+		}
+		rows = append(rows, next)
 	}
 	if v.scope != nil {
 		return fmt.Sprintf("%s > %s written in the last %s", groupName(v.scope.name), output.Count(len(rows), "key"), last), rows
@@ -67,21 +74,12 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 	return fmt.Sprintf("%s writes/s in the last %s, by %s (g: next group)", perSecond(float64(r.Total.Writes)/period), last, by.title()), rows
 }
 
-// writerKey begins the keys of the rows of writers.
-const writerKey = "writer "
-
-// entered returns the view after Enter on a row of writers: the objects of a group, or one object.
-func (v View) entered(r *objects.Rates, name string) View {
-	v.opened = false
-	if v.listedGroup(r) == byObject {
-		for i := range r.Objects {
-			if r.Objects[i].Name == name {
-				v.object = &r.Objects[i]
-			}
-		}
-		return v
+// entered returns the view with the objects of a group.
+func (v View) entered(name string) View {
+	v.scope, v.filter = &scope{name, v.cursor, v.filter, v.sorted[v.Panel]}, ""
+	if v.Panel == Objects { // they have other columns
+		v.sorted[v.Panel] = 0
 	}
-	v.scope, v.filter = &scope{name, v.cursor, v.filter}, ""
 	return v.chosenAgain()
 }
 
@@ -123,6 +121,12 @@ func (d Data) objectLines(v View, width int) []line {
 			tone = faint
 		}
 		all = append(all, line{styled(strings.TrimSuffix(l, "\n"), tone)})
+	}
+	if o.YAML != "" {
+		all = append(all, nil, line{{"object", strong}})
+	}
+	for l := range strings.Lines(o.YAML) {
+		all = append(all, text(strings.TrimSuffix(l, "\n")))
 	}
 	return all
 }

@@ -110,6 +110,19 @@ func (t *Table) Cells(i *objects.Item, r Row) ([]string, error) {
 	return cells, nil
 }
 
+// Unread returns the cells of an object whose value cannot be read: its name, and a note in the second column.
+func (t *Table) Unread(name, note string) []string {
+	cells := slices.Repeat([]string{"-"}, len(t.Columns))
+	for i, c := range t.Columns {
+		if c.Title == "name" {
+			cells[i] = name
+		} else if i == 1 {
+			cells[i] = note
+		}
+	}
+	return cells
+}
+
 const (
 	none    = "<none>"
 	unset   = "<unset>"

@@ -1,0 +1,84 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
+)
+
+// Listing selects a list of the panel Objects.
+type Listing struct {
+	Group  string // "" for the list of groups
+	Filter string
+}
+
+// listing returns the list that the panel Objects needs.
+func (v View) listing() Listing {
+	switch {
+	case v.Panel != Objects || v.scope == nil:
+		return Listing{}
+	case v.typing:
+		return Listing{Group: v.scope.name}
+	}
+	return Listing{v.scope.name, v.filter}
+}
+
+// followListing reads another list if the view needs one.
+func (s *session) followListing(ctx context.Context) {
+	if s.view.listing() != s.listing {
+		s.startFeed(ctx)
+	}
+}
+
+// listColumns returns the columns of the list that the panel Objects shows, nil while it is being read.
+func (d Data) listColumns(v View) (all []column) {
+	if d.List == nil || d.List.Group != v.listing().Group {
+		return nil
+	}
+	for i, c := range d.List.Columns {
+		all = append(all, column{title: strings.ToUpper(c.Title), right: c.Number, rank: c.Rank})
+		if i == len(d.List.Columns)-1 && !c.Number {
+			all[i].room = 24
+		}
+	}
+	return all
+}
+
+// listRows returns the groups, or the objects of the group that the user has entered.
+func listRows(l *browse.List) (note string, rows []row) {
+	keys := 0
+	for _, r := range l.Rows {
+		next := row{key: groupKey + r.Name}
+		if r.Key != "" {
+			next = row{key: "object " + r.Key, object: &objects.Rate{Name: r.Name, Object: &objects.Written{Key: r.Key, Revision: r.Revision}}}
+		} else {
+			keys += int(r.Cells[1].Value)
+		}
+		for i, c := range r.Cells {
+			next.cells = append(next.cells, cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value})
+		}
+		rows = append(rows, next)
+	}
+	switch {
+	case l.Group == "" && l.More:
+		return fmt.Sprintf("The first %s; there are more.", output.Count(len(rows), "group")), rows
+	case l.Group == "":
+		return output.Count(keys, "key") + " by resource or folder (Enter lists them)", rows
+	case l.More:
+		return fmt.Sprintf("%s > the first %s (/ searches all of them)", l.Group, output.Count(len(rows), "key")), rows
+	}
+	return l.Group + " > " + output.Count(len(rows), "key"), rows
+}
+
+// lookOfCell marks the status of an object that needs attention.
+func lookOfCell(title, text string) look {
+	if title != "status" || slices.Contains([]string{"Running", "Completed", "Complete", "Succeeded", "Active", "Ready", "Bound", "Available", "-"}, text) {
+		return plain
+	}
+	return warning
+}

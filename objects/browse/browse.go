@@ -1,0 +1,197 @@
+// Package browse lists what a keyspace contains, in two levels: its groups, and the objects or keys of one group.
+// A group is a Kubernetes resource, or else the keys that begin with the same folder. No list contains a secret.
+package browse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/columns"
+)
+
+// MaxRows limits a list, and with it the memory.
+const MaxRows = 2000
+
+// Ungrouped is the group of the keys that are not in a folder.
+const Ungrouped = "(other keys)"
+
+// List is a table of groups, objects or keys.
+type List struct {
+	Group   string // "" for the list of groups
+	Filter  string // that the rows match
+	Columns []Column
+	Rows    []Row
+	More    bool // there are more than MaxRows rows
+}
+
+// Column is a column of a list.
+type Column struct {
+	Title  string // in lower case
+	Number bool
+	Rank   int // a narrow screen omits the highest first; 0 always stays
+}
+
+// Row is a group, an object or a key.
+type Row struct {
+	Name     string // for people
+	Key      string // in etcd, "" for a group; it may contain a token
+	Revision int64  // of the key's last change
+	Cells    []Cell
+}
+
+// Cell is a text, and the number by which it is sorted.
+type Cell struct {
+	Text  string
+	Value float64
+}
+
+func number(n int64) Cell { return Cell{strconv.FormatInt(n, 10), float64(n)} }
+
+// groupOf returns the group of a key. The name of a folder ends with a slash.
+func groupOf(prefixes []string, key []byte) string {
+	if k, ok := kube.Locate(prefixes, key); ok && k.Prefix != "" {
+		return k.GroupResource()
+	}
+	name := string(key)
+	if at := strings.IndexByte(name[min(1, len(name)):], '/'); at >= 0 {
+		return name[:at+2]
+	}
+	return Ungrouped
+}
+
+// Groups counts the keys of each group, the largest first. It reads all keys without their values.
+func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
+	type sum struct{ keys, writes, revision int64 }
+	list, sums := &List{}, map[string]sum{}
+	_, err := r.Keys.Each(ctx, keyspace.Range{KeysOnly: true}, func(rec *keyspace.Record) error {
+		name := groupOf(r.Prefixes, rec.Key)
+		if s, known := sums[name]; known || len(sums) < MaxRows {
+			sums[name] = sum{s.keys + 1, s.writes + rec.Version, max(s.revision, rec.ModRevision)}
+		} else {
+			list.More = true
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("count the keys: %w", err)
+	}
+	list.Columns = []Column{{Title: "name"}, {Title: "keys", Number: true}, {"writes", true, 1}, {"last revision", true, 2}}
+	for _, name := range slices.SortedFunc(maps.Keys(sums), func(a, b string) int { return cmp.Or(cmp.Compare(sums[b].keys, sums[a].keys), cmp.Compare(a, b)) }) {
+		s := sums[name]
+		list.Rows = append(list.Rows, Row{Name: name, Cells: []Cell{{Text: name}, number(s.keys), number(s.writes), number(s.revision)}})
+	}
+	return list, nil
+}
+
+var errFull = errors.New("the list is full")
+
+// Members lists the objects or keys of a group that contain the filter in a cell, in any case. Ages end at now.
+func Members(ctx context.Context, r *objects.Reader, group, filter string, now time.Time) (*List, error) {
+	list := &List{Group: group, Filter: filter}
+	var err error
+	if group == Ungrouped || strings.HasSuffix(group, "/") {
+		err = list.addKeys(ctx, r)
+	} else {
+		err = list.addObjects(ctx, r, now)
+	}
+	if list.More = errors.Is(err, errFull); err != nil && !list.More {
+		return nil, fmt.Errorf("list %s: %w", group, err)
+	}
+	return list, nil
+}
+
+func (l *List) add(row Row) error {
+	filter := strings.ToLower(l.Filter)
+	switch {
+	case !slices.ContainsFunc(row.Cells, func(c Cell) bool { return strings.Contains(strings.ToLower(c.Text), filter) }):
+	case len(l.Rows) == MaxRows:
+		return errFull
+	default:
+		l.Rows = append(l.Rows, row)
+	}
+	return nil
+}
+
+func (l *List) addKeys(ctx context.Context, r *objects.Reader) error {
+	l.Columns = []Column{{"writes", true, 1}, {"last revision", true, 2}, {Title: "key"}}
+	keys := keyspace.Range{Prefix: l.Group, KeysOnly: true}
+	if l.Group == Ungrouped {
+		keys.Prefix = ""
+	}
+	_, err := r.Keys.Each(ctx, keys, func(rec *keyspace.Record) error {
+		if groupOf(r.Prefixes, rec.Key) != l.Group {
+			return nil
+		}
+		name := kube.ShownKey(rec.Key)
+		return l.add(Row{name, string(rec.Key), rec.ModRevision, []Cell{number(rec.Version), number(rec.ModRevision), {Text: name}}})
+	})
+	return err
+}
+
+// addObjects adds the columns of kubectl, and the stored size before the last one.
+func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time) error {
+	resource, err := r.FindResource(ctx, l.Group, func(error) {}) // an unreadable definition only costs its columns
+	if err != nil {
+		return err
+	}
+	table := columns.NewTable(resource, false)
+	if resource.Namespaced {
+		l.Columns = []Column{{Title: "namespace"}}
+	}
+	optional := table.Optional()
+	slices.Reverse(optional)
+	for _, c := range table.Columns {
+		l.Columns = append(l.Columns, Column{Title: c.Title, Rank: slices.Index(optional, c.Title) + 1})
+	}
+	size := len(l.Columns)
+	if l.Columns[size-1].Title == "message" { // long text comes last
+		size--
+	}
+	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(optional) + 1})
+	_, err = r.Each(ctx, objects.Selection{Resource: resource}, func(i *objects.Item) error {
+		cells := cellsOf(table, i, now)
+		if resource.Namespaced {
+			cells = slices.Insert(cells, 0, Cell{Text: i.Namespace})
+		}
+		cells = slices.Insert(cells, size, Cell{output.Bytes(int64(i.Stored)), float64(i.Stored)})
+		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells})
+	})
+	return err
+}
+
+// cellsOf returns the cells of an object. An object that cannot be read has a row, too.
+func cellsOf(table *columns.Table, i *objects.Item, now time.Time) []Cell {
+	var texts []string
+	meta, err := i.Meta()
+	if err == nil {
+		texts, err = table.Cells(i, columns.Row{Name: i.ShownName(), Meta: meta, Now: now})
+	}
+	if i.Encrypted != nil && err != nil {
+		texts = table.Unread(i.ShownName(), "(encrypted)")
+	} else if err != nil {
+		texts = table.Unread(i.ShownName(), "(unreadable)")
+	}
+	cells := make([]Cell, len(texts))
+	for n, text := range texts {
+		cells[n].Text = text
+		if first, _, _ := strings.Cut(text, " "); table.Columns[n].Title != "name" { // such as "3 (5m ago)"
+			count, _ := strconv.Atoi(first) // other cells are sorted by their text
+			cells[n].Value = float64(count)
+		}
+		if table.Columns[n].Title == "age" && err == nil {
+			cells[n].Value = now.Sub(meta.Created).Seconds()
+		}
+	}
+	return cells
+}
