@@ -138,8 +138,12 @@ func (r *reading) all(ctx context.Context) error {
 }
 
 // canGoOn reports whether pages may succeed after a stream has failed: the server
-// does not support the request or is a learner, or the connection broke.
+// does not support the request or is a learner, or the connection broke. After an error of the
+// sink, they would continue behind the pairs that it has refused.
 func canGoOn(ctx context.Context, err error) bool {
+	if _, fromSink := errors.AsType[*sinkError](err); fromSink {
+		return false
+	}
 	if errors.Is(rpctypes.Error(err), rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner)) {
 		return ctx.Err() == nil
 	}

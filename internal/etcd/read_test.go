@@ -129,6 +129,28 @@ func TestReaderReadsWhatARangeHolds(t *testing.T) {
 	}
 }
 
+// A full disk can have room again at the next write. The output would then lack keys without an error.
+func TestReaderEndsAtTheFirstErrorOfItsSink(t *testing.T) {
+	c := etcdtest.Start(t, embedded.Options{Members: 1})
+	etcdtest.Fill(t, clientWith(t, c.Endpoints()[0], nil), "k", 500, 10)
+	full := errors.New("no space left on device")
+	for server, streams := range map[string]streams{"streams": nil, "pages": unknown} {
+		r, calls := etcd.Reader{Client: clientWith(t, c.Endpoints()[0], streams)}, 0
+		err := r.Read(t.Context(), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, etcd.Sink{
+			Head: func(*pb.RangeResponse) error { return nil },
+			Pairs: func([]*mvccpb.KeyValue) error {
+				if calls++; calls == 2 {
+					return full
+				}
+				return nil
+			},
+		})
+		if !errors.Is(err, full) || calls != 2 {
+			t.Errorf("%s: %v after %d calls", server, err, calls)
+		}
+	}
+}
+
 func TestReaderAsksAgainForAPageThatIsTooLarge(t *testing.T) {
 	c := etcdtest.Start(t, embedded.Options{Members: 1, Configure: func(_ int, cfg *embed.Config) { cfg.MaxRequestBytes = 2 << 20 }})
 	client := clientWith(t, c.Endpoints()[0], unknown)
