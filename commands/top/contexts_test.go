@@ -2,6 +2,7 @@ package top
 
 import (
 	"context"
+	"reflect"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/objects"
@@ -31,8 +32,8 @@ func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 		"object": {scope: &scope{}, object: &objects.Rate{}}, "menu": {menu: &contextMenu{names: []string{"a"}}},
 	} {
 		v.Panel = Writers
-		s := &session{Program: &Program{}, stop: func() {}, view: v}
-		if _, err := s.press(t.Context(), "2", true); err != nil || s.view != (View{Panel: Requests}) {
+		s := &session{Program: &Program{}, painter: newPainter(nil), stop: func() {}, view: v}
+		if _, err := s.press(t.Context(), "2", true); err != nil || !reflect.DeepEqual(s.view, View{Panel: Requests}) {
 			t.Errorf("%s: got %+v, %v", name, s.view, err)
 		}
 	}

@@ -120,7 +120,7 @@ func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	}
 	lines, _ := Draw(silent(), View{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
 	if i := slices.IndexFunc(lines, func(l string) bool {
-		return strings.Contains(l, "31.2") && strings.Contains(l, "control-3 ") && !strings.Contains(l, "\x1b[7")
+		return strings.Contains(l, "control-1 800")
 	}); i < 0 || !strings.HasPrefix(lines[i], "\x1b[2m") {
 		t.Errorf("the old values are not dimmed:\n%q", lines)
 	}

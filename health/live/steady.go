@@ -35,7 +35,7 @@ func (m *Monitor) steady(r *health.Report) {
 	known := m.sightings
 	m.sightings = nil
 	r.Problems = slices.Clone(r.Problems)
-	silent := !slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable })
+	silent := r.Verdict == health.Unknown && !slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable })
 	for i, p := range r.Problems {
 		if silent && p.Check == health.KindReach && p.Severity == health.Warning {
 			r.Problems[i].Severity = health.Critical

@@ -47,7 +47,7 @@ func TestEveryKeyIsInOneList(t *testing.T) {
 	t.Parallel()
 	r := readerOf(t, map[string]string{
 		"/registry/secrets/shop/clear":  `{"kind":"Secret","apiVersion":"v1","metadata":{"name":"clear","creationTimestamp":"1970-01-01T00:00:10Z"},"type":"Opaque","data":{"a":"aHVudGVy"}}`,
-		"/registry/secrets/shop/closed": "k8s:enc:aescbc:v1:key1:0123456789abcdef",
+		"/registry/secrets/shop/closed": "k8s:enc:aescbc:v1:key1:" + strings.Repeat("\x81", 64),
 		"/registry/secrets/shop/broken": "k8s\x00\xff",
 		"/app/a":                        "hunter", "/app/b/c": "hunter", "top": "hunter", "/": "hunter",
 		"/openshift.io/oauth/accesstokens/hunter": "",
