@@ -33,8 +33,6 @@ type CheckOptions struct {
 	// Collect, if set, is called like Watch. The functions that it returns are then called one
 	// after the other, in the order of the batches. An error ends the check.
 	Collect func(*Batch) func() error
-	// Reached, if set, receives the numbers of all pages in use.
-	Reached *PageSet
 }
 
 const (
@@ -94,10 +92,7 @@ func (r *Report) SpareMetaDamage() *Damage {
 // Check reads the complete file once, and returns a report. It returns an error
 // only if the file cannot be read. The report contains all damage.
 func (db *DB) Check(ctx context.Context, opts CheckOptions) (*Report, error) {
-	c := &checker{db: db, opts: opts, reached: opts.Reached}
-	if c.reached == nil {
-		c.reached = new(PageSet)
-	}
+	c := &checker{db: db, opts: opts, reached: new(PageSet)}
 	if c.opts.MaxDamage == 0 {
 		c.opts.MaxDamage = defaultMaxDamage
 	}

@@ -106,18 +106,18 @@ func (db *DB) ClearSpareMeta() Patch {
 	return spare
 }
 
-// MetaPages returns both meta pages for a copy of the database that has another root page and
-// another number of pages.
-func (db *DB) MetaPages(root, pages uint64) []byte {
-	order, both := binary.NativeEndian, make([]byte, 2*db.PageSize())
+// MetaPages returns both meta pages for a copy of the database that has another root page, and
+// another number and size of pages.
+func (db *DB) MetaPages(root, pages uint64, pageSize int) []byte {
+	order, both := binary.NativeEndian, make([]byte, 2*pageSize)
 	for index := range uint64(2) {
-		page := both[int(index)*db.PageSize():]
+		page := both[int(index)*pageSize:]
 		order.PutUint64(page, index)
 		order.PutUint16(page[8:], flagMeta)
 		body := page[pageHeaderSize:]
 		order.PutUint32(body, metaMagic)
 		order.PutUint32(body[4:], metaVersion)
-		order.PutUint32(body[8:], db.meta.pageSize)
+		order.PutUint32(body[8:], uint32(pageSize))
 		order.PutUint64(body[16:], root)
 		order.PutUint64(body[32:], noFreelist)
 		order.PutUint64(body[40:], pages)

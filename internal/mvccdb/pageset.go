@@ -28,15 +28,6 @@ func (s *PageSet) Has(id uint64) bool {
 	return id/64 < uint64(len(s.words)) && s.words[id/64]&(1<<(id%64)) != 0
 }
 
-// Remove removes pages from the set.
-func (s *PageSet) Remove(r Run) {
-	for id := r.First; id < r.First+r.Count; id++ {
-		if s.Has(id) {
-			s.words[id/64] &^= 1 << (id % 64)
-		}
-	}
-}
-
 // Run is a range of Count consecutive pages. First is the number of the first
 // one.
 type Run struct {

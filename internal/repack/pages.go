@@ -31,7 +31,7 @@ func (w *pageWriter) next(bytes int) (id uint64, pages []byte) {
 
 // flush writes the pending pages, and returns the first error of all writes.
 func (w *pageWriter) flush() error {
-	if w.err == nil {
+	if w.err == nil && len(w.pending) > 0 {
 		_, w.err = w.out.Write(w.pending)
 	}
 	w.pending = w.pending[:0]

@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"iter"
+	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -15,10 +17,10 @@ import (
 // metaPages is the number of pages with which every database begins.
 const metaPages = 2
 
-// Database is a new database that is not complete yet.
+// Database is a new database that is not complete yet. Its methods append whole pages to their writers.
 type Database struct {
-	old     *mvccdb.DB
 	pages   *pageWriter
+	later   []*node   // the leaves of each call of Prepend
 	buckets []*bucket // in the order of their names
 	keys    *bucket
 }
@@ -28,17 +30,52 @@ type bucket struct {
 	name string
 }
 
-// copyBuckets writes the pages of all buckets to out. It calls release with the leaves that it has read.
-func copyBuckets(ctx context.Context, old *mvccdb.DB, out io.Writer, keep func() bool, release func(mvccdb.Run)) (*Database, error) {
-	d := &Database{old: old, pages: &pageWriter{out: out, size: old.PageSize()}}
-	d.pages.next(metaPages * old.PageSize())
+// New begins a database with pages of this size in bytes.
+func New(pageSize int) *Database {
+	d := &Database{pages: &pageWriter{size: pageSize}}
+	d.pages.next(metaPages * pageSize)
+	return d
+}
+
+// Prepend adds records to the key bucket. Their keys ascend, and are lower than those of earlier calls.
+func (d *Database) Prepend(out io.Writer, records iter.Seq2[[]byte, []byte]) error {
+	d.pages.out = out
+	t := tree{pages: d.pages, leaves: new(node)}
+	for key, value := range records {
+		t.put(key, value)
+	}
+	t.endLeaf()
+	d.later = append(d.later, t.leaves)
+	return d.pages.flush()
+}
+
+// Finish copies all buckets of an old database, whose records come before those of Prepend. keep is called once for each
+// record of the key bucket, in order, and reports whether it stays. release is called with pages that are not read again.
+// Damaged pages cause an error, except for one of the meta pages.
+//
+// Finish returns the meta pages, with which the caller must overwrite the beginning of the file.
+func (d *Database) Finish(ctx context.Context, out io.Writer, old *mvccdb.DB, keep func() bool, release func(mvccdb.Run)) (meta []byte, err error) {
+	d.pages.out = out
 	// A single worker gets the batches in order.
 	scan := mvccdb.Options{Workers: 1, Damage: mvccdb.IgnoreMetaDamage}
-	err := mvccdb.Scan(ctx, old, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, d.addBatch(b, keep, release) }, func(struct{}) error { return nil })
-	if err == nil && d.keys == nil {
-		err = errors.New("the database has no key bucket")
+	err = mvccdb.Scan(ctx, old, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, d.addBatch(b, keep, release) }, func(struct{}) error { return nil })
+	if err != nil {
+		return nil, err
 	}
-	return d, err
+	if d.keys == nil {
+		return nil, errors.New("the database has no key bucket")
+	}
+	for _, leaves := range slices.Backward(d.later) {
+		d.keys.adopt(leaves)
+	}
+	root := tree{pages: d.pages, flags: bucketElement}
+	for _, b := range d.buckets {
+		var entry [16]byte // the root page, and a sequence number that etcd never uses
+		binary.NativeEndian.PutUint64(entry[:], b.finish())
+		root.put([]byte(b.name), entry[:])
+	}
+	rootPage := root.finish()
+	return old.MetaPages(rootPage, d.pages.count, d.pages.size), d.pages.flush()
 }
 
 func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func(mvccdb.Run)) error {
@@ -58,23 +95,4 @@ func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func(mvcc
 		}
 	}
 	return d.pages.err
-}
-
-// Append adds a record to the key bucket. Its key must be higher than all others.
-func (d *Database) Append(key, value []byte) error {
-	d.keys.put(key, value)
-	return d.pages.err
-}
-
-// Finish writes the remaining pages. It returns the meta pages, with which the caller must overwrite
-// the beginning of the file.
-func (d *Database) Finish() (meta []byte, err error) {
-	root := tree{pages: d.pages, flags: bucketElement}
-	for _, b := range d.buckets {
-		var entry [16]byte // the root page, and a sequence number that etcd never uses
-		binary.NativeEndian.PutUint64(entry[:], b.finish())
-		root.put([]byte(b.name), entry[:])
-	}
-	rootPage := root.finish()
-	return d.old.MetaPages(rootPage, d.pages.count), d.pages.flush()
 }

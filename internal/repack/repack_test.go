@@ -96,8 +96,8 @@ func (s *sample) content() map[[2]string]string {
 	return all
 }
 
-// open returns the database and its files, after a scan has found no damage.
-func (s *sample) open() (repack.Files, *mvccdb.DB) {
+// open returns the database and its file, after a scan has found no damage.
+func (s *sample) open() (*os.File, *mvccdb.DB) {
 	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
 	fail(s.T, err)
 	s.Cleanup(func() { f.Close() })
@@ -105,48 +105,63 @@ func (s *sample) open() (repack.Files, *mvccdb.DB) {
 	fail(s.T, err)
 	db, err := mvccdb.Open(f, size)
 	fail(s.T, err)
-	spare, err := os.Create(s.path + ".spare")
-	fail(s.T, err)
-	s.Cleanup(func() { spare.Close() })
-	files := repack.Files{Old: f, InUse: new(mvccdb.PageSet), Spare: spare}
-	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{Reached: files.InUse}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
-	return files, db
+	fail(s.T, mvccdb.Scan(s.Context(), db, mvccdb.Options{}, func(*mvccdb.Batch) (int, error) { return 0, nil }, func(int) error { return nil }))
+	return f, db
+}
+
+// firstAdded is a revision after those of all samples.
+const firstAdded = 100_000
+
+// prepend adds records in parts of random sizes, and calls seen with each record.
+func (s *sample) prepend(packed *repack.Database, out io.Writer, count int, seen func(key, value []byte)) (err error) {
+	for end := count; end > 0 && err == nil; {
+		begin := max(0, end-s.random.IntN(2+count))
+		err = packed.Prepend(out, func(yield func(key, value []byte) bool) {
+			for i := begin; i < end; i++ {
+				key, value := s.record(firstAdded + i)
+				if seen(key, value); !yield(key, value) {
+					return
+				}
+			}
+		})
+		end = begin
+	}
+	return err
 }
 
 // repack keeps a percentage of the records and adds some. It returns the old and the new size.
 func (s *sample) repack(keep, add int) (before, after int64) {
 	want, rev := s.content(), 1
-	files, db := s.open()
-	files.Release = func(f *os.File, offset, size int64) {
-		_, err := f.WriteAt(make([]byte, size), offset)
-		fail(s.T, err)
-	}
-	out := io.NewOffsetWriter(files.Old, 0)
-	packed, err := repack.Overwrite(s.Context(), files, out, func() bool {
+	old, db := s.open()
+	var out bytes.Buffer
+	packed := repack.New(s.pageSize)
+	fail(s.T, s.prepend(packed, &out, add, func(key, value []byte) { want[[2]string{"key", string(key)}] = string(value) }))
+	meta, err := packed.Finish(s.Context(), &out, db, func() bool {
 		rev++
 		stays := s.random.IntN(100) < keep
 		if key, _ := s.record(rev); !stays {
 			delete(want, [2]string{"key", string(key)})
 		}
 		return stays
+	}, func(r mvccdb.Run) { // released pages are lost
+		_, err := old.WriteAt(make([]byte, int(r.Count)*db.PageSize()), int64(r.First)*int64(db.PageSize()))
+		fail(s.T, err)
 	})
-	fail(s.T, errors.Join(err, files.Spare.Close()))
-	for i := 1; i <= add; i++ {
-		key, value := s.record(rev + i)
-		want[[2]string{"key", string(key)}] = string(value)
-		fail(s.T, packed.Append(key, value))
-	}
-	meta, err := packed.Finish()
 	fail(s.T, err)
-	after, err = out.Seek(0, io.SeekCurrent)
-	fail(s.T, err)
-	_, err = out.WriteAt(meta, 0)
-	fail(s.T, errors.Join(err, files.Old.Truncate(after)))
+	copy(out.Bytes(), meta)
+	fail(s.T, os.WriteFile(s.path, out.Bytes(), 0o600))
 	s.open()
 	if got := s.content(); !maps.Equal(got, want) {
 		s.Fatalf("bbolt reads %d elements that differ from the %d expected ones", len(got), len(want))
 	}
-	return db.Extent(), after
+	return db.Extent(), int64(out.Len())
+}
+
+func TestThePageSizeCanChange(t *testing.T) {
+	t.Parallel()
+	s := newSample(t, 500, 16384, 2000)
+	s.pageSize = 4096
+	s.repack(50, 100)
 }
 
 func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
@@ -154,6 +169,7 @@ func TestBboltReadsWhatWasKeptAndAdded(t *testing.T) {
 	for name, c := range map[string]struct{ records, pageSize, largest, keep, add int }{
 		"empty":             {0, 4096, 10, 0, 0},
 		"inside the root":   {3, 4096, 10, 100, 1},
+		"one added leaf":    {3, 4096, 10, 0, 1},
 		"nothing stays":     {500, 4096, 2000, 0, 0},
 		"grows":             {10, 4096, 9000, 100, 1000},
 		"four levels":       {4000, 512, 900, 80, 1000},
@@ -184,7 +200,7 @@ func TestTheNewFileIsNoLarger(t *testing.T) {
 // bbolt panics when it deletes from the only child of a branch.
 func TestBboltCanDeleteTheLastRecordOfEveryTree(t *testing.T) {
 	t.Parallel()
-	for records := 100; records < 350; records += 4 { // about 10 to 35 leaves, of which a branch holds 15
+	for records := 1; records < 350; records += 4 { // up to 35 leaves, of which a branch holds 15
 		s := newSample(t, 0, 512, 1)
 		s.repack(0, records)
 		s.update(func(tx *bolt.Tx) {
@@ -210,13 +226,11 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 	s := newSample(t, 600, 4096, 1000)
 	for good := 0; ; good++ {
 		w := &failingWriter{good}
-		files, _ := s.open()
-		packed, err := repack.Overwrite(t.Context(), files, w, keepAll)
-		for rev := 1000; rev < 1600 && err == nil; rev++ {
-			err = packed.Append(s.record(rev))
-		}
+		_, db := s.open()
+		packed := repack.New(s.pageSize)
+		err := s.prepend(packed, w, 600, func(_, _ []byte) {})
 		if err == nil {
-			_, err = packed.Finish()
+			_, err = packed.Finish(t.Context(), w, db, func() bool { return true }, func(mvccdb.Run) {})
 		}
 		if w.left >= 0 {
 			fail(t, err)
@@ -225,36 +239,5 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 		if !errors.Is(err, io.ErrShortWrite) {
 			t.Fatalf("write %d failed, but the result is %v", good+1, err)
 		}
-	}
-}
-
-func keepAll() bool { return true }
-
-func TestAPageThatCannotBeSavedIsNotOverwritten(t *testing.T) {
-	t.Parallel()
-	files, _ := newSample(t, 600, 4096, 1000).open()
-	readOnly, err := os.Open(files.Spare.Name())
-	fail(t, err)
-	defer readOnly.Close()
-	files.Spare = readOnly
-	_, err = repack.Overwrite(t.Context(), files, io.NewOffsetWriter(files.Old, 0), keepAll)
-	if failed, ok := errors.AsType[*os.PathError](err); !ok || failed.Path != readOnly.Name() {
-		t.Errorf("got %v, want the error of the spare file", err)
-	}
-}
-
-func TestLeavesInTheOrderOfTheirRevisionsAreNotSaved(t *testing.T) {
-	t.Parallel()
-	s := newSample(t, 0, 4096, 4000)
-	_, size := s.repack(0, 3000)
-	files, _ := s.open()
-	released := map[*os.File]int64{}
-	files.Release = func(f *os.File, _, size int64) { released[f] += size }
-	_, err := repack.Overwrite(t.Context(), files, io.NewOffsetWriter(files.Old, 0), keepAll)
-	fail(t, err)
-	spare, err := os.ReadFile(files.Spare.Name())
-	fail(t, err)
-	if saved := int64(len(spare) - bytes.Count(spare, []byte{0})); saved > size/10 || released[files.Old] < size*9/10 {
-		t.Errorf("%d of %d bytes were saved, and %d released", saved, size, released[files.Old])
 	}
 }

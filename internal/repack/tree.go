@@ -30,6 +30,7 @@ type tree struct {
 	flags    uint32 // of the elements in leaves
 	leaf     node
 	branches []*node // from the lowest level upwards
+	leaves   *node   // if set, it lists the leaves instead of the branches, and another tree adopts them
 }
 
 // node is a leaf or a branch that is not written yet.
@@ -59,17 +60,44 @@ func (n *node) isFull(bytes, pageSize int) bool {
 // put adds an element. Errors are in t.pages.err.
 func (t *tree) put(key, value []byte) {
 	if t.leaf.isFull(len(key)+len(value), t.pages.size) {
-		t.passUp(&t.leaf, 0)
+		t.endLeaf()
 	}
 	t.leaf.add(key, value, 0)
 }
 
+// endLeaf writes the leaf, unless it is empty.
+func (t *tree) endLeaf() {
+	if len(t.leaf.elements) > 0 {
+		t.passUp(&t.leaf, 0)
+	}
+}
+
+// adopt adds leaves that are already written. Their keys are higher than all others.
+func (t *tree) adopt(leaves *node) {
+	t.endLeaf()
+	keys := leaves.data
+	for _, e := range leaves.elements {
+		t.link(keys[:e.keySize], e.child, 0)
+		keys = keys[e.keySize:]
+	}
+}
+
 // passUp writes a node, adds it to the branch of a level, and empties it.
 func (t *tree) passUp(n *node, level int) {
+	t.link(n.data[:n.elements[0].keySize], t.write(n), level)
+	n.elements, n.data = n.elements[:0], n.data[:0]
+}
+
+// link adds a page with this first key to the branch of a level.
+func (t *tree) link(key []byte, page uint64, level int) {
+	if t.leaves != nil {
+		t.leaves.add(key, nil, page)
+		return
+	}
 	if level == len(t.branches) {
 		t.branches = append(t.branches, new(node))
 	}
-	parent, key := t.branches[level], n.data[:n.elements[0].keySize]
+	parent := t.branches[level]
 	if last := len(parent.elements) - 1; last >= minChildren && parent.isFull(len(key), t.pages.size) {
 		// The last child moves to the next branch, which may get only one more.
 		moved := parent.elements[last]
@@ -79,18 +107,23 @@ func (t *tree) passUp(n *node, level int) {
 		t.passUp(parent, level+1)
 		parent.add(movedKey, nil, moved.child)
 	}
-	parent.add(key, nil, t.write(n))
-	n.elements, n.data = n.elements[:0], n.data[:0]
+	parent.add(key, nil, page)
 }
 
 // finish writes the remaining nodes, and returns the root page.
 func (t *tree) finish() uint64 {
-	n := &t.leaf
-	for level := 0; level < len(t.branches); level++ { //nolint:intrange // passUp can add a level
-		t.passUp(n, level)
-		n = t.branches[level]
+	if len(t.branches) == 0 {
+		return t.write(&t.leaf)
 	}
-	return t.write(n)
+	t.endLeaf()
+	for level := 1; level < len(t.branches); level++ { // passUp can add a level
+		t.passUp(t.branches[level-1], level)
+	}
+	root := t.branches[len(t.branches)-1]
+	if len(root.elements) < minChildren {
+		return root.elements[0].child
+	}
+	return t.write(root)
 }
 
 // write writes a node, and returns its first page.

@@ -110,10 +110,7 @@ func (f *Folder) Get(_ context.Context, key string) (io.ReadCloser, int64, error
 	if err != nil {
 		return nil, 0, errors.Join(explainFile("read "+name, err), file.Close())
 	}
-	body := struct {
-		io.Reader
-		io.Closer
-	}{bufio.NewReaderSize(file, int(min(info.Size(), copyBuffer))), file}
+	body := bufferedFile{bufio.NewReaderSize(file, int(min(info.Size(), copyBuffer))), file}
 	return &exact{ReadCloser: body, left: info.Size(), name: name}, info.Size(), nil
 }
 

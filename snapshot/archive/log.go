@@ -137,6 +137,17 @@ func lastGood(base int64, found []*Manifest) string {
 // Each calls change for each change after one revision up to another, and lease for the
 // leases of the keys, in the order of the log. Everything counts only if Each returns nil.
 func (l *Log) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
+	segments, err := l.Segments(ctx, after, upTo)
+	if err != nil {
+		return err
+	}
+	data := &dataReader{repo: l.Repository}
+	defer data.close()
+	return l.eachFrom(ctx, data, segments, after, upTo, change, lease)
+}
+
+// eachFrom is Each for segments that were already found. It looks for them again if one is gone.
+func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
 	var last mvccdb.Revision
 	next := func(r *mvccdb.Record) error {
 		if r.Rev.Main < last.Main || r.Rev.Main == last.Main && r.Rev.Sub <= last.Sub && last.Main > 0 {
@@ -147,17 +158,17 @@ func (l *Log) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.R
 	}
 	var done []*Manifest
 	for try := 1; ; try++ {
-		segments, err := l.Segments(ctx, after, upTo)
-		if err != nil {
-			return err
-		}
-		n, err := l.eachOf(ctx, segments, after, upTo, next, lease)
+		n, err := l.eachOf(ctx, data, segments, after, upTo, next, lease)
 		if done = append(done, segments[:n]...); len(done) > 0 {
 			after = max(after, done[len(done)-1].Last)
 		}
 		switch {
 		case errors.Is(err, store.ErrNotExist) && try < listings:
 			// The segment was merged after the listing. next ignores the changes that were already passed on.
+			if segments, err = l.Segments(ctx, after, upTo); err != nil {
+				return err
+			}
+			data.merged = mergedSegments{}
 			continue
 		case errors.Is(err, store.ErrNotExist):
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -170,9 +181,7 @@ func (l *Log) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.R
 }
 
 // eachOf is Each for segments that Segments has returned. It also returns how many of them were passed on completely.
-func (l *Log) eachOf(ctx context.Context, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) (done int, err error) {
-	data := &dataReader{repo: l.Repository}
-	defer data.close()
+func (l *Log) eachOf(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) (done int, err error) {
 	for i, m := range segments {
 		err := l.read(ctx, data, m, func(e Entry) error {
 			switch {
@@ -242,11 +251,13 @@ func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, e
 	if m.pack == "" {
 		return d, nil
 	}
-	if _, err := io.CopyN(io.Discard, d, m.offset-d.at); err == io.EOF { //nolint:errorlint // only the bare EOF is an end
-		return nil, fmt.Errorf("%s: %w: it ends too early: %w", path.Base(key), ErrDamaged, err)
-	} else if err != nil {
+	if err := store.Skip(d.body, m.offset-d.at); err != nil {
+		if d.close(); err == io.EOF { //nolint:errorlint // only the bare EOF is an end
+			err = fmt.Errorf("%s: %w: it ends too early: %w", path.Base(key), ErrDamaged, err)
+		}
 		return nil, err
 	}
+	d.at = m.offset
 	return io.LimitReader(d, m.StoredBytes), nil
 }
 

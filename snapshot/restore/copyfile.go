@@ -19,18 +19,14 @@ const waitingParts = 64
 // writes make a restore no faster, and the start of etcd much slower.
 type copyFile struct {
 	*os.File
-	cloned      bool          // the file shares the blocks of the source, so write writes nothing
-	temporary   bool          // the file will be overwritten, so it need not reach the disk
-	size        int64         // in bytes
-	overwritten int64         // size of the content that is overwritten; its blocks exist already
-	waiting     chan struct{} // one for each part of writeBehind bytes that waits for the disk
+	cloned    bool          // the file shares the blocks of the source, so Write writes nothing
+	temporary bool          // the file will be deleted, so it need not reach the disk
+	size      int64         // in bytes
+	waiting   chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
-func createCopy(path string) (*copyFile, error) { return openCopy(path, os.O_CREATE|os.O_EXCL) }
-
-// openCopy opens a file that is written from its beginning.
-func openCopy(path string, flags int) (*copyFile, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|flags, 0o600)
+func createCopy(path string) (*copyFile, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -40,22 +36,18 @@ func openCopy(path string, flags int) (*copyFile, error) {
 // clone lets the file share the blocks of src, if the filesystem supports it.
 func (f *copyFile) clone(src *os.File) { f.cloned = cloneFile(f.File, src) == nil }
 
-// write appends b.
-func (f *copyFile) write(b []byte) error {
+// Write appends b.
+func (f *copyFile) Write(b []byte) (int, error) {
 	at := f.size
 	f.size += int64(len(b))
 	if f.cloned {
-		return nil
+		return len(b), nil
 	}
-	if _, err := f.WriteAt(b, at); err != nil {
-		return err
+	n, err := f.WriteAt(b, at)
+	if err != nil || at/writeBehind == f.size/writeBehind {
+		return n, err
 	}
-	if at/writeBehind == f.size/writeBehind {
-		return nil
-	}
-	if end := f.size + writeBehind; end > f.overwritten {
-		reserveBlocks(f.File, f.size, writeBehind+copyPiece)
-	}
+	reserveBlocks(f.File, f.size, writeBehind+copyPiece)
 	if !f.temporary {
 		f.waiting <- struct{}{}
 		go func() {
@@ -63,7 +55,7 @@ func (f *copyFile) write(b []byte) error {
 			<-f.waiting
 		}()
 	}
-	return nil
+	return n, nil
 }
 
 // finish truncates the file to size bytes.
@@ -91,7 +83,7 @@ func (f *copyFile) appendWith(fill func(*pieceWriter) error, progress func(size 
 	writing.Go(func() {
 		defer close(w.free)
 		for p := range w.full {
-			if err := f.write(p); err != nil {
+			if _, err := f.Write(p); err != nil {
 				w.err = fmt.Errorf("write the database: %w", err)
 				return
 			}

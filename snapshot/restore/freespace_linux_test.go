@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,43 +26,22 @@ func smallDisk(t *testing.T, options string) string {
 	return disk
 }
 
-func TestALogIsCopiedOnlyIfTheDiskHasRoom(t *testing.T) {
+// Superseded changes of the log never reach the disk.
+func TestARestoreNeedsRoomOnlyForWhatSurvives(t *testing.T) {
 	t.Parallel()
 	const unit, writeAheadLog = 1 << 20, 128 << 20
-	for name, tc := range map[string]struct {
-		room, log int // in bytes; the base takes one unit
-		downloads int
-		revision  int64 // of the base; if it is known, the log is read while the base is copied
-	}{
-		"little room":             {room: 2.5 * unit, log: 1, downloads: 1},
-		"little room for a log":   {room: 3.5 * unit, log: unit, downloads: 2},
-		"the base needs the room": {room: 3.5 * unit, log: unit, downloads: 2, revision: 2},
-		"room for its copy":       {room: 4.5 * unit, log: unit, downloads: 1},
-	} {
-		src, opts, log := baseWithLog(t, smallDisk(t, fmt.Sprint("size=", writeAheadLog+tc.room)), unit*9/10, tc.log)
-		src.Revision = tc.revision
-		r, err := restore.Run(t.Context(), src, opts)
-		if fail(t, err); log.reads != tc.downloads || r.Report.LiveKeys != 2 {
-			t.Errorf("%s: %d downloads, %d keys; want %+v and 2 keys", name, log.reads, r.Report.LiveKeys, tc)
+	puts := slices.Repeat([]*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, unit)}}, 8)
+	src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(smallDisk(t, fmt.Sprint("size=", writeAheadLog+3*unit)))
+	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, database(t, puts)}, 9, true
+	opts.Accept = func(restore.Copied) error {
+		info, err := os.Stat(pathBelow(t, opts.DataDir, "db.new"))
+		if err == nil && info.Size()/unit != 1 {
+			t.Errorf("%d bytes of the log were written, want one value", info.Size())
 		}
+		return err
 	}
-}
-
-func TestARestoreReleasesBlocksOnlyIfTheDiskMayBecomeFull(t *testing.T) {
-	t.Parallel()
-	const unit, writeAheadLog = 1 << 20, 128 << 20
-	// The log is too large for a copy, so it is read twice.
-	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, unit*9/10)}, {Key: []byte("a"), Value: make([]byte, unit)}, {Key: []byte("a")}}
-	for room, want := range map[int]bool{2.5 * unit: true, 3.5 * unit: false} {
-		src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(smallDisk(t, fmt.Sprint("size=", writeAheadLog+room)))
-		var stat unix.Stat_t // at the last read of the log, which follows that of the base
-		src.Changes = &observedLog{ChangeLog: changesOf{t, database(t, puts)}, before: func() error { return unix.Stat(pathBelow(t, opts.DataDir, "db"), &stat) }}
-		opts.ToRevision, opts.SkipHashCheck = 4, true
-		_, err := restore.Run(t.Context(), src, opts)
-		if fail(t, err); stat.Blocks*512 < stat.Size/2 != want {
-			t.Errorf("with %d bytes of room: %d blocks for %d bytes; want released blocks: %t", room, stat.Blocks, stat.Size, want)
-		}
-	}
+	_, err := restore.Run(t.Context(), src, opts)
+	fail(t, err)
 }
 
 // The disk becomes full at each file and folder that a restore creates, one after the other.
@@ -69,7 +49,7 @@ func TestAFullDiskIsReportedAtEveryStep(t *testing.T) {
 	t.Parallel()
 	for files := 1; ; files++ {
 		disk := smallDisk(t, fmt.Sprint("size=256m,nr_inodes=", files))
-		src, opts, _ := baseWithLog(t, disk, 1, 1)
+		src, opts := baseWithLog(t, disk, 1, 1)
 		_, err := restore.Run(t.Context(), src, opts)
 		if err == nil {
 			if pathBelow(t, disk, "0000000000000000-0000000000000000.wal") == "" || snapshottest.ContentOf(t, opts.DataDir) == "" {

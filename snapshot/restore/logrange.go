@@ -1,155 +1,100 @@
 package restore
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
-	"os"
-	"path/filepath"
+	"iter"
+	"maps"
+	"math"
 	"slices"
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 // ChangeLog contains the changes after a snapshot.
 type ChangeLog interface {
-	// Each calls change for each change after one revision up to another, in order. It
-	// calls lease for the leases of their keys, with a time to live in seconds, or 0 if
-	// that is unknown. It returns an error unless all changes are there.
-	Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error
+	// Backward calls change for each change after one revision up to another. It divides them into parts that fit
+	// into memory, begins with the newest part, and calls partEnd after each. The changes within a part are in order.
+	// It calls lease for the leases of their keys, with a time to live in seconds, or 0 if that is unknown. It returns an
+	// error unless all changes are there.
+	Backward(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error, partEnd func() error) error
 }
 
-// logRange is the part of a log that a restore applies. A restore needs it twice: to find the
-// changes that survive, and to write them. The first read keeps a copy in a temporary file if
-// the disk has room for it, so that the log is downloaded, hashed and decoded only once.
-type logRange struct {
-	log         ChangeLog // nil if there are no changes
-	after, upTo int64
+// records are keys and values as the key bucket stores them, in order.
+type records = iter.Seq2[[]byte, []byte]
 
-	copy *os.File // nil if there is no complete copy
-	room int64    // number of bytes by which the copy may still grow
-	// reserved is the number of bytes that the snapshot will take on the same disk.
-	reserved int64
+// logDigest identifies changes: it is the sum of their XXH3 hashes, so it does not depend on the parts of the log.
+// It only has to distinguish logs: the reader of a log detects damage.
+type logDigest xxh3.Uint128
 
-	size int64           // of all changes, in bytes
-	ttls map[int64]int64 // of leases, in seconds
-	// digest is the XXH3 hash of all changes. It only has to distinguish logs: the reader of a log
-	// detects damage.
-	digest []byte
+func (d *logDigest) add(r *mvccdb.Record) {
+	h := xxh3.Hash128Seed(r.RawValue, xxh3.Hash(r.RawKey))
+	d.Hi, d.Lo = d.Hi+h.Hi, d.Lo+h.Lo
 }
 
-// Sizes in bytes.
-const (
-	changeHeader = 16        // the lengths of a key and a value, which precede them in the digest and in the copy
-	changePiece  = 256 << 10 // hashed, written or read at once
-)
+func (d *logDigest) bytes() []byte {
+	sum := xxh3.Uint128(*d).Bytes()
+	return sum[:]
+}
 
-// read calls fn with each change of the log, and sets c.ttls and c.digest.
-func (c *logRange) read(ctx context.Context, fn func(*mvccdb.Record) error) error {
-	if c.log == nil {
+// logPart is a part of the log in memory.
+type logPart struct {
+	marks []recordMark
+	data  []byte   // the key and the value of each change
+	sizes [][2]int // of both
+	ttls  map[int64]int64
+}
+
+// addLog adds the changes after a revision, if there are any, and calls write with the survivors of each part. write
+// may be nil. The newest changes come first, so it is known at once which ones survive, and the log is read only once.
+func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, write func(records) error) error {
+	if s.at <= after || log == nil {
 		return nil
 	}
-	sum, piece := xxh3.New(), []byte(nil)
-	finishPiece := func() {
-		_, _ = sum.Write(piece) // never fails
-		c.size += int64(len(piece))
-		c.addToCopy(piece)
-		piece = piece[:0]
-	}
-	c.ttls = make(map[int64]int64)
-	err := c.log.Each(ctx, c.after, c.upTo, func(r *mvccdb.Record) error {
-		if piece = appendChange(piece, r.RawKey, r.RawValue); len(piece) >= changePiece {
-			finishPiece()
+	s.inLog = math.MaxUint32
+	var digest logDigest
+	p := &logPart{ttls: make(map[int64]int64)}
+	err := log.Backward(ctx, after, s.at, func(r *mvccdb.Record) error {
+		digest.add(r)
+		if p.marks = append(p.marks, s.markOf(r)); write != nil {
+			p.data, p.sizes = append(append(p.data, r.RawKey...), r.RawValue...), append(p.sizes, [2]int{len(r.RawKey), len(r.RawValue)})
 		}
-		return fn(r)
+		return nil
 	}, func(id, ttl int64) error {
-		if ttl > 0 {
-			c.ttls[id] = ttl
+		if _, newer := s.ttls[id]; ttl > 0 && !newer {
+			p.ttls[id] = ttl
 		}
 		return nil
-	})
-	finishPiece()
-	c.digest = sum.Sum(nil)
+	}, func() error { return s.addPart(p, write) })
+	s.inLog, s.digest = s.count, digest.bytes()
 	return err
 }
 
-func appendChange(b, key, value []byte) []byte {
-	b = binary.BigEndian.AppendUint64(b, uint64(len(key)))
-	b = binary.BigEndian.AppendUint64(b, uint64(len(value)))
-	return append(append(b, key...), value...)
-}
-
-// keepCopyIn makes read keep a copy of the log in a folder. A copy takes at most a third of the free
-// space, because the database can grow by more than its size.
-func (c *logRange) keepCopyIn(dir string) {
-	if free, err := freespace.Of(dir); err == nil {
-		c.room = (int64(free) - c.reserved - walSpace) / 3
-	}
-	c.copy, _ = os.OpenFile(filepath.Join(dir, "changes"), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600) // a restore also works without it
-}
-
-// addToCopy appends to the copy. It drops a copy that becomes too large or cannot be written.
-func (c *logRange) addToCopy(p []byte) {
-	if c.copy == nil {
-		return
-	}
-	if c.room -= int64(len(p)); c.room < 0 {
-		c.dropCopy()
-	} else if _, err := c.copy.Write(p); err != nil {
-		c.dropCopy()
-	}
-}
-
-// dropCopy deletes the copy. If that fails, the copy is deleted with its temporary folder.
-func (c *logRange) dropCopy() {
-	if c.copy != nil {
-		_ = errors.Join(c.copy.Close(), os.Remove(c.copy.Name()))
-		c.copy = nil
-	}
-}
-
-// readAgain calls fn with the key and the value of each change, as the key bucket stores them.
-// It returns ErrChanged if they differ from those of the first read.
-func (c *logRange) readAgain(ctx context.Context, fn func(key, value []byte) error) error {
-	if c.copy != nil {
-		return c.readCopy(ctx, fn)
-	}
-	second := logRange{log: c.log, after: c.after, upTo: c.upTo}
-	err := second.read(ctx, func(r *mvccdb.Record) error { return fn(r.RawKey, r.RawValue) })
-	if err == nil && !bytes.Equal(second.digest, c.digest) {
-		return fmt.Errorf("the log: %w", ErrChanged)
-	}
-	return err
-}
-
-func (c *logRange) readCopy(ctx context.Context, fn func(key, value []byte) error) error {
-	defer c.dropCopy()
-	if _, err := c.copy.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	in, header := bufio.NewReaderSize(c.copy, changePiece), make([]byte, changeHeader)
-	var data []byte
-	for ctx.Err() == nil {
-		if _, err := io.ReadFull(in, header); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("read the copy of the log: %w", err)
-		}
-		key, value := int(binary.BigEndian.Uint64(header)), int(binary.BigEndian.Uint64(header[8:]))
-		data = slices.Grow(data[:0], key+value)[:key+value]
-		if _, err := io.ReadFull(in, data); err != nil {
-			return fmt.Errorf("read the copy of the log: %w", err)
-		}
-		if err := fn(data[:key], data[key:]); err != nil {
+// addPart adds the changes of a part, the newest first, and empties it.
+func (s *survivors) addPart(p *logPart, write func(records) error) error {
+	defer func() {
+		maps.Copy(s.ttls, p.ttls)
+		clear(p.ttls)
+		p.marks, p.data, p.sizes = p.marks[:0], p.data[:0], p.sizes[:0]
+	}()
+	slices.Reverse(p.marks)
+	const prefetched = 256 // slots that stay in the processor's cache
+	for marks := range slices.Chunk(p.marks, prefetched) {
+		if err := s.addAll(marks); err != nil {
 			return err
 		}
 	}
-	return context.Cause(ctx)
+	if write == nil {
+		return nil
+	}
+	return write(func(yield func(key, value []byte) bool) {
+		rest := p.data
+		for i, size := range p.sizes {
+			key, value := rest[:size[0]], rest[size[0]:size[0]+size[1]]
+			if rest = rest[size[0]+size[1]:]; !s.isRemoved(s.count-1-uint32(i)) && !yield(key, value) {
+				return
+			}
+		}
+	})
 }

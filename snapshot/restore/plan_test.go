@@ -135,12 +135,17 @@ type changesOf struct {
 	db []byte
 }
 
-func (c changesOf) Each(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
-	err := errors.Join(lease(2, 90), lease(2, 0)) // it has expired meanwhile
-	for _, r := range snapshottest.Changes(c.t, c.db, after) {
-		if r.Rev.Main <= upTo {
-			err = errors.Join(err, change(r))
+// Backward divides the log at every third revision.
+func (c changesOf) Backward(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error, partEnd func() error) (err error) {
+	all := snapshottest.Changes(c.t, c.db, after)
+	for ttl := int64(90); upTo > after; upTo, ttl = upTo-3, ttl+1 {
+		err = errors.Join(err, lease(2, ttl), lease(2, 0)) // it has expired meanwhile
+		for _, r := range all {
+			if upTo-3 < r.Rev.Main && r.Rev.Main <= upTo {
+				err = errors.Join(err, change(r))
+			}
 		}
+		err = errors.Join(err, partEnd())
 	}
 	return err
 }
@@ -286,7 +291,7 @@ func TestAWriteAheadLogThatHasVanishedIsNotIgnored(t *testing.T) {
 // brokenLog is a log of changes that cannot be read.
 type brokenLog struct{}
 
-func (brokenLog) Each(context.Context, int64, int64, func(*mvccdb.Record) error, func(id, ttl int64) error) error {
+func (brokenLog) Backward(context.Context, int64, int64, func(*mvccdb.Record) error, func(id, ttl int64) error, func() error) error {
 	return errBroken
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/repack"
 )
 
 // DefaultLeaseTTL is the default of Options.UnknownLeaseTTL.
@@ -38,34 +39,17 @@ type Rewound struct {
 // restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
 // result is what etcd has after a compaction at this revision, if no later change follows.
 //
-// The survivors overwrite the copy of the snapshot. A second file would take as much page cache again, and
-// the kernel would then write both files to the disk.
+// The survivors go to a second file: those of the log while the snapshot is copied, and then those of the copy.
 func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options) (_ *Copied, err error) {
-	w := &rewinder{src: src, opts: opts, dir: t, survivors: newSurvivors(opts)}
-	defer func() { w.changes.dropCopy() }()
-	c, err := w.copySource(ctx)
+	out, err := createCopy(t.database() + ".new")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("create the database: %w", err)
 	}
-	if err := withDatabase(t.database(), func(f *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, c, f, db) }); err != nil {
+	c, err := (&rewinder{src: src, opts: opts, dir: t, out: out}).run(ctx)
+	if err := errors.Join(err, out.Close()); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	c.toRevision, c.changes = w.at, w.changes.digest
-	if err := opts.Accept(*c); err != nil {
-		return nil, err
-	}
-	keys := w.keys.Len()
-	out, err := openCopy(t.database(), 0)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, out.Close()) }() // until then, it is written to the disk
-	out.overwritten = w.old.Size
-	if c.Rewound, err = w.writeSurvivors(ctx, out); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), fmt.Errorf("restore revision %d: %w", w.at, err))
-	}
-	c.Rewound.OldUsers = src.oldUsers(c.Report)
-	return c, c.recheck(ctx, t.database(), fmt.Sprintf("restoring revision %d", w.at), min(keys, int(w.count)-c.Rewound.Removed))
+	return c, os.Rename(out.Name(), t.database())
 }
 
 // rewinder is the state of a restore to a revision.
@@ -75,8 +59,39 @@ type rewinder struct {
 	opts Options
 	dir  *stagedDir
 
-	old   *mvccdb.Report // of the snapshot
-	inUse mvccdb.PageSet // its pages
+	old    *mvccdb.Report // of the snapshot
+	out    *copyFile
+	packed *repack.Database // what out contains so far
+}
+
+// run writes the database to w.out, checks it, and deletes the copy of the snapshot.
+func (w *rewinder) run(ctx context.Context) (*Copied, error) {
+	w.begin()
+	c, err := w.copySource(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := withDatabase(w.dir.database(), func(f *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, c, f, db) }); err != nil {
+		return nil, err
+	}
+	c.toRevision, c.changes = w.at, w.digest
+	if err := w.opts.Accept(*c); err != nil {
+		return nil, err
+	}
+	keys := w.keys.Len()
+	if c.Rewound, err = w.writeSurvivors(ctx); err != nil {
+		return nil, fmt.Errorf("restore revision %d: %w", w.at, err)
+	}
+	c.Rewound.OldUsers = w.src.oldUsers(c.Report)
+	var deleting errgroup.Group // takes a while for a large file
+	deleting.Go(func() error { return os.Remove(w.dir.database()) })
+	err = c.recheck(ctx, w.out.Name(), fmt.Sprintf("restoring revision %d", w.at), min(keys, int(w.count)-c.Rewound.Removed))
+	return c, errors.Join(err, deleting.Wait())
+}
+
+// begin forgets all records. The new database has the page size that etcd would choose on this machine.
+func (w *rewinder) begin() {
+	w.survivors, w.packed, w.out.size = newSurvivors(w.opts), repack.New(os.Getpagesize()), 0
 }
 
 // copySource copies the snapshot. If its revision is known, the log is read at the same time,
@@ -88,8 +103,7 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 		return err
 	})
 	if w.src.Revision > 0 {
-		w.changes.reserved = w.src.Size
-		g.Go(func() error { return w.addLog(both, w.src.Changes, w.src.Revision, w.dir.stage) })
+		g.Go(func() error { return w.addLog(both, w.src.Changes, w.src.Revision, w.writeFromLog) })
 	}
 	if err := g.Wait(); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
@@ -100,7 +114,7 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 // findSurvivors checks the copy, and adds its records in the same pass. If the log was not read from the
 // revision of the copy, it reads both again.
 func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db *mvccdb.DB) error {
-	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: w.keys.Len(), Reached: &w.inUse, Collect: func(b *mvccdb.Batch) func() error {
+	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: w.keys.Len(), Collect: func(b *mvccdb.Batch) func() error {
 		marks := w.marksOf(b)
 		return func() error { return w.addAll(marks) }
 	}})
@@ -117,9 +131,8 @@ func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db 
 	if w.src.Changes == nil || w.src.Revision == w.old.Revision {
 		return nil
 	}
-	w.changes.dropCopy()
-	w.survivors = newSurvivors(w.opts)
-	return w.find(ctx, db, w.old.Revision, w.src.Changes, w.dir.stage)
+	w.begin()
+	return w.find(ctx, db, w.old.Revision, w.src.Changes, w.writeFromLog)
 }
 
 // checkRange returns an error if a source does not contain the state at opts.ToRevision, or if
@@ -179,10 +192,10 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 		return err
 	}
 	s := newSurvivors(opts)
-	if err := s.find(ctx, db, report.Revision, src.Changes, ""); err != nil {
+	if err := s.find(ctx, db, report.Revision, src.Changes, nil); err != nil {
 		return err
 	}
-	c.changes, c.oldUsers = s.changes.digest, src.oldUsers(report)
+	c.changes, c.oldUsers = s.digest, src.oldUsers(report)
 	c.unknownTTLs, err = s.unknownTTLs(ctx, db)
 	return err
 }

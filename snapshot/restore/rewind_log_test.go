@@ -29,17 +29,12 @@ import (
 // observedLog counts the reads of a log.
 type observedLog struct {
 	restore.ChangeLog
-	before func() error // if set, it is called before each read, and can make it fail
-	reads  int
+	reads int
 }
 
-func (l *observedLog) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
-	if l.reads++; l.before != nil {
-		if err := l.before(); err != nil {
-			return err
-		}
-	}
-	return l.ChangeLog.Each(ctx, after, upTo, change, lease)
+func (l *observedLog) Backward(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error, partEnd func() error) error {
+	l.reads++
+	return l.ChangeLog.Backward(ctx, after, upTo, change, lease, partEnd)
 }
 
 // pathBelow returns the path of a file with this name somewhere below dir, or "".
@@ -82,7 +77,7 @@ func TestABaseWithItsLogEqualsALaterSnapshot(t *testing.T) {
 		if got.HashKV != want.HashKV || got.Revisions != want.Revisions || got.State.FinishedCompact != want.State.FinishedCompact {
 			t.Errorf("%s: restored %+v, but etcd has %+v", name, got, want)
 		}
-		if left := pathBelow(t, opts.DataDir, "db.old") + pathBelow(t, opts.DataDir, "changes"); left != "" || log.reads != tc.reads {
+		if left := pathBelow(t, opts.DataDir, "db.new"); left != "" || log.reads != tc.reads {
 			t.Errorf("%s: %d reads of the log, and %q is left; want %d and no temporary file", name, log.reads, left, tc.reads)
 		}
 	}
@@ -130,39 +125,61 @@ func leasesIn(t *testing.T, dir string) map[int64]int64 {
 }
 
 // baseWithLog returns a snapshot of revision 2 and a log up to revision 3. Each contains a value of this size.
-func baseWithLog(t *testing.T, dir string, baseBytes, logBytes int) (restore.Source, restore.Options, *observedLog) {
+func baseWithLog(t *testing.T, dir string, baseBytes, logBytes int) (restore.Source, restore.Options) {
 	t.Helper()
 	puts := []*mvccpb.KeyValue{{Key: []byte("a"), Value: make([]byte, baseBytes)}, {Key: []byte("b"), Value: make([]byte, logBytes)}}
 	src, opts := snapshottest.Source(database(t, puts[:1])), snapshottest.Single(filepath.Join(dir, "d"))
-	log := &observedLog{ChangeLog: changesOf{t, database(t, puts)}}
-	src.Changes, opts.ToRevision, opts.SkipHashCheck = log, 3, true
-	return src, opts, log
+	src.Changes, opts.ToRevision, opts.SkipHashCheck = changesOf{t, database(t, puts)}, 3, true
+	return src, opts
 }
 
-func TestALostCopyOfTheLogLeavesNothingBehind(t *testing.T) {
+// The survivors of the log are written before the snapshot is accepted.
+func TestARefusedSnapshotLeavesNothingOfTheLogBehind(t *testing.T) {
 	t.Parallel()
-	src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
-	opts.Accept = func(restore.Copied) error { return os.Truncate(pathBelow(t, opts.DataDir, "changes"), 0) }
+	src, opts := baseWithLog(t, t.TempDir(), 1, 1)
+	opts.Accept = func(restore.Copied) error { return errBroken }
 	_, err := restore.Run(t.Context(), src, opts)
-	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, restore.ErrChanged) || !os.IsNotExist(gone) {
-		t.Errorf("got %v and %v, want ErrChanged and no data directory", err, gone)
+	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
+		t.Errorf("got %v and %v, want the refusal and no data directory", err, gone)
 	}
 }
 
-// The copy contains Secrets, and a plan has no folder of its own.
-func TestAPlanKeepsNoCopyOfTheLog(t *testing.T) {
-	t.Chdir(t.TempDir())
-	src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
-	_, err := restore.Plan(t.Context(), src, opts)
-	if left, _ := os.ReadDir("."); err != nil || len(left) > 0 {
-		t.Errorf("got %v, and the files %v", err, left)
+// onePart is a log that is not divided.
+type onePart struct{ changesOf }
+
+func (l onePart) Backward(_ context.Context, after, _ int64, change func(*mvccdb.Record) error, _ func(id, ttl int64) error, partEnd func() error) (err error) {
+	for _, r := range snapshottest.Changes(l.t, l.db, after) {
+		err = errors.Join(err, change(r))
+	}
+	return errors.Join(err, partEnd())
+}
+
+// Members are restored at different times, and the segments of a log can differ in between.
+func TestTheTokenDependsOnTheChangesAndNotOnTheirParts(t *testing.T) {
+	t.Parallel()
+	tokenOf := func(last string, divided bool) string {
+		var puts []*mvccpb.KeyValue
+		for _, value := range []string{"1", "2", "3", "4", "5", last} {
+			puts = append(puts, &mvccpb.KeyValue{Key: []byte("a"), Value: []byte(value)})
+		}
+		src, opts := snapshottest.Source(snapshottest.Kubernetes()), restore.Options{ToRevision: 300, Bump: restore.Bump{By: 5}} // revisions up to 294
+		log := changesOf{t, database(t, slices.Concat(slices.Repeat(puts[:1], 293), puts))}
+		if src.Changes = log; !divided {
+			src.Changes = onePart{log}
+		}
+		plan, err := restore.Plan(t.Context(), src, opts)
+		fail(t, err)
+		return plan.Token
+	}
+	if divided, whole, other := tokenOf("6", true), tokenOf("6", false), tokenOf("7", false); divided != whole || whole == other {
+		t.Errorf("%s in parts, %s in one, %s with another change", divided, whole, other)
 	}
 }
 
 func TestARestoreSaysIfUsersChangedAfterItsBase(t *testing.T) {
 	t.Parallel()
 	for auth, want := range map[uint64]int64{0: 0, 1: 2} {
-		src, opts, _ := baseWithLog(t, t.TempDir(), 1, 1)
+		src, opts := baseWithLog(t, t.TempDir(), 1, 1)
 		src.AuthRevision = auth
 		r, err := restore.Run(t.Context(), src, opts)
 		if fail(t, err); r.Rewound.OldUsers != want {

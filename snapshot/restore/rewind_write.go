@@ -18,27 +18,29 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/repack"
 )
 
-// writeSurvivors writes the surviving records to out, and marks the revision as compacted. It does
-// not sync out, because a later step does.
-func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewound, err error) {
+// writeFromLog writes the surviving records of a part of the log.
+func (w *rewinder) writeFromLog(part records) error {
+	if err := w.packed.Prepend(w.out, part); err != nil {
+		return fmt.Errorf("write the database: %w", err)
+	}
+	return nil
+}
+
+// writeSurvivors completes w.out with the surviving records of the copy, and marks the revision as compacted. It does
+// not sync the file, because a later step does.
+func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
 	w.keys = nil
 	releaseTables(int(w.count))
 	r := &Rewound{Revision: w.at, Newest: max(w.old.Revision, w.at), Applied: int(w.inLog), Removed: w.removedCount()}
-	var meta []byte
-	err = out.appendWith(func(pages *pieceWriter) error {
-		packed, err := w.copyFromDatabase(ctx, out.File, pages)
-		if err != nil {
+	out, meta := w.out, []byte(nil)
+	err = withDatabase(w.dir.database(), func(f *os.File, db *mvccdb.DB) error {
+		return out.appendWith(func(pages *pieceWriter) (err error) {
+			meta, err = w.copyFromDatabase(ctx, f, db, pages)
 			return err
-		}
-		if err := w.copyFromLog(ctx, packed); err != nil {
-			return err
-		}
-		meta, err = packed.Finish()
-		return err
-	}, func(int64) {})
+		}, func(int64) {})
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -64,48 +66,27 @@ func (w *rewinder) writeSurvivors(ctx context.Context, out *copyFile) (_ *Rewoun
 	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx, w.opts) })
 }
 
-// copyFromDatabase begins a new database with the surviving records of the file that out overwrites.
-func (w *rewinder) copyFromDatabase(ctx context.Context, old *os.File, out io.Writer) (_ *repack.Database, err error) {
-	spare, err := createCopy(old.Name() + ".old")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, spare.Close(), os.Remove(spare.Name())) }()
-	files := repack.Files{Old: old, InUse: &w.inUse, Spare: spare.File}
+// copyFromDatabase writes the surviving records of db, which is stored in f, and returns the new meta pages.
+func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (meta []byte, err error) {
+	release, pageSize := func(mvccdb.Run) {}, int64(db.PageSize())
 	if mayBecomeFull(w.dir.stage, w.old.Size) { // releasing blocks is slow on many filesystems
-		files.Release = releaseBlocks
+		release = func(r mvccdb.Run) { releaseBlocks(f, int64(r.First)*pageSize, int64(r.Count)*pageSize) }
 	}
 	next := w.inLog
-	packed, err := repack.Overwrite(ctx, files, out, func() bool {
+	meta, err = w.packed.Finish(ctx, out, db, func() bool {
 		next++
 		return next <= w.count && !w.isRemoved(next-1)
-	})
+	}, release)
 	if err == nil && next != w.count {
 		err = fmt.Errorf("the copy of the database: %w", ErrChanged)
 	}
-	return packed, err
+	return meta, err
 }
 
-// mayBecomeFull reports whether a folder lacks room for the saved pages of a database of this size, and for new
-// pages that are less full than the old ones.
+// mayBecomeFull reports whether a folder lacks room for a second database of this size, whose pages may be less full.
 func mayBecomeFull(dir string, size int64) bool {
 	free, err := freespace.Of(dir)
 	return err != nil || int64(free) < 2*size+walSpace
-}
-
-// copyFromLog appends the surviving records of the log.
-func (s *survivors) copyFromLog(ctx context.Context, packed *repack.Database) error {
-	var next uint32
-	err := s.changes.readAgain(ctx, func(key, value []byte) error {
-		if next++; s.isRemovedFromLog(next - 1) {
-			return nil
-		}
-		return packed.Append(key, value)
-	})
-	if err == nil && next != s.inLog {
-		err = fmt.Errorf("the log: %w", ErrChanged)
-	}
-	return err
 }
 
 // addEmptyFreelist lets bbolt open a database without searching it for free pages.
@@ -134,7 +115,7 @@ func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
 		if leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id))) != nil {
 			continue
 		}
-		ttl := s.changes.ttls[id]
+		ttl := s.ttls[id]
 		if ttl == 0 {
 			ttl = max(1, int64(guess/time.Second))
 		}

@@ -14,7 +14,7 @@ import (
 // the newest one: the last record of each key. A deletion is only kept if it belongs to this
 // revision itself, because a watch may begin there.
 //
-// Records are numbered in their order, first those of the log, then those of the database.
+// Records are numbered: first those of the log, from the newest to the oldest, then those of the database in their order.
 // The memory for each key is that of [mvccdb.Keys], and one bit for each record.
 type survivors struct {
 	at    int64
@@ -25,47 +25,24 @@ type survivors struct {
 	leases  map[uint32]int64 // leases of the surviving records
 	count   uint32
 
-	changes logRange // those after the database
-	inLog   uint32   // their number
+	inLog  uint32          // number of records in the log; the highest number while the log is read
+	ttls   map[int64]int64 // of the leases in the log, in seconds
+	digest []byte          // of the log, nil if it was not needed
 }
 
 func newSurvivors(opts Options) *survivors {
 	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
-	s.keys.GrowFast = true
+	s.keys.GrowFast, s.ttls = true, make(map[int64]int64)
 	return s
 }
 
-// find adds the records of a database with this revision, and those of the log after it.
-func (s *survivors) find(ctx context.Context, db *mvccdb.DB, revision int64, log ChangeLog, copyDir string) error {
-	if err := s.addLog(ctx, log, revision, copyDir); err != nil {
+// find adds the records of a database with this revision, and those of the log after it. write is that of addLog.
+func (s *survivors) find(ctx context.Context, db *mvccdb.DB, revision int64, log ChangeLog, write func(records) error) error {
+	if err := s.addLog(ctx, log, revision, write); err != nil {
 		return err
 	}
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]recordMark, error) { return s.marksOf(b), nil }, s.addAll)
-}
-
-// addLog adds the changes after a revision, if there are any. It may keep a copy of them in the
-// folder copyDir, unless that is "".
-func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, copyDir string) error {
-	if s.at <= after || log == nil {
-		return nil
-	}
-	s.changes.log, s.changes.after, s.changes.upTo = log, after, s.at
-	if copyDir != "" {
-		s.changes.keepCopyIn(copyDir)
-	}
-	marks := make([]recordMark, 0, 256)
-	err := s.changes.read(ctx, func(r *mvccdb.Record) (err error) {
-		if marks = append(marks, s.markOf(r)); len(marks) == cap(marks) {
-			err, marks = s.addAll(marks), marks[:0]
-		}
-		return err
-	})
-	if err == nil {
-		err = s.addAll(marks)
-	}
-	s.inLog = s.count
-	return err
 }
 
 // recordMark contains what decides whether a record survives.
@@ -119,7 +96,7 @@ func (s *survivors) add(m recordMark) {
 		s.remove(number)
 	}
 	older, known := s.keys.Set(m.key, number)
-	if known && older < s.inLog { // the log is newer than the database
+	if known && older < s.inLog { // the log is added first, and its newest record first
 		older, _ = s.keys.Set(m.key, older)
 	}
 	switch {
@@ -145,16 +122,11 @@ func (s *survivors) removedCount() (count int) {
 	return count
 }
 
-// isRemovedFromLog also accepts the numbers of a log that has become longer since its first read.
-func (s *survivors) isRemovedFromLog(number uint32) bool {
-	return number >= s.inLog || s.isRemoved(number)
-}
-
 // unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
 func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs, error) {
 	keys := make(map[int64]int) // by lease
 	for _, id := range s.leases {
-		if s.changes.ttls[id] == 0 {
+		if s.ttls[id] == 0 {
 			keys[id]++
 		}
 	}
