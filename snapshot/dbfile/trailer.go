@@ -36,19 +36,26 @@ func (t *TrailerHash) Add(b []byte) {
 	}
 }
 
-// Finish returns the SHA-256 of the database without the trailer, the trailer,
-// and the SHA-256 of the complete file. The trailer is nil if the file has
-// none, which its size shows.
-func (t *TrailerHash) Finish() (database [sha256.Size]byte, trailer []byte, file [sha256.Size]byte) {
+// Hashes are the size and the hashes of a snapshot.
+type Hashes struct {
+	FileSize       int64
+	FileSHA256     [sha256.Size]byte // of all bytes
+	DatabaseSHA256 [sha256.Size]byte // of all bytes except the trailer
+	Trailer        []byte            // the SHA-256 at the end of the file, nil if its size shows that there is none
+}
+
+// Finish returns the hashes of all bytes that were added.
+func (t *TrailerHash) Finish() Hashes {
+	h := Hashes{FileSize: t.Size}
 	if mvccdb.HasTrailer(t.Size) {
-		trailer = append(trailer, t.tail...)
-		database = [sha256.Size]byte(t.hash.Sum(nil))
+		h.Trailer = append(h.Trailer, t.tail...)
+		h.DatabaseSHA256 = [sha256.Size]byte(t.hash.Sum(nil))
 	}
 	t.hash.Write(t.tail)
 	t.tail = t.tail[:0]
-	file = [sha256.Size]byte(t.hash.Sum(nil))
-	if trailer == nil {
-		database = file
+	h.FileSHA256 = [sha256.Size]byte(t.hash.Sum(nil))
+	if h.Trailer == nil {
+		h.DatabaseSHA256 = h.FileSHA256
 	}
-	return database, trailer, file
+	return h
 }

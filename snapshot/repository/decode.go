@@ -2,7 +2,6 @@ package repository
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -14,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
-	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
@@ -39,10 +37,12 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 	}
 	d := &decoded{src: bound, stored: stored, manifest: m, name: name, anyTrailer: opts.AnyTrailer}
 	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity, decoded: d}
+	checked := stream.NewChecked(d)
+	checked.Check = d.check
 	o.ReadCloser = struct {
 		io.Reader
 		io.Closer
-	}{&verified{decoded: d, hash: dbfile.NewTrailerHash()}, closers{plain, body}}
+	}{checked, closers{plain, body}}
 	return o, nil
 }
 
@@ -78,8 +78,8 @@ func (d *decoded) Read(p []byte) (int, error) {
 }
 
 // check returns an error unless the snapshot that was read is complete and matches its manifest.
-func (d *decoded) check(c restore.Copied) error {
-	if err := stream.CheckTrailer(c.FileSize, c.DatabaseSHA256[:], c.Trailer); err != nil && !d.anyTrailer {
+func (d *decoded) check(c dbfile.Hashes) error {
+	if err := stream.CheckTrailer(c); err != nil && !d.anyTrailer {
 		return fmt.Errorf("read %s: %w", d.name, err)
 	}
 	sum := hex.EncodeToString(c.FileSHA256[:])
@@ -95,25 +95,6 @@ func (d *decoded) check(c restore.Copied) error {
 		return err
 	}
 	return hint.With(err, "the SHA-256 at the end of the snapshot is correct; if another program has overwritten an older snapshot with it, move %s elsewhere and try again", d.name+ManifestSuffix)
-}
-
-// verified is a reader that ends with io.EOF only if the data matches the manifest.
-type verified struct {
-	*decoded
-	hash *dbfile.TrailerHash
-	err  error // with which reading has ended
-}
-
-func (v *verified) Read(p []byte) (n int, _ error) {
-	if v.err != nil {
-		return 0, v.err
-	}
-	n, v.err = v.decoded.Read(p)
-	v.hash.Add(p[:n])
-	if v.err == io.EOF { //nolint:errorlint // only an unwrapped EOF marks the end
-		v.err = cmp.Or(v.check(*restore.CopiedOf(v.hash)), io.EOF)
-	}
-	return n, v.err
 }
 
 // closers closes all of its elements in order.

@@ -269,10 +269,3 @@ func readPiece(r io.Reader, b []byte) (n int, ended bool, err error) {
 	}
 	return n, false, nil
 }
-
-// CopiedOf returns the size and the hashes of the bytes that s has read.
-func CopiedOf(s *dbfile.TrailerHash) *Copied {
-	c := &Copied{FileSize: s.Size}
-	c.DatabaseSHA256, c.Trailer, c.FileSHA256 = s.Finish()
-	return c
-}

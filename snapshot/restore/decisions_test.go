@@ -67,7 +67,7 @@ func TestWhichSourcesNeedAChecksum(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := (&Copied{Trailer: tc.trailer, DatabaseSHA256: sum}).checkTrailer(Source{Name: "s", Database: tc.database}, tc.skip)
+			err := (&Copied{Hashes: dbfile.Hashes{Trailer: tc.trailer, DatabaseSHA256: sum}}).checkTrailer(Source{Name: "s", Database: tc.database}, tc.skip)
 			_, wrong := errors.AsType[*ChecksumError](err)
 			_, wantWrong := tc.want.(*ChecksumError) //nolint:errorlint // the table's own value
 			if wrong != wantWrong || !wantWrong && !errors.Is(err, tc.want) {
@@ -81,7 +81,7 @@ func TestWhichSourcesNeedAChecksum(t *testing.T) {
 // counts as content.
 func TestTheTokenComesFromTheContent(t *testing.T) {
 	t.Parallel()
-	c := Copied{DatabaseSHA256: sha256.Sum256([]byte("a"))}
+	c := Copied{Hashes: dbfile.Hashes{DatabaseSHA256: sha256.Sum256([]byte("a"))}}
 	token := c.Token()
 	if !IsToken(token) {
 		t.Errorf("%s is not taken for a token", token)

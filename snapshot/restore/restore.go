@@ -90,10 +90,7 @@ type Options struct {
 
 // Copied describes the snapshot that a restore has read.
 type Copied struct {
-	FileSize       int64
-	FileSHA256     [32]byte // of all bytes
-	DatabaseSHA256 [32]byte // of all bytes except the trailer
-	Trailer        []byte   // the SHA-256 at the end of the file, nil if there is none
+	dbfile.Hashes
 	Report         *mvccdb.Report
 	MetaDamage     *mvccdb.Damage // of one meta page of the source, nil if both are valid
 	Replayed       *Replayed      // nil if the source has no write-ahead log

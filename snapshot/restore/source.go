@@ -20,7 +20,7 @@ type Source struct {
 	Size   int64 // in bytes, 0 if unknown; used for the progress and the check of free space
 	// CheckHashes, if set, gets the size and the hashes of all bytes of Reader. It returns an error if
 	// they are not those of the expected snapshot.
-	CheckHashes func(Copied) error
+	CheckHashes func(dbfile.Hashes) error
 	// At, if set, reads the same bytes at any offset. Only Plan uses it.
 	At io.ReaderAt
 	// Database means that this is the database of a data directory, which has no
@@ -44,11 +44,11 @@ type Source struct {
 
 // checkHashed returns the size and the hashes of the source, after h has got all its bytes.
 func (s Source) checkHashed(h *dbfile.TrailerHash) (*Copied, error) {
-	c := CopiedOf(h)
+	c := &Copied{Hashes: h.Finish()}
 	if s.CheckHashes == nil {
 		return c, nil
 	}
-	return c, s.CheckHashes(*c)
+	return c, s.CheckHashes(c.Hashes)
 }
 
 func (s Source) checkBase(ctx context.Context, db *mvccdb.DB) error {

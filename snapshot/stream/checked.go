@@ -23,6 +23,9 @@ type Checked struct {
 	Sum string // SHA-256 of all bytes, set at the end
 	Err error
 
+	// Check decides whether the snapshot is complete. NewChecked sets it to CheckTrailer.
+	Check func(dbfile.Hashes) error
+
 	Examiner *mvccdb.Examiner // nil if the stream is not examined
 	// Accept checks the result of the examiner. If it returns an error, reading ends with
 	// this error instead of io.EOF, so that the snapshot is not stored.
@@ -31,7 +34,7 @@ type Checked struct {
 
 // NewChecked returns a reader of src that checks the SHA-256 at its end.
 func NewChecked(src io.Reader) *Checked {
-	return &Checked{TrailerHash: dbfile.NewTrailerHash(), src: src}
+	return &Checked{TrailerHash: dbfile.NewTrailerHash(), src: src, Check: CheckTrailer}
 }
 
 func (c *Checked) Read(p []byte) (int, error) {
@@ -58,8 +61,8 @@ func (c *Checked) Close() {
 }
 
 func (c *Checked) end() error {
-	got, want, whole := c.Finish()
-	if err := CheckTrailer(c.Size, got[:], want); err != nil {
+	hashes := c.Finish()
+	if err := c.Check(hashes); err != nil {
 		return err
 	}
 	if c.Examiner != nil {
@@ -71,20 +74,19 @@ func (c *Checked) end() error {
 			return err
 		}
 	}
-	c.Sum = hex.EncodeToString(whole[:])
+	c.Sum = hex.EncodeToString(hashes.FileSHA256[:])
 	return io.EOF
 }
 
-// CheckTrailer returns an error unless a snapshot of this size ends with sum, the SHA-256 of its database. trailer
-// is the SHA-256 at its end, or nil if there is none.
-func CheckTrailer(size int64, sum, trailer []byte) error {
+// CheckTrailer returns an error unless a snapshot ends with the SHA-256 of its database.
+func CheckTrailer(h dbfile.Hashes) error {
 	switch {
-	case size == 0:
+	case h.FileSize == 0:
 		return fmt.Errorf("%w: the file is empty", ErrIncomplete)
-	case trailer == nil:
-		return fmt.Errorf("%w: it ends after %d bytes without a SHA-256", ErrIncomplete, size)
-	case !bytes.Equal(sum, trailer):
-		return fmt.Errorf("%w: its SHA-256 is %x…, but the one at its end is %x…", ErrIncomplete, sum[:6], trailer[:6])
+	case h.Trailer == nil:
+		return fmt.Errorf("%w: it ends after %d bytes without a SHA-256", ErrIncomplete, h.FileSize)
+	case !bytes.Equal(h.DatabaseSHA256[:], h.Trailer):
+		return fmt.Errorf("%w: its SHA-256 is %x…, but the one at its end is %x…", ErrIncomplete, h.DatabaseSHA256[:6], h.Trailer[:6])
 	}
 	return nil
 }
