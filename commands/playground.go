@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,7 +127,7 @@ func (o *playgroundOptions) check() error {
 }
 
 func (o *playgroundOptions) run(ctx context.Context, command []string) (err error) {
-	if err := cmp.Or(o.a.RefuseFormat("playground"), o.check()); err != nil {
+	if err := o.check(); err != nil {
 		return err
 	}
 	content, err := o.content()

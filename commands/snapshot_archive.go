@@ -82,9 +82,6 @@ configuration; 5 with --once, another run archives the cluster.`,
 }
 
 func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args []string) error {
-	if err := a.RefuseFormat("snapshot archive"); err != nil {
-		return err
-	}
 	a.SaveMemory()
 	target, err := f.orDefault(a, args)
 	if err != nil {

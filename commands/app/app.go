@@ -106,6 +106,9 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 	if err := checkValues(cmd.Flags()); err != nil {
 		return err
 	}
+	if err := a.RefuseFormat(PathOf(cmd)); err != nil && printsNoResult(cmd) {
+		return err
+	}
 	format, err := output.Parse(a.Global.WriteOut, formats(cmd))
 	if err != nil {
 		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))

@@ -30,6 +30,9 @@ func Formats(cmd *cobra.Command, all ...output.Format) *cobra.Command {
 
 // FormatNames returns the values of --write-out that cmd supports.
 func FormatNames(cmd *cobra.Command) []string {
+	if printsNoResult(cmd) {
+		return []string{string(output.Simple), string(output.JSON)}
+	}
 	var names []string
 	for _, f := range formats(cmd) {
 		names = append(names, string(f))

@@ -47,7 +47,7 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 		return time.Time{}, hint.With(fmt.Errorf("invalid time %q: %w", s, ErrNoZone), "%s", next)
 	}
 	err := fmt.Errorf("invalid time %q: want a time such as 2026-01-31T12:00:00Z, or how long ago, such as 5m or 2d", s)
-	if _, notNumber := strconv.ParseUint(s, 10, 63); notNumber == nil {
+	if revision, _ := strconv.ParseUint(s, 10, 63); revision > 0 {
 		err = hint.With(err, "for a revision, use REPO/@%s", s)
 	} else if s == "now" || s == "latest" || s == "end" {
 		err = hint.With(err, "for the newest state, use REPO/@end")
@@ -73,7 +73,7 @@ func parseAgo(s string) (d time.Duration, ok bool) {
 		s = fmt.Sprintf("%dh%s", 24*n, rest)
 	}
 	d, err := time.ParseDuration(s)
-	return d, err == nil && d >= 0
+	return d, err == nil && d >= 0 && !strings.HasSuffix(s, "0") // Go accepts 0 without a unit
 }
 
 // parseWithoutZone parses a date, a time of today, or both, as if they were in UTC.

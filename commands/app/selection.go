@@ -45,10 +45,19 @@ func nameColumn(cmd *cobra.Command) string {
 // printsOnlyText reports whether cmd ignores the output format.
 func printsOnlyText(cmd *cobra.Command) bool {
 	switch PathOf(cmd) {
-	case "completion", "config example", "help", "options", "make-mirror", "playground", "snapshot archive":
+	case "completion", "config example", "help", "options":
 		return true
 	}
-	return cmd.HasSubCommands()
+	return cmd.HasSubCommands() || printsNoResult(cmd)
+}
+
+// printsNoResult reports whether cmd only prints messages, so that a typed format is a mistake.
+func printsNoResult(cmd *cobra.Command) bool {
+	switch PathOf(cmd) {
+	case "make-mirror", "playground", "snapshot archive":
+		return true
+	}
+	return false
 }
 
 // OfferNoHeaders adds --no-headers to cmd if its result is a list. The commands that kubectl

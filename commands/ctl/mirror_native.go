@@ -60,7 +60,7 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 	if len(args) != 1 {
 		return badArgs("make-mirror takes one destination argument")
 	}
-	if err := cmp.Or(t.RefuseFormat("make-mirror"), opts.check()); err != nil {
+	if err := opts.check(); err != nil {
 		return err
 	}
 	from, err := t.client(ctx)

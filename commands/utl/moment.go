@@ -31,6 +31,8 @@ func SplitMoment(source string, now time.Time) (repo string, moment repository.M
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 0 {
 		return repo, repository.Moment{Revision: n}, nil
+	} else if err == nil {
+		return repo, moment, cli.Usage(hint.With(fmt.Errorf("invalid revision %s in %s: want at least 1", text, source), "for the newest state, use %s@end", repo))
 	}
 	if moment.Time, err = app.ParseMoment(text, now); errors.Is(err, app.ErrNoZone) {
 		err = cli.Usage(err)
