@@ -222,7 +222,7 @@ func showArchive(a *app.App, last *atomic.Pointer[archiver.Status]) (stop func()
 // archiveLine describes the state of an archive in a few words.
 func archiveLine(s archiver.Status, now time.Time) string {
 	switch {
-	case !s.Active || s.Revision == 0: // it starts, or is on standby
+	case s.Standby || s.Revision == 0: // a run that has only lost its cluster keeps the line
 		return ""
 	case s.SpoolSegments > 1: // one is normal, during its upload
 		return fmt.Sprintf("archived up to revision %d; %d segments wait in the spool", s.Revision, s.SpoolSegments)

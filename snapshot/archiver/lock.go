@@ -49,6 +49,7 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 		if !errors.Is(err, ErrActive) || a.Once {
 			return h, err
 		}
+		a.state.setStandby()
 		if tries == 1 { // without a lease, this run cannot wait for the lock in etcd
 			a.note("%v; this one is on standby", err)
 		}
@@ -76,6 +77,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
+		a.state.setStandby()
 		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
 		lock, err = etcdlock.Wait(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)
 	case errors.Is(err, etcdlock.ErrNoLease):

@@ -24,7 +24,8 @@ const (
 
 // Status describes a run.
 type Status struct {
-	Active bool // it holds the lock
+	Active  bool // it holds the lock
+	Standby bool // it has found that another run is active
 
 	Revision int64 // with which the archive ends
 	Lag      int64 // number of revisions that are not archived yet
@@ -244,7 +245,14 @@ func (s *state) addGap() {
 func (s *state) setActive(active bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Active = active
+	s.status.Active, s.status.Standby = active, false
+	s.notify()
+}
+
+func (s *state) setStandby() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Standby = true
 	s.notify()
 }
 
