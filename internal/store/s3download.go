@@ -73,7 +73,7 @@ func (d *download) mayResume() bool {
 		_ = sleep.For(d.ctx, resumeWait)
 	}
 	d.resumes++
-	return d.ctx.Err() == nil && d.info.ETag != "" && d.off < d.info.Size && d.resumes <= maxResumes && now.Sub(d.since) <= d.opts.RetryFor
+	return d.ctx.Err() == nil && d.off < d.info.Size && d.resumes <= maxResumes && now.Sub(d.since) <= d.opts.RetryFor
 }
 
 // resume asks for the rest of the object.
@@ -82,7 +82,7 @@ func (d *download) resume() error {
 	d.body = http.NoBody
 	return d.retry(d.ctx, request{"get rest of object", "s3:GetObject", d.key}, func(ctx context.Context) error {
 		opts := d.getOptions()
-		if err := errors.Join(opts.SetMatchETag(d.info.ETag), d.setRange(&opts)); err != nil {
+		if err := errors.Join(d.setMatch(&opts), d.setRange(&opts)); err != nil {
 			return err
 		}
 		body, info, header, err := d.core.GetObject(ctx, d.bucket, d.prefix+d.key, opts)
@@ -94,16 +94,31 @@ func (d *download) resume() error {
 		}
 		// Some stores ignore If-Match or Range.
 		switch {
-		case info.ETag != d.info.ETag || info.VersionID != d.info.VersionID:
+		case !d.isSameObject(info):
 			err = fmt.Errorf("read %s: %w", d.URL()+d.key, ErrChanged)
 		case d.off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", d.off)):
 			err = fmt.Errorf("read %s: %w: the store cannot resume the download", d.URL()+d.key, ErrTruncated)
+		case d.info.ETag == "" && d.off+info.Size != d.info.Size:
+			err = fmt.Errorf("read %s: %w", d.URL()+d.key, ErrChanged)
 		default:
 			d.body = body
 			return nil
 		}
 		return errors.Join(err, body.Close())
 	})
+}
+
+// isSameObject reports whether a response belongs to the object with which the download began. A gateway has no ETag for
+// files that were copied into its folder, so their time is compared.
+func (d *download) isSameObject(info minio.ObjectInfo) bool {
+	return info.ETag == d.info.ETag && info.VersionID == d.info.VersionID && (info.ETag != "" || info.LastModified.Equal(d.info.LastModified))
+}
+
+func (d *download) setMatch(opts *minio.GetObjectOptions) error {
+	if d.info.ETag == "" {
+		return nil
+	}
+	return opts.SetMatchETag(d.info.ETag)
 }
 
 func (d *download) setRange(opts *minio.GetObjectOptions) error {

@@ -144,3 +144,32 @@ func TestARestThatIsNotTheRestIsRefused(t *testing.T) {
 		})
 	}
 }
+
+// A gateway has no ETag for files that were copied into its folder.
+func TestADownloadWithoutAnETagResumesOnlyInTheSameFile(t *testing.T) {
+	setCredentials(t)
+	data, modified := noise(1000, 1), time.Now()
+	for name, tc := range map[string]struct {
+		later time.Duration
+		size  int
+		want  error
+	}{
+		"the same file": {0, 1000, nil},
+		"another time":  {time.Hour, 1000, store.ErrChanged},
+		"another size":  {0, 900, store.ErrChanged},
+	} {
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Range") != "" {
+				http.ServeContent(w, r, "", modified.Add(tc.later), bytes.NewReader(data[:tc.size]))
+				return
+			}
+			w.Header().Set("Content-Length", "1000")
+			w.Header().Set("Last-Modified", modified.UTC().Format(http.TimeFormat))
+			_, _ = w.Write(data[:400])
+		}))
+		got, err := get(open(t, "s3://bkt/", store.S3Options{Endpoint: srv.URL, Region: "r", RetryFor: time.Minute}), t.Context(), "x")
+		if srv.Close(); !errors.Is(err, tc.want) || err == nil && !bytes.Equal(got, data) {
+			t.Errorf("%s: %d bytes, %v; want %v", name, len(got), err, tc.want)
+		}
+	}
+}
