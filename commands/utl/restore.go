@@ -253,7 +253,8 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
-	v.Start, v.backups, v.dataTime = v.start.Line(), src.newPlace(r), src.dataTime(r, t.Now())
+	v.Start, v.backups = v.start.Line(), src.newPlace(r)
+	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), t.Now()
 	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
 }
 

@@ -54,7 +54,8 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 		start = withClientURLs(start, opts, facts.State)
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
-	fields := map[string]any{"plan": plan, "files": files, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
+	from := src.dataTime(src.manifest != nil && opts.ToRevision > 0 && opts.ToRevision < src.manifest.LatestRevision())
+	fields := map[string]any{"plan": plan, "files": files, "dataTime": from, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
 	if unread {
 		fields["unknownLeases"], fields["unknownLeaseKeys"] = nil, nil
 		t.Warn("without --identity, the plan cannot check the encrypted data or count keys with an unknown time to live")
@@ -64,6 +65,9 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 		JSON: fields,
 		Simple: func(w io.Writer) {
 			var script strings.Builder
+			if from != nil {
+				fmt.Fprintf(&script, "# data from %s\n", from)
+			}
 			if unread {
 				script.WriteString("# the data is encrypted: add --identity FILE to each restore command\n")
 			}

@@ -34,6 +34,7 @@ type restoreSource struct {
 	warnings []string      // found while the source was read
 	revision int64         // that Options.ToRevision must have, 0 if the newest one is restored
 	at       time.Time     // when the cluster had reached revision, zero if unknown
+	after    time.Time     // see repository.Opened
 	later    *laterChanges // nil if nothing is left out
 
 	reached     int64 // see repository.Opened
@@ -197,7 +198,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 		return nil, err
 	}
 	return &restoreSource{
-		Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At,
+		Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At, after: o.After,
 		later: findLaterChanges(ctx, o, name), reached: o.Reached, provisional: o.Provisional,
 		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil
@@ -223,24 +224,6 @@ func (s *restoreSource) newPlace(r *restore.Restored) string {
 		return ""
 	}
 	return repository.InCluster(s.repository, output.ID(r.ClusterID))
-}
-
-// dataTime returns the time and the age of the restored data, or "" if they are unknown.
-func (s *restoreSource) dataTime(r *restore.Restored, now time.Time) string {
-	at, before := s.at, ""
-	if at.IsZero() && s.manifest != nil && s.Changes == nil {
-		at = s.manifest.CreatedAt
-		if r.Rewound != nil && r.Rewound.Newest > r.SourceRevision {
-			before = "before "
-		}
-	}
-	switch {
-	case at.IsZero():
-		return ""
-	case at.After(now): // the clocks disagree
-		return before + output.Time(at)
-	}
-	return fmt.Sprintf("%s%s (%s ago)", before, output.Time(at), output.Elapsed(now.Sub(at)))
 }
 
 // parseOwner reads USER or USER:GROUP, by name or number.

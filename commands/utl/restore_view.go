@@ -6,6 +6,7 @@ import (
 	"os/user"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize"
 
@@ -52,12 +53,14 @@ type restoredView struct {
 	BootsIn        []string `json:"bootsIn"`        // minor versions of etcd
 	NewestRevision int64    `json:"newestRevision"` // that of the source, which --to-revision does not change
 
+	DataTime *dataTime `json:"dataTime"` // nil if unknown
+
 	replayed *restore.Replayed
 	start    etcd.Start
 	members  int    // of the new cluster
 	backups  string // see newPlace
-	dataTime string // "" if unknown
-	withLog  bool   // changes after the backup were applied
+	now      time.Time
+	withLog  bool // changes after the backup were applied
 }
 
 func restoredViewOf(r *restore.Restored) restoredView {
@@ -107,8 +110,8 @@ func (v restoredView) simple(w io.Writer) {
 		v.Source += " with its log"
 	}
 	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
-	if v.dataTime != "" {
-		row("data from", "%s", v.dataTime)
+	if v.DataTime != nil {
+		row("data from", "%s", v.DataTime.withAge(v.now))
 	}
 	row("member", "%s, 1 of %d in cluster %s (the source had %s)", v.Name, v.members, v.ClusterID, output.Count(len(v.OldMembers), "member"))
 	if v.BumpedBy > 0 {

@@ -42,11 +42,13 @@ const baseTries = 3
 // route leads to a moment: a backup, and the log after it.
 type route struct {
 	base     *Backup
-	spare    string       // source to suggest if base has another history than the log
-	revision int64        // to restore
-	log      *archive.Log // nil if the backup contains the revision
-	at       time.Time    // when the cluster had certainly reached revision, zero if that is unknown
-	auth     int64        // revision of users and roles at revision, 0 if that is unknown
+	spare    string           // source to suggest if base has another history than the log
+	revision int64            // to restore
+	log      *archive.Log     // nil if the backup contains the revision
+	history  *archive.History // of log, up to revision
+	after    time.Time        // see Opened
+	at       time.Time        // when the cluster had certainly reached revision, zero if that is unknown
+	auth     int64            // revision of users and roles at revision, 0 if that is unknown
 	notes    []string
 	doubtful bool // a note reports a fault or an inexact revision
 
@@ -59,6 +61,14 @@ func (r *route) noteDoubt(format string, args ...any) {
 	r.notes, r.doubtful = append(r.notes, fmt.Sprintf(format, args...)), true
 }
 
+// findTime sets the period in which the revision was written, if a log leads to it.
+func (r *route) findTime(ctx context.Context) {
+	if r.log != nil {
+		written := r.log.Written(ctx, r.history, r.base.mark())
+		r.after, r.at = written.From, written.To
+	}
+}
+
 // openBase opens the backup with which the route begins.
 func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions) (*Opened, error) {
 	o, err := r.base.Open(ctx, repo, opts)
@@ -66,7 +76,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 		return nil, err
 	}
 	o.Revision, o.At, o.AuthRevision, o.Notes = r.revision, r.at, uint64(r.auth), r.notes
-	o.Reached, o.Provisional = r.reached, r.provisional
+	o.After, o.Reached, o.Provisional = r.after, r.reached, r.provisional
 	if r.log != nil {
 		o.Changes, o.checkBase = r.log, r.checkBase
 	}
@@ -159,6 +169,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 		f.followUsers(ctx, r, m)
 	}
 	if r.spare = f.spareBase(r); !m.RequiresLog() {
+		r.findTime(ctx)
 		f.noteUnconnected(ctx, r)
 		f.noteOtherHistory(ctx, r)
 	}
@@ -277,7 +288,7 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 			broken = cmp.Or(broken, h.Broken)
 			continue
 		case r.base == nil || b.CompletedAt().Before(r.base.CompletedAt()):
-			r.base, r.log, r.auth = b, f.logOf(b), h.AuthRevision()
+			r.base, r.log, r.history, r.auth = b, f.logOf(b), h, h.AuthRevision()
 		}
 		if b.RevisionAfter < r.revision {
 			break

@@ -196,3 +196,30 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 		})
 	}
 }
+
+func TestWhenARevisionWasWritten(t *testing.T) {
+	t.Parallel()
+	without := func(revisions ...int64) func(*timeline) { return func(l *timeline) { l.remark(0, revisions...) } }
+	for name, tc := range map[string]struct {
+		revision, after, at int64 // the times are minutes, 0 if unknown
+		change              func(*timeline)
+	}{
+		"inside a segment":        {23, 22, 23, nil},
+		"first in a segment":      {26, 25, 26, nil},
+		"without its own mark":    {23, 21, 24, without(22, 23)},
+		"last in a segment":       {25, 24, 26, without(25)},
+		"after the last mark":     {40, 39, 0, without(40)},
+		"idle after the last one": {40, 39, 40, func(l *timeline) { l.remark(0, 40); l.idleUntil(50) }},
+		"without an identity":     {23, 21, 25, (*timeline).encryptLog},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTimeline(t)
+			l.apply(tc.change)
+			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(tc.revision)})
+			l.must(err)
+			if l.must(o.Close()); int64(o.After.Minute()) != tc.after || int64(o.At.Minute()) != tc.at {
+				t.Errorf("%s: between %s and %s, want the minutes %d and %d", name, o.After, o.At, tc.after, tc.at)
+			}
+		})
+	}
+}

@@ -38,6 +38,8 @@ type Opened struct {
 	Revision int64
 	// At is when the cluster had certainly reached Revision. It is zero if that is unknown.
 	At time.Time
+	// After is when Revision had certainly not been written yet. It is only set if a revision of a log was selected.
+	After time.Time
 	// Changes is the log that leads from the snapshot to Revision, nil if the snapshot contains it.
 	Changes restore.ChangeLog
 	// AuthRevision is the revision of users and roles at Revision. It is 0 if that is unknown.

@@ -91,10 +91,10 @@ type Options struct {
 // Copied describes the snapshot that a restore has read.
 type Copied struct {
 	dbfile.Hashes
-	Report         *mvccdb.Report
-	MetaDamage     *mvccdb.Damage // of one meta page of the source, nil if both are valid
-	Replayed       *Replayed      // nil if the source has no write-ahead log
-	Rewound        *Rewound       // nil without Options.ToRevision
+	Report     *mvccdb.Report
+	MetaDamage *mvccdb.Damage // of one meta page of the source, nil if both are valid
+	Replayed   *Replayed      // nil if the source has no write-ahead log
+	Rewound    *Rewound       // nil without Options.ToRevision
 
 	toRevision int64          // that of the options
 	changes    []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed

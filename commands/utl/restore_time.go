@@ -1,0 +1,54 @@
+package utl
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// dataTime is the period that the restored data is from. An edge is zero if it is unknown.
+type dataTime struct {
+	Earliest time.Time `json:"earliest,omitzero"`
+	Latest   time.Time `json:"latest,omitzero"`
+}
+
+// dataTime returns the time of the restored data, or nil if it is unknown. rewound means that the snapshot has later revisions.
+func (s *restoreSource) dataTime(rewound bool) *dataTime {
+	switch {
+	case !s.after.IsZero():
+		return &dataTime{s.after, s.at}
+	case !s.at.IsZero():
+		return &dataTime{s.at, s.at}
+	case s.manifest == nil || s.Changes != nil:
+		return nil
+	case rewound:
+		return &dataTime{Latest: s.manifest.CreatedAt}
+	}
+	return &dataTime{s.manifest.CreatedAt, s.manifest.CreatedAt}
+}
+
+// String returns one time, or both edges if they are in different seconds.
+func (d *dataTime) String() string {
+	switch {
+	case d.Earliest.IsZero():
+		return "before " + output.Time(d.Latest)
+	case d.Latest.IsZero():
+		return "after " + output.Time(d.Earliest)
+	case d.Earliest.Unix() == d.Latest.Unix():
+		return output.Time(d.Latest)
+	}
+	day := d.Earliest.Local().Format(time.DateOnly) + " "
+	return "between " + output.Time(d.Earliest) + " and " + strings.TrimPrefix(output.Time(archive.RoundUp(d.Latest)), day)
+}
+
+// withAge is String with the age of the data.
+func (d *dataTime) withAge(now time.Time) string {
+	at := archive.Later(d.Earliest, d.Latest)
+	if at.After(now) { // the clocks disagree
+		return d.String()
+	}
+	return fmt.Sprintf("%s (%s ago)", d, output.Elapsed(now.Sub(at)))
+}

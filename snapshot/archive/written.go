@@ -1,0 +1,60 @@
+package archive
+
+import (
+	"context"
+	"time"
+)
+
+// Written returns the period in which the last revision of a history was written. base is the backup before the history. An
+// edge is zero if it is unknown. A segment that cannot be read only widens the period, because its manifest has times, too.
+func (l *Log) Written(ctx context.Context, h *History, base Mark) Period {
+	p := Period{From: base.From}
+	add := func(m *Mark) {
+		switch {
+		case m == nil, m.Revision < base.Revision, !p.To.IsZero():
+		case m.Revision < h.Last:
+			p.From = m.From
+		default:
+			p.To = m.To
+		}
+	}
+	last := h.Segments[len(h.Segments)-1]
+	for _, m := range h.Segments[:len(h.Segments)-1] {
+		add(m.LastMark)
+	}
+	if add(last.FirstMark); p.To.IsZero() && last.LastMark != nil && last.LastMark.Revision >= h.Last {
+		for _, m := range l.marksIn(ctx, last) {
+			add(&m)
+		}
+	}
+	if add(last.LastMark); p.To.IsZero() {
+		if next, err := l.History(ctx, last.Last, last.Last+1); err == nil && len(next.Segments) > 0 {
+			add(next.Segments[0].FirstMark)
+		}
+	}
+	if p.To.IsZero() {
+		if i := readIdle(ctx, l.Repository, l.ClusterID); i != nil && i.continues(l.Lineage, i.Since.Revision) {
+			add(&i.Since)
+		}
+	}
+	if !p.To.IsZero() && p.From.After(p.To) { // the earlier clock was ahead
+		p.From = time.Time{}
+	}
+	return p
+}
+
+// marksIn returns the marks in a segment, or nil if it cannot be read.
+func (l *Log) marksIn(ctx context.Context, m *Manifest) (all []Mark) {
+	data := &dataReader{repo: l.Repository}
+	defer data.close()
+	err := l.read(ctx, data, m, func(e Entry) error {
+		if e.Mark != nil {
+			all = append(all, *e.Mark)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return all
+}
