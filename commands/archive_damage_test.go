@@ -123,7 +123,7 @@ func TestDamagedSegmentsAreRefusedByName(t *testing.T) {
 		damage()
 		code, _, errs := kit(t, "snapshot", "restore", "s3://"+b.name+"/prod/", "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x"), "--s3-endpoint", server.URL)
 		named := slices.ContainsFunc(append(all[2:], others[2]), func(key string) bool { return strings.Contains(errs, path.Base(key)) })
-		if code != 1 || !named || !strings.Contains(errs, "complete up to revision "+last+" (20") {
+		if code != 1 || !named || !strings.Contains(errs, "complete up to revision "+last+" (") {
 			t.Errorf("%s: exit code %d; want 1 with the name of the segment and revision %s:\n%s", name, code, last, errs)
 		}
 		do("snapshot", "restore", "s3://"+b.name+"/prod/", "--to-revision", last, "--data-dir", filepath.Join(t.TempDir(), "x"), "--s3-endpoint", server.URL)

@@ -42,16 +42,20 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 		}
 		last = r.Header.Revision
 	}
-	if _, err := client.Compact(t.Context(), last); err != nil {
+	if _, err := client.Compact(t.Context(), last-2); err != nil {
 		t.Fatal(err)
 	}
-	missing := regexp.MustCompile(`the revisions (\d+) to (\d+)`).FindStringSubmatch(archive())
+	missing := regexp.MustCompile(`the log lacks revisions (\d+) to (\d+), but (revisions (\d+) to \d+) can be restored`).FindStringSubmatch(archive())
 	if missing == nil {
 		t.Fatal("the run has not found the gap")
 	}
 	do := lineChecker(t, repo, cluster.Endpoints()[0])
-	do(0, "snapshot list DIR", missing[1]+"-"+missing[2]+" +GAP")
+	do(0, "snapshot list DIR", missing[1]+"-"+missing[2]+" +GAP.*in the gap, "+missing[3])
 	do(3, "snapshot verify DIR --chain --quiet", missing[0]+".*has 1 gap")
+	do(0, "db history DIR key --prefix", missing[0])
+	do(0, "db get DIR@"+missing[4]+" key", "3")
+	do(1, fmt.Sprintf("db get DIR@%d key", last-3), "is in a gap: "+missing[0])
+	do(0, "snapshot restore DIR@4 --plan", "no sign of another history")
 }
 
 // A log can begin after the oldest backup for three reasons. Only a loss is a gap.
@@ -91,9 +95,9 @@ func TestOnlyALostBeginningOfTheLogIsAGap(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	do(3, "snapshot verify DIR/r/ --chain --quiet", "5 to 8 are missing before.*has 1 gap")
+	do(3, "snapshot verify DIR/r/ --chain --quiet", "before backup \\w+: the log lacks revisions 5 to 8.*has 1 gap")
 	do(0, "snapshot list DIR/r/", "GAP")
-	do(0, "db history DIR/r/ a --prefix --quiet", "warning: the revisions .* are missing")
+	do(0, "db history DIR/r/ a --prefix --quiet", "warning: the log lacks revisions")
 
 	do(0, "snapshot prune DIR/pruned/ --keep-last 1", "")
 	intact("pruned/")

@@ -108,7 +108,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	if _, errs := do(0, "snapshot", "restore", repo, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x")); strings.Contains(errs, "/@end") {
 		t.Errorf("a restore of the end of the log suggests the same: %s", errs)
 	}
-	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after its end") {
+	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after the end of the log") {
 		t.Errorf("a time in the future: %s", errs)
 	}
 	do(2, "snapshot", "restore", repo, "--to-time", "yesterday", "--data-dir", filepath.Join(t.TempDir(), "x"))

@@ -136,8 +136,8 @@ func sampleWindows() []archive.Window {
 	return []archive.Window{{
 		From: at(29, 20, 22), To: at(30, 20, 18), First: 4200, Last: 123456700, Bases: []string{"a"}, Bytes: 11 << 20,
 	}, {
-		From: at(30, 20, 22), To: time.Date(2026, 12, 1, 7, 59, 58, 0, time.UTC), GapSeconds: 240, MissingBefore: 88,
-		First: 123456789, Last: 123498119, Bases: []string{"b"}, Bytes: 20 << 20, Untimed: []archive.Period{{From: at(30, 22, 0), To: at(30, 22, 2)}},
+		From: at(30, 20, 22), To: time.Date(2026, 12, 1, 7, 59, 58, 0, time.UTC), GapSeconds: 240, MissingBefore: 88, RestorableBefore: 9,
+		First: 123456789, Last: 123498119, Bases: []string{sampleBackups()[1].Name}, Bytes: 20 << 20, Untimed: []archive.Period{{From: at(30, 22, 0), To: at(30, 22, 2)}},
 	}}
 }
 

@@ -78,7 +78,7 @@ func describeLink(l *verify.Link) string {
 	case l.Result != verify.ResultGap:
 		return fmt.Sprintf("from %s to %s, revision %d: %s%s", from, to, l.Revision, l.Detail, output.Took(l.TookSeconds))
 	case l.To == "":
-		return l.Detail + " after backup " + from
+		return "after backup " + from + ": " + l.Detail
 	}
-	return l.Detail + " before backup " + to
+	return "before backup " + to + ": " + l.Detail
 }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// maxUntimedRows is the number of periods without times that get a row each. With --once, each run adds such a period.
-const maxUntimedRows = 3
+// maxUntimedLines is the number of periods without times that get a line each. With --once, each run adds such a period.
+const maxUntimedLines = 3
 
 // writeWindows describes what can be restored from the logs, and how. It writes a table for each lineage, because
 // a revision can be in several.
@@ -58,6 +59,9 @@ func writeLineage(w io.Writer, windows []archive.Window, now time.Time) {
 		t.add(last.To, time.Time{}, revisionSpan(last.Last+1, last.Last+last.MissingAfter), "not archived")
 	}
 	output.Columns(w, []string{"from (" + zone + ")", "to (" + zone + ")", "revisions", "restorable"}, t.rows)
+	for _, note := range t.notes {
+		output.Text(w, 2, note)
+	}
 	output.Text(w, 2, fmt.Sprintf("%s, %s, %s with the log, complete up to %s ago",
 		output.Count(len(windows), "window"), output.Count(bases, "base"), output.Bytes(stored), output.Elapsed(now.Sub(last.To))))
 	if last.BrokenUpTo > 0 {
@@ -67,15 +71,18 @@ func writeLineage(w io.Writer, windows []archive.Window, now time.Time) {
 
 // periodTable has a row for each period of a log, oldest first. All times are in one zone, which only the header names.
 type periodTable struct {
-	zone *time.Location
-	rows [][]string
+	zone  *time.Location
+	rows  [][]string
+	notes []string // exceptions to the rows
 }
+
+func (t *periodTable) format(at time.Time) string { return at.In(t.zone).Format(time.DateTime) }
 
 func (t *periodTable) add(from, to time.Time, revisions, restorable string) {
 	row := []string{"-", "-", revisions, restorable}
 	for i, at := range []time.Time{from, to} {
 		if !at.IsZero() {
-			row[i] = at.In(t.zone).Format(time.DateTime)
+			row[i] = t.format(at)
 		}
 	}
 	t.rows = append(t.rows, row)
@@ -88,31 +95,30 @@ func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
 		text += " of " + output.Roughly(next.From.Sub(from))
 	}
 	t.add(from, next.FirstSecond(), revisionSpan(after+1, next.First-1), text)
+	if next.RestorableBefore > 0 {
+		t.notes = append(t.notes, fmt.Sprintf("in the gap, %s can be restored from backup %s",
+			archive.Revisions(next.First-next.RestorableBefore, next.First-1), repository.ShortID(next.Bases[0])))
+	}
 }
 
-// addWindow adds a window, divided at the periods without times. The revisions at these limits are unknown, so the first row has all of them.
+// addWindow adds a window, and a note for its periods without times.
 func (t *periodTable) addWindow(w archive.Window) {
-	first, at := len(t.rows), w.FirstSecond()
-	untimed, text := w.Untimed, "only by revision"
-	if len(untimed) > maxUntimedRows {
-		untimed, text = []archive.Period{{From: untimed[0].From, To: untimed[len(untimed)-1].To}}, "partly by time"
+	restorable := "every second"
+	if len(w.Untimed) > 0 {
+		restorable = "every revision"
+	}
+	t.add(w.FirstSecond(), w.To, revisionSpan(w.First, w.Last), restorable)
+	untimed, text := w.Untimed, "only by revision, not by time"
+	if n := len(untimed); n > maxUntimedLines {
+		untimed, text = []archive.Period{{From: untimed[0].From, To: untimed[n-1].To}}, fmt.Sprintf("only by revision in %d periods", n)
 	}
 	for _, p := range untimed {
-		if p.From.Sub(at) >= time.Second {
-			t.add(at, p.From, "same window", "every second")
-			at = p.From
-		}
 		end := archive.RoundUp(p.To)
 		if end.After(w.To) {
 			end = w.To
 		}
-		t.add(at, end, "same window", text)
-		at = end
+		t.notes = append(t.notes, fmt.Sprintf("%s: %s to %s", text, t.format(archive.Later(p.From, w.FirstSecond())), t.format(end)))
 	}
-	if len(untimed) == 0 || w.To.Sub(at) >= time.Second {
-		t.add(at, w.To, "same window", "every second")
-	}
-	t.rows[first][2] = revisionSpan(w.First, w.Last)
 }
 
 func revisionSpan(first, last int64) string {
@@ -125,10 +131,10 @@ func revisionSpan(first, last int64) string {
 // gapsOf describes the revisions that are missing before and after a window.
 func gapsOf(w archive.Window) (gaps []string) {
 	if w.MissingBefore > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log", w.First-w.MissingBefore, w.First-1))
+		gaps = append(gaps, w.GapBefore().String())
 	}
 	if w.MissingAfter > 0 {
-		gaps = append(gaps, fmt.Sprintf("the revisions %d to %d are missing in the log, or not archived yet", w.Last+1, w.Last+w.MissingAfter))
+		gaps = append(gaps, archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}.String()+", which may not be archived yet")
 	}
 	return gaps
 }

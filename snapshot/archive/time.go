@@ -128,7 +128,7 @@ func Dated(revision int64, last *Mark) string {
 	case last == nil:
 		return fmt.Sprintf("revision %d", revision)
 	case last.Revision != revision:
-		return fmt.Sprintf("revision %d (%s for revision %d)", revision, FormatTime(last.To), last.Revision)
+		return fmt.Sprintf("revision %d (written after %s)", revision, FormatTime(last.To))
 	}
 	return fmt.Sprintf("revision %d (%s)", revision, FormatTime(last.To))
 }

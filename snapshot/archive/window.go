@@ -16,6 +16,7 @@ type Base struct {
 	Name     string
 	Lineage  string
 	Revision int64
+	Oldest   int64     // the first revision that can be restored from it, 0 if that is unknown
 	At       time.Time // when the cluster had certainly reached Revision
 	Bytes    int64     // of its stored data
 	Role     Role
@@ -33,10 +34,12 @@ type Window struct {
 	Bytes     int64     `json:"storedBytes"` // of the bases and of the log
 	// GapSeconds is the time between the end of the window before this one and From.
 	GapSeconds float64 `json:"gapSeconds,omitempty"`
-	// MissingBefore and MissingAfter are the numbers of revisions that neither the log nor a backup contains, between the
+	// MissingBefore and MissingAfter are the numbers of revisions that the log lacks between the
 	// window and the backup before or after it. Revisions before the start of the log, and pruned ones, are not missing.
 	MissingBefore int64 `json:"missingBefore,omitempty"`
 	MissingAfter  int64 `json:"missingAfter,omitempty"`
+	// RestorableBefore is the Restorable of the gap before the window.
+	RestorableBefore int64 `json:"restorableBefore,omitempty"`
 	// BrokenUpTo is the end of the log, if a missing or damaged segment follows the window and no backup follows that.
 	// The revisions after Last were archived, but cannot be restored.
 	BrokenUpTo int64 `json:"brokenUpTo,omitempty"`
@@ -239,6 +242,8 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if len(some) == 0 {
 			w.MissingBefore = f.missingBeforeFirst(ctx, w, bases, log)
 		}
+		first := bases[slices.IndexFunc(bases, func(b Base) bool { return b.Revision == w.First })]
+		w.RestorableBefore = GapBefore(first, w.First-w.MissingBefore).Restorable
 		some = append(some, w)
 	}
 	return some, nil

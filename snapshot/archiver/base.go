@@ -140,7 +140,8 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	if a.state.addGap(); errors.Is(err, follower.ErrCompacted) {
 		a.reportCompacted(err)
 	} else {
-		a.warn("gap in the log: it ends at revision %d, and continues after revision %d: %v%s", a.end.First-1, revisionOf(base), err, timeOf(a.end))
+		a.skipped = true
+		a.warn("gap in the log: %v; the log ends at %s, and continues after the new base", err, archive.Dated(a.end.First-1, a.end.LastMark))
 	}
 	a.continueAfter(base)
 	return nil

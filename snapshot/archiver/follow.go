@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -307,7 +308,7 @@ func (a *archiver) repair(err error) bool {
 	case a.end == nil:
 		return false
 	case errors.Is(err, follower.ErrHistory):
-		a.warn("%v; the log of lineage %s ends at revision %d%s, and a new one begins with a new base", err, a.end.Lineage, a.end.First-1, timeOf(a.end))
+		a.warn("%v; the log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
 		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
@@ -330,12 +331,14 @@ func (a *archiver) skip(err error) {
 }
 
 func (a *archiver) reportCompacted(err error) {
+	a.skipped = true
 	compacted, ok := errors.AsType[*follower.CompactedError](err)
 	if !ok || compacted.Revision < a.end.First {
 		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", a.end.First-1)
 		return
 	}
-	a.warn("gap in the log: the revisions %d to %d are missing, because the cluster compacted them before they were archived%s", a.end.First, compacted.Revision, timeOf(a.end))
+	a.warn("gap in the log: the cluster has compacted changes before they were archived; the log ends at %s, and continues after a new base",
+		archive.Dated(a.end.First-1, a.end.LastMark))
 }
 
 // continueAfter begins a new part of the log after a base that this run has just saved.
@@ -343,16 +346,11 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 	next := positionAfter(base)
 	if a.end != nil {
 		next.LastMark = a.end.LastMark // times never decrease
+		if gap := archive.GapBefore(base.AsBase(), a.end.First); a.skipped && gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
+			a.warn("%s", gap)
+		}
 	}
-	a.end, a.unsure, a.fresh, a.baseFirst, a.absent = &next, false, true, "", false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = &next, false, true, "", false, false
 	a.refused.Store(0)
 	a.state.begin(next)
-}
-
-// timeOf returns the last time in the log, as the end of a message.
-func timeOf(end *follower.Position) string {
-	if end.LastMark == nil {
-		return ""
-	}
-	return fmt.Sprintf(" (the last time in the log is %s, at revision %d)", archive.FormatTime(end.LastMark.To), end.LastMark.Revision)
 }

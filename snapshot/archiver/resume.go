@@ -27,7 +27,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
 	known := a.end
-	a.end, a.unsure, a.fresh, a.baseFirst, a.absent = nil, false, false, "", false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, "", false, false
 	a.state.forget()
 	if newest != nil {
 		end := follower.AfterSegment(newest)

@@ -120,10 +120,23 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 		return
 	}
 	windows, err := f.Windows(ctx, f.all)
-	if err != nil || !slices.ContainsFunc(windows, func(w archive.Window) bool { return r.base.isIn(w) && latest.isIn(w) }) {
+	first, last := slices.IndexFunc(windows, r.base.isIn), slices.IndexFunc(windows, latest.isIn)
+	switch known := err == nil && first >= 0 && first <= last; {
+	case known && first == last:
+	case known && !slices.ContainsFunc(windows[first+1:last+1], func(w archive.Window) bool { return !f.archiverResumed(w, r.base.Lineage) }):
+		r.noteDoubt("revision %d is from before a gap in the log; the archiver found no sign of another history after the gap", r.revision)
+	default:
 		r.noteDoubt("the log does not lead from revision %d to the latest backup %s; "+
 			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name)
 	}
+}
+
+// archiverResumed reports whether an archiver has continued a lineage with a window. It compares the cluster with the end
+// of the log first, and begins a new lineage if they differ.
+func (f *routeFinder) archiverResumed(w archive.Window, lineage string) bool {
+	return w.Lineage == lineage && slices.ContainsFunc(f.all, func(b *Backup) bool {
+		return b.isIn(w) && b.LatestRevision() == w.First && b.Writer.Base == archive.LaterBase
+	})
 }
 
 // noteOtherHistory adds a note if an earlier history has the revision of a route, too.

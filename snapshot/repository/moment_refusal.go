@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -28,20 +29,23 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	}
 	if lost := f.lostBase(all, windows); lost != nil {
 		cause = fmt.Errorf("%w: %s", ErrBase, lost.fault())
-	} else if len(windows) > 0 {
-		cause = cmp.Or(explainOutside(windows, f.Time), cause)
+	} else if len(windows) > 0 && !f.Time.IsZero() {
+		cause = cmp.Or(explainTime(windows, f.Time), cause)
+	} else if errors.Is(cause, archive.ErrGap) || errors.Is(cause, ErrMoment) {
+		cause = cmp.Or(f.explainRevision(windows, cause), cause)
 	}
 	if len(windows) == 0 {
 		return cause
 	}
 	text := "the repository can restore:"
 	for _, w := range windows {
-		text += fmt.Sprintf("\n%srevisions %d to %d, %s to %s", hint.Indent, w.First, w.Last, archive.FormatTime(w.From), archive.FormatTime(w.To))
+		const detail = "\n" + hint.Indent + hint.Indent // indented lines are not wrapped, so each one must be short
+		text += "\n" + hint.Indent + archive.Revisions(w.First, w.Last) + detail + "from " + archive.FormatTime(w.From) + " to " + archive.FormatTime(w.To)
 		if end := w.End(); end.Revision < w.Last {
-			text += fmt.Sprintf(" (revision %d)", end.Revision)
+			text += detail + fmt.Sprintf("after revision %d only by revision, not by time", end.Revision)
 		}
 		if w.Lineage != windows[len(windows)-1].Lineage {
-			text += fmt.Sprintf("\n%[1]s%[1]s(an earlier history: select a time, or the backup %[2]s)", hint.Indent, w.Bases[0])
+			text += detail + "an earlier history: select a time, or the backup " + ShortID(w.Bases[0])
 		}
 	}
 	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
@@ -50,22 +54,53 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	return hint.With(cause, "%s", text)
 }
 
-// explainOutside says where a time is if it is before, between or after intact windows. Otherwise it returns nil.
-func explainOutside(windows []archive.Window, at time.Time) error {
+// outsideError says where a moment is that the log does not contain. It matches its cause, without repeating its text.
+type outsideError struct {
+	text  string
+	cause error
+}
+
+func (e *outsideError) Error() string { return e.text }
+func (e *outsideError) Unwrap() error { return e.cause }
+
+func outside(cause error, format string, args ...any) error {
+	return &outsideError{fmt.Sprintf(format, args...), cause}
+}
+
+// explainRevision says where the revision is if it is before, between or after intact windows. Otherwise it returns nil.
+func (f *routeFinder) explainRevision(windows []archive.Window, cause error) error {
+	windows = slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool { return w.Lineage != f.lineage })
+	if len(windows) == 0 || f.Revision == archive.End {
+		return nil
+	}
+	for _, w := range windows {
+		if gap := w.GapBefore(); gap.First <= f.Revision && f.Revision <= gap.Last {
+			return outside(cause, "revision %d is in a gap: %s", f.Revision, gap)
+		}
+	}
+	switch first, last := windows[0], windows[len(windows)-1]; {
+	case f.Revision < first.First:
+		return outside(cause, "revision %d is too old: the log begins at revision %d", f.Revision, first.First)
+	case f.Revision > last.Last && last.BrokenUpTo == 0:
+		return outside(cause, "revision %d is not in the log, which ends at revision %d", f.Revision, last.Last)
+	}
+	return nil
+}
+
+// explainTime is explainRevision for a time.
+func explainTime(windows []archive.Window, at time.Time) error {
 	span := func(from, to time.Time) string {
 		return output.Duration(max(time.Second, to.Sub(from).Round(time.Second)))
 	}
 	switch first, last := windows[0], windows[len(windows)-1]; {
-	case at.IsZero():
-		return nil
 	case at.Before(first.From):
-		return fmt.Errorf("%w: %s is %s before its beginning", ErrMoment, formatSecond(at), span(at, first.From))
+		return outside(ErrMoment, "%s is %s before the beginning of the log", formatSecond(at), span(at, first.From))
 	case at.After(last.To) && last.BrokenUpTo == 0:
-		return fmt.Errorf("%w: %s is %s after its end", archive.ErrTime, formatSecond(at), span(last.To, at))
+		return outside(archive.ErrTime, "%s is %s after the end of the log", formatSecond(at), span(last.To, at))
 	}
 	for i, w := range windows[1:] {
 		if before := windows[i]; at.After(before.To) && at.Before(w.From) {
-			return fmt.Errorf("%w: %s is in a gap of %s, between %s and %s", ErrMoment, formatSecond(at),
+			return outside(ErrMoment, "%s is in a gap of %s in the log, between %s and %s", formatSecond(at),
 				span(before.To, w.From), archive.Dated(before.Last, before.End()), archive.Dated(w.First, &archive.Mark{Revision: w.First, To: w.From}))
 		}
 	}

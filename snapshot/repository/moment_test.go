@@ -214,7 +214,7 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"not compacted":          {moment: atRevision(1), base: 10, change: compactedAt(0)},
 		"compacted there":        {moment: atRevision(5), base: 10, change: compactedAt(5)},
 		"compacted later":        {moment: atRevision(5), err: repository.ErrMoment, change: compactedAt(6)},
-		"compaction unknown":     {moment: atRevision(5), err: repository.ErrMoment, says: "all backups are newer", omits: "@end"},
+		"compaction unknown":     {moment: atRevision(5), err: repository.ErrMoment, says: "revision 5 is too old: the log begins at revision 10", omits: "@end"},
 		"named":                  {moment: atRevision(5), base: 20, change: func(l *timeline) { l.name = l.backup(20).Name }},
 		"named, but too old":     {moment: atRevision(41), err: archive.ErrGap, change: func(l *timeline) { l.name = l.backup(20).Name }},
 		"not compacted, too old": {moment: atRevision(41), err: archive.ErrGap, change: compactedAt(0)},
@@ -267,12 +267,12 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 	}
 	unreadLog := func(l *timeline) { l.Errs["Get "+l.segments[21].Key()] = store.ErrUnreachable }
 	checkMoments(t, map[string]momentCase{
-		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before its beginning", omits: "@end"},
-		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after its end", omits: "earlier history"},
+		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before the beginning of the log", omits: "@end"},
+		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after the end of the log", omits: "earlier history"},
 		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "/@end"},
-		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revisions 10 to 40, 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
-		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revisions 10 to 15", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
-		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
+		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revision 41 is not in the log, which ends at revision 40\nthe repository can restore:\n  revisions 10 to 40\n    from 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
+		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revision 18 is in a gap: the log lacks revisions 16 to 19\n", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
+		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min in the log, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
 		"in the second gap":    {moment: during(27), err: repository.ErrMoment, says: "between revision 25 ", change: func(l *timeline) { l.loseSegments(16, 26) }},
 		"encrypted, and a gap": {moment: during(13), err: codec.ErrNoIdentity, change: func(l *timeline) { l.encryptLog(); l.loseSegments(26) }},
 		"after a lost segment": {moment: during(38), err: archive.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
@@ -337,7 +337,15 @@ func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
 			b := l.backup(50)
 			b.Lineage, b.Apart, b.Revision = "new", []string{"l"}, 35
 		}},
-		"before a gap":                {moment: atRevision(13), base: 10, says: "earlier history", change: func(l *timeline) { l.loseSegments(26) }},
+		"before a gap": {moment: atRevision(13), base: 10, says: "earlier history", change: func(l *timeline) { l.loseSegments(26) }},
+		"before an archiver's gap": {moment: atRevision(13), base: 10, says: "before a gap", omits: "rolled back", change: func(l *timeline) {
+			l.loseSegments(26)
+			l.backup(30).Writer.Base = archive.LaterBase
+		}},
+		"before a backup after that": {moment: atRevision(13), base: 10, says: "rolled back", change: func(l *timeline) {
+			l.loseSegments(26)
+			l.backup(30).Writer.Base, l.backup(50).Writer.Base = archive.LaterBase, ""
+		}},
 		"without a gap":               {moment: atRevision(13), base: 10, omits: "earlier history"},
 		"a lost base":                 {moment: atRevision(13), err: repository.ErrBase, says: "19991231T231000Z", change: func(l *timeline) { l.loseData(10) }},
 		"a lost base, by time":        {moment: during(13), err: repository.ErrBase, change: func(l *timeline) { l.loseData(10) }},

@@ -36,9 +36,9 @@ func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
 	pairs := []*regexp.Regexp{
 		regexp.MustCompile(`revision (?P<revision>\d+) (?:\(|was the newest one at )` + at + `(?:\)|;|\n)`),
 		regexp.MustCompile(`up to (?P<revision>\d+) were written after that, until ` + at),
-		regexp.MustCompile(at + ` (?:for |\()revision (?P<revision>\d+)`),
-		regexp.MustCompile(`revisions (?P<revision>\d+) to \d+, ` + at),
-		regexp.MustCompile(`revisions \d+ to (?P<revision>\d+), \S+ to ` + at + `\n`),
+		regexp.MustCompile(at + `\n +after revision (?P<revision>\d+)`),
+		regexp.MustCompile(`revisions (?P<revision>\d+) to \d+\n +from ` + at),
+		regexp.MustCompile(`revisions \d+ to (?P<revision>\d+)\n +from \S+ to ` + at + `\n(?:\S|  \S)`),
 	}
 	for name, change := range map[string]func(*timeline){
 		"complete":                 func(l *timeline) { l.remark(0) },

@@ -65,10 +65,19 @@ func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive
 func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	for _, b := range all {
 		if b.ClusterID == cluster && b.Good() && !b.Assumed {
-			bases = append(bases, archive.Base{Name: b.Name, Lineage: b.Lineage, Revision: b.LatestRevision(), At: b.CompletedAt(), Bytes: b.StoredBytes, Role: b.Writer.Base})
+			bases = append(bases, b.AsBase())
 		}
 	}
 	return bases
+}
+
+// AsBase describes the backup as the base of a log.
+func (m *Manifest) AsBase() archive.Base {
+	b := archive.Base{Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), At: m.CompletedAt(), Bytes: m.StoredBytes, Role: m.Writer.Base}
+	if m.CompactRevision != nil && m.Revision > 0 {
+		b.Oldest = max(1, *m.CompactRevision)
+	}
+	return b
 }
 
 // LatestBase returns the latest backup in the listing of one cluster if a log can be replayed from it, else nil. It usually
@@ -96,6 +105,6 @@ func (l *Listing) LatestBase(ctx context.Context) *Manifest {
 }
 
 // CompletedAt returns when the backup was complete. All of its revisions had been written by then.
-func (b *Backup) CompletedAt() time.Time {
-	return b.CreatedAt.Add(time.Duration(b.TookSeconds * float64(time.Second)))
+func (m *Manifest) CompletedAt() time.Time {
+	return m.CreatedAt.Add(time.Duration(m.TookSeconds * float64(time.Second)))
 }

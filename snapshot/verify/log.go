@@ -53,7 +53,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 	var links []*Link
 	for _, w := range windows {
 		if w.MissingBefore > 0 {
-			links = append(links, gap("", w.Bases[0], w.First-w.MissingBefore, w.First-1))
+			links = append(links, gap("", w.Bases[0], w.GapBefore()))
 		}
 		v := &chainVerifier{repo: repo, opts: opts, log: &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
 		var before *repository.Backup
@@ -71,7 +71,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
-			links = append(links, gap(before.Name, "", w.Last+1, w.Last+w.MissingAfter))
+			links = append(links, gap(before.Name, "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
 		}
 		if ctx.Err() != nil {
 			return links, context.Cause(ctx)
@@ -96,8 +96,8 @@ func awaitsSegment(w archive.Window, windows []archive.Window, all []*repository
 }
 
 // gap returns a link for revisions that are missing before or after a backup.
-func gap(from, to string, first, last int64) *Link {
-	return &Link{From: from, To: to, Revision: last, Result: ResultGap, Detail: fmt.Sprintf("the revisions %d to %d are missing", first, last)}
+func gap(from, to string, g archive.Gap) *Link {
+	return &Link{From: from, To: to, Revision: g.Last, Result: ResultGap, Detail: g.String()}
 }
 
 // chainVerifier verifies one log.

@@ -1,0 +1,41 @@
+package archive
+
+import "fmt"
+
+// Gap is a span of revisions that are missing in a log. Every message about a gap uses it, so all name the same revisions.
+type Gap struct {
+	First, Last int64
+	// Restorable is the number of revisions at its end that the next backup contains: a backup has the history since its
+	// last compaction.
+	Restorable int64
+}
+
+// GapBefore returns the gap from a revision up to a backup.
+func GapBefore(b Base, first int64) Gap {
+	g := Gap{First: first, Last: b.Revision - 1}
+	if b.Oldest > 0 {
+		g.Restorable = max(0, b.Revision-max(first, b.Oldest))
+	}
+	return g
+}
+
+// GapBefore returns the revisions that are missing before the window.
+func (w Window) GapBefore() Gap {
+	return Gap{w.First - w.MissingBefore, w.First - 1, w.RestorableBefore}
+}
+
+func (g Gap) String() string {
+	text := "the log lacks " + Revisions(g.First, g.Last)
+	if g.Restorable > 0 {
+		text += ", but " + Revisions(g.Last-g.Restorable+1, g.Last) + " can be restored from the next backup"
+	}
+	return text
+}
+
+// Revisions names one revision, or a span.
+func Revisions(first, last int64) string {
+	if first == last {
+		return fmt.Sprintf("revision %d", first)
+	}
+	return fmt.Sprintf("revisions %d to %d", first, last)
+}
