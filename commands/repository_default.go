@@ -74,7 +74,7 @@ func lacksRepository(a *app.App, arg string) bool {
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
 		_, configured := a.Global.File.Repositories[name]
 		_, _, err := utl.SplitMoment("./"+arg, a.Now())
-		return !configured && (err == nil || errors.Is(err, app.ErrNoZone))
+		return !configured && (err == nil || errors.Is(err, app.ErrNoZone) || name == "0") // a refused moment has the better error
 	}
 	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) //nolint:forbidigo // the pattern is constant and valid
 	return len(clusters) == 0 && (repository.IsShortID(arg) || repository.ParsePlace(arg).Name != "")
