@@ -57,9 +57,9 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	})
 
 	rev := func(i int64) string { return fmt.Sprint(base.Revision + i) }
-	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "-"+rev(20)+" ") || !strings.Contains(out, "every second\n1 window, 1 base") {
+	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "-"+rev(20)+" ") || !strings.Contains(out, "every revision\n") {
 		t.Errorf("list:\n%s", out)
-	} else if !strings.Contains(out, "only by revision") {
+	} else if !regexp.MustCompile(`only by revision.*\n1 window, 1 base`).MatchString(out) {
 		t.Errorf("the log begins an hour after the base, but the list does not say so:\n%s", out)
 	}
 	out, _ := do(0, "snapshot", "list", repo, "-w", "json")
