@@ -54,7 +54,7 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 	do(3, "snapshot verify DIR --chain --quiet", missing[0]+".*has 1 gap")
 	do(0, "db history DIR key --prefix", missing[0])
 	do(0, "db get DIR@"+missing[4]+" key", "3")
-	do(1, fmt.Sprintf("db get DIR@%d key", last-3), "is in a gap: "+missing[0])
+	do(4, fmt.Sprintf("db get DIR@%d key", last-3), "is in a gap: "+missing[0])
 	do(0, "snapshot restore DIR@4 --plan", "no sign of another history")
 }
 

@@ -51,7 +51,7 @@ func TestAPlanMeansTheSameEverywhere(t *testing.T) {
 			target := filepath.Join(t.TempDir(), "d")
 			code, out, errs := kit(t, append([]string{"snapshot", "restore", tc.source, "--plan", "--data-dir", target}, flags...)...)
 			out = strings.ReplaceAll(out, " \\\n  ", " ")
-			lines := regexp.MustCompile(`^# first stop etcd; .*\n\n# on m1\netcdkit snapshot restore (` + tc.want + `) .* --bump-revision 1000000000 --mark-compacted ` +
+			lines := regexp.MustCompile(`(?m:^)# first stop etcd; .*\n\n# on m1\netcdkit snapshot restore (` + tc.want + `) .* --bump-revision 1000000000 --mark-compacted ` +
 				`--move-aside --identity=` + regexp.QuoteMeta(key) + ` --s3-region=here\n# then start etcd\netcd `)
 			if code != 0 || !lines.MatchString(out) {
 				t.Fatalf("exit code %d, want commands like %s:\n%s%s", code, lines, out, errs)
@@ -90,7 +90,7 @@ func TestAPlanNamesAllFilesThatNodesNeed(t *testing.T) {
 	nodes := t.TempDir()
 	code, out, errs := kit(t, "snapshot", "restore", repo+"/@end", "--plan", "--identity", key, "--data-dir", filepath.Join(nodes, "m1.etcd"),
 		"--name", "m1", "--initial-cluster", "m1=http://127.0.0.1:1,m2=http://127.0.0.1:2")
-	if code != 0 || !strings.HasPrefix(out, "# first stop etcd on all nodes") {
+	if code != 0 || !strings.Contains(out, "\n# first stop etcd on all nodes") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
 	elsewhere := dir + ".old"
