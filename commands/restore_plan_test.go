@@ -56,7 +56,7 @@ func TestAPlanMeansTheSameEverywhere(t *testing.T) {
 			if code != 0 || !lines.MatchString(out) {
 				t.Fatalf("exit code %d, want commands like %s:\n%s%s", code, lines, out, errs)
 			}
-			args := strings.Fields(strings.Split(out, "\n")[3])[1:]
+			args := strings.Fields(strings.Split(out, "\n")[4])[1:]
 			save(repo+"/", "--compress", "zstd") // another latest, which the plan must not mean
 			if code, _, errs := kit(t, args...); code != 0 {
 				t.Errorf("%s: exit code %d\n%s", args, code, errs)
