@@ -57,9 +57,9 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	})
 
 	rev := func(i int64) string { return fmt.Sprint(base.Revision + i) }
-	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "-"+rev(20)+" ") || !strings.Contains(out, "every second\n1 window, 1 base") {
+	if out, _ := do(0, "snapshot", "list", repo); !strings.Contains(out, "-"+rev(20)+" ") || !strings.Contains(out, "every revision\n") {
 		t.Errorf("list:\n%s", out)
-	} else if !strings.Contains(out, "only by revision") {
+	} else if !regexp.MustCompile(`only by revision.*\n1 window, 1 base`).MatchString(out) {
 		t.Errorf("the log begins an hour after the base, but the list does not say so:\n%s", out)
 	}
 	out, _ := do(0, "snapshot", "list", repo, "-w", "json")
@@ -108,7 +108,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	if _, errs := do(0, "snapshot", "restore", repo, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x")); strings.Contains(errs, "/@end") {
 		t.Errorf("a restore of the end of the log suggests the same: %s", errs)
 	}
-	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after its end") {
+	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after the end of the log") {
 		t.Errorf("a time in the future: %s", errs)
 	}
 	do(2, "snapshot", "restore", repo, "--to-time", "yesterday", "--data-dir", filepath.Join(t.TempDir(), "x"))

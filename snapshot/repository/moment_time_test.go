@@ -36,9 +36,9 @@ func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
 	pairs := []*regexp.Regexp{
 		regexp.MustCompile(`revision (?P<revision>\d+) (?:\(|was the newest one at )` + at + `(?:\)|;|\n)`),
 		regexp.MustCompile(`up to (?P<revision>\d+) were written after that, until ` + at),
-		regexp.MustCompile(at + ` (?:for |\()revision (?P<revision>\d+)`),
-		regexp.MustCompile(`revisions (?P<revision>\d+) to \d+, ` + at),
-		regexp.MustCompile(`revisions \d+ to (?P<revision>\d+), \S+ to ` + at + `\n`),
+		regexp.MustCompile(at + `\n +after revision (?P<revision>\d+)`),
+		regexp.MustCompile(`revisions (?P<revision>\d+) to \d+\n +from ` + at),
+		regexp.MustCompile(`revisions \d+ to (?P<revision>\d+)\n +from \S+ to ` + at + `\n(?:\S|  \S)`),
 	}
 	for name, change := range map[string]func(*timeline){
 		"complete":                 func(l *timeline) { l.remark(0) },
@@ -192,6 +192,33 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 			l.must(err)
 			if l.must(o.Close()); o.Name != l.backup(tc.base).Name || o.Revision != 40 || o.AuthRevision != tc.auth {
 				t.Errorf("%s: revision %d of %s with the users of %d; want the backup of minute %d and %d", name, o.Revision, o.Name, o.AuthRevision, tc.base, tc.auth)
+			}
+		})
+	}
+}
+
+func TestWhenARevisionWasWritten(t *testing.T) {
+	t.Parallel()
+	without := func(revisions ...int64) func(*timeline) { return func(l *timeline) { l.remark(0, revisions...) } }
+	for name, tc := range map[string]struct {
+		revision, after, at int64 // the times are minutes, 0 if unknown
+		change              func(*timeline)
+	}{
+		"inside a segment":        {23, 22, 23, nil},
+		"first in a segment":      {26, 25, 26, nil},
+		"without its own mark":    {23, 21, 24, without(22, 23)},
+		"last in a segment":       {25, 24, 26, without(25)},
+		"after the last mark":     {40, 39, 0, without(40)},
+		"idle after the last one": {40, 39, 40, func(l *timeline) { l.remark(0, 40); l.idleUntil(50) }},
+		"without an identity":     {23, 21, 25, (*timeline).encryptLog},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newTimeline(t)
+			l.apply(tc.change)
+			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(tc.revision)})
+			l.must(err)
+			if l.must(o.Close()); int64(o.After.Minute()) != tc.after || int64(o.At.Minute()) != tc.at {
+				t.Errorf("%s: between %s and %s, want the minutes %d and %d", name, o.After, o.At, tc.after, tc.at)
 			}
 		})
 	}
