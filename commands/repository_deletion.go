@@ -15,29 +15,29 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// limitDeletion sets cluster, unless it is set, to the one that --context or --endpoints selects.
+// limitDeletion sets cluster, unless it is set, to the one that --context or --endpoints selects. ETCDKIT_CONTEXT
+// protects the only cluster of a repository, too, but does not select one of several.
 func limitDeletion(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
-	if *cluster != "" || !a.Global.ClusterTyped() {
-		return nil
-	}
-	l, err := repository.ReadListing(ctx, repo, "")
-	if err != nil || len(l.Clusters()) == 0 {
-		return err
-	}
-	*cluster, err = clusterToDelete(ctx, a, l, source)
-	return err
+	return limitToSelected(ctx, a, repo, source, cluster, a.Global.ClusterTyped())
 }
 
 // limitPruning is limitDeletion, but a variable or the configuration file also selects one of several clusters.
 func limitPruning(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
-	if *cluster != "" || a.Global.ClusterTyped() || !a.Global.ClusterSelected() {
-		return limitDeletion(ctx, a, repo, source, cluster)
+	return limitToSelected(ctx, a, repo, source, cluster, a.Global.ClusterNamed() || a.Global.ClusterSelected())
+}
+
+// limitToSelected sets cluster to the selected one. amongSeveral says whether the selection applies to a repository of several clusters.
+func limitToSelected(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string, amongSeveral bool) error {
+	if *cluster != "" || !amongSeveral && !a.Global.ClusterNamed() {
+		return nil
 	}
 	l, err := repository.ReadListing(ctx, repo, "")
-	if err != nil || len(l.Clusters()) < 2 {
+	if err != nil {
 		return err
 	}
-	*cluster, err = clusterToDelete(ctx, a, l, source)
+	if n := len(l.Clusters()); n == 1 && a.Global.ClusterNamed() || n > 1 && amongSeveral {
+		*cluster, err = clusterToDelete(ctx, a, l, source)
+	}
 	return err
 }
 
@@ -55,7 +55,7 @@ func clusterToDelete(ctx context.Context, a *app.App, l *repository.Listing, sou
 		}
 		return output.ID(id), nil
 	case err == nil:
-		return "", refuseDeletion(source, "the repository has only backups of other clusters than "+output.ID(id))
+		return "", refuseDeletion(source, "the repository has only backups of other clusters than "+output.ID(id)+a.ContextRemark())
 	}
 	a.Note("could not ask etcd which cluster it is: %v", err)
 	if len(stored) > 1 {
@@ -68,7 +68,8 @@ func clusterToDelete(ctx context.Context, a *app.App, l *repository.Listing, sou
 	if len(last) == 1 && last[0].Schema != 0 && selected.MaySucceed(&last[0].Manifest, conn.Endpoints) {
 		return stored[0], nil
 	}
-	return "", refuseDeletion(source, "the ID of the selected cluster is unknown, and the backups are from "+repository.DescribeCluster(last, stored[0]))
+	return "", refuseDeletion(source,
+		"the ID of the selected cluster"+a.ContextRemark()+" is unknown, and the backups are from "+repository.DescribeCluster(last, stored[0]))
 }
 
 func refuseDeletion(source, reason string) error {

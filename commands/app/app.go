@@ -161,6 +161,14 @@ func (a *App) NameDefault(err error) error {
 	return err
 }
 
+// ContextRemark returns " (context NAME)" if the endpoints of this run belong to a context, else "".
+func (a *App) ContextRemark() string {
+	if name := a.Global.ReachedContext(); name != "" {
+		return " (context " + name + ")"
+	}
+	return ""
+}
+
 // DefaultEndpoint returns the endpoint of this run if no setting names one, else "".
 func (a *App) DefaultEndpoint() string {
 	if a.conn == nil || !a.Global.DefaultEndpoint() {

@@ -107,6 +107,11 @@ func (f *Flags) ClusterTyped() bool {
 	return f.Typed("context") || f.Typed("endpoints")
 }
 
+// ClusterNamed reports whether the command line or ETCDKIT_CONTEXT selects a cluster. Call Fill first.
+func (f *Flags) ClusterNamed() bool {
+	return f.ClusterTyped() || strings.HasPrefix(f.sources["context"], sourcePrefix)
+}
+
 // ClusterSelected reports whether a flag, a variable or the configuration file selects a cluster. Call Fill first.
 func (f *Flags) ClusterSelected() bool {
 	return f.sources["endpoints"] != "" || f.sources["discovery-srv"] != "" || f.Typed("discover")
