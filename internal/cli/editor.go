@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"io"
 	"os"
 	"os/signal"
@@ -24,6 +25,10 @@ type editor struct {
 
 // openEditor opens an editor on the terminal of the standard streams.
 func openEditor(prompt string) (Editor, error) {
+	background := func() bool { return inBackground(os.Stdin) }
+	if background() {
+		return nil, ErrNoTerminal
+	}
 	restore, err := readKeys(os.Stdin)
 	if err != nil {
 		return nil, err
@@ -31,21 +36,28 @@ func openEditor(prompt string) (Editor, error) {
 	streams := struct {
 		io.Reader
 		io.Writer
-	}{os.Stdin, os.Stdout}
+	}{foregroundReader{os.Stdin}, os.Stdout}
 	t := term.NewTerminal(streams, prompt)
 	if width, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil {
 		_ = t.SetSize(width, height)
 	}
 	continued := make(chan os.Signal, 1)
 	notifyContinued(continued)
+	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		for range continued { // the shell changed the settings while the process was stopped
-			_, _ = readKeys(os.Stdin)
+			if awaitForeground(ctx, background) == nil {
+				_, _ = readKeys(os.Stdin)
+			}
 		}
 	}()
 	return &editor{Terminal: t, restore: func() error {
 		signal.Stop(continued)
 		close(continued)
+		cancel()
+		if background() { // the settings are those of the shell
+			return nil
+		}
 		return restore()
 	}}, nil
 }

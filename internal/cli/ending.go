@@ -30,7 +30,12 @@ func (e *Env) Heed(parent context.Context, signals ...os.Signal) (ctx context.Co
 }
 
 // Input returns standard input. A signal interrupts a blocked read.
-func (e *Env) Input() io.Reader { return e.InputFrom(e.In) }
+func (e *Env) Input() io.Reader {
+	if f, ok := e.In.(*os.File); ok && e.InTTY && e.ending != nil {
+		return e.InputFrom(foregroundReader{f})
+	}
+	return e.InputFrom(e.In)
+}
 
 // InputFrom returns a reader like r. A signal interrupts a blocked read.
 func (e *Env) InputFrom(r io.Reader) io.Reader { return input{e, r} }

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -37,7 +39,8 @@ const closeTime = time.Second
 // FullScreen is the user's terminal on the alternate screen. The caller must Close it.
 type FullScreen struct {
 	rawTerminal
-	restore   func() error // the settings from before the page was opened
+	ending    context.Context // ends with a signal
+	restore   func() error    // the settings from before the page was opened; nil while the page is closed
 	endRescue func()
 	continued chan os.Signal
 	close     func() error
@@ -53,7 +56,7 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	if !ok || e.Getenv("TERM") == "dumb" || raw.inBackground() {
 		return nil, errors.Join(ErrNoTerminal, t.Close())
 	}
-	f := &FullScreen{rawTerminal: raw, endRescue: raw.startRescue(), continued: make(chan os.Signal, 1)}
+	f := &FullScreen{rawTerminal: raw, ending: cmp.Or(e.ending, context.Background()), endRescue: raw.startRescue(), continued: make(chan os.Signal, 1)}
 	f.close = sync.OnceValue(func() error {
 		signal.Stop(f.continued)
 		return errors.Join(f.leave(), raw.Close())
@@ -65,8 +68,11 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	return f, nil
 }
 
-// Reopen shows an empty page.
+// Reopen shows an empty page. In the background, it first waits for fg, or for a signal that ends the program.
 func (f *FullScreen) Reopen() error {
+	if err := awaitForeground(f.ending, f.inBackground); err != nil {
+		return err
+	}
 	restore, err := f.makeRaw()
 	if err != nil {
 		return fmt.Errorf("prepare the terminal: %w", err)
@@ -81,9 +87,11 @@ func (f *FullScreen) Reopen() error {
 // leave closes the page and restores the settings.
 func (f *FullScreen) leave() error {
 	defer f.endRescue()
-	if f.restore == nil {
+	restore := f.restore
+	if restore == nil {
 		return nil
 	}
+	f.restore = nil
 	written := make(chan error, 1)
 	go func() {
 		_, err := io.WriteString(f, closePage)
@@ -95,7 +103,10 @@ func (f *FullScreen) leave() error {
 	case <-time.After(closeTime):
 		err = errors.New("the terminal no longer accepts output")
 	}
-	return errors.Join(err, f.restore())
+	if f.inBackground() { // the settings are those of the shell
+		return err
+	}
+	return errors.Join(err, restore())
 }
 
 // Suspend stops the process, as Ctrl-Z does, with the terminal as it was. When the process continues, it
@@ -103,6 +114,9 @@ func (f *FullScreen) leave() error {
 func (f *FullScreen) Suspend() error {
 	err := f.leave()
 	stopProcess()
+	if err := awaitForeground(f.ending, f.inBackground); err != nil { // the rescue must not save the settings of the shell
+		return err
+	}
 	f.endRescue = f.startRescue()
 	return errors.Join(err, f.Reopen())
 }

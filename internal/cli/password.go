@@ -51,7 +51,7 @@ func (e *Env) hide(in *os.File) (show func()) {
 	}
 	before, err := term.GetState(int(in.Fd()))
 	return func() {
-		if err == nil {
+		if err == nil && !inBackground(in) {
 			_ = term.Restore(int(in.Fd()), before)
 		}
 	}

@@ -6,6 +6,8 @@ import "os"
 
 func notifyContinued(chan<- os.Signal) {}
 func stopProcess()                     {}
+func inBackground(*os.File) bool       { return false }
+func awaitInput(*os.File)              {}
 
 // KeepRunningInBackground does nothing.
 func KeepRunningInBackground() {}

@@ -39,10 +39,37 @@ func (t terminal) Close() error {
 	return t.File.Close()
 }
 
-func (t terminal) inBackground() bool {
-	group, err := unix.IoctlGetInt(int(t.Fd()), unix.TIOCGPGRP)
-	own := int64(unix.Getpgrp())
-	return err == nil && int64(group) != own && int64(group) != own<<32 // on s390x, the kernel fills the upper half
+func (t terminal) Read(p []byte) (int, error) { return foregroundReader{t.File}.Read(p) }
+
+func (t terminal) inBackground() bool { return inBackground(t.File) }
+
+// inBackground reports whether another job owns the terminal f.
+func inBackground(f *os.File) (background bool) {
+	withDescriptor(f, func(fd int) {
+		group, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+		own := int64(unix.Getpgrp())
+		background = err == nil && int64(group) != own && int64(group) != own<<32 // on s390x, the kernel fills the upper half
+	})
+	return background
+}
+
+// awaitInput waits until a read from f would not block. It uses select, because poll fails for terminals on macOS.
+func awaitInput(f *os.File) {
+	const selectLimit = 1024 // FD_SETSIZE
+	withDescriptor(f, func(fd int) {
+		for err := error(unix.EINTR); errors.Is(err, unix.EINTR) && fd < selectLimit; {
+			var readable unix.FdSet
+			readable.Set(fd)
+			_, err = unix.Select(fd+1, &readable, nil, nil, nil)
+		}
+	})
+}
+
+// withDescriptor calls use unless f is closed. Another goroutine may close f meanwhile.
+func withDescriptor(f *os.File, use func(fd int)) {
+	if conn, err := f.SyscallConn(); err == nil {
+		_ = conn.Control(func(fd uintptr) { use(int(fd)) })
+	}
 }
 
 func (t terminal) makeRaw() (restore func() error, err error) {
@@ -96,5 +123,5 @@ func readHidden(f *os.File, out io.Writer, prompt string) (string, error) {
 	if _, err := io.WriteString(out, prompt); err != nil {
 		return "", err
 	}
-	return readLine(f)
+	return readLine(foregroundReader{f})
 }
