@@ -64,8 +64,11 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 // withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.
 func (a *App) withBucketFlags(line string) string {
 	args := a.Global.BucketArgs()
-	if len(args) == 0 || strings.Contains(line, "--s3-") || !regexp.MustCompile(`^ *etcdkit [^|\\]*s3://[^|\\]*$`).MatchString(line) {
+	if len(args) == 0 || !strings.Contains(line, "s3://") || strings.Contains(line, " --s3-") || strings.Contains(line, " '--s3-") {
 		return line
+	}
+	if unquoted := regexp.MustCompile(`'[^']*'|\\'`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {
+		return line // the end of a pipe or of a continued line is the wrong place
 	}
 	return line + " " + hint.ShellLine(args...)
 }

@@ -1,11 +1,16 @@
 package app_test
 
 import (
+	"strings"
 	"testing"
+
+	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Without quorum no member is alive, but one that answers can still be checked and saved.
@@ -20,5 +25,27 @@ func TestNextStepsNameAMemberThatAnswersWithoutQuorum(t *testing.T) {
 	nextStep := app.New("etcdkit", cli.Native, &cli.Env{}).AdviseNext(report, []string{"dead:2379"})
 	if got, want := nextStep("  etcdkit health"), "  etcdkit --endpoints=http://left:2379 health"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestEveryPrefixOfABucketKeepsItsService(t *testing.T) {
+	t.Parallel()
+	a, fs := app.New("etcdkit", cli.Native, &cli.Env{}), pflag.NewFlagSet("", pflag.ContinueOnError)
+	a.Global.Bind(fs, cli.Native)
+	fs.String("s3-endpoint", "", "")
+	if err := fs.Parse([]string{"--config", config.NoFile, "--s3-endpoint", "http://s3.test"}); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.Global.Fill(fs, a.Env); err != nil {
+		t.Fatal(err)
+	}
+	for _, prefix := range []string{"a", "a|b", "a'b", `a\b`, "a--s3-b"} {
+		next := hint.Command("etcdkit", "snapshot", "list", "s3://bucket/"+prefix+"/")
+		if got := a.NextStep(next); !strings.HasSuffix(got, " --s3-endpoint=http://s3.test") {
+			t.Errorf("the service is missing: %s", got)
+		}
+		if got := a.NextStep(next + " | grep 'a'"); strings.Contains(got, "s3.test") {
+			t.Errorf("another program gets the flag: %s", got)
+		}
 	}
 }
