@@ -143,7 +143,7 @@ func (a *App) explain(ctx context.Context, cmd *cobra.Command, err error) error 
 		err = cli.KeepKind(etcd.Diagnose(ctx, *a.conn, err), err)
 		err = etcd.ExplainLostQuorum(ctx, *a.conn, err, cmd.Flags().Lookup("consistency") != nil)
 		if _, unreachable := errors.AsType[*etcd.UnreachableError](err); unreachable {
-			err = a.NameDefault(err)
+			err = a.NameDefault(fmt.Errorf("%w%s", err, a.ContextRemark()))
 		}
 	}
 	return err

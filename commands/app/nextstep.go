@@ -49,6 +49,7 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 }
 
 func (a *App) nextStepVia(text string, endpoints []string) string {
+	text = a.withEndpointSource(text)
 	if !strings.Contains(text, hint.Indent+"etcdkit ") {
 		return text
 	}
@@ -59,6 +60,18 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 		}
 	}
 	return strings.Join(lines, "\n")
+}
+
+// withEndpointSource makes advice about the value of --endpoints name the context or the variable that has set it.
+func (a *App) withEndpointSource(text string) string {
+	source := a.Global.EndpointSource()
+	if source == "" {
+		return text
+	}
+	for _, word := range []string{"check ", "that ", " in "} {
+		text = strings.ReplaceAll(text, word+"--endpoints", word+source)
+	}
+	return text
 }
 
 // withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.

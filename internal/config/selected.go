@@ -52,3 +52,14 @@ func (f *Flags) OverridingVariable() string {
 	}
 	return ""
 }
+
+// EndpointSource names the context or the variable that has set --endpoints, for a message. Otherwise it returns "".
+func (f *Flags) EndpointSource() string {
+	if name := f.ContextInUse(); name != "" {
+		return "the endpoint of context " + name
+	}
+	if variable, ok := strings.CutPrefix(f.sources["endpoints"], sourcePrefix); ok {
+		return variable
+	}
+	return ""
+}
