@@ -33,7 +33,7 @@ func newEndpointStatusCmd(t *tree, cluster *bool) *cobra.Command {
 		Long: t.long("When --write-out is set to simple, this command prints out comma-separated status lists for each endpoint.\n"+
 			"The items in the lists are endpoint, ID, version, db size, is leader, is learner, raft term, raft index, raft applied index, errors.\n",
 			`Prints the status of each endpoint: version, database size, leader, raft
-progress, errors. A terminal shows the main columns, and -o wide shows all.
+progress, errors. A terminal shows the columns that fit, and -o wide shows all.
 In a pipe, each line contains: endpoint, ID, version, storage version, db size,
 in use, percentage not in use, quota, is leader, is learner, raft term, raft
 index, raft applied index, errors, downgrade target version, downgrade enabled.
@@ -152,10 +152,12 @@ func answered[T any](t *tree, all []T, errs []error, mark func(int, *T)) []T {
 func (t *tree) statusResult(all []endpointStatus) result {
 	table := func() ([]string, [][]string) { return t.statusTable(all) }
 	return result{
-		json:     all,
-		table:    table,
-		wideOnly: []string{"ID", "storage version", "percentage not in use", "quota", "raft term", "raft applied index"},
-		optional: []string{"downgrade enabled", "downgrade target version", "in use", "raft index", "version", "is learner", "errors"},
+		json:  all,
+		table: table,
+		optional: []string{
+			"downgrade enabled", "downgrade target version", "storage version", "percentage not in use", "raft applied index", "raft term", "quota",
+			"in use", "raft index", "version", "is learner", "errors",
+		},
 		simple: func(w io.Writer) {
 			_, rows := table()
 			for _, row := range rows {

@@ -23,7 +23,6 @@ type result struct {
 	simple, fields func(io.Writer)
 	table          func() (header []string, rows [][]string)
 	routine        bool     // a success without news, which --quiet hides natively
-	wideOnly       []string // columns that a terminal shows natively only with -o wide
 	optional       []string // columns that a narrow terminal omits natively, the least important first
 	empty          string   // note shown in place of an empty list; see ifEmpty
 }
@@ -86,7 +85,7 @@ func (t *tree) shownID(upstream string, id uint64) string {
 // native returns the forms of r in the etcdkit tree. A result with optional columns is a
 // table for a person, and the lines of etcdctl for a script.
 func (t *tree) native(r result) output.Result {
-	native := output.Result{Proto: r.proto, Simple: r.simple, Fields: r.fields, Table: r.table, WideOnly: r.wideOnly, Optional: r.optional, Routine: r.routine, JSON: r.native, Exact: r.exact}
+	native := output.Result{Proto: r.proto, Simple: r.simple, Fields: r.fields, Table: r.table, Optional: r.optional, Routine: r.routine, JSON: r.native, Exact: r.exact}
 	if r.optional != nil && !t.forScripts() {
 		native.Simple = nil
 	}

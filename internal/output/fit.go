@@ -25,8 +25,8 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	kept := make([]bool, len(header))
 	for i, title := range header {
 		value, same := commonValue(rows, i)
-		if isRareState(title) && !slices.ContainsFunc(rows, func(row []string) bool { return row[i] == "true" }) {
-			value, same = "", true
+		if isRareState(title) && slices.Contains(optional, title) && !slices.ContainsFunc(rows, func(row []string) bool { return row[i] == "true" }) {
+			optional = append([]string{title}, optional...)
 		}
 		empty := value == "" || value == "-" && isIdentity(title)
 		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isIdentity(title)
@@ -69,7 +69,7 @@ func isIdentity(title string) bool {
 	return strings.EqualFold(title, "cluster") || strings.EqualFold(title, "backup")
 }
 
-// isRareState reports whether a column matters only if it is true in some row.
+// isRareState reports whether a column is the least important one unless it is true in some row.
 func isRareState(title string) bool {
 	return strings.EqualFold(title, "is learner") || strings.EqualFold(title, "downgrade enabled")
 }
