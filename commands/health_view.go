@@ -80,11 +80,13 @@ func healthFleet() app.Fleet {
 func fleetProblems(result []byte, failure app.Problem) (problems []app.Problem) {
 	var r health.Report
 	_ = json.Unmarshal(result, &r) // a failed run may have no result
-	for _, f := range health.Findings(r.Problems) {
-		for _, e := range f.Lines {
-			problems = append(problems, app.Problem{Text: e.String()})
+	for _, group := range groupByNextStep(r.Problems) {
+		for _, f := range group {
+			for _, e := range f.Lines {
+				problems = append(problems, app.Problem{Text: e.String()})
+			}
 		}
-		problems[len(problems)-1].Next = f.Next
+		problems[len(problems)-1].Next = group[0].Next
 	}
 	onlyVerdict := failure.Text == fmt.Sprint(r.Err(false)) || failure.Text == fmt.Sprint(r.Err(true))
 	if onlyVerdict && len(problems) > 0 && (r.Verdict != health.Unknown || foundNoCluster(r)) {
