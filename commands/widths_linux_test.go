@@ -36,7 +36,8 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"defrag-all --all --dry-run", "defrag m1"},
 		{"snapshot save backups/ --yes", "Saved"},
 		{"snapshot restore backups/ --plan", "each restore prints the command"},
-		{"snapshot restore backups/ --data-dir $COLUMNS", "1. Start etcd"},
+		{"snapshot restore backups/ --plan", "/*"}, // in place of the long name of the backup
+		{"snapshot restore backups/ --data-dir $COLUMNS", "--plan --data-dir=$COLUMNS\n1. Start etcd"}, // the warning comes before the steps
 		{"snapshot list backups/", "CREATED"},
 		{"snapshot show backups/", "SHA-256"},
 		{"snapshot verify backups/ --latest", "OK"},
@@ -63,7 +64,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 			screen := withoutProgress(onTerminal(t, columns, cmd))
 			name := fmt.Sprintf("etcdkit %s (%d columns)", tc.line, columns)
 			t.Log(name + screen)
-			if !strings.Contains(screen, tc.want) {
+			if !strings.Contains(screen, strings.ReplaceAll(tc.want, "$COLUMNS", fmt.Sprint(columns))) {
 				t.Errorf("%s: %q is missing", name, tc.want)
 			}
 			for line := range strings.SplitSeq(screen, "\n") {

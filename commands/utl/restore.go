@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -249,12 +251,17 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
-	defer warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) // after the result, which fills a screen
+	warnSingle := sync.OnceFunc(func() { warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) })
+	defer warnSingle() // for formats without steps
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.Start, v.backups, v.dataTime = v.start.Line(), src.newPlace(r), src.dataTime(r, t.Now())
-	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
+	return t.print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
+		v.facts(w)
+		warnSingle() // before the user starts the member, and late enough to stay on the screen
+		v.nextSteps(w)
+	}})
 }
 
 func (t *tree) warn(warnings []string) {

@@ -70,6 +70,9 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			for _, step := range plan {
 				step.restore[0] = src.shown(output.IsScreen(w), step.restore[0])
 			}
+			if output.IsScreen(w) && src.stored != "" && len(files) > 0 { // a pattern with the ID is shorter than the name
+				files[0] = strings.Replace(files[0], src.Name, "*"+repository.ShortID(src.Name), 1)
+			}
 			if strings.HasPrefix(source, "@") { // the file of this user must not replace that of a node
 				name, _, _ := strings.Cut(source, "/")
 				fmt.Fprintf(&script, "# each node needs the repository %s in its configuration file\n", name)

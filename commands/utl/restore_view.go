@@ -92,7 +92,8 @@ func restoredViewOf(r *restore.Restored) restoredView {
 // list copies a list so that it is never null in JSON.
 func list(all []string) []string { return append([]string{}, all...) }
 
-func (v restoredView) simple(w io.Writer) {
+// facts prints what was restored, and an empty line.
+func (v restoredView) facts(w io.Writer) {
 	row := func(name, format string, args ...any) {
 		text, commands, _ := strings.Cut(fmt.Sprintf("%-9s "+format, append([]any{name}, args...)...), "\n")
 		output.Lead(w, 10, output.Strong, name, text[len(name):])
@@ -140,7 +141,6 @@ func (v restoredView) simple(w io.Writer) {
 		row("note", "for some minutes, the service \"kubernetes\" can point to stopped API servers: %s", strings.Join(v.StaleKeys, ", "))
 	}
 	fmt.Fprintln(w)
-	v.nextSteps(w)
 }
 
 // nextSteps prints what to do after the restore, in order.
