@@ -61,7 +61,7 @@ differ; 4 not all members could be compared.`,
 func consistencyView(c content.Consistency) output.Result {
 	return output.Result{
 		JSON:     c,
-		Routine:  c.Result == health.HashesEqual,
+		Routine:  c.Result == health.HashesEqual || c.Result == health.HashesSingle,
 		Simple:   func(w io.Writer) { consistencyWords(w, c) },
 		Optional: []string{"compact revision", "endpoint", "revision", "error"},
 		Table: func() ([]string, [][]string) {

@@ -132,8 +132,8 @@ func commonFlags(path string) string {
 		"snapshot archive":      "once interval base-every encrypt-to metrics-file",
 		"snapshot copy":         "cluster-id to-s3-endpoint to-s3-profile",
 		"snapshot prune":        "dry-run keep-last keep-within keep-daily keep-weekly",
-		"snapshot restore":      "data-dir plan name initial-cluster move-aside identity",
-		"snapshot save":         "compress encrypt-to keep-last keep-daily metrics-file",
+		"snapshot restore":      "data-dir plan name initial-cluster identity move-aside",
+		"snapshot save":         "compress encrypt-to keep-last keep-hourly keep-daily metrics-file",
 		"snapshot verify":       "drill latest all identity level",
 	}[path]
 }

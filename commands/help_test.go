@@ -254,6 +254,15 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 	}
 }
 
+func TestShortHelpOfBackupsHasRoomForItsMainFlags(t *testing.T) {
+	t.Parallel()
+	for command, last := range map[string]string{"save": "--keep-daily", "restore": "--identity"} {
+		if _, out, _ := run(t, "etcdkit", "snapshot", command, "-h"); !strings.Contains(out, "\n      "+last+" ") {
+			t.Errorf("%s is missing:\n%s", last, out)
+		}
+	}
+}
+
 func TestShortHelpListsAllFlagsIfTheyFit(t *testing.T) {
 	t.Parallel()
 	if _, out, _ := run(t, "etcdkit", "txn", "-h"); !strings.Contains(out, "\nFlags:\n  -i, --interactive ") {

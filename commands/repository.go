@@ -73,7 +73,7 @@ func (f *repoFlags) bindIdentity() {
 
 // bindEncryption defines the flag for the recipients of encrypted backups.
 func (f *repoFlags) bindEncryption() {
-	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from snapshot keygen) to encrypt the backup for, or a file with recipients; may be repeated")
+	f.set.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from snapshot keygen) to encrypt for, or a file with recipients; may be repeated")
 	config.Env(f.set, "encrypt-to")
 	config.Filled(f.set, "encrypt-to")
 }

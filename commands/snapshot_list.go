@@ -136,7 +136,7 @@ func listResult(found *repository.Contents, location string, now time.Time) outp
 			writeWindows(w, found.Windows, location, now)
 		},
 		After:    func(w io.Writer) { writeWindows(w, found.Windows, location, now) },
-		WideOnly: wideInList(),
+		WideOnly: wideInList(all),
 		Optional: optionalInList(all),
 		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
 	}
@@ -150,7 +150,7 @@ func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time)
 	for i, row := range rows {
 		rows[i] = slices.Delete(row, column, column+1)
 	}
-	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList()...)
+	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList(all)...)
 	omitted := output.WithoutRoom(w, header, rows, optionalInList(all)...)
 	header, rows = output.DefaultColumns(w, header, rows, omitted...)
 	for i, cluster := range repository.Clusters(all) {
@@ -174,11 +174,17 @@ func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time)
 }
 
 // wideInList returns the columns that a terminal shows only with -o wide. The short ID replaces the name.
-func wideInList() []string { return []string{"name", "stored"} }
+// If all backups or none are encrypted, the total below the table says so.
+func wideInList(all []*repository.Backup) []string {
+	if n := countEncrypted(all); n > 0 && n < len(all) {
+		return []string{"name", "stored"}
+	}
+	return []string{"name", "stored", "encrypted"}
+}
 
 // optionalInList returns the columns that a narrow terminal omits.
 func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"revision", "size", "labels", "created"}
+	optional := []string{"revision", "size", "labels", "encrypted", "created"}
 	if len(repository.Clusters(all)) == 1 {
 		return slices.Insert(optional, 0, "cluster")
 	}
@@ -211,18 +217,23 @@ func withLabels(header []string, rows [][]string, all []*repository.Backup) ([]s
 // listTotal returns the line below a list of backups.
 func listTotal(all []*repository.Backup) string {
 	var size, stored int64
-	encrypted := 0
 	for _, b := range all {
 		size, stored = size+b.SnapshotBytes, stored+b.StoredBytes
-		if isEncryptedBackup(&b.Manifest) {
-			encrypted++
-		}
 	}
-	total := fmt.Sprintf("%s, %d encrypted, %s stored", output.Count(len(all), "backup"), encrypted, output.Bytes(stored))
+	total := fmt.Sprintf("%s, %d encrypted, %s stored", output.Count(len(all), "backup"), countEncrypted(all), output.Bytes(stored))
 	if stored < size { // the column SIZE then adds up to more
 		total += " after compression"
 	}
 	return total
+}
+
+func countEncrypted(all []*repository.Backup) (n int) {
+	for _, b := range all {
+		if isEncryptedBackup(&b.Manifest) {
+			n++
+		}
+	}
+	return n
 }
 
 func isEncryptedBackup(m *repository.Manifest) bool {
@@ -234,10 +245,10 @@ func listTable(all []*repository.Backup, now time.Time) ([]string, [][]string) {
 	for i, b := range all {
 		rows[i] = []string{
 			b.Name, b.ClusterID, output.Time(b.CreatedAt), backupAge(b, now), revisions(&b.Manifest),
-			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), backupState(b), verifiedAgo(b, now),
+			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), fmt.Sprint(isEncryptedBackup(&b.Manifest)), backupState(b), verifiedAgo(b, now),
 		}
 	}
-	return []string{"name", "cluster", "created", "age", "revision", "size", "stored", "state", "verified"}, rows
+	return []string{"name", "cluster", "created", "age", "revision", "size", "stored", "encrypted", "state", "verified"}, rows
 }
 
 // backupAge returns the age of a backup. One from a wrong clock must not look new.

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -337,49 +334,4 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 			"Without a key, --level decoded fails, and --level stored hides this warning")
 	}
 	return err
-}
-
-// writeVerifiedHeading writes the verdict on one backup.
-func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
-	verdict, tone, level := strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result)), "no level verified"
-	if v.OK && v.NeedsIdentity {
-		verdict, tone = "PARTLY VERIFIED", output.Warning
-	}
-	if v.Level != "" {
-		level = "level: " + string(v.Level)
-	}
-	name := v.Name
-	if output.IsScreen(w) {
-		name = repository.Label(name)
-	}
-	fmt.Fprintf(w, "%s: ", name)
-	output.Paint(w, tone, verdict)
-	fmt.Fprintf(w, " (%s)\n", level)
-}
-
-func verifyResult(results []*repository.Verification) output.Result {
-	return output.Result{
-		JSON: struct {
-			Results []*repository.Verification `json:"results"`
-		}{results},
-		Routine: !slices.ContainsFunc(results, func(v *repository.Verification) bool { return v.Result != repository.ResultOK }),
-		Simple: func(w io.Writer) {
-			for _, v := range results {
-				writeVerifiedHeading(w, v)
-				for _, c := range v.Checks {
-					output.Text(w, 20, fmt.Sprintf("  %-8s %-8s %s%s", c.Result, c.Name, c.Detail, output.Took(c.TookSeconds)))
-				}
-			}
-		},
-		Optional: []string{"took", "backup"},
-		Table: func() ([]string, [][]string) {
-			var rows [][]string
-			for _, v := range results {
-				for _, c := range v.Checks {
-					rows = append(rows, []string{v.Name, c.Name, string(c.Result), c.Detail, output.Seconds(c.TookSeconds)})
-				}
-			}
-			return []string{"backup", "check", "result", "detail", "took"}, rows
-		},
-	}
 }

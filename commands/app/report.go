@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"errors"
+	"io/fs"
 	"regexp"
 	"strings"
 	"syscall"
@@ -100,11 +101,14 @@ func (a *App) exitCode(err error) int {
 	return ExitFailed
 }
 
-// errorText returns the error's text on one line, without grpc's prefix.
+// errorText returns the error's text on one line, without grpc's prefix and the name of the system call stat.
 func errorText(err error) string {
 	text := err.Error()
 	if s, ok := status.FromError(err); ok && s.Message() != "" {
 		text = s.Message()
+	}
+	if p, ok := errors.AsType[*fs.PathError](err); ok && p.Op == "stat" {
+		text = strings.Replace(text, p.Error(), p.Path+": "+p.Err.Error(), 1)
 	}
 	return strings.Join(strings.Split(strings.TrimSpace(withoutGRPCText(text)), "\n"), "; ")
 }

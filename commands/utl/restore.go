@@ -160,7 +160,7 @@ func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
 	fs.StringVar(&o.sourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
-	fs.BoolVar(&o.plan, "plan", false, "print the restore commands for all members, without restoring")
+	fs.BoolVar(&o.plan, "plan", false, "only print the restore commands for all members")
 	o.point.bind(fs)
 }
 
