@@ -7,9 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
@@ -18,13 +16,7 @@ func TestTheSampleOutputsOfTheGuidesAreCurrent(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	client := etcdtest.Client(t, cluster.Endpoints()...)
-	objects, err := sample.NewCluster(time.Now())
-	if err == nil {
-		err = objects.Fill(t.Context(), client)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	objects := fillWithSample(t, client)
 	sh := newGuideShell(t, cluster)
 	sh.write(t, "config.yaml", "repositories: {main: {url: "+sh.dir+"/bucket/backups/etcd/}}\n")
 	sh.env = append(sh.env, "ETCDKIT_CONFIG="+filepath.Join(sh.dir, "config.yaml"), "TERM=xterm", "NO_COLOR=1")

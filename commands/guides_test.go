@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/commandstest"
 	"github.com/etcdkit/etcdkit/internal/kube/sample"
@@ -113,13 +114,7 @@ func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
-	objects, err := sample.NewCluster(time.Now())
-	if err == nil {
-		err = objects.Fill(t.Context(), etcdtest.Client(t, cluster.Endpoints()...))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	objects := fillWithSample(t, etcdtest.Client(t, cluster.Endpoints()...))
 	sh := newGuideShell(t, cluster)
 	sh.write(t, "encryption.yaml", string(objects.EncryptionConfig()))
 	for _, page := range guides() {
@@ -146,13 +141,7 @@ func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	client := etcdtest.Client(t, cluster.Endpoints()...)
-	objects, err := sample.NewCluster(time.Now())
-	if err == nil {
-		err = objects.Fill(t.Context(), client)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	objects := fillWithSample(t, client)
 	sh := newGuideShell(t, cluster)
 	sh.write(t, "encryption-config.yaml", string(objects.EncryptionConfig()))
 	sh.write(t, "config.yaml", "repositories: {main: {url: "+sh.dir+"/main/}}\n")
@@ -164,6 +153,19 @@ func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {
 	sh.run(t, "../docs/from-auger.md")
 	sh.run(t, "../docs/kube.md")
 	sh.run(t, "../docs/kube-details.md")
+}
+
+// fillWithSample writes the objects of the playground to a cluster.
+func fillWithSample(t *testing.T, client *clientv3.Client) *sample.Cluster {
+	t.Helper()
+	objects, err := sample.NewCluster(time.Now())
+	if err == nil {
+		err = objects.Fill(t.Context(), client)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return objects
 }
 
 // guideShell is where the commands of guides run.

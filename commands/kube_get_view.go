@@ -176,6 +176,7 @@ func (t *objectTable) begin(r objects.Resource) error {
 	}
 	t.rows = output.NewRows(t.out, header...)
 	t.rows.NoHeader, t.rows.Undivided, t.rows.Remarked = t.noHeaders, t.watch.enabled, "restarts"
+	t.rows.BeforeName = len(t.leading("", "", ""))
 	t.rows.Optional = slices.DeleteFunc(t.table.Optional(), func(title string) bool { return title == t.sortBy })
 	return nil
 }

@@ -168,9 +168,7 @@ func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time)
 		output.Columns(w, header, ownRows)
 		output.Text(w, 2, listTotal(own))
 	}
-	if len(omitted) > 0 {
-		output.WideRemark(w, "-o wide also shows: "+strings.Join(omitted, ", "))
-	}
+	output.OmittedFooter(w, omitted)
 }
 
 // wideInList returns the columns that a terminal shows only with -o wide. The short ID replaces the name.

@@ -91,8 +91,11 @@ func WithoutRoom(w io.Writer, header []string, rows [][]string, optional ...stri
 	return fit(printableRow(header), printableRows(rows), optional, tableRoom(w)).omitted
 }
 
-// WideRemark writes a remark about -o wide, unless this [Screen] already has one.
-func WideRemark(w io.Writer, text string) {
+// OmittedFooter names the columns that several tables have omitted, like [Rows.Footer].
+func OmittedFooter(w io.Writer, omitted []string) { (&Rows{w: w, omitted: omitted}).Footer("") }
+
+// wideRemark writes a remark about -o wide, unless this [Screen] already has one.
+func wideRemark(w io.Writer, text string) {
 	if done := screenOf(w).wideRemarked; done == nil || !done.Swap(true) {
 		Remark(w, text)
 	}

@@ -3,7 +3,6 @@ package output
 import (
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // parts divides the columns into tables that fit a terminal which shows all columns. Each table begins with
@@ -13,10 +12,7 @@ func (r *Rows) parts(rows [][]string) (parts [][]bool) {
 	if room == 0 || tableRoom(r.w) > 0 || r.Undivided || r.NoHeader || r.columns != nil {
 		return nil
 	}
-	all, names := widths(r.header, rows), 1
-	if strings.EqualFold(r.header[0], "namespace") {
-		names = 2
-	}
+	all, names := widths(r.header, rows), r.BeforeName+1
 	if len(all) <= names || columnsWidth(all[:names]) > room*2/3 { // each table would have little else
 		return nil
 	}

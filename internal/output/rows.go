@@ -24,10 +24,13 @@ type Rows struct {
 	Remarked string
 	// Undivided keeps each row on one line, even if a terminal shows all columns and has no room for them.
 	Undivided bool
+	// BeforeName is the number of columns before the name of a row. Each part of a divided table repeats them, and the name.
+	BeforeName int
 
 	shortened bool     // a printed cell is incomplete
 	omitted   []string // the titles of the columns without room
-	brief     []int    // the columns whose remarks are omitted
+	brief     bool     // the remarks of the column with the index remarked are omitted
+	remarked  int
 
 	w       io.Writer
 	header  []string
@@ -67,11 +70,11 @@ func (r *Rows) Footer(margin string) {
 	switch omitted := strings.Join(r.omitted, ", "); {
 	case r.NoHeader:
 	case r.shortened && omitted != "":
-		WideRemark(r.w, margin+"-o wide shows the shortened cells in full, and also: "+omitted)
+		wideRemark(r.w, margin+"-o wide shows the shortened cells in full, and also: "+omitted)
 	case r.shortened:
-		WideRemark(r.w, margin+"-o wide shows the shortened cells in full")
+		wideRemark(r.w, margin+"-o wide shows the shortened cells in full")
 	case omitted != "":
-		WideRemark(r.w, margin+"-o wide also shows: "+omitted)
+		wideRemark(r.w, margin+"-o wide also shows: "+omitted)
 	}
 }
 
@@ -83,7 +86,7 @@ func (r *Rows) print(rows [][]string) error {
 		return r.printParts(rows, parts)
 	}
 	if i := slices.Index(r.header, r.Remarked); first && i >= 0 && r.Remarked != "" && room > 0 && columnsWidth(widths(r.header, rows)) > room {
-		r.brief = []int{i}
+		r.brief, r.remarked = true, i
 	}
 	if r.cutRemarks(rows); first {
 		r.layOut(rows, room)
@@ -104,10 +107,11 @@ func (r *Rows) print(rows [][]string) error {
 
 // cutRemarks removes the remarks that have no room.
 func (r *Rows) cutRemarks(rows [][]string) {
+	if !r.brief {
+		return
+	}
 	for _, row := range rows {
-		for _, i := range r.brief {
-			row[i], _, _ = strings.Cut(row[i], " (")
-		}
+		row[r.remarked], _, _ = strings.Cut(row[r.remarked], " (")
 	}
 }
 

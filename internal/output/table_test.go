@@ -152,14 +152,18 @@ func TestTextIsBrokenBetweenWords(t *testing.T) {
 }
 
 func TestAllColumnsAreDividedAmongTablesThatFit(t *testing.T) {
-	header, rows := []string{"namespace", "name", "status", "node"}, [][]string{{"shop", "web", "Running", "node-1"}}
 	const whole = "NAMESPACE  NAME  STATUS   NODE\nshop       web   Running  node-1\n"
 	for columns, want := range map[int]string{
 		32: whole,
 		31: "NAMESPACE  NAME  STATUS\nshop       web   Running\n\nNAMESPACE  NAME  NODE\nshop       web   node-1\n",
 		20: whole, // the names leave too little room
 	} {
-		if got := on(columns, func(w io.Writer) { output.Columns(output.AllColumns(w), header, rows) }); got != want {
+		got := on(columns, func(w io.Writer) {
+			rows := output.NewRows(output.AllColumns(w), "namespace", "name", "status", "node")
+			rows.BeforeName = 1
+			_, _ = rows.Add([]string{"shop", "web", "Running", "node-1"}), rows.Flush()
+		})
+		if got != want {
 			t.Errorf("%d columns: got\n%swant\n%s", columns, got, want)
 		}
 	}
