@@ -152,7 +152,7 @@ func (o *restoreOptions) bindUpstream(fs *pflag.FlagSet) {
 }
 
 func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
-	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default only this member; with --plan, the voters in SOURCE)")
+	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --plan, the old voters)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
