@@ -146,7 +146,7 @@ func (a *App) explain(ctx context.Context, cmd *cobra.Command, err error) error 
 		err = cli.KeepKind(etcd.Diagnose(ctx, *a.conn, err), err)
 		err = etcd.ExplainLostQuorum(ctx, *a.conn, err, cmd.Flags().Lookup("consistency") != nil)
 		if _, unreachable := errors.AsType[*etcd.UnreachableError](err); unreachable {
-			err = a.NameDefault(err)
+			err = a.NameDefault(fmt.Errorf("%w%s", err, a.ContextRemark()))
 		}
 	}
 	return err
@@ -162,6 +162,14 @@ func (a *App) NameDefault(err error) error {
 		}
 	}
 	return err
+}
+
+// ContextRemark returns " (context NAME)" if the endpoints of this run belong to a context, else "".
+func (a *App) ContextRemark() string {
+	if name := a.Global.ReachedContext(); name != "" {
+		return " (context " + name + ")"
+	}
+	return ""
 }
 
 // DefaultEndpoint returns the endpoint of this run if no setting names one, else "".

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -150,7 +152,7 @@ func (o *restoreOptions) bindUpstream(fs *pflag.FlagSet) {
 }
 
 func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
-	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default only this member; with --plan, the voters in SOURCE)")
+	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --plan, the old voters)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
 	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
@@ -158,7 +160,7 @@ func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
 	fs.StringVar(&o.sourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
-	fs.BoolVar(&o.plan, "plan", false, "print the restore commands for all members, without restoring")
+	fs.BoolVar(&o.plan, "plan", false, "only print the restore commands for all members")
 	o.point.bind(fs)
 }
 
@@ -249,13 +251,18 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if len(restore.Members(opts)) > 1 && (src.pinned != arg || relative) {
 		src.adviseOthers(t, o)
 	}
-	defer warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) // after the result, which fills a screen
+	warnSingle := sync.OnceFunc(func() { warnSingleMember(t, o, &r.Report.State, src.shown(t.OutTTY, src.pinned)) })
+	defer warnSingle() // for formats without steps
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.Start, v.backups = v.start.Line(), src.newPlace(r)
 	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), t.Now()
-	return t.print(output.Result{JSON: v, Simple: v.simple, Routine: true})
+	return t.print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
+		v.facts(w)
+		warnSingle() // before the user starts the member, and late enough to stay on the screen
+		v.nextSteps(w)
+	}})
 }
 
 func (t *tree) warn(warnings []string) {
