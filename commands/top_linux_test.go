@@ -140,7 +140,7 @@ func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	for _, m := range servers.Members {
 		m.Kill()
 	}
-	shows(t, term, "no member has answered since ")
+	shows(t, term, "no member answers; last values of ")
 	shows(t, term, "leader    unknown")
 	shows(t, term, "critical ")
 	shows(t, term, "start etcd there")

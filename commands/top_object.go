@@ -103,7 +103,7 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 	for i := len(events) - 1; i >= max(0, len(events)-shownChanges); i-- {
 		e := &events[i]
 		changed := cmp.Or(strings.Join(e.Fields, ", "), "-")
-		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.TimeOnly), cmp.Or(e.Manager, "unknown"), changed}
+		cells := []string{e.revision(), e.Action, output.Bytes(int64(e.ValueBytes)), e.timeCell(time.DateTime), cmp.Or(e.Manager, "unknown"), changed}
 		if e.Rewritten { // the object records only who has changed it, and when
 			cells[3], cells[4], cells[5] = "-", "-", "nothing changed"
 		}

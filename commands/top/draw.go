@@ -17,7 +17,7 @@ type Data struct {
 	Context   string // of the configuration file, "" without one
 	Tick      *live.Tick
 	Last      *live.Tick    // the last one in which a member answered
-	Silence   time.Duration // since the last measurement, if the next one is late; since Last if nobody answers
+	Silence   time.Duration // since the last measurement, if the next one is late
 	Writers   *objects.Rates
 	List      *browse.List
 	Object    *Object
@@ -68,6 +68,9 @@ type item struct {
 func Draw(d Data, v View, s Screen) ([]string, View) {
 	head, members := d.members(v, s)
 	summary := head[:max(0, len(head)-1)] // without the titles of the members
+	if v.Panel == Objects {               // its lists are long
+		head, members = summary, nil
+	}
 	v.columns = d.listColumns(v)
 	body := d.panel(v, s.Columns)
 	v, selected := v.selectAmong(members, body.items)

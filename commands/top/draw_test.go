@@ -107,7 +107,7 @@ func silent() Data {
 		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second))}
 		now.Problems = append(now.Problems, health.Problem{Severity: health.Critical, Member: m.Name, Check: health.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
 	}
-	d.Last, d.Tick, d.Silence = d.Tick, &now, 12*time.Second
+	d.Last, d.Tick = d.Tick, &now
 	return d
 }
 

@@ -34,7 +34,7 @@ func (d Data) headline() line {
 	lost, _ := health.LostQuorum(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
 	case d.silent():
-		return append(l, styled(fmt.Sprintf("no member has answered since %s (%s)", d.Last.Time.Local().Format(time.TimeOnly), output.Duration(d.Silence)), bad))
+		return append(l, styled("no member answers; last values of "+d.Last.Time.Local().Format(time.TimeOnly), bad))
 	case !t.Answered():
 		return append(l, piece{"no member answers", bad})
 	case !d.hasStatus():
@@ -66,7 +66,7 @@ func (d Data) fields() (leader, revision, database, change line) {
 		}
 	}
 	labelled := func(label string, value line) line { return append(line{{label, faint}}, value...) }
-	if revision = labelled("revision  ", revision); d.Silence > 0 && !d.silent() {
+	if revision = labelled("revision  ", revision); d.Silence > 0 {
 		revision = line{styled("no update for "+output.Duration(d.Silence), bad)}
 	}
 	return labelled("leader    ", leader), revision, labelled("database  ", database), labelled("growth    ", change)

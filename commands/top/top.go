@@ -67,7 +67,6 @@ type session struct {
 	stale   bool   // the terminal does not show everything yet
 
 	measured time.Time // when the last measurement arrived
-	answered time.Time // when the last one arrived in which a member answered
 
 	source  Source                  // that is shown
 	stop    context.CancelFunc      // ends the feed of the panel
@@ -180,28 +179,19 @@ func (s *session) change(change func(*Data), now time.Time) {
 	if s.fresh.Tick != before {
 		s.measured, s.fresh.Silence = now, 0
 		if s.fresh.Tick.Answered() {
-			s.answered, s.fresh.Last = now, s.fresh.Tick
+			s.fresh.Last = s.fresh.Tick
 		}
-		s.noteSilence(now)
 	}
 	s.stale = true
 }
 
-// noteSilence notes how long no member has answered, or how long the cluster has not been measured, if the
-// next measurement is late. A slow read can take up the whole timeout, and the screen would look as if
-// nothing had happened.
+// noteSilence notes how long the cluster has not been measured, if the next measurement is late. A slow read can
+// take up the whole timeout, and the screen would look as if nothing had happened.
 func (s *session) noteSilence(now time.Time) {
 	silence := now.Sub(s.measured).Truncate(time.Second)
-	switch {
-	case s.fresh.silent():
-		silence = now.Sub(s.answered).Truncate(time.Second)
-	case s.fresh.Tick == nil || silence < s.Interval+lateAfter:
-		return
+	if s.fresh.Tick != nil && silence >= s.Interval+lateAfter && silence != s.fresh.Silence {
+		s.fresh.Silence, s.stale = silence, true
 	}
-	if silence == s.fresh.Silence {
-		return
-	}
-	s.fresh.Silence, s.stale = silence, true
 }
 
 // press handles typed bytes.

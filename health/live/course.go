@@ -43,7 +43,7 @@ func (t *Tick) continueFrom(before *Tick) {
 	}
 	if before == nil {
 		t.Course = []Moment{now}
-		t.note(health.Info, "began to watch; the cluster is "+string(t.Verdict))
+		t.note(health.Info, "began to watch; "+t.verdictText())
 		return
 	}
 	if t.Answered() && before.Answered() {
@@ -132,6 +132,13 @@ func (t *Tick) noteCluster(before *Tick) {
 		case health.Degraded:
 			severity = health.Warning
 		}
-		t.note(severity, "the cluster is "+string(t.Verdict))
+		t.note(severity, t.verdictText())
 	}
+}
+
+func (t *Tick) verdictText() string {
+	if t.Verdict == health.Unknown {
+		return "the health of the cluster is unknown"
+	}
+	return "the cluster is " + string(t.Verdict)
 }
