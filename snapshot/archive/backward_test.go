@@ -2,10 +2,13 @@ package archive_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
@@ -74,5 +77,36 @@ func TestBackwardNamesTheOldestDamage(t *testing.T) {
 	order, err := backward(t, log, 10, 20, func() error { return nil })
 	if !errors.Is(err, archive.ErrDamaged) || !strings.Contains(err.Error(), segments[1].Name) || !strings.Contains(err.Error(), "up to revision 12") || strings.Contains(order, "|") {
 		t.Errorf("%v, after %q", err, order)
+	}
+}
+
+// forger sends a changed beginning of each segment once, and then claims that the segment is gone.
+type forger struct {
+	store.Store
+	sent map[string]bool
+}
+
+func (f forger) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	body, size, err := f.Store.Get(ctx, key)
+	if err != nil || size < 1<<20 || f.sent[key] {
+		return body, size, err
+	}
+	f.sent[key] = true
+	data, err := io.ReadAll(body)
+	forged := bytes.Replace(data[:size*3/4], []byte("xxxxxx"), []byte("FORGED"), 1)
+	return io.NopCloser(io.MultiReader(bytes.NewReader(forged), iotest.ErrReader(store.ErrNotExist))), size, errors.Join(err, body.Close())
+}
+
+func TestChangesOfABrokenReadNeverCount(t *testing.T) {
+	t.Parallel()
+	log, _ := largeLog(t)
+	log.Repository = forger{log.Repository, map[string]bool{}}
+	forged := false
+	err := log.Each(t.Context(), 10, 12, func(r *mvccdb.Record) error {
+		forged = forged || bytes.HasPrefix(r.Value, []byte("FORGED"))
+		return nil
+	}, func(int64, int64) error { return nil })
+	if !forged || err == nil {
+		t.Errorf("forged: %v, error: %v; want an error after the forged change", forged, err)
 	}
 }

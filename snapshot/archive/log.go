@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -212,12 +213,17 @@ func (l *Log) read(ctx context.Context, data *dataReader, m *Manifest, fn func(E
 	if err != nil {
 		return fmt.Errorf("read log segment %s: %w", m.Name, err)
 	}
-	return m.Read(body, l.Identities, func(e Entry) error {
-		if ctx.Err() != nil {
+	begun := false
+	err = m.Read(body, l.Identities, func(e Entry) error {
+		if begun = true; ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		return fn(e)
 	})
+	if begun && errors.Is(err, store.ErrNotExist) { // a retry would keep entries whose hash was never checked
+		return hint.With(fmt.Errorf("log segment %s disappeared while it was read", m.Name), "run the command again")
+	}
+	return err
 }
 
 // dataReader reads the data of segments. If the segments of a pack are read in their order, it reads the
