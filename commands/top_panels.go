@@ -113,8 +113,9 @@ func (o topOptions) leases(a *app.App, source *panelSource) top.Feed {
 				return err
 			}
 			for i, l := range list.First {
+				list.First[i].Key = kube.ShownKey([]byte(l.Key)) // both hide names that are tokens
 				if k, ok := kube.Locate(prefixes, []byte(l.Key)); ok {
-					list.First[i].Key = objects.ObjectName(k) // hides names that are tokens
+					list.First[i].Key = objects.ObjectName(k)
 				}
 			}
 			send(func(d *top.Data) { d.Leases = list })

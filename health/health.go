@@ -168,7 +168,7 @@ func (m Member) Label() string {
 		return m.label
 	}
 	if m.Name != "" {
-		return m.Name
+		return strings.ReplaceAll(m.Name, "\n", `\n`) // a line of its own in a next step would be taken for a command
 	}
 	if m.Endpoint != "" {
 		return m.Endpoint

@@ -80,7 +80,7 @@ func (a *App) withBucketFlags(line string) string {
 	if len(args) == 0 || !strings.Contains(line, "s3://") || strings.Contains(line, " --s3-") || strings.Contains(line, " '--s3-") {
 		return line
 	}
-	if unquoted := regexp.MustCompile(`'[^']*'|\\'`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {
+	if unquoted := regexp.MustCompile(`'[^']*'|\\['\\]`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {
 		return line // the end of a pipe or of a continued line is the wrong place
 	}
 	return line + " " + hint.ShellLine(args...)
@@ -116,13 +116,17 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 	return withFlags(line, `(config |\w.* '?@)()`, onlyFlags(args, "--config")) // another file may give @NAME to another repository
 }
 
-// withFlags inserts flags before each command that matches a pattern with two groups.
+// withFlags inserts flags before each command that matches a pattern.
 func withFlags(line, pattern string, flags []string) string {
 	if len(flags) == 0 {
 		return line
 	}
-	quoted := strings.ReplaceAll(hint.ShellLine(flags...), "$", "$$")
-	return regexp.MustCompile(`\betcdkit `+pattern).ReplaceAllString(line, "etcdkit "+quoted+" $1$2")
+	for _, match := range slices.Backward(regexp.MustCompile(`\betcdkit `+pattern).FindAllStringIndex(line, -1)) {
+		if at := match[0] + len("etcdkit "); !hint.IsQuoted(line[:at]) {
+			line = line[:at] + hint.ShellLine(flags...) + " " + line[at:]
+		}
+	}
+	return line
 }
 
 // onlyFlags returns the arguments that set one of the named flags.

@@ -23,6 +23,7 @@ type action struct {
 type offer struct {
 	command string // the selected one, as the screen shows it
 	moves   int    // by how many commands the keys have moved the selection since
+	row     *item  // for which the page was opened
 	copied  bool   // the command was sent to the clipboard
 }
 
@@ -33,11 +34,14 @@ func (o offer) pressed(key string) (_ offer, ok bool) {
 	return o, steps != 0 || key == "y"
 }
 
-// selectIn moves the selection, and returns its index.
-func (o offer) selectIn(list []action) (_ offer, at int) {
-	at = max(0, slices.IndexFunc(list, func(a action) bool { return a.command == o.command }))
+// selectIn moves the selection. The command with the index first is selected at the beginning.
+func (o offer) selectIn(list []action, first int) offer {
+	at := slices.IndexFunc(list, func(a action) bool { return a.command == o.command })
+	if at < 0 {
+		at = first
+	}
 	at = max(0, min(at+o.moves, len(list)-1))
-	return offer{command: list[at].command, copied: o.copied && list[at].command == o.command}, at
+	return offer{command: list[at].command, row: o.row, copied: o.copied && list[at].command == o.command}
 }
 
 // clipboard returns the sequence OSC 52, with which a terminal copies a text, also over SSH.
@@ -50,52 +54,57 @@ func (d Data) memberIndex(label string) int {
 	return slices.IndexFunc(d.Tick.Members, func(m health.Member) bool { return label != "" && m.Label() == label })
 }
 
-// actionPage returns the commands for a row, and the view with one of them selected.
+// actionPage returns the next steps of a problem and the commands for a row, and the view with one command selected. A
+// next step has conditions, and can remove a member, so the user must select it.
 func (d Data) actionPage(selected item, v View, width int) (fixed []line, items []item, _ View) {
-	subject, list := d.actionsFor(selected)
-	var at int
-	v.offer, at = v.offer.selectIn(list)
+	if v.offer.row == nil {
+		v.offer.row = &selected
+	} else if row := v.offer.row; row.key != selected.key || row.member != selected.member { // its problem has ended or changed
+		selected = item{member: row.member, object: row.object}
+	}
+	var list []action
+	for _, step := range stepLines(selected.next) {
+		if !step.isCommand || !strings.HasPrefix(step.text, "etcdkit ") {
+			items = append(items, item{lines: wrap(step.text, plain, 0, width)})
+		} else if command := output.Printable(step.text); !slices.Contains(list, action{command: command}) {
+			list, items = append(list, action{command: command}), append(items, item{key: command, lines: commandLines(command, gap, width)})
+		}
+	}
+	steps := len(list)
+	subject, others := d.actionsFor(selected)
+	if selected.next != "" {
+		items = slices.Concat([]item{{lines: []line{{{"NEXT STEPS", strong}}}}}, items, []item{{lines: []line{nil}}})
+	}
+	items = append(items, item{lines: []line{{styled("COMMANDS FOR "+subject, strong)}}})
+	for _, a := range others {
+		if !slices.Contains(list[:steps], action{command: a.command}) {
+			list, items = append(list, a), append(items, item{key: a.command, lines: a.lines(width)})
+		}
+	}
+	v.offer = v.offer.selectIn(list, steps)
 	note := line{{"top runs nothing. y copies the command; Enter quits and prints it.", faint}}
 	if v.offer.copied {
 		note = line{{"Copied. If your terminal blocks this, press Enter to print the command.", good}}
 	}
-	for i, a := range list {
-		lines := a.lines(width)
-		if i == at {
-			lines[0] = lines[0].highlighted(width)
-		}
-		items = append(items, item{key: a.command, lines: lines})
-	}
-	return []line{{styled("COMMANDS FOR "+subject, strong)}, note, nil}, items, v
+	return []line{note, nil}, items, v
 }
 
-// actionsFor returns the commands for an object, or the next steps of a problem and the commands for its member or
-// else for the cluster. The list is never empty, and its commands are printable.
+// actionsFor returns the commands for an object, for a member, or else for the cluster. The list is never empty, and its
+// commands are printable.
 func (d Data) actionsFor(selected item) (subject string, all []action) {
-	subject, list := "the cluster", d.clusterActions()
+	subject, all = "the cluster", d.clusterActions()
 	if i := d.memberIndex(selected.member); i >= 0 {
-		subject, list = d.Tick.Members[i].Label(), d.memberActions(i)
+		subject, all = d.Tick.Members[i].Label(), d.memberActions(i)
 	} else if found := objectActions(selected.object); found != nil {
-		subject, list = selected.object.Name, found
+		subject, all = selected.object.Name, found
 	}
-	for _, step := range stepLines(selected.next) {
-		if step.isCommand && strings.HasPrefix(step.text, "etcdkit ") {
-			all = append(all, action{"next step", output.Printable(step.text)})
-		}
-	}
-	for _, a := range list {
+	for i, a := range all {
 		if d.NextStep != nil {
 			a.command = d.NextStep(a.command)
 		}
-		a.command = output.Printable(strings.TrimSpace(a.command))
-		all = append(all, a)
+		all[i].command = output.Printable(strings.TrimSpace(a.command))
 	}
-	seen := map[string]bool{}
-	return subject, slices.DeleteFunc(all, func(a action) bool {
-		repeated := seen[a.command]
-		seen[a.command] = true
-		return repeated
-	})
+	return subject, all
 }
 
 // lines returns the purpose with the command beside it, or else below it.

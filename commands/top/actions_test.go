@@ -84,3 +84,22 @@ func TestAKeyThatCannotBeShownHasNoCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestANextStepKeepsItsCondition(t *testing.T) {
+	t.Parallel()
+	const replace = "etcdkit '--config=config (1).yaml' member replace a2"
+	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	d.Tick.Problems[0].Next = "start etcd\nif it cannot be recovered:\n  " + replace
+	lines, v := Draw(d, pressed(t, "a"), s)
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "start etcd\nif it cannot be recovered:\n  "+replace) || strings.Contains(v.offer.command, "replace") {
+		t.Errorf("%q is selected in\n%s", v.offer.command, screen)
+	}
+	v, _ = v.Press("up")
+	if _, v = Draw(d, v, s); v.offer.command != replace {
+		t.Errorf("%q is selected", v.offer.command)
+	}
+	d.Tick.Problems[0].Member = "control-1" // the row now belongs to another member
+	if lines, _ = Draw(d, v, s); !strings.Contains(strings.Join(lines, "\n"), "COMMANDS FOR control-2") {
+		t.Errorf("the subject has changed:\n%s", strings.Join(lines, "\n"))
+	}
+}

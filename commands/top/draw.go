@@ -89,7 +89,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		head, rows = summary, helpLines()
 	case v.acting:
 		head, followed, v = d.actionPage(selected, v, s.Columns)
-		head, rows, key = slices.Concat(summary, head), View{}.listed(followed, s.Columns), v.offer.command
+		key = v.offer.command
+		head, rows = slices.Concat(summary, head), View{cursor: cursor{key: key}}.listed(followed, s.Columns)
 	case v.object != nil:
 		head, rows = summary, d.objectLines(v, s.Columns)
 	case v.opened:
@@ -107,6 +108,9 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		room = max(0, all-1)
 	}
 	if followed != nil {
+		if v.acting { // the conditions above a command stay visible as long as possible
+			v.offset = 0
+		}
 		v.offset = follow(followed, key, v.offset, room)
 	}
 	v.offset = min(v.offset, max(0, len(rows)-room))

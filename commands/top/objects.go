@@ -3,7 +3,6 @@ package top
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -75,10 +74,10 @@ func listRows(l *browse.List) (note string, rows []row) {
 	return l.Group + " > " + output.Count(len(rows), "key"), rows
 }
 
-// lookOfCell marks the status of an object that needs attention.
+// lookOfCell gives the status of an object the colour that kube get gives it.
 func lookOfCell(title, text string) look {
-	if title != "status" || slices.Contains([]string{"Running", "Completed", "Complete", "Succeeded", "Active", "Ready", "Bound", "Available", "-"}, text) {
+	if title != "status" && title != "type" {
 		return plain
 	}
-	return warning
+	return map[output.Tone]look{output.Good: good, output.Warning: warning, output.Bad: bad}[output.ToneOf(strings.TrimPrefix(text, "Init:"))]
 }

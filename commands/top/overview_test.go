@@ -1,6 +1,7 @@
 package top
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -53,6 +54,25 @@ func TestADeadPeerHasNoRoundTrip(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	if got := strings.Join(d.trips(d.Tick.Members[0]), ", "); got != "control-1 800 µs" {
+		t.Error(got)
+	}
+}
+
+// Who wrote last is what an operator wants to know after a crash.
+func TestAPanelKeepsItsRowsAfterAFailure(t *testing.T) {
+	t.Parallel()
+	for why, d := range map[string]Data{"No member answers.": silent(), "without quorum.": lost(), "permission denied.": cluster()} {
+		d.Failed[Writers] = errors.New("permission denied")
+		lines, _ := Draw(d, View{Panel: Writers}, Screen{Columns: 80, Rows: 24})
+		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, why+" These are the last values.") || !strings.Contains(screen, "leases.coordination") {
+			t.Error(screen)
+		}
+	}
+}
+
+func TestANarrowHeadlineEndsWithAWholeStatement(t *testing.T) {
+	t.Parallel()
+	if got := lost().headline(50).plain(); got != "UNHEALTHY quorum is lost: 1 of 3 voters answers" {
 		t.Error(got)
 	}
 }

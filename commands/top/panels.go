@@ -48,19 +48,18 @@ func columnsOf(p Panel) []column {
 
 // panel returns the content of the chosen panel.
 func (d Data) panel(v View, width int) content {
-	if err := d.Failed[v.Panel]; err != nil {
-		return sentence(err.Error(), warning, width)
-	}
 	if d.Tick == nil {
 		return content{}
 	}
 	if v.Panel == Problems {
 		return content{items: d.problems(v.filter, width)}
 	}
-	if v.Paused && (v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil || v.Panel == Objects && v.columns == nil) {
+	outdated := d.outdated(v.Panel)
+	if missing := v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil || v.Panel == Objects && v.columns == nil; missing && outdated != "" {
+		return sentence(outdated, warning, width)
+	} else if missing && v.Paused {
 		return sentence("Nothing was measured here before the pause. Press space to continue.", plain, width)
 	}
-	live := !d.silent()
 	d = d.known()
 	t := table{columns: v.panelColumns()}
 	note, empty := "", "No member has readable metrics."
@@ -90,10 +89,10 @@ func (d Data) panel(v View, width int) content {
 	}
 	found := t.sorted(v.sorted[v.Panel]).matching(v.filter)
 	titles, items := found.draw(width)
-	if !live {
-		items, note = dimmed(items), "No member answers. These are the last values."
-	}
 	fixed := wrap(note, faint, 0, width)
+	if outdated != "" {
+		items, fixed = dimmed(items), wrap(outdated+" These are the last values.", warning, 0, width)
+	}
 	switch {
 	case len(items) > 0:
 		return content{append(fixed, titles), items}
@@ -101,6 +100,19 @@ func (d Data) panel(v View, width int) content {
 		empty = fmt.Sprintf("No row contains %q.", v.filter)
 	}
 	return content{fixed, sentence(empty, plain, width).items}
+}
+
+// outdated returns why a panel gets no new values, or "" if it does.
+func (d Data) outdated(p Panel) string {
+	switch readsKeys := p == Writers || p == Leases || p == Objects; {
+	case d.silent():
+		return "No member answers."
+	case readsKeys && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
+		return "Keys cannot be read without quorum."
+	case d.Failed[p] != nil:
+		return d.Failed[p].Error() + "."
+	}
+	return ""
 }
 
 func (d Data) leases() (note string, rows []row) {

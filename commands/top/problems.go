@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -255,6 +256,10 @@ func stepLines(next string) (all []stepLine) {
 	for l := range strings.SplitSeq(next, "\n") {
 		if strings.HasPrefix(l, "https://") { // must reach the clipboard in one piece, too
 			all = append(all, stepLine{l, true})
+			continue
+		}
+		if strings.HasPrefix(l, hint.Indent+"etcdkit ") {
+			all = append(all, stepLine{strings.TrimSpace(l), true})
 			continue
 		}
 		begin := strings.Index(l, "etcdkit ")

@@ -17,15 +17,15 @@ func (d Data) summary(width int) []line {
 	const leastLeft, mostLeft, right = 30, 48, 50
 	leader, revision, database, change := d.fields()
 	if width < leastLeft+right {
-		return []line{d.headline(), leader, revision, database, change}
+		return []line{d.headline(width), leader, revision, database, change}
 	}
 	left := min(mostLeft, width-right)
 	beside := func(a, b line) line { return append(a.cut(left-gap).pad(left, false), b...) }
-	return []line{d.headline(), beside(leader, database), beside(revision, change)}
+	return []line{d.headline(width), beside(leader, database), beside(revision, change)}
 }
 
 // headline returns the verdict, the context and the state of the quorum.
-func (d Data) headline() line {
+func (d Data) headline(width int) line {
 	t, c := d.Tick, d.Tick.Cluster
 	l := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}.pad(indent, false)
 	if d.Context != "" {
@@ -40,6 +40,9 @@ func (d Data) headline() line {
 	case !d.hasStatus():
 		return append(l, piece{"the members refuse to report their status", warning})
 	case failure != "":
+		for end := len(failure); end > 0 && l.width()+len(failure) > width; end = strings.LastIndexAny(failure, ",:") {
+			failure = failure[:end] // the problem below has the whole text
+		}
 		return append(l, styled(failure, bad))
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})

@@ -223,6 +223,7 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			}
 		}
 		if s.view.Panel != panel {
+			s.fresh.Writers, s.fresh.Leases = nil, nil
 			s.startFeed(ctx)
 		}
 		s.stale, s.painter.turned = true, true
@@ -233,7 +234,7 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 // startFeed starts the feed of the chosen panel, and stops the feed of the previous panel.
 func (s *session) startFeed(ctx context.Context) {
 	s.stop()
-	s.fresh.Writers, s.fresh.Leases, s.fresh.Failed = nil, nil, [panels]error{}
+	s.fresh.Failed = [panels]error{}
 	feed, panel := s.source.Panels[s.view.Panel], s.view.Panel
 	if s.listing = s.view.listing(); panel == Objects {
 		feed = s.source.List(s.listing)

@@ -100,7 +100,7 @@ func (d Data) objectLines(v View, width int) []line {
 	case missing:
 		return append(all, text("Reading its changes."))
 	case o.Err != nil:
-		return append(all, wrap(o.Err.Error(), warning, 0, width)...)
+		all = append(all, wrap(cmp.Or(d.outdated(Objects), o.Err.Error()), warning, 0, width)...)
 	}
 	var facts []line
 	for _, f := range o.Facts {
@@ -164,7 +164,8 @@ func (s *session) followObject(ctx context.Context) {
 	o := s.followed.Object
 	s.keepFeeding(ctx, s.source.Object(o), func(d *Data, err error) {
 		if err != nil {
-			d.Object = &Object{Key: o.Key, Err: err}
+			last := *cmp.Or(d.Object, &Object{Key: o.Key}) // its values stay on the page
+			last.Err, d.Object = err, &last
 		}
 	})
 }

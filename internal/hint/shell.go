@@ -2,14 +2,39 @@ package hint
 
 import "strings"
 
-// ShellLine joins arguments to a command line and quotes them for a shell.
+// ShellLine joins arguments to a command line and quotes them for sh, zsh and fish.
 func ShellLine(args ...string) string {
 	all := make([]string, len(args))
 	for i, a := range args {
 		all[i] = a
 		if a == "" || strings.ContainsAny(a, " \t\n'\"\\$&|;<>()*?[]{}~#!`") {
-			all[i] = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
+			all[i] = strings.ReplaceAll(quote(a), "\n", "\n''") // an indented line would look like a command of its own
 		}
 	}
 	return strings.Join(all, " ")
+}
+
+// quote puts a text in single quotes. A backslash stays outside them where fish would take it for an escape.
+func quote(text string) string {
+	quoted := []byte{'\''}
+	for i, c := range []byte(text) {
+		if c == '\'' || c == '\\' && (i == len(text)-1 || text[i+1] == '\'' || text[i+1] == '\\') {
+			quoted = append(quoted, '\'', '\\', c, '\'')
+		} else {
+			quoted = append(quoted, c)
+		}
+	}
+	return string(quoted) + "'"
+}
+
+// IsQuoted reports whether the first part of a command line ends inside single quotes.
+func IsQuoted(beginning string) (quoted bool) {
+	for i := 0; i < len(beginning); i++ {
+		if c := beginning[i]; c == '\'' {
+			quoted = !quoted
+		} else if c == '\\' && !quoted {
+			i++
+		}
+	}
+	return quoted
 }

@@ -71,3 +71,22 @@ func eachLiteral(t *testing.T, visit func(position, text string)) {
 		t.Fatal(err)
 	}
 }
+
+func TestAnArgumentCannotLeaveItsQuotes(t *testing.T) {
+	t.Parallel()
+	args := []string{`x\';echo OUT;#`, `a\\b`, `end\`, `C:\dir`, `it's`, "two\n  lines"}
+	line := hint.ShellLine(append([]string{"printf", "%s|"}, args...)...)
+	want := strings.Join(args, "|") + "|"
+	for _, shell := range []string{"sh", "zsh", "fish"} {
+		if _, err := exec.LookPath(shell); err != nil {
+			t.Logf("%s is not installed", shell)
+			continue
+		}
+		if got, err := exec.CommandContext(t.Context(), shell, "-c", line).Output(); err != nil || string(got) != want {
+			t.Errorf("%s: %v, got %s, want %s", shell, err, got, want)
+		}
+	}
+	if strings.Contains(line, "\n"+hint.Indent) || hint.IsQuoted(line) || !hint.IsQuoted(line[:strings.Index(line, "echo")]) {
+		t.Errorf("%s has an indented line, or its quotes are misread", line)
+	}
+}

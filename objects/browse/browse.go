@@ -157,8 +157,11 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	size := len(l.Columns)
 	if l.Columns[size-1].Title == "message" { // long text comes last
 		size--
+		for i, c := range l.Columns { // a narrow screen keeps what has happened
+			l.Columns[i].Rank = slices.Index([]string{"type", "namespace", "object"}, c.Title) + 1
+		}
 	}
-	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(optional) + 1})
+	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
 	_, err = r.Each(ctx, objects.Selection{Resource: resource}, func(i *objects.Item) error {
 		cells := cellsOf(table, i, now)
 		if resource.Namespaced {

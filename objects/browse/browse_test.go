@@ -50,10 +50,10 @@ func TestEveryKeyIsInOneList(t *testing.T) {
 		"/registry/secrets/shop/closed": "k8s:enc:aescbc:v1:key1:" + strings.Repeat("\x81", 64),
 		"/registry/secrets/shop/broken": "k8s\x00\xff",
 		"/app/a":                        "hunter", "/app/b/c": "hunter", "top": "hunter", "/": "hunter",
-		"/openshift.io/oauth/accesstokens/hunter": "",
+		"/openshift.io/oauth/accesstokens/hunter": "", "/registry/oauth/accesstokens/hunter": "",
 	})
 	groups, err := browse.Groups(t.Context(), r)
-	if want := "secrets|3|3|2|\n(other keys)|2|2|2|\n/app/|2|2|2|\n/openshift.io/|1|1|2|\n"; err != nil || textOf(groups) != want {
+	if want := "secrets|3|3|2|\n(other keys)|2|2|2|\n/app/|2|2|2|\n/openshift.io/|1|1|2|\noauth|1|1|2|\n"; err != nil || textOf(groups) != want {
 		t.Fatalf("%v; got\n%s", err, textOf(groups))
 	}
 	all := ""
