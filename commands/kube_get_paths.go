@@ -59,7 +59,7 @@ func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error))
 		titles[i] = c.title
 	}
 	rows := output.NewRows(output.AllColumns(a.Screen(a.Out)), titles...)
-	rows.NoHeader, rows.Undivided = o.noHeaders, true
+	rows.NoHeader = o.noHeaders
 	return &objectColumns{plain, all, rows}, err
 }
 

@@ -182,7 +182,7 @@ func wideInList(all []*repository.Backup) []string {
 
 // optionalInList returns the columns that a narrow terminal omits.
 func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"revision", "size", "labels", "encrypted", "created"}
+	optional := []string{"encrypted", "revision", "size", "labels", "created"}
 	if len(repository.Clusters(all)) == 1 {
 		return slices.Insert(optional, 0, "cluster")
 	}

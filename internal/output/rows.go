@@ -22,10 +22,6 @@ type Rows struct {
 	NoHeader bool     // omits the titles
 	// Remarked is the title of a column whose cells can end with a remark in parentheses. A narrow terminal omits these first.
 	Remarked string
-	// Undivided keeps each row on one line, even if a terminal shows all columns and has no room for them.
-	Undivided bool
-	// BeforeName is the number of columns before the name of a row. Each part of a divided table repeats them, and the name.
-	BeforeName int
 
 	shortened bool     // a printed cell is incomplete
 	omitted   []string // the titles of the columns without room
@@ -39,7 +35,6 @@ type Rows struct {
 	needed  []int // the widths of the longest cells so far
 	text    bool  // the last column has text that can be broken
 	below   bool  // the cells of the last column have lines of their own
-	divided bool  // a part of the table was printed, see parts
 	waiting [][]string
 }
 
@@ -82,9 +77,6 @@ func (r *Rows) Footer(margin string) {
 func (r *Rows) print(rows [][]string) error {
 	var text canvas
 	out, room, first := &sticky{w: r.w}, tableRoom(r.w), r.columns == nil
-	if parts := r.parts(rows); len(parts) > 1 {
-		return r.printParts(rows, parts)
-	}
 	if i := slices.Index(r.header, r.Remarked); first && i >= 0 && r.Remarked != "" && room > 0 && columnsWidth(widths(r.header, rows)) > room {
 		r.brief, r.remarked = true, i
 	}

@@ -151,24 +151,6 @@ func TestTextIsBrokenBetweenWords(t *testing.T) {
 	}
 }
 
-func TestAllColumnsAreDividedAmongTablesThatFit(t *testing.T) {
-	const whole = "NAMESPACE  NAME  STATUS   NODE\nshop       web   Running  node-1\n"
-	for columns, want := range map[int]string{
-		32: whole,
-		31: "NAMESPACE  NAME  STATUS\nshop       web   Running\n\nNAMESPACE  NAME  NODE\nshop       web   node-1\n",
-		20: whole, // the names leave too little room
-	} {
-		got := on(columns, func(w io.Writer) {
-			rows := output.NewRows(output.AllColumns(w), "namespace", "name", "status", "node")
-			rows.BeforeName = 1
-			_, _ = rows.Add([]string{"shop", "web", "Running", "node-1"}), rows.Flush()
-		})
-		if got != want {
-			t.Errorf("%d columns: got\n%swant\n%s", columns, got, want)
-		}
-	}
-}
-
 func TestRemarksAreOmittedBeforeColumns(t *testing.T) {
 	for columns, want := range map[int]string{
 		80: "NAME  RESTARTS\nweb   812 (5m ago)\ndb    3 (1h ago)\n",
