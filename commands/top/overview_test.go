@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 func TestAChartHasAxesAndClipsASpike(t *testing.T) {
@@ -74,5 +75,26 @@ func TestANarrowHeadlineEndsWithAWholeStatement(t *testing.T) {
 	t.Parallel()
 	if got := lost().headline(50).plain(); got != "UNHEALTHY quorum is lost: 1 of 3 voters answers" {
 		t.Error(got)
+	}
+}
+
+func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.List.Rows[1].Cells[0].Text = strings.Repeat("long-", 30) + "abcde"
+	lines, _ := Draw(d, View{Panel: Objects}, Screen{Columns: 40, Rows: 24})
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-long-long-lo…-abcde     2") {
+		t.Error(screen)
+	}
+}
+
+func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
+	t.Parallel()
+	d, v := cluster(), View{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
+	for filter, want := range map[string]string{"": "Searching.", "late": "No row contains"} {
+		d.List = &browse.List{Group: "pods", Filter: filter, Columns: d.List.Columns}
+		if lines, _ := Draw(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
+			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))
+		}
 	}
 }

@@ -96,6 +96,8 @@ func (d Data) panel(v View, width int) content {
 	switch {
 	case len(items) > 0:
 		return content{append(fixed, titles), items}
+	case v.Panel == Objects && d.List.Filter != v.listing().Filter:
+		empty = "Searching."
 	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
 		empty = fmt.Sprintf("No row contains %q.", v.filter)
 	}
@@ -109,6 +111,8 @@ func (d Data) outdated(p Panel) string {
 		return "No member answers."
 	case readsKeys && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
 		return "Keys cannot be read without quorum."
+	case d.Failed[p] != nil && strings.Contains(d.Failed[p].Error(), "etcdserver: permission denied"):
+		return "This panel needs a user who may read all keys."
 	case d.Failed[p] != nil:
 		return d.Failed[p].Error() + "."
 	}

@@ -20,7 +20,7 @@ type column struct {
 	// rank is the order in which columns are dropped on a narrow screen, the highest first. Columns
 	// with rank 0 always stay.
 	rank int
-	// room is the width that the last column needs at least: the edge of the screen may cut the rest.
+	// room is the width that the column needs at least: a narrow screen may cut the rest.
 	// 0 means that it needs its whole width.
 	room int
 	// least is the width that the column has even if its cells are shorter, so that it keeps its place when they change.
@@ -146,6 +146,11 @@ func (t table) narrowed(width int) table {
 func (t table) draw(width int) (header line, items []item) {
 	t = t.narrowed(width)
 	widths := t.widths()
+	for i, c := range t.columns[:max(0, len(t.columns)-1)] { // the edge of the screen cuts the last one
+		if c.room > 0 {
+			widths[i] = min(widths[i], c.room+max(0, width-t.width()))
+		}
+	}
 	titles := make([]cell, len(t.columns))
 	for i, c := range t.columns {
 		titles[i].line = line{styled(c.title, strong)}
@@ -167,6 +172,9 @@ func (t table) join(cells []cell, widths []int, width int) (l line) {
 		}
 		if c.rest != nil {
 			return slices.Concat(l, c.line, c.rest).cut(width)
+		}
+		if c.width() > widths[i] {
+			c.line = c.abridged(widths[i])
 		}
 		l = append(l, c.pad(widths[i], t.columns[i].right)...)
 	}

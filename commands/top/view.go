@@ -154,7 +154,7 @@ func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.obje
 // escaped returns from the objects of a group to the groups, or resets the filter and the order.
 func (v View) escaped() View {
 	v = v.chosenAgain()
-	if v.scope != nil && v.filter == "" {
+	if v.scope != nil && v.filter == "" && v.sorted[v.Panel] == 0 {
 		v.cursor, v.filter, v.sorted[v.Panel], v.scope = v.scope.cursor, v.scope.filter, v.scope.sorted, nil
 		return v
 	}

@@ -77,9 +77,7 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 // entered returns the view with the objects of a group.
 func (v View) entered(name string) View {
 	v.scope, v.filter = &scope{name, v.cursor, v.filter, v.sorted[v.Panel]}, ""
-	if v.Panel == Objects { // they have other columns
-		v.sorted[v.Panel] = 0
-	}
+	v.sorted[v.Panel] = 0
 	return v.chosenAgain()
 }
 

@@ -32,7 +32,7 @@ type List struct {
 	Filter  string // that the rows match
 	Columns []Column
 	Rows    []Row
-	More    bool // there are more than MaxRows rows
+	More    bool // there are more rows than the limit allows
 }
 
 // Column is a column of a list.
@@ -76,7 +76,11 @@ func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
 	list, sums := &List{}, map[string]sum{}
 	_, err := r.Keys.Each(ctx, keyspace.Range{KeysOnly: true}, func(rec *keyspace.Record) error {
 		name := groupOf(r.Prefixes, rec.Key)
-		if s, known := sums[name]; known || len(sums) < MaxRows {
+		room := MaxRows
+		if strings.HasSuffix(name, "/") { // folders leave room for the resources, which may come later
+			room /= 2
+		}
+		if s, known := sums[name]; known || len(sums) < room {
 			sums[name] = sum{s.keys + 1, s.writes + rec.Version, max(s.revision, rec.ModRevision)}
 		} else {
 			list.More = true
