@@ -194,7 +194,13 @@ func prunedTotal(p *retention.Pruned) string {
 	if p.DryRun {
 		return fmt.Sprintf("Would delete %d of %s; this was a dry run", countDecisions(p, func(d *retention.Decision) bool { return !d.Keep }), all)
 	}
-	return fmt.Sprintf("Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
+	total := fmt.Sprintf("Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
+	for _, l := range p.Logs {
+		if l.Deleted && l.Objects > 0 {
+			total += fmt.Sprintf(", and the log up to revision %d", l.UpTo)
+		}
+	}
+	return total
 }
 
 func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool) (n int) {

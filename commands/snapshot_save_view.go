@@ -66,7 +66,7 @@ func savedResult(o outcome) output.Result {
 			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
 			output.Text(w, 2, savedDetails(o.target, m))
 			if o.pruned != nil {
-				fmt.Fprintln(w, prunedTotal(o.pruned))
+				output.Text(w, 2, prunedTotal(o.pruned))
 			}
 		},
 		Table: func() ([]string, [][]string) { return manifestTable(m) },

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/internal/regular"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -204,8 +206,16 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 	}, nil
 }
 
-// adviseOlder adds the command that restores the next older backup to the error of a damaged one.
+// adviseOlder adds the command that restores the next older backup to the error of a damaged one. After a
+// damaged segment, the command restores the revision before it.
 func (s *restoreSource) adviseOlder(err error, flags []string) error {
+	if broken, ok := errors.AsType[*archive.SegmentError](err); ok {
+		flags = slices.DeleteFunc(slices.Clone(flags), func(flag string) bool {
+			return strings.HasPrefix(flag, "--to-") || strings.HasPrefix(flag, "--initial-cluster-token=") // they belong to the later revision
+		})
+		return hint.With(err, "the backup is not affected; to restore the last revision before this segment, run:%s",
+			hint.Command(append([]string{"etcdkit", "snapshot", "restore", fmt.Sprintf("%s/@%d", s.pinned, broken.Good)}, flags...)...))
+	}
 	if s.repository == "" || !verify.IsDamage(err) {
 		return err
 	}

@@ -85,6 +85,7 @@ type S3 struct {
 	checker atomic.Int32 // a checksum; auto mode moves it on when the store refuses
 	clock   *clock
 	isMinIO *atomic.Bool
+	noJumps atomic.Bool // a request for a part of an object has failed
 }
 
 func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, error) {

@@ -32,7 +32,8 @@ func Skip(body io.Reader, n int64) error {
 func (d *download) jump(n int64) bool {
 	ahead := *d
 	ahead.body, ahead.off = http.NoBody, d.off+n
-	if ahead.resume() != nil {
+	if d.noJumps.Load() || ahead.resume() != nil {
+		d.noJumps.Store(true) // each attempt can take as long as all retries
 		return false
 	}
 	_ = d.body.Close() // it was only read

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -26,8 +27,8 @@ func (l *Log) Backward(ctx context.Context, after, upTo int64, change func(*mvcc
 			before = segments[first-1].Last
 		}
 		err := l.eachFrom(ctx, data, segments[first:], before, last, change, lease)
-		if errors.Is(err, ErrDamaged) || errors.Is(err, ErrForeign) { // only the oldest damage says what can be restored
-			return cmp.Or(l.Each(ctx, after, last, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }), err)
+		if _, damaged := errors.AsType[*SegmentError](err); damaged || errors.Is(err, ErrGap) {
+			return l.firstFault(ctx, after, last)
 		}
 		if err != nil {
 			return err
@@ -38,6 +39,12 @@ func (l *Log) Backward(ctx context.Context, after, upTo int64, change func(*mvcc
 		segments, last = segments[:first], before
 	}
 	return nil
+}
+
+// firstFault reads the log forwards after a part has failed, because only the oldest fault says what can be restored.
+func (l *Log) firstFault(ctx context.Context, after, upTo int64) error {
+	return cmp.Or(l.Each(ctx, after, upTo, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }),
+		hint.With(errors.New("the repository returned wrong data for the log, but the right data when it was read again"), "check the store, and run the command again"))
 }
 
 // lastPart returns the index of the first segment of the last part.

@@ -147,6 +147,14 @@ func (l *Log) Each(ctx context.Context, after, upTo int64, change func(*mvccdb.R
 	return l.eachFrom(ctx, data, segments, after, upTo, change, lease)
 }
 
+// SegmentError means that the data of a segment is damaged or foreign.
+type SegmentError struct {
+	error
+	Good int64 // the last revision before it, which can be restored
+}
+
+func (e *SegmentError) Unwrap() error { return e.error }
+
 // eachFrom is Each for segments that were already found. It looks for them again if one is gone.
 func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
 	var last mvccdb.Revision
@@ -175,7 +183,7 @@ func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manife
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		if errors.Is(err, ErrDamaged) || errors.Is(err, ErrForeign) {
-			err = fmt.Errorf("%w%s", err, lastGood(after, done))
+			err = &SegmentError{fmt.Errorf("%w%s", err, lastGood(after, done)), after}
 		}
 		return err
 	}
