@@ -175,7 +175,7 @@ func (t *objectTable) begin(r objects.Resource) error {
 		header = append(header, "labels")
 	}
 	t.rows = output.NewRows(t.out, header...)
-	t.rows.NoHeader, t.rows.Remarked = t.noHeaders, "restarts"
+	t.rows.NoHeader, t.rows.Remarked, t.rows.Squeezable = t.noHeaders, "restarts", true
 	t.rows.Optional = slices.DeleteFunc(t.table.Optional(), func(title string) bool { return title == t.sortBy })
 	return nil
 }

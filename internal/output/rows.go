@@ -22,11 +22,14 @@ type Rows struct {
 	NoHeader bool     // omits the titles
 	// Remarked is the title of a column whose cells can end with a remark in parentheses. A narrow terminal omits these first.
 	Remarked string
+	// Squeezable lets a narrow terminal put only one space between the columns, if it then has room for all of them.
+	Squeezable bool
 
 	shortened bool     // a printed cell is incomplete
 	omitted   []string // the titles of the columns without room
 	brief     bool     // the remarks of the column with the index remarked are omitted
 	remarked  int
+	squeezed  int // the number of spaces that each gap has lost
 
 	w       io.Writer
 	header  []string
@@ -81,10 +84,11 @@ func (r *Rows) print(rows [][]string) error {
 		r.brief, r.remarked = true, i
 	}
 	if r.cutRemarks(rows); first {
-		r.layOut(rows, room)
+		r.squeeze(rows, room)
+		r.layOut(rows, room+r.savedWidth())
 	}
 	rows = chosenCells(rows, r.kept)
-	r.widen(rows, room)
+	r.widen(rows, room+r.savedWidth())
 	if first && !r.NoHeader {
 		r.line(&text, nil, upper(r.header), room)
 	}
@@ -106,6 +110,18 @@ func (r *Rows) cutRemarks(rows [][]string) {
 		row[r.remarked], _, _ = strings.Cut(row[r.remarked], " (")
 	}
 }
+
+// squeeze narrows the gaps if that makes room for all columns. Titles and cells of several words need the full gap.
+func (r *Rows) squeeze(rows [][]string, room int) {
+	hasSpace := func(row []string) bool { return strings.Contains(strings.Join(row, ""), " ") }
+	excess := columnsWidth(widths(r.header, rows)) - room
+	if r.Squeezable && room > 0 && excess > 0 && excess < len(r.header) && !hasSpace(r.header) && !slices.ContainsFunc(rows, hasSpace) {
+		r.squeezed = 1
+	}
+}
+
+// savedWidth is the width that squeeze has saved.
+func (r *Rows) savedWidth() int { return r.squeezed * (len(r.header) - 1) }
 
 // layOut selects the columns and their widths from the first rows.
 func (r *Rows) layOut(rows [][]string, room int) {
@@ -238,9 +254,9 @@ func (r *Rows) line(c *canvas, header, row []string, room int) {
 				cell = r.shorten(cell, r.columns[i])
 			}
 			if c.paint(tone, cell); i < len(r.columns)-1 {
-				fmt.Fprintf(c, "%*s", r.columns[i]+gap-displaywidth.String(cell), "")
+				fmt.Fprintf(c, "%*s", r.columns[i]+gap-r.squeezed-displaywidth.String(cell), "")
 			}
-			start += r.columns[i] + gap
+			start += r.columns[i] + gap - r.squeezed
 		}
 	}
 	c.WriteByte('\n')
