@@ -138,6 +138,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	do(1, "db history REPO/ shop/", "shop/ --prefix")
 	do(2, "db history live shop/ --prefix", "requires a whole repository")
 	do(0, "db get REPO/latest shop/a", "/@end")
+	do(3, "snapshot age REPO/ --max 1ms", `the archive ended .* ago, at revision 12(?s:.*)runs snapshot archive`)
 
 	segments, err := filepath.Glob(repo + "*/log/0*.json")
 	if err != nil || len(segments) != 3 || os.Remove(segments[1]) != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -91,7 +92,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	f.Notes = append(f.Notes, behind...)
 	f.noteUnusable(newer)
 	f.noteLostQuorum(all)
-	err = f.judge(judgeAge("good backup", good, limit, now).withUnread(unread),
+	err = f.judge(f.blameArchive(judgeAge("good backup", good, limit, now), now).withUnread(unread),
 		judgeAge("verified backup", proven, verifiedLimit, now).withUnread(unread))
 	if newest != nil {
 		if lost := l.CheckSetback(ctx, newest); lost != nil { // a recent backup of an emptied cluster protects nothing
@@ -133,6 +134,16 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 			}
 		}
 	}
+}
+
+// blameArchive names the archive in the judgement of a backup that is too old although a log continues it.
+func (f *Freshness) blameArchive(j judged, now time.Time) judged {
+	if f.LogRevision > 0 && errors.Is(j.err, ErrTooOld) {
+		j.err = hint.With(j.err, "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository")
+		j.problem = fmt.Sprintf("the archive ended %s ago, at revision %d; the limit is %s",
+			output.Duration(now.Sub(f.LogEnd).Round(time.Second)), f.LogRevision, output.Seconds(f.MaxSeconds))
+	}
+	return j
 }
 
 // laterNow returns the time from which ages are counted: the local time, or that of the
