@@ -149,20 +149,25 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 	return affixed(dir, entries, "")
 }
 
-// entriesOf returns what can follow REPO/: the backups, or the clusters if there are several.
+// entriesOf returns what can follow REPO/: the clusters if there are several, and the backups.
 func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string {
 	p.directive = cobra.ShellCompDirectiveKeepOrder // with files: the shell has expanded a ~, and then no candidate fits
+	var entries []string
 	if len(l.Clusters()) > 1 {
-		return affixed("", describedClusters(ctx, l), "/")
+		entries = affixed("", describedClusters(ctx, l), "/")
+		if p.configured && (p.Global.ClusterTyped() || p.Global.ConnectedContext() != "") {
+			entries = append(entries, "latest")
+		}
 	}
 	_, begun := path.Split(p.typed)
-	return backupIDs(l, begun)
+	return append(entries, backupIDs(l, begun)...)
 }
 
 // backupIDs returns the IDs of the backups, the newest first, each with its time. If only the full name of a backup continues
 // the begun word, it replaces the ID.
 func backupIDs(l *repository.Listing, begun string) (names []string) {
-	if len(l.Clusters()) == 1 {
+	clusters := len(l.Clusters())
+	if clusters == 1 {
 		names = []string{"latest"}
 	}
 	for _, o := range slices.Backward(l.Manifests) {
@@ -170,7 +175,11 @@ func backupIDs(l *repository.Listing, begun string) (names []string) {
 		if !strings.HasPrefix(name, begun) && strings.HasPrefix(o.Base, begun) {
 			name = o.Base
 		}
-		names = append(names, name+"\t"+output.Time(o.At))
+		about := output.Time(o.At)
+		if clusters > 1 {
+			about += ", cluster " + o.Cluster
+		}
+		names = append(names, name+"\t"+about)
 	}
 	return names
 }
