@@ -41,6 +41,7 @@ func newDBDiffCmd(a *app.App) *cobra.Command {
 	}
 	o.bind(cmd)
 	o.bindTimeout(cmd)
+	o.bindConsistency(cmd)
 	cmd.Flags().StringVar(&o.prefix, "prefix", "", "compare only keys with this prefix")
 	cmd.Flags().Int64Var(&o.revs[0], revisionOfA, 0, "")
 	bindRevisionOfB(cmd, &o.revs[1])

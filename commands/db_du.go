@@ -51,6 +51,7 @@ func newDBDuCmd(a *app.App) *cobra.Command {
 		}),
 	}
 	d.bind(cmd)
+	d.bindConsistency(cmd)
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "include only keys with this prefix")
 	cmd.Flags().IntVar(&o.Depth, "depth", 2, "number of slash-separated parts of a key that form its prefix")
 	cmd.Flags().IntVar(&o.Top, "top", 10, "number of largest and of most revised keys to list")

@@ -62,6 +62,7 @@ func newDBHistoryCmd(a *app.App) *cobra.Command {
 	cmd.Flags().IntVar(&filter.Limit, "limit", prefixHistoryLimit, "with --prefix, show only the newest N revisions; 0 for all")
 	o.sourceFlags.bind(cmd)
 	o.bindTimeout(cmd)
+	o.bindConsistency(cmd)
 	return cmd
 }
 

@@ -65,7 +65,7 @@ func (r *historyReader) readTransactions(ctx context.Context, source string, fil
 	if err != nil {
 		return nil, 0, unreachable(err)
 	}
-	found, err := repository.ReadContents(ctx, repo, place.Cluster)
+	found, err := r.readSelected(ctx, r.app, repo, place.Cluster)
 	if err != nil {
 		return nil, 0, unreachable(err)
 	}

@@ -61,6 +61,7 @@ func newKubeDuCmd(a *app.App) *cobra.Command {
 		return runKubeDu(ctx, d, f)
 	})
 	d.bind(cmd)
+	d.bindConsistency(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&f.by, "by", "resource", "what to group the objects by: resource, namespace, manager or object")
 	fs.IntVar(&f.top, "top", 20, "number of groups and objects to list; a terminal shows fewer by default")

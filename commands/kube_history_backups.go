@@ -20,7 +20,7 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	if err != nil {
 		return unreachable(err)
 	}
-	found, err := repository.ReadContents(ctx, repo, place.Cluster)
+	found, err := r.readSelected(ctx, r.app, repo, place.Cluster)
 	if found == nil {
 		return unreachable(err)
 	}

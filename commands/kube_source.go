@@ -43,6 +43,7 @@ type kubeFlags struct {
 func (f *kubeFlags) bind(cmd *cobra.Command, from bool) {
 	f.sourceFlags.bind(cmd)
 	f.bindTimeout(cmd)
+	f.bindConsistency(cmd)
 	fs := cmd.Flags()
 	if from {
 		fs.StringVar(&f.from, "from", "", "read this SOURCE instead of the live cluster: a file, a data directory, or a backup")

@@ -41,6 +41,7 @@ type repoFlags struct {
 	byDefault config.DefaultRepository // zero if the user has named the repository
 	asked     bool                     // etcd was asked for its cluster ID
 	running   string                   // cluster ID found by selectedCluster
+	onlyReads bool                     // the command reads a SOURCE, so the current context may select a cluster
 }
 
 // bindS3 defines the flags for access to a bucket. The flags of a second

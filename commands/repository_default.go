@@ -159,7 +159,14 @@ func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []
 
 // selectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
 // needs a restore rarely answers, so the endpoints in the manifests decide then.
+// For a command that reads a SOURCE, the current context also selects its cluster, as in withOneCluster.
 func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
+	if f.onlyReads && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
+		if err := f.askCurrentContext(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
+			return "", err
+		}
+		return f.running, nil
+	}
 	if err := f.askCluster(ctx, a, &f.running); err != nil || !f.asked {
 		return "", err
 	}

@@ -73,10 +73,10 @@ usage or configuration.`,
 	return cmd
 }
 
-// readSelected reads a repository. Of several clusters, it reads only the one that the command line selects, if any.
+// readSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
 func (f *repoFlags) readSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
 	found, err := repository.ReadContents(ctx, repo, cluster)
-	if found == nil || !a.Global.ClusterTyped() {
+	if found == nil || !f.onlyReads && !a.Global.ClusterTyped() {
 		return found, err
 	}
 	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))
@@ -85,7 +85,9 @@ func (f *repoFlags) readSelected(ctx context.Context, a *app.App, repo store.Sto
 	}
 	cluster, askErr := f.selectedCluster(ctx, a, several)
 	if cluster == "" {
-		a.Note("listing the backups of all clusters")
+		if !f.onlyReads {
+			a.Note("listing the backups of all clusters")
+		}
 		return found, cmp.Or(askErr, err)
 	}
 	return repository.ReadContents(ctx, repo, cluster)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,6 +42,8 @@ type sourceFlags struct {
 	scratch string
 	wait    time.Duration
 
+	consistency string // of reads from the live cluster
+
 	revision int64 // that the command reads, 0 for the newest one
 	// pinned is REPO/@REVISION after a moment was opened. Hints use it, because 5m or end would select another state later.
 	pinned    string
@@ -48,6 +51,7 @@ type sourceFlags struct {
 }
 
 func (f *sourceFlags) bind(cmd *cobra.Command) {
+	f.onlyReads = true
 	f.bindS3(cmd, "")
 	f.bindTrust()
 	f.bindIdentity()
@@ -58,6 +62,11 @@ func (f *sourceFlags) bind(cmd *cobra.Command) {
 // changes.
 func (f *sourceFlags) bindTimeout(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.wait, "timeout", 10*time.Second, "time to wait for a file that a running etcd uses; 0 to wait forever")
+}
+
+// bindConsistency defines the flag of commands that can also read the live cluster.
+func (f *sourceFlags) bindConsistency(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.consistency, "consistency", "l", "l for linearizable reads of the live cluster; s for serializable reads, which need no quorum and may be outdated")
 }
 
 // sourceKind says what a SOURCE is.
@@ -197,12 +206,19 @@ type openKeys struct {
 // keys opens the keyspace of a SOURCE, or that of the live cluster if source is "". The
 // caller closes it.
 func (f *sourceFlags) keys(ctx context.Context, a *app.App, source string, update progress.Func) (*openKeys, error) {
+	if !slices.Contains([]string{"", "l", "s"}, f.consistency) {
+		return nil, cli.Usagef("invalid --consistency %q: want l (linearizable) or s (serializable)", f.consistency)
+	}
 	if source == "" {
 		client, err := a.Client(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return liveKeys(a, client), nil
+		keys := liveKeys(a, client)
+		if keys.Live.Serializable = f.consistency == "s"; keys.Live.Serializable {
+			a.Warn("the result may be outdated: with --consistency s, a member answers without asking the others")
+		}
+		return keys, nil
 	}
 	db, taken, err := f.database(ctx, a, source)
 	if err != nil {

@@ -42,7 +42,7 @@ func flagGroups(path string) []flagGroup {
 		}
 	case "kube get":
 		return []flagGroup{
-			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev etcd-prefix encryption-config"},
+			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev consistency etcd-prefix encryption-config"},
 			{"Watching", "watch watch-only output-watch-events"},
 			{"What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"},
 		}

@@ -38,6 +38,8 @@ type Cluster struct {
 	Stall time.Duration
 	// Throttle, if set, is called with the number of bytes read, and may wait.
 	Throttle func(ctx context.Context, bytes int) error
+	// Serializable reads what a member has stored, which needs no quorum and may be outdated.
+	Serializable bool
 }
 
 // Each implements [Source].
@@ -83,7 +85,7 @@ func record(kv *mvccpb.KeyValue) *Record {
 // read reads a range of keys, and returns the revision at which it was read.
 func (c *Cluster) read(ctx context.Context, req *pb.RangeRequest, visit func(*mvccpb.KeyValue) error) (revision int64, err error) {
 	reader := etcd.Reader{Client: c.Client, Timeout: c.Timeout}
-	revision = req.Revision
+	revision, req.Serializable = req.Revision, c.Serializable
 	err = reader.Read(ctx, req, etcd.Sink{
 		Head: func(resp *pb.RangeResponse) error {
 			if revision == 0 {
@@ -155,7 +157,15 @@ func (c *Cluster) newest(ctx context.Context, r Range) (int64, error) {
 func (c *Cluster) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := c.timeout(ctx)
 	defer cancel()
-	return c.Client.Get(ctx, key, opts...)
+	return c.Client.Get(ctx, key, c.withConsistency(opts...)...)
+}
+
+// withConsistency returns the options of a read with the consistency of the Cluster.
+func (c *Cluster) withConsistency(opts ...clientv3.OpOption) []clientv3.OpOption {
+	if c.Serializable {
+		return append(slices.Clip(opts), clientv3.WithSerializable())
+	}
+	return opts
 }
 
 // timeout returns a context for one request.
@@ -203,7 +213,7 @@ func (c *Cluster) Bounds(ctx context.Context, r Range) (compacted, newest int64,
 func (c *Cluster) Versions(ctx context.Context, keys []string, revision int64) ([]int64, error) {
 	gets := make([]clientv3.Op, len(keys))
 	for i, key := range keys {
-		gets[i] = clientv3.OpGet(key, clientv3.WithRev(revision), clientv3.WithKeysOnly())
+		gets[i] = clientv3.OpGet(key, c.withConsistency(clientv3.WithRev(revision), clientv3.WithKeysOnly())...)
 	}
 	ctx, cancel := c.timeout(ctx)
 	defer cancel()
@@ -276,7 +286,10 @@ func (c *Cluster) Follow(ctx context.Context, r Range, fn func(*Record) error) e
 // the time in Stall. The watch has a stream of its own, because etcd's client passes the
 // progress of a stream to all its watches, also to one that has not sent older changes yet.
 func (c *Cluster) watch(ctx context.Context, r Range, from int64, visit func(clientv3.WatchResponse) (done bool, err error), opts ...clientv3.OpOption) error {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	if !c.Serializable {
+		ctx = clientv3.WithRequireLeader(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
 	watcher := clientv3.NewWatcher(c.Client)
 	defer func() {
 		cancel()
