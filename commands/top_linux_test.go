@@ -223,6 +223,20 @@ func TestTopCanBeStoppedAndContinued(t *testing.T) {
 	}
 }
 
+func TestAPasswordStaysHiddenAfterCtrlZ(t *testing.T) {
+	t.Parallel()
+	// bash and zsh turn the echo on while a job is stopped.
+	shell := exec.CommandContext(t.Context(), "sh", "-c", `set -m; "$0" get a --user u; stty echo
+		(until stty -a </dev/tty | grep -q ' -echo '; do sleep 0.05; done; printf 'hid%s' den) & fg %1`, installed(t, t.TempDir()))
+	shell.Env = append(program(t, "etcdkit", etcdtest.ReservePort(t), "").Env, "PATH=/usr/bin:/bin")
+	term := pty.Start(t, 80, shell)
+	term.Wait("assword")
+	term.Type("\x1a")
+	term.Wait("hidden")
+	term.Type("\x03")
+	term.End()
+}
+
 // timeout(1) runs its command in the background. A full screen would stop the command there, beyond the reach of SIGTERM.
 func TestHealthWatchPrintsLinesInTheBackground(t *testing.T) {
 	t.Parallel()

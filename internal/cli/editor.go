@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"context"
 	"io"
 	"os"
-	"os/signal"
 	"sync/atomic"
 
 	"golang.org/x/term"
@@ -41,20 +39,9 @@ func openEditor(prompt string) (Editor, error) {
 	if width, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil {
 		_ = t.SetSize(width, height)
 	}
-	continued := make(chan os.Signal, 1)
-	notifyContinued(continued)
-	ctx, cancel := context.WithCancel(context.Background())
-	go func() {
-		for range continued { // the shell changed the settings while the process was stopped
-			if awaitForeground(ctx, background) == nil {
-				_, _ = readKeys(os.Stdin)
-			}
-		}
-	}()
+	done := setAgainAfterStop(os.Stdin, func() { _, _ = readKeys(os.Stdin) })
 	return &editor{Terminal: t, restore: func() error {
-		signal.Stop(continued)
-		close(continued)
-		cancel()
+		done()
 		if background() { // the settings are those of the shell
 			return nil
 		}

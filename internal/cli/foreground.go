@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"os"
+	"os/signal"
+	"sync"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -28,4 +30,26 @@ func (r foregroundReader) Read(p []byte) (int, error) {
 		_ = awaitForeground(context.Background(), background)
 	}
 	return r.file.Read(p)
+}
+
+// setAgainAfterStop calls set whenever the process has continued and owns the terminal again, because the shell
+// changes the settings while a process is stopped. set is not called after done has returned.
+func setAgainAfterStop(f *os.File, set func()) (done func()) {
+	continued := make(chan os.Signal, 1)
+	notifyContinued(continued)
+	ctx, cancel := context.WithCancel(context.Background())
+	var setting sync.WaitGroup
+	setting.Go(func() {
+		for range continued {
+			if awaitForeground(ctx, func() bool { return inBackground(f) }) == nil {
+				set()
+			}
+		}
+	})
+	return func() {
+		signal.Stop(continued)
+		close(continued)
+		cancel()
+		setting.Wait()
+	}
 }

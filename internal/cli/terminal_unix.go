@@ -120,6 +120,7 @@ func readHidden(f *os.File, out io.Writer, prompt string) (string, error) {
 		return "", err
 	}
 	defer unix.IoctlSetTermios(fd, setTermios, before) //nolint:errcheck // nothing is left to do about it
+	defer setAgainAfterStop(f, func() { _ = unix.IoctlSetTermios(fd, setTermios, &hidden) })()
 	if _, err := io.WriteString(out, prompt); err != nil {
 		return "", err
 	}
