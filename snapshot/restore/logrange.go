@@ -40,10 +40,22 @@ func (d *logDigest) bytes() []byte {
 
 // logPart is a part of the log in memory.
 type logPart struct {
-	marks []recordMark
-	data  []byte   // the key and the value of each change
-	sizes [][2]int // of both
-	ttls  map[int64]int64
+	marks   []recordMark
+	changes [][2][]byte // keys and values
+	block   []byte      // contains the newest ones, and is used again for the next part
+	ttls    map[int64]int64
+}
+
+// blockBytes is enough for a usual part. A larger one takes several blocks, because a growing one would be copied.
+const blockBytes = 17 << 20
+
+// keep returns a copy of b, which is valid until the end of the part.
+func (p *logPart) keep(b []byte) []byte {
+	if len(p.block)+len(b) > cap(p.block) {
+		p.block = make([]byte, 0, max(len(b), blockBytes))
+	}
+	p.block = append(p.block, b...)
+	return p.block[len(p.block)-len(b):]
 }
 
 // addLog adds the changes after a revision, if there are any, and calls write with the survivors of each part. write
@@ -58,7 +70,7 @@ func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, writ
 	err := log.Backward(ctx, after, s.at, func(r *mvccdb.Record) error {
 		digest.add(r)
 		if p.marks = append(p.marks, s.markOf(r)); write != nil {
-			p.data, p.sizes = append(append(p.data, r.RawKey...), r.RawValue...), append(p.sizes, [2]int{len(r.RawKey), len(r.RawValue)})
+			p.changes = append(p.changes, [2][]byte{p.keep(r.RawKey), p.keep(r.RawValue)})
 		}
 		return nil
 	}, func(id, ttl int64) error {
@@ -76,7 +88,8 @@ func (s *survivors) addPart(p *logPart, write func(records) error) error {
 	defer func() {
 		maps.Copy(s.ttls, p.ttls)
 		clear(p.ttls)
-		p.marks, p.data, p.sizes = p.marks[:0], p.data[:0], p.sizes[:0]
+		clear(p.changes)
+		p.marks, p.changes, p.block = p.marks[:0], p.changes[:0], p.block[:0]
 	}()
 	slices.Reverse(p.marks)
 	const prefetched = 256 // slots that stay in the processor's cache
@@ -89,10 +102,8 @@ func (s *survivors) addPart(p *logPart, write func(records) error) error {
 		return nil
 	}
 	return write(func(yield func(key, value []byte) bool) {
-		rest := p.data
-		for i, size := range p.sizes {
-			key, value := rest[:size[0]], rest[size[0]:size[0]+size[1]]
-			if rest = rest[size[0]+size[1]:]; !s.isRemoved(s.count-1-uint32(i)) && !yield(key, value) {
+		for i, change := range p.changes {
+			if !s.isRemoved(s.count-1-uint32(i)) && !yield(change[0], change[1]) {
 				return
 			}
 		}
