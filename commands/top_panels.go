@@ -85,6 +85,9 @@ func (o topOptions) writers(a *app.App, source *panelSource) top.Feed {
 				return err
 			case <-tick.C:
 			}
+			if t := source.tick.Load(); t != nil && t.FirstServing() == "" {
+				continue // a watch on a member that hangs sees no writes, and would replace the last values
+			}
 			rates := counted.Rates(a.Now())
 			if rates.Period >= writersPeriod {
 				counted.Take(a.Now())

@@ -42,7 +42,7 @@ func cluster() Data {
 	report := health.Report{
 		Verdict: health.Degraded,
 		Problems: []health.Problem{
-			{Severity: health.Warning, Member: "control-2", Check: health.KindReach, Evidence: "does not answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member: etcdkit member replace control-2 --dry-run"},
+			{Severity: health.Warning, Member: "control-2", Check: health.KindReach, Evidence: "does not answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
 			{Severity: health.Warning, Check: health.KindQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
 		},
 		Facts: health.Facts{
@@ -267,16 +267,17 @@ func onScreen(t *testing.T, lines []string, columns int) (shown []string) {
 func TestACommandIsBrokenBetweenWords(t *testing.T) {
 	t.Parallel()
 	command := "etcdkit --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379 member replace control-2 --dry-run"
-	for name, next := range map[string]string{"in a sentence": "if the host is lost: " + command, "on a line of its own": "the host is lost\n  " + command} {
-		d := cluster()
-		d.Tick.Problems[0].Next = next
-		for _, keys := range []string{"", "\r"} {
-			lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
-			pasted := strings.ReplaceAll(strings.Join(onScreen(t, lines, 90), "\n"), "\\\n", "")
-			if slices.Contains(lines, continued) || !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
-				t.Errorf("%s: the command is broken:\n%s", name, strings.Join(lines, "\n"))
-			}
+	d := cluster()
+	d.Tick.Problems[0].Next = "if the host is lost:\n  " + command
+	for _, keys := range []string{"", "\r"} {
+		lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
+		pasted := strings.ReplaceAll(strings.Join(onScreen(t, lines, 90), "\n"), "\\\n", "")
+		if slices.Contains(lines, continued) || !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
+			t.Errorf("the command is broken:\n%s", strings.Join(lines, "\n"))
 		}
+	}
+	if stepLines("start etcd on the host of b: etcdkit version")[0].isCommand {
+		t.Error("the name of a member is taken for a command")
 	}
 }
 

@@ -251,28 +251,12 @@ type stepLine struct {
 	isCommand bool
 }
 
-// stepLines takes the commands of a next step out of its sentences.
+// stepLines returns the lines of a next step. Only an indented line is a command: a sentence can contain a name
+// that looks like one. An address must reach the clipboard in one piece, too.
 func stepLines(next string) (all []stepLine) {
 	for l := range strings.SplitSeq(next, "\n") {
-		if strings.HasPrefix(l, "https://") { // must reach the clipboard in one piece, too
-			all = append(all, stepLine{l, true})
-			continue
-		}
-		if strings.HasPrefix(l, hint.Indent+"etcdkit ") {
-			all = append(all, stepLine{strings.TrimSpace(l), true})
-			continue
-		}
-		begin := strings.Index(l, "etcdkit ")
-		if begin < 0 || begin > 0 && !strings.HasSuffix(l[:begin], ": ") && strings.TrimSpace(l[:begin]) != "" {
-			all = append(all, stepLine{text: l})
-			continue
-		}
-		if words := strings.TrimSpace(l[:begin]); words != "" {
-			all = append(all, stepLine{text: words})
-		}
-		command, words, explained := strings.Cut(l[begin:], " (")
-		if all = append(all, stepLine{command, true}); explained {
-			all = append(all, stepLine{text: "(" + words})
+		if l != "" {
+			all = append(all, stepLine{strings.TrimSpace(l), hint.IsCommand(l) || strings.HasPrefix(l, "https://")})
 		}
 	}
 	return all
