@@ -163,8 +163,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	for {
 		started := time.Now()
 		err := a.archiveWithLock(ctx)
-		if ctx.Err() != nil && errors.Is(err, ErrLost) { // it would end anyway
-			return nil
+		if ctx.Err() != nil && (err == nil || errors.Is(err, ErrLost)) { // it would end anyway
+			return a.unstored()
 		}
 		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
 		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early {

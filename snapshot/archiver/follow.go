@@ -258,9 +258,9 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 // errStore means that a segment could not be stored, which is not the fault of the member.
 var errStore = errors.New("the changes could not be stored, and remain in the cluster")
 
-// unstored returns an error if the log lacks changes that this run has failed to store.
+// unstored returns an error if the log lacks changes that this run has failed to store. A standby leaves them to the active run.
 func (a *archiver) unstored() error {
-	if last := a.refused.Swap(0); a.end != nil && a.end.First <= last {
+	if a.end != nil && a.end.First <= a.refused.Load() && !a.state.current().Standby {
 		return fmt.Errorf("the archive lacks the revisions from %d on: %w", a.end.First, errStore)
 	}
 	return nil

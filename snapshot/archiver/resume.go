@@ -20,7 +20,20 @@ func (a *archiver) resume(ctx context.Context) error {
 	}
 	defer client.Close()
 	cluster := output.ID(now.Header.GetClusterId())
+	spooled, err := a.out.newest(ctx, cluster) // first, because segments move from the spool to the repository
+	if err != nil {
+		return err
+	}
 	base, newest, err := a.findEnd(ctx, cluster, now.Header.GetRevision())
+	if err != nil && !isUnusable(err) && a.canKeepEnd(ctx) {
+		a.warn("%v; continuing the log in the spool after revision %d", err, a.end.First-1)
+		a.writer.Epoch++
+		a.absent = true
+		return nil
+	}
+	if spooled != nil && (newest == nil || spooled.Last > newest.Last) {
+		newest, err = spooled, nil // the repository may not be reachable
+	}
 	damaged := isUnusable(err)
 	if err != nil && !damaged {
 		return err
@@ -50,6 +63,9 @@ func (a *archiver) resume(ctx context.Context) error {
 	if a.end == nil {
 		return nil
 	}
+	if known != nil && known.Lineage != a.end.Lineage { // the refused revisions belong to another log
+		a.refused.Store(0)
+	}
 	a.state.resume(*a.end, base)
 	if a.unsure {
 		a.state.forget()
@@ -58,6 +74,12 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.checkLatest(base)
 	a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	return a.recoverContent(ctx, client, now.Header.GetRevision())
+}
+
+// canKeepEnd reports whether a run that has lost its lock can continue at its own end without the repository. Another run may have
+// archived more since, so an end that the cluster no longer proves is not evidence of a gap.
+func (a *archiver) canKeepEnd(ctx context.Context) bool {
+	return a.Spool != "" && a.end != nil && !a.unsure && a.watchProvesEnd(ctx)
 }
 
 // resumeAtBase moves the end of the log if its last part has a base, but no segment yet. newest can be nil.
@@ -123,25 +145,17 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 	return nil
 }
 
-// findEnd returns the latest good backup of a cluster, and the segment with which its log ends, in the spool or in the
-// repository. Both can be nil. It sends 3 requests: one for a listing, and one for each manifest.
+// findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
+// nil. It sends 3 requests: one for a listing, and one for each manifest.
 func (a *archiver) findEnd(ctx context.Context, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
-	spooled, err := a.out.newest(ctx, cluster) // first, because segments move from the spool to the repository
-	if err != nil {
-		return nil, nil, err
-	}
 	listing, err := repository.ReadListing(ctx, a.Repository, cluster)
 	if err != nil {
-		err = fmt.Errorf("find the end of the log: %w", err)
-	} else {
-		log := archive.Log{Repository: a.Repository, ClusterID: cluster}
-		if base = listing.LatestBase(ctx); base != nil {
-			log.Lineage = base.Lineage
-		}
-		newest, err = log.NewestIn(ctx, listing.Logs[cluster], revision)
+		return nil, nil, fmt.Errorf("find the end of the log: %w", err)
 	}
-	if spooled != nil && (newest == nil || spooled.Last > newest.Last) {
-		return base, spooled, nil // the repository may not be reachable
+	log := archive.Log{Repository: a.Repository, ClusterID: cluster}
+	if base = listing.LatestBase(ctx); base != nil {
+		log.Lineage = base.Lineage
 	}
+	newest, err = log.NewestIn(ctx, listing.Logs[cluster], revision)
 	return base, newest, err
 }

@@ -1,0 +1,82 @@
+package archiver_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+)
+
+// absent is a repository that also cannot be listed while it is down.
+type absent struct{ unreliable }
+
+func (a *absent) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	if a.down.Load() {
+		return nil, store.ErrUnreachable
+	}
+	return a.Store.List(ctx, prefix)
+}
+
+// revokeLock ends the lease of the active run, and waits until the run has noticed it.
+func (r *rig) revokeLock() {
+	r.t.Helper()
+	lock, err := r.client.Get(r.t.Context(), archiver.LockKey, clientv3.WithPrefix())
+	fail(r.t, err)
+	_, err = r.client.Revoke(r.t.Context(), clientv3.LeaseID(lock.Kvs[0].Lease))
+	fail(r.t, err)
+	r.awaitReport(archiver.ErrLost.Error())
+}
+
+func (r *rig) awaitReport(text string) {
+	r.t.Helper()
+	etcdtest.Until(r.t, "the report "+text, func(context.Context) bool { return r.reported(text) })
+}
+
+// One network outage separates a run from both the repository and the cluster.
+func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo, opts := &absent{unreliable{Store: r.Repository}}, r.Options
+	var segments atomic.Int64
+	opts.Repository, opts.Spool, opts.Observe = repo, t.TempDir(), func(s archiver.Status) { segments.Store(int64(s.Segments)) }
+	start(t, opts)
+	r.awaitLog()
+	repo.down.Store(true)
+	r.revokeLock()
+	r.awaitReport("continuing the log in the spool")
+	before := segments.Load()
+	etcdtest.Until(t, "a new segment", func(context.Context) bool { return r.write(1) > 0 && segments.Load() > before })
+	repo.down.Store(false)
+	end := r.write(1)
+	r.awaitArchived(end)
+	if r.checkEnd(end); len(r.bases()) != 1 || r.reported("has no base") {
+		t.Errorf("the log did not continue without a new base: %q", r.events)
+	}
+}
+
+func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo, opts := &absent{unreliable{Store: r.Repository}}, r.Options
+	opts.Repository = repo
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- archiver.Run(ctx, opts) }()
+	r.awaitLog()
+	repo.down.Store(true)
+	r.write(1)
+	r.awaitReport("could not be stored")
+	r.revokeLock()
+	r.awaitReport("find the end of the log")
+	stop()
+	if err := <-ended; !strings.Contains(fmt.Sprint(err), "the archive lacks the revisions") {
+		t.Errorf("%v, want the missing revisions: %q", err, r.events)
+	}
+}
