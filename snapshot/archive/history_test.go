@@ -211,6 +211,7 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 		{windows(repo, as(a, archive.LaterBase), as(b, archive.FirstBase), c), "12-40 b c 0 6 0"}, // an earlier log was deleted
 		{windows(repo, as(a, archive.FirstBase), base("plain", 9), c), "33-40 c 0 27 0"},          // a backup in the gap does not shorten it
 		{windows(repo, b, base("d", 50)), "12-40 b 0 0 9"},
+		{windows(repo, b, base("d", 50), base("e", 60)), "12-40 b 0 0 19"},
 		{windows(repo, a), "5-5 a 0 0 0"}, // shown because the log after it is broken
 		{windows(&forgetful{Store: repo, lacks: all[1].Name}, b, c), "12-40 b c 0 0 0"},
 	} {
@@ -222,6 +223,17 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	stored(t, repo, "other")
 	if got, want := windows(repo, b, c), "12-20 b 0 0 0; 33-40 c 13 12 0"; got != want {
 		t.Errorf("after a gap, beside another lineage: %q, want %q", got, want)
+	}
+	if got, want := windows(repo, b, base("x", 24), base("y", 28), c), "12-20 b 0 0 0; 33-40 c 13 12 0"; got != want {
+		t.Errorf("with backups in the gap: %q, want %q", got, want)
+	}
+	next := archive.Base{Name: "n", Lineage: "other", Revision: 33, At: at(33), Bytes: 1000, Role: archive.LaterBase, Unproven: true}
+	if got, want := windows(repo, b, base("x", 24), next), "12-20 b 0 0 0; 33-40 n 13 12 0"; got != want {
+		t.Errorf("before an unproven lineage: %q, want %q", got, want)
+	}
+	next.Apart = []string{"l"}
+	if got, want := windows(repo, b, next), "12-20 b 0 0 0; 33-40 n 13 0 0"; got != want {
+		t.Errorf("before another history: %q, want %q", got, want)
 	}
 	// Pruning excuses only what it was told to delete, and only in its lineage.
 	for _, tc := range []struct {

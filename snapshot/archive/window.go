@@ -20,6 +20,8 @@ type Base struct {
 	At       time.Time // when the cluster had certainly reached Revision
 	Bytes    int64     // of its stored data
 	Role     Role
+	Unproven bool     // its lineage may continue an earlier one
+	Apart    []string // lineages that have another history
 }
 
 // Window is a span of revisions and time without a gap. Each state in it can be restored.
@@ -34,8 +36,9 @@ type Window struct {
 	Bytes     int64     `json:"storedBytes"` // of the bases and of the log
 	// GapSeconds is the time between the end of the window before this one and From.
 	GapSeconds float64 `json:"gapSeconds,omitempty"`
-	// MissingBefore and MissingAfter are the numbers of revisions that the log lacks between the
-	// window and the backup before or after it. Revisions before the start of the log, and pruned ones, are not missing.
+	// MissingBefore is the number of revisions that the log lacks between the window and the window or the backup before it.
+	// Revisions before the start of the log, and pruned ones, are not missing. MissingAfter is the number between the last
+	// window and the last backup.
 	MissingBefore int64 `json:"missingBefore,omitempty"`
 	MissingAfter  int64 `json:"missingAfter,omitempty"`
 	// RestorableBefore is the Restorable of the gap before the window.
@@ -179,8 +182,24 @@ func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) 
 	slices.SortFunc(all, func(a, b Window) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.First, b.First)) })
 	for i := 1; i < len(all); i++ {
 		all[i].GapSeconds = max(0, all[i].From.Sub(all[i-1].To).Seconds())
+		if !slices.ContainsFunc(all[:i], func(w Window) bool { return w.Lineage == all[i].Lineage }) {
+			f.addGapBetweenLineages(ctx, &all[i-1], &all[i])
+		}
 	}
 	return all, nil
+}
+
+// addGapBetweenLineages adds the gap before the first window of a lineage, if an archiver has begun it with a base that could not
+// be compared with earlier backups. Only a contradiction shows that the revisions between both logs never existed.
+func (f *windowFinder) addGapBetweenLineages(ctx context.Context, before, w *Window) {
+	base := f.bases[slices.IndexFunc(f.bases, func(b Base) bool { return b.Name == w.Bases[0] })]
+	missing := w.First - before.Last - 1
+	if base.Role != LaterBase || !base.Unproven || slices.Contains(base.Apart, before.Lineage) || missing <= w.MissingBefore {
+		return
+	}
+	if readPruned(ctx, f.repo, f.clusterID)[w.Lineage] == 0 {
+		before.MissingAfter, w.MissingBefore, w.RestorableBefore = 0, missing, GapBefore(base, before.Last+1).Restorable
+	}
 }
 
 // stretchesOf joins parts that touch or overlap.
@@ -223,9 +242,6 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if i > 0 {
 			w.MissingBefore = w.First - all[i-1].Last - 1
 		}
-		if i+1 < len(all) && len(used[i+1]) == 0 && !f.idle.continues(lineage, all[i+1].Last) {
-			w.MissingAfter = all[i+1].First - w.Last - 1
-		}
 		if i+1 == len(all) && lineage == f.bases[len(f.bases)-1].Lineage {
 			w.BrokenUpTo = f.endAfter(log, max(w.Last, bases[len(bases)-1].Revision))
 		}
@@ -241,10 +257,16 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		}
 		if len(some) == 0 {
 			w.MissingBefore = f.missingBeforeFirst(ctx, w, bases, log)
+		} else { // backups without a log do not divide a gap
+			w.MissingBefore = w.First - some[len(some)-1].Last - 1
 		}
 		first := bases[slices.IndexFunc(bases, func(b Base) bool { return b.Revision == w.First })]
 		w.RestorableBefore = GapBefore(first, w.First-w.MissingBefore).Restorable
 		some = append(some, w)
+	}
+	if len(some) > 0 {
+		last := &some[len(some)-1]
+		last.MissingAfter = max(0, bases[len(bases)-1].Revision-last.Last-1)
 	}
 	return some, nil
 }
