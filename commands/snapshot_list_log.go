@@ -95,6 +95,9 @@ func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
 		text += " of " + output.Roughly(next.From.Sub(from))
 	}
 	t.add(from, next.FirstSecond(), revisionSpan(after+1, next.First-1), text)
+	if doubt := next.GapBefore().Doubt; doubt != "" {
+		t.notes = append(t.notes, doubt)
+	}
 	if next.RestorableBefore > 0 {
 		t.notes = append(t.notes, fmt.Sprintf("in the gap, %s can be restored from backup %s",
 			archive.Revisions(next.First-next.RestorableBefore, next.First-1), repository.ShortID(next.Bases[0])))

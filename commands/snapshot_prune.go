@@ -54,6 +54,7 @@ another cluster, or not confirmed.`,
 	}
 	f.bindS3(cmd, "")
 	f.bindTrust()
+	f.bindSigning()
 	f.keep.bind(cmd.Flags())
 	fs := cmd.Flags()
 	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong")

@@ -205,6 +205,51 @@ func TestALogIsReadWhileItIsMerged(t *testing.T) {
 	}
 }
 
+// mergingLater merges the log just before its second listing.
+type mergingLater struct {
+	store.Store
+	listings int
+	merge    func()
+}
+
+func (s *mergingLater) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	if s.listings++; s.listings == 2 {
+		s.merge()
+	}
+	return s.Store.List(ctx, prefix)
+}
+
+func TestALogIsCheckedWhileItIsMerged(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(35)
+	l.archive()
+	removed := 0
+	log := archive.Log{Repository: &mergingLater{Store: l.repo, merge: func() { removed, _ = l.merge(l.repo) }}, ClusterID: l.first.ClusterID}
+	if _, err := log.Check(t.Context(), l.first.Revision, l.at.First-1); err != nil || removed == 0 {
+		t.Errorf("merged %d segments, then %v", removed, err)
+	}
+}
+
+func TestAForgedRecordOfPruningIsNotSigned(t *testing.T) {
+	t.Parallel()
+	ours, folder, key := signer(t), store.NewFolder(t.TempDir()), archive.Folder("c")+"pruned.json"
+	if _, err := folder.Put(t.Context(), key, strings.NewReader(`{"a":999}`), store.PutOptions{Size: 9}); err != nil {
+		t.Fatal(err)
+	}
+	for _, lineage := range []string{"a", "b"} {
+		archive.RecordPruned(t.Context(), repository.Signing{Key: ours.Key}.Repository(folder), "c", 5, lineage)
+	}
+	body, _, err := ours.Repository(folder).Get(t.Context(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+	if raw, _ := io.ReadAll(body); string(raw) != `{"a":5,"b":5}` {
+		t.Errorf("the signed record is %s", raw)
+	}
+}
+
 func TestAnUnreadablePackIsNotDamaged(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))

@@ -92,6 +92,7 @@ func backupFlagGroups(path string) []flagGroup {
 		return []flagGroup{
 			{"Which backups to keep", rules},
 			{"Which backups to check", "cluster-id lineage trust"},
+			{"Signed logs", "sign-with sign-password-file"},
 		}
 	}
 	return nil

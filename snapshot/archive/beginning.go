@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -24,7 +25,7 @@ const prunedName = "pruned" + manifestSuffix
 // missingBeforeFirst returns the number of revisions that are missing before the first window of a lineage. It is 0
 // if the log is proven to be complete since it was started, or since it was pruned. Without this proof, its first segments may
 // have been lost. bases are sorted by revision.
-func (f *windowFinder) missingBeforeFirst(ctx context.Context, w Window, bases []Base, log []*stretch) int64 {
+func (f *windowFinder) missingBeforeFirst(ctx context.Context, w *Window, bases []Base, log []*stretch) int64 {
 	after := w.First - w.MissingBefore - 1 // the last revision before the missing ones
 	switch i := slices.IndexFunc(bases, func(b Base) bool { return b.Role != "" }); {
 	case i >= 0 && bases[i].Revision < w.First: // a log has followed this base
@@ -36,26 +37,49 @@ func (f *windowFinder) missingBeforeFirst(ctx context.Context, w Window, bases [
 	if len(log) > 0 && log[0].last >= w.First { // pruning can delete a base and keep the log after it
 		begin = min(begin, log[0].first-1)
 	}
-	pruned := readPruned(ctx, f.repo, f.clusterID)[w.Lineage]
+	pruned := f.prunedUpTo(ctx, w)
 	if pruned >= begin {
 		return 0
 	}
 	return w.First - max(after, pruned) - 1
 }
 
-// readPruned returns the revision up to which the log of each lineage was pruned. The result is empty if that is unknown.
-func readPruned(ctx context.Context, repo store.Store, clusterID string) (upTo map[string]int64) {
+// prunedUpTo returns the revision up to which the log of a window was pruned. If the record is unusable, it returns 0 and
+// stores the cause in the window.
+func (f *windowFinder) prunedUpTo(ctx context.Context, w *Window) int64 {
+	upTo, err := readPruned(ctx, f.repo, f.clusterID)
+	w.prunedErr = err
+	return upTo[w.Lineage]
+}
+
+// readPruned returns the revision up to which the log of each lineage was pruned. The result is empty if the record is missing
+// or unusable.
+func readPruned(ctx context.Context, repo store.Store, clusterID string) (upTo map[string]int64, err error) {
 	raw, err := (&Log{Repository: repo, ClusterID: clusterID}).readManifest(ctx, Folder(clusterID)+prunedName)
-	if err != nil || json.Unmarshal(raw, &upTo) != nil || upTo == nil {
-		return map[string]int64{}
+	switch {
+	case errors.Is(err, store.ErrNotExist):
+		return map[string]int64{}, nil
+	case err != nil:
+		return map[string]int64{}, err
+	case json.Unmarshal(raw, &upTo) != nil || upTo == nil:
+		return map[string]int64{}, errors.New(prunedName + " is damaged")
 	}
-	return upTo
+	return upTo, nil
+}
+
+// signer is a repository that can sign the records that it stores.
+type signer interface {
+	// Trusted returns the repository without the records that it must not sign again.
+	Trusted() store.Store
 }
 
 // RecordPruned stores that the log of some lineages is no longer needed up to a revision. It ignores a failure, because the
 // credentials may only permit deleting. The pruned part then counts as a gap.
 func RecordPruned(ctx context.Context, repo store.Store, clusterID string, revision int64, lineages ...string) {
-	upTo := readPruned(ctx, repo, clusterID)
+	if s, ok := repo.(signer); ok { // the new signature would make a forged record valid
+		repo = s.Trusted()
+	}
+	upTo, _ := readPruned(ctx, repo, clusterID) // an unusable record is replaced
 	for _, lineage := range lineages {
 		upTo[lineage] = max(upTo[lineage], revision)
 	}

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,11 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 	for _, o := range objects {
 		listed[o.Key] = o.Size
 	}
+	var merged mergedSegments
 	for i, m := range segments {
+		if _, found := listed[m.DataKey()]; !found && m.pack == "" { // another run may have merged it
+			m = cmp.Or(merged.find(ctx, l, m.Name), m)
+		}
 		key, end := m.DataKey(), m.offset+m.StoredBytes
 		if m.pack != "" {
 			key = m.pack

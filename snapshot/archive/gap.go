@@ -8,6 +8,8 @@ type Gap struct {
 	// Restorable is the number of revisions at its end that the next backup contains: a backup has the history since its
 	// last compaction.
 	Restorable int64
+	// Doubt is "", or says that the revisions may have been pruned and why that is unknown.
+	Doubt string
 }
 
 // GapBefore returns the gap from a revision up to a backup.
@@ -21,13 +23,20 @@ func GapBefore(b Base, first int64) Gap {
 
 // GapBefore returns the revisions that are missing before the window.
 func (w Window) GapBefore() Gap {
-	return Gap{w.First - w.MissingBefore, w.First - 1, w.RestorableBefore}
+	g := Gap{First: w.First - w.MissingBefore, Last: w.First - 1, Restorable: w.RestorableBefore}
+	if w.prunedErr != nil {
+		g.Doubt = "the gap may have been pruned, but the record of pruning is unusable: " + w.prunedErr.Error()
+	}
+	return g
 }
 
 func (g Gap) String() string {
 	text := "the log lacks " + Revisions(g.First, g.Last)
 	if g.Restorable > 0 {
 		text += ", but " + Revisions(g.Last-g.Restorable+1, g.Last) + " can be restored from the next backup"
+	}
+	if g.Doubt != "" {
+		text += "; " + g.Doubt
 	}
 	return text
 }

@@ -51,6 +51,8 @@ type Window struct {
 
 	timing   *Timing // at the end of the window, nil if it is unknown
 	unmarked int64   // number of revisions that were written after To
+
+	prunedErr error // why the record of pruning cannot explain MissingBefore
 }
 
 // End returns the time with which the window ends, and the revision that this time selects.
@@ -186,6 +188,11 @@ func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) 
 			f.addGapBetweenLineages(ctx, &all[i-1], &all[i])
 		}
 	}
+	for _, w := range all {
+		if errors.Is(w.prunedErr, store.ErrUnreachable) {
+			return nil, w.prunedErr
+		}
+	}
 	return all, nil
 }
 
@@ -197,7 +204,7 @@ func (f *windowFinder) addGapBetweenLineages(ctx context.Context, before, w *Win
 	if base.Role != LaterBase || !base.Unproven || slices.Contains(base.Apart, before.Lineage) || missing <= w.MissingBefore {
 		return
 	}
-	if readPruned(ctx, f.repo, f.clusterID)[w.Lineage] == 0 {
+	if f.prunedUpTo(ctx, w) == 0 {
 		before.MissingAfter, w.MissingBefore, w.RestorableBefore = 0, missing, GapBefore(base, before.Last+1).Restorable
 	}
 }
@@ -256,7 +263,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			continue // a backup without a log
 		}
 		if len(some) == 0 {
-			w.MissingBefore = f.missingBeforeFirst(ctx, w, bases, log)
+			w.MissingBefore = f.missingBeforeFirst(ctx, &w, bases, log)
 		} else { // backups without a log do not divide a gap
 			w.MissingBefore = w.First - some[len(some)-1].Last - 1
 		}

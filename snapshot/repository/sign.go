@@ -190,11 +190,19 @@ func IsSigning(repo store.Store) bool {
 // LogToMerge returns a log in which merging does not change what is trusted. A run that signs only merges segments with a
 // trusted signature, by default its own: the signature of the pack would make a forged segment valid.
 func LogToMerge(repo store.Store, cluster, lineage string) *archive.Log {
-	if s, ok := repo.(*signed); ok && !s.Trusting() {
-		own, _ := s.Key.Public().(minisign.PublicKey) // always has this type
-		repo = &signed{s.Store, Signing{Key: s.Key, Trust: []minisign.PublicKey{own}}}
+	if s, ok := repo.(*signed); ok {
+		repo = s.Trusted()
 	}
 	return &archive.Log{Repository: repo, ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
+}
+
+// Trusted returns the repository with only those records that have a trusted signature, by default that of its own key.
+func (s *signed) Trusted() store.Store {
+	if s.Trusting() {
+		return s
+	}
+	own, _ := s.Key.Public().(minisign.PublicKey) // always has this type
+	return &signed{s.Store, Signing{Key: s.Key, Trust: []minisign.PublicKey{own}}}
 }
 
 func isRecord(key string) bool { return strings.HasSuffix(key, ManifestSuffix) }

@@ -3,9 +3,11 @@ package retention
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -123,9 +125,11 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 		if len(plan.Logs[plan.cluster]) == 0 || slices.Contains(p.spared, plan.cluster) {
 			continue
 		}
+		recorded := false
 		for _, d := range plan.decisions {
 			if b := d.Backup; d.Deleted && b.Writer.Base == archive.FirstBase { // it was the proof of where the log began
 				archive.RecordPruned(ctx, plan.Repo, plan.cluster, b.LatestRevision(), b.Lineage)
+				recorded = true
 			}
 		}
 		upTo := plan.upTo
@@ -145,12 +149,17 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 		if t != nil && t.Objects+t.Locked > 0 {
 			p.Logs = append(p.Logs, *t)
 		}
+		if (recorded || t != nil && t.Objects > 0) && !repository.IsSigning(plan.Repo) && slices.ContainsFunc(plan.Logs[plan.cluster], isSignature) {
+			p.Notes = append(p.Notes, "the log of cluster "+plan.cluster+" is signed: prune it with --sign-with, or --trust reports the pruned part as a gap")
+		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+func isSignature(o store.Object) bool { return strings.HasSuffix(o.Key, repository.SignatureSuffix) }
 
 // oldestKept returns the revision of the oldest kept backup in the lineage, or 0 if it is not certain.
 func (d *decider) oldestKept(ctx context.Context) (int64, error) {
