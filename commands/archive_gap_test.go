@@ -129,3 +129,23 @@ func TestTheSpoolOfALostClusterIsUploaded(t *testing.T) {
 		t.Errorf("exit code %d, %v; want 1, and the segment in the repository\n%s", code, err, errs)
 	}
 }
+
+func TestASignedLogIsPruned(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	const sign = " --sign-with DIR/k.key"
+	trust := " --trust " + keyFiles(t, dir, "k")
+	do(0, "put a 1", "")
+	do(0, "snapshot save DIR/r/ --keep"+sign, "")
+	for _, command := range []string{"archive DIR/r/ --once", "save DIR/r/", "archive DIR/r/ --once"} {
+		do(0, "put a 2", "")
+		do(0, "snapshot "+command+sign, "")
+	}
+	do(0, "snapshot copy DIR/r/ DIR/keyless/", "")
+	do(0, "snapshot prune DIR/keyless/ --keep-last 1", "prune it with --sign-with")
+	do(3, "snapshot verify DIR/keyless/ --chain"+trust, "pruned.json has no signature")
+	do(0, "snapshot list DIR/keyless/"+trust, "pruned.json has no signature")
+	do(0, "snapshot prune DIR/r/ --keep-last 1"+sign, "deleted")
+	do(0, "snapshot verify DIR/r/ --chain"+trust, "OK: ")
+}
