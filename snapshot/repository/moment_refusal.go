@@ -69,6 +69,9 @@ func outside(cause error, format string, args ...any) error {
 
 // explainRevision says where the revision is if it is before, between or after intact windows. Otherwise it returns nil.
 func (f *routeFinder) explainRevision(windows []archive.Window, cause error) error {
+	elsewhere := slices.ContainsFunc(windows, func(w archive.Window) bool {
+		return w.Lineage != f.lineage && w.First <= f.Revision && f.Revision <= w.Last
+	})
 	windows = slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool { return w.Lineage != f.lineage })
 	if len(windows) == 0 || f.Revision == archive.End {
 		return nil
@@ -79,6 +82,8 @@ func (f *routeFinder) explainRevision(windows []archive.Window, cause error) err
 		}
 	}
 	switch first, last := windows[0], windows[len(windows)-1]; {
+	case f.Revision < first.First && elsewhere:
+		return outside(cause, "revision %d is only in the log of another lineage", f.Revision)
 	case f.Revision < first.First:
 		return outside(cause, "revision %d is too old: the log begins at revision %d", f.Revision, first.First)
 	case f.Revision > last.Last && last.BrokenUpTo == 0:
