@@ -321,3 +321,15 @@ func TestTheEndOfEncryptionIsReported(t *testing.T) {
 		t.Errorf("the log continues without a warning: %q", r.events)
 	}
 }
+
+// list and verify --chain show the gap after a run that was killed before its first segment, so the next run must report it, too.
+func TestABaseWithoutASegmentIsFollowedByAReportedGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	fail(t, os.RemoveAll(r.Repository.URL()+"/"+archive.Folder(r.bases()[0].ClusterID)))
+	r.write(5)
+	if r.once(); !r.reported("no segment follows the base") || !r.reported("the log lacks revisions") {
+		t.Errorf("the gap is not reported: %q", r.events)
+	}
+}
