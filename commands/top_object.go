@@ -31,22 +31,12 @@ func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written) 
 			return err
 		}
 		defer func() { err = errors.Join(err, keys.Close()) }()
-		for seen := w.Revision; ; {
-			records, err := recentRevisions(ctx, keys.Live, w.Key, 0)
-			exists := len(records) > 0
-			if exists {
-				seen = records[0].ModRevision
-			} else if err == nil {
-				records, err = recentRevisions(ctx, keys.Live, w.Key, seen)
-			}
+		f := &followedKey{keys: keys.Live, reader: &objects.Reader{Prefixes: prefixes}, key: w.Key, seen: w.Revision}
+		for {
+			page, err := f.read(ctx)
 			if err != nil {
 				return err
 			}
-			page := &top.Object{Key: w.Key, Facts: [][2]string{{"state", "deleted"}}}
-			if exists {
-				page.Facts = recordFacts(records[0])
-			}
-			addChanges(ctx, page, &objects.Reader{Prefixes: prefixes}, records)
 			send(func(d *top.Data) { d.Object = page })
 			if err := sleep.For(ctx, o.interval); err != nil {
 				return err
@@ -55,7 +45,48 @@ func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written) 
 	}
 }
 
-// recentRevisions reads a key backwards from a revision, 0 for the newest. It returns one revision more than top shows,
+// followedKey is the key of an open page.
+type followedKey struct {
+	keys   *keyspace.Cluster
+	reader *objects.Reader
+	key    string
+	seen   int64       // the newest revision at which the key is known to exist
+	page   *top.Object // of that revision, nil before the first read
+}
+
+// read returns the page of the key. It reads the values only if the key has changed, and keeps them if it is deleted.
+func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
+	now, err := f.keys.Get(ctx, f.key, clientv3.WithKeysOnly())
+	if err != nil {
+		return nil, fmt.Errorf("read the key: %w", err)
+	}
+	exists := len(now.Kvs) > 0
+	if exists && now.Kvs[0].ModRevision != f.seen {
+		f.seen, f.page = now.Kvs[0].ModRevision, nil
+	}
+	if f.page == nil {
+		at := f.seen
+		if exists { // its last change may be compacted
+			at = now.Header.GetRevision()
+		}
+		records, err := recentRevisions(ctx, f.keys, f.key, at)
+		if err != nil {
+			return nil, err
+		}
+		if f.page = (&top.Object{Key: f.key}); len(records) > 0 {
+			f.page.Facts = recordFacts(records[0])
+		}
+		addChanges(ctx, f.page, f.reader, records)
+	}
+	if exists {
+		return f.page, nil
+	}
+	deleted := *f.page
+	deleted.Facts = [][2]string{{"state", fmt.Sprintf("deleted; last seen at revision %d, later changes are not shown", f.seen)}}
+	return &deleted, nil
+}
+
+// recentRevisions reads a key backwards from a revision. It returns one revision more than top shows,
 // for the comparison. A watch from the past would make etcd read the history of all keys.
 func recentRevisions(ctx context.Context, c *keyspace.Cluster, key string, revision int64) (all []*keyspace.Record, err error) {
 	for len(all) <= shownChanges {

@@ -1,11 +1,16 @@
 package commands
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/commands/top"
+	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -18,5 +23,30 @@ func TestTopNamesAWriteThatChangedNothing(t *testing.T) {
 	})
 	if row := strings.Join(page.Changes[0], " "); !strings.HasSuffix(row, " - - nothing changed") {
 		t.Error(row)
+	}
+}
+
+func TestTopKeepsTheLastStateOfADeletedObject(t *testing.T) {
+	t.Parallel()
+	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	f := &followedKey{keys: &keyspace.Cluster{Client: client}, reader: &objects.Reader{Prefixes: []string{"/registry"}}, key: "/registry/namespaces/shop"}
+	after := func(op clientv3.Op) *top.Object {
+		_, err := client.Do(t.Context(), op)
+		put, putErr := client.Put(t.Context(), "other", "")
+		if err = errors.Join(err, putErr); err == nil {
+			_, err = client.Compact(t.Context(), put.Header.Revision)
+		}
+		page, readErr := f.read(t.Context())
+		if err := errors.Join(err, readErr); err != nil {
+			t.Fatal(err)
+		}
+		return page
+	}
+	first := after(clientv3.OpPut(f.key, `{"kind":"Namespace","apiVersion":"v1","metadata":{"name":"shop"}}`))
+	if after(clientv3.OpGet(f.key)) != first {
+		t.Error("an unchanged object was read again")
+	}
+	if last := after(clientv3.OpDelete(f.key)); !strings.Contains(last.YAML, "name: shop") || !strings.HasPrefix(last.Facts[0][1], "deleted") {
+		t.Errorf("%+v", last)
 	}
 }

@@ -30,14 +30,13 @@ func (o topOptions) panels(a *app.App, source *panelSource) map[top.Panel]top.Fe
 	return map[top.Panel]top.Feed{top.Writers: o.writers(a, source), top.Leases: o.leases(a, source)}
 }
 
-// panelSource opens the cluster for a panel. It looks for the etcd prefixes of Kubernetes only once, because this
+// panelSource opens the cluster for a panel. It keeps the etcd prefixes of Kubernetes, because finding them
 // takes many requests, which the view would count as those of the cluster.
 type panelSource struct {
 	tick   atomic.Pointer[live.Tick] // the last measurement
 	groups atomic.Pointer[readList]  // the last list of groups, because it takes a read of all keys
 
 	mu       sync.Mutex
-	known    bool
 	prefixes []string
 }
 
@@ -57,11 +56,10 @@ func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []strin
 		return nil, nil, err
 	}
 	keys := liveKeys(a, client)
-	if !s.known {
+	if len(s.prefixes) == 0 { // Kubernetes may have started since
 		if s.prefixes, err = writtenPrefixes(ctx, keys, given); err != nil {
 			return nil, nil, errors.Join(err, keys.Close())
 		}
-		s.known = true
 	}
 	return keys, s.prefixes, nil
 }

@@ -117,14 +117,18 @@ func (a action) lines(width int) []line {
 	return append([]line{title}, commandLines(a.command, gap, width)...)
 }
 
-// objectActions returns the commands that read an object or a key. A key that is a token or is not printable has no commands.
+// maxCommandKey is the length in bytes of the longest key in a command. It exceeds every key of Kubernetes, and keeps the
+// page within what a slow link can take.
+const maxCommandKey = 1000
+
+// objectActions returns the commands that read an object or a key. A key that is a token, too long or not printable has no commands.
 func objectActions(o *objects.Rate) []action {
 	if o == nil {
 		return nil
 	}
 	key := o.Object.Key
 	switch {
-	case kube.ShownKey([]byte(key)) != key || output.Printable(key) != key || strings.HasPrefix(key, "-"):
+	case len(key) > maxCommandKey || kube.ShownKey([]byte(key)) != key || output.Printable(key) != key || strings.HasPrefix(key, "-"):
 		return nil
 	case o.Name == key: // outside Kubernetes
 		return []action{{"print the value", hint.Command("etcdkit", "get", key)}, {"watch it", hint.Command("etcdkit", "watch", key)}}

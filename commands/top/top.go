@@ -210,14 +210,14 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			s.stale = true
 			continue
 		}
-		panel := s.view.Panel
+		panel, copied := s.view.Panel, s.view.acting && s.view.offer.copied
 		if s.view, quit = s.view.Press(key); quit {
 			return true, nil
 		}
 		if (s.view.opened || s.view.acting) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
 			_, s.view = Draw(s.shown, s.view, s.Screen)
 		}
-		if key == "y" && s.view.acting && s.view.offer.copied {
+		if !copied && s.view.acting && s.view.offer.copied {
 			if _, err := io.WriteString(s.painter.w, clipboard(s.view.offer.command)); err != nil {
 				return false, err
 			}
