@@ -126,8 +126,11 @@ func TestDamagedSegmentsAreRefusedByName(t *testing.T) {
 		if code != 1 || !named || !strings.Contains(errs, "complete up to revision "+last+" (") {
 			t.Errorf("%s: exit code %d; want 1 with the name of the segment and revision %s:\n%s", name, code, last, errs)
 		}
-		if strings.Contains(errs, "this backup is damaged") || name == "a changed bit" && !strings.Contains(errs, "/@"+last+" ") {
-			t.Errorf("%s: the next step is not to restore revision %s:\n%s", name, last, errs)
+		if name == "a changed bit" { // the next step works
+			_, next, _ := strings.Cut(errs, "\n  etcdkit ")
+			if do(strings.Fields(next)...); !strings.Contains(next, "--to-revision="+last+" ") {
+				t.Errorf("the next step does not restore revision %s:\n%s", last, errs)
+			}
 		}
 		do("snapshot", "restore", "s3://"+b.name+"/prod/", "--to-revision", last, "--data-dir", filepath.Join(t.TempDir(), "x"), "--s3-endpoint", server.URL)
 		for _, key := range b.segments("prod/") {

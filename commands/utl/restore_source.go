@@ -214,7 +214,7 @@ func (s *restoreSource) adviseOlder(err error, flags []string) error {
 			return strings.HasPrefix(flag, "--to-") || strings.HasPrefix(flag, "--initial-cluster-token=") // they belong to the later revision
 		})
 		return hint.With(err, "the backup is not affected; to restore the last revision before this segment, run:%s",
-			hint.Command(append([]string{"etcdkit", "snapshot", "restore", fmt.Sprintf("%s/@%d", s.pinned, broken.Good)}, flags...)...))
+			hint.Command(append([]string{"etcdkit", "snapshot", "restore", s.pinned, fmt.Sprint("--to-revision=", broken.Good)}, flags...)...))
 	}
 	if s.repository == "" || !verify.IsDamage(err) {
 		return err

@@ -76,16 +76,16 @@ func CheckBucketName(name string) error {
 
 // S3 is a Store in a bucket.
 type S3 struct {
-	core    *minio.Core
-	creds   *credentials.Credentials
-	bucket  string
-	prefix  string
-	opts    S3Options
-	sse     encrypt.ServerSide
-	checker atomic.Int32 // a checksum; auto mode moves it on when the store refuses
-	clock   *clock
-	isMinIO *atomic.Bool
-	noJumps atomic.Bool // a request for a part of an object has failed
+	core        *minio.Core
+	creds       *credentials.Credentials
+	bucket      string
+	prefix      string
+	opts        S3Options
+	sse         encrypt.ServerSide
+	checker     atomic.Int32 // a checksum; auto mode moves it on when the store refuses
+	clock       *clock
+	isMinIO     *atomic.Bool
+	failedJumps atomic.Int32 // requests in a row for a part of an object
 }
 
 func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, error) {

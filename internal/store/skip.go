@@ -16,6 +16,9 @@ type jumper interface {
 // minJump is the number of bytes from which another request is faster than reading on.
 const minJump = 1 << 20
 
+// maxFailedJumps limits the attempts at a store without ranges, because each can take as long as all retries.
+const maxFailedJumps = 2
+
 // Skip omits the next n bytes of a body that [Store.Get] has returned. It reads them only if the store cannot
 // begin elsewhere. The error is io.EOF if the object is shorter.
 func Skip(body io.Reader, n int64) error {
@@ -32,10 +35,11 @@ func Skip(body io.Reader, n int64) error {
 func (d *download) jump(n int64) bool {
 	ahead := *d
 	ahead.body, ahead.off = http.NoBody, d.off+n
-	if d.noJumps.Load() || ahead.resume() != nil {
-		d.noJumps.Store(true) // each attempt can take as long as all retries
+	if d.failedJumps.Load() >= maxFailedJumps || ahead.resume() != nil {
+		d.failedJumps.Add(1)
 		return false
 	}
+	d.failedJumps.Store(0)
 	_ = d.body.Close() // it was only read
 	*d = ahead
 	return true
