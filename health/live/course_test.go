@@ -22,12 +22,12 @@ func twoMembers(at time.Time) health.Report {
 func TestChangesBecomeEvents(t *testing.T) {
 	t.Parallel()
 	for want, change := range map[string]func(*health.Report){
-		"":                               func(*health.Report) {},
-		"m2 is the leader":               func(r *health.Report) { r.Cluster.Leader = "m2" },
-		"m2 was removed":                 func(r *health.Report) { r.Members = r.Members[:1] },
-		"m3 was added":                   func(r *health.Report) { r.Members = append(r.Members, health.Member{Name: "m3", ID: 3, Listed: true}) },
-		"the database file of m1 shrank": func(r *health.Report) { r.Members[0].Status.SizeBytes = 60 },
-		"the health of the cluster is unknown":         func(r *health.Report) { r.Verdict, r.Members, r.Cluster = health.Unknown, nil, health.Cluster{} },
+		"":                                     func(*health.Report) {},
+		"m2 is the leader":                     func(r *health.Report) { r.Cluster.Leader = "m2" },
+		"m2 was removed":                       func(r *health.Report) { r.Members = r.Members[:1] },
+		"m3 was added":                         func(r *health.Report) { r.Members = append(r.Members, health.Member{Name: "m3", ID: 3, Listed: true}) },
+		"the database file of m1 shrank":       func(r *health.Report) { r.Members[0].Status.SizeBytes = 60 },
+		"the health of the cluster is unknown": func(r *health.Report) { r.Verdict, r.Members, r.Cluster = health.Unknown, nil, health.Cluster{} },
 		"m2 stopped answering, the cluster is degraded": func(r *health.Report) {
 			r.Verdict, r.Members[1].Reachable = health.Degraded, false
 		},
