@@ -144,7 +144,8 @@ func explainArchive(err error, location string) error {
 		return hint.With(err, "use a user with the role root: an archive reads all keys, takes snapshots, and writes its lock below %s/", archiver.LockKey)
 	}
 	if errors.Is(err, archiver.ErrActive) {
-		return cli.Guard(hint.With(err, "only one run can archive a cluster; to keep a second archive, copy the first one:%s", hint.Command("etcdkit", "snapshot", "copy", "FIRST", location)))
+		return cli.Guard(hint.With(err, "only one run can archive a cluster; if the other one writes to this repository, no action is needed\n"+
+			"if it writes to another repository, OTHER, copy from there:%s", hint.Command("etcdkit", "snapshot", "copy", "OTHER", location)))
 	}
 	return storeKind(err)
 }

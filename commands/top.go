@@ -186,7 +186,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 		},
 		Panels: o.panels(a, panels),
 		List:   func(l top.Listing) top.Feed { return o.list(a, panels, l) },
-		Object: func(w *objects.Written) top.Feed { return o.object(a, panels, w) },
+		Object: func(w *objects.Written, described bool) top.Feed { return o.object(a, panels, w, described) },
 	}, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -23,15 +24,18 @@ import (
 // shownChanges is how many changes of an object top shows.
 const shownChanges = 5
 
-// object sends the recent changes of an object or key.
-func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written) top.Feed {
+// object sends the recent changes of an object or key, and its description if described is set.
+func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written, described bool) top.Feed {
 	return func(ctx context.Context, send func(func(*top.Data))) (err error) {
 		keys, prefixes, err := source.connectKeys(ctx, a, o.prefixes)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, keys.Close()) }()
-		f := &followedKey{keys: keys.Live, reader: &objects.Reader{Prefixes: prefixes}, key: w.Key, seen: w.Revision}
+		f := &followedKey{keys: keys.Live, reader: &objects.Reader{Keys: keys.Source, Prefixes: prefixes}, key: w.Key, seen: w.Revision}
+		if described {
+			f.now = a.Now
+		}
 		for {
 			page, err := f.read(ctx)
 			if err != nil {
@@ -50,8 +54,9 @@ type followedKey struct {
 	keys   *keyspace.Cluster
 	reader *objects.Reader
 	key    string
-	seen   int64       // the newest revision at which the key is known to exist
-	page   *top.Object // of that revision, nil before the first read
+	now    func() time.Time // for the ages in a description; nil if the page has no description
+	seen   int64            // the newest revision at which the key is known to exist
+	page   *top.Object      // of that revision, nil before the first read
 }
 
 // read returns the page of the key. It reads the values only if the key has changed, and keeps them if it is deleted.
@@ -76,7 +81,11 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 		if f.page = (&top.Object{Key: f.key}); len(records) > 0 {
 			f.page.Facts = recordFacts(records[0])
 		}
-		addChanges(ctx, f.page, f.reader, records)
+		if addChanges(ctx, f.page, f.reader, records); f.now != nil && f.page.YAML != "" {
+			if f.page.Description, err = f.describe(ctx, records[0]); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if exists {
 		return f.page, nil
@@ -84,6 +93,19 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 	deleted := *f.page
 	deleted.Facts = [][2]string{{"state", fmt.Sprintf("deleted; last seen at revision %d, later changes are not shown", f.seen)}}
 	return &deleted, nil
+}
+
+// describe returns what kube describe prints for a record that is a readable object.
+func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (string, error) {
+	item, _ := f.reader.Item(ctx, record)
+	d, resource := describe.New(f.now()), resourceNames{}.resource(item)
+	if err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}}); err != nil {
+		return "", err
+	}
+	fields, err := d.Describe(item, resource)
+	var text strings.Builder
+	writeTree(&text, "", fields)
+	return text.String(), err
 }
 
 // recentRevisions reads a key backwards from a revision. It returns one revision more than top shows,

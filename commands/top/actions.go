@@ -73,6 +73,10 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 	steps := len(list)
 	subject, others := d.actionsFor(selected)
 	if selected.next != "" {
+		_, cluster := d.actionsFor(item{})
+		if !slices.Contains(others, cluster[0]) { // the selection begins at a command that changes nothing
+			others = append(cluster[:1], others...)
+		}
 		items = slices.Concat([]item{{lines: []line{{{"NEXT STEPS", strong}}}}}, items, []item{{lines: []line{nil}}})
 	}
 	items = append(items, item{lines: []line{{styled("COMMANDS FOR "+subject, strong)}}})

@@ -37,6 +37,9 @@ func (v View) tabs(width int) (l line) {
 
 // choices shows what the user has chosen for the list below, if anything.
 func (v View) choices() []line {
+	if v.jumping {
+		return []line{{styled("resource: "+v.filter+"_", strong), piece{"   such as pods, deploy or cm; Enter opens it", faint}}}
+	}
 	if v.typing {
 		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   Enter keeps it, Esc clears it", faint}}}
 	}
@@ -58,10 +61,10 @@ func (v View) choices() []line {
 
 // footer shows the keys for which there is room.
 func (v View) footer(width int) line {
-	keys := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", "s sort", "space pause", "c context", "up/down select"}
+	keys := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
 	switch {
 	case v.scope != nil:
-		keys = slices.Insert(keys, 2, "Esc back")
+		keys = slices.Insert(keys, 2, "Esc back", "d describe")
 	case v.Panel == Writers:
 		keys = slices.Insert(keys, 3, "g group")
 	}
@@ -72,6 +75,8 @@ func (v View) footer(width int) line {
 	case v.help:
 	case v.acting:
 		keys = []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
+	case v.object != nil:
+		keys = append(keys, "d describe or YAML", "a actions")
 	case v.showsPage():
 		keys = append(keys, "a actions")
 	}
@@ -98,12 +103,12 @@ func helpLines() (all []line) {
 		{"1 to 7", "select a panel; Tab and the arrow keys select the next one"},
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
 		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
+		{":, d", "go to a resource, such as :pods or :deploy; describe the object"},
 		{"a", "list commands for the row: defragment, move the leader, describe, ..."},
 		{"y, Enter", "in that list: copy the command, or quit and print it"},
 		{"space", "pause all panels, or continue"},
 		{"s, S", "sort the list of the selected row by the next or the previous column"},
-		{"/", "show only rows that contain a text"},
-		{"Esc", "show all rows again, in their own order"},
+		{"/", "show only rows that contain a text; Esc resets the filter and order"},
 		{"g", "group writers by resource, namespace, field manager or object"},
 		{"c", "switch to another context of the configuration file"},
 		{"q, Ctrl-C", "quit"},

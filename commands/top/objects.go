@@ -41,7 +41,7 @@ func (d Data) listColumns(v View) (all []column) {
 	}
 	for i, c := range d.List.Columns {
 		all = append(all, column{title: strings.ToUpper(c.Title), right: c.Number, rank: c.Rank})
-		if c.Title == "name" || i == len(d.List.Columns)-1 && !c.Number {
+		if c.Title == "name" || c.Title == "object" || i == len(d.List.Columns)-1 && !c.Number {
 			all[i].room = 24
 		}
 	}

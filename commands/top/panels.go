@@ -96,6 +96,8 @@ func (d Data) panel(v View, width int) content {
 	switch {
 	case len(items) > 0:
 		return content{append(fixed, titles), items}
+	case v.jumping:
+		empty = "Press Enter to look it up."
 	case v.Panel == Objects && d.List.Filter != v.listing().Filter:
 		empty = "Searching."
 	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
@@ -110,7 +112,7 @@ func (d Data) outdated(p Panel) string {
 	case d.silent():
 		return "No member answers."
 	case readsKeys && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
-		return "Keys cannot be read without quorum."
+		return "This panel cannot read keys without quorum."
 	case d.Failed[p] != nil && strings.Contains(d.Failed[p].Error(), "etcdserver: permission denied"):
 		return "This panel needs a user who may read all keys."
 	case d.Failed[p] != nil:

@@ -30,11 +30,11 @@ type Feed func(ctx context.Context, send func(change func(*Data))) error
 // Source measures one cluster.
 type Source struct {
 	Endpoints string
-	Context   string                      // of the configuration file, "" without one
-	Cluster   Feed                        // its failure ends the program
-	Panels    map[Panel]Feed              // feeds that run only while their panel is shown
-	List      func(Listing) Feed          // runs while the panel Objects shows this list
-	Object    func(*objects.Written) Feed // runs while the page of this object is open
+	Context   string                                       // of the configuration file, "" without one
+	Cluster   Feed                                         // its failure ends the program
+	Panels    map[Panel]Feed                               // feeds that run only while their panel is shown
+	List      func(Listing) Feed                           // runs while the panel Objects shows this list
+	Object    func(o *objects.Written, describe bool) Feed // runs while the page of this object is open
 }
 
 // Program is a running view.
@@ -74,8 +74,9 @@ type session struct {
 	leave   context.CancelFunc      // ends the feed of the cluster
 	fail    context.CancelCauseFunc // ends the program
 
-	followed *objects.Rate      // the object whose feed runs
-	unfollow context.CancelFunc // ends that feed
+	followed  *objects.Rate      // the object whose feed runs
+	described bool               // that feed describes it
+	unfollow  context.CancelFunc // ends that feed
 }
 
 // Run shows the view until the user quits, ctx ends or the cluster can no longer be measured. It returns the

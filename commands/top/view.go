@@ -53,21 +53,23 @@ type View struct {
 	// Command is the command with which the user has quit, if any.
 	Command string
 
-	help    bool
-	opened  bool // the details of the selected row are shown
-	acting  bool // the commands for the selected row are shown
-	typing  bool // the filter is being typed
-	filter  string
-	sorted  [panels]int // number of the column, 0 for the order of the panel
-	members int         // number of the column by which the members are sorted, 0 for their names
-	group   group
-	offset  int // lines scrolled away
-	cursor  cursor
-	offer   offer         // while acting
-	columns []column      // of the list of objects that was drawn last
-	scope   *scope        // nil unless the objects of one group are listed
-	object  *objects.Rate // nil unless the page of an object is open
-	menu    *contextMenu  // nil unless it is open
+	help      bool
+	opened    bool // the details of the selected row are shown
+	acting    bool // the commands for the selected row are shown
+	typing    bool // the filter is being typed
+	jumping   bool // what is being typed is the name of a resource
+	described bool // the page of an object shows its description
+	filter    string
+	sorted    [panels]int // number of the column, 0 for the order of the panel
+	members   int         // number of the column by which the members are sorted, 0 for their names
+	group     group
+	offset    int // lines scrolled away
+	cursor    cursor
+	offer     offer         // while acting
+	columns   []column      // of the list of objects that was drawn last
+	scope     *scope        // nil unless the objects of one group are listed
+	object    *objects.Rate // nil unless the page of an object is open
+	menu      *contextMenu  // nil unless it is open
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
@@ -108,12 +110,19 @@ func (v View) Press(key string) (_ View, quit bool) {
 		v.opened = false
 	case v.acting && !v.help:
 		return v.act(key)
+	case key == ":":
+		v = v.showPanel(Objects).chosenAgain()
+		v.typing, v.jumping, v.filter = true, true, ""
+		return v, false
+	case key == "d" && v.object != nil && !v.help:
+		v.described, v.offset = !v.described, 0
+		return v, false
 	case v.showsPage():
 		return v.read(key), false
 	}
 	switch key {
-	case "enter":
-		v.opened, v.offset = true, 0
+	case "enter", "d":
+		v.opened, v.described, v.offset = true, key == "d", 0
 	case "a":
 		v.acting, v.offset, v.offer = true, 0, offer{}
 	case "/":
@@ -189,7 +198,7 @@ func (v View) read(key string) View {
 		return v
 	}
 	if !v.help {
-		v.opened, v.object = false, nil
+		v.opened, v.described, v.object = false, false, nil
 	}
 	v.help, v.offset = false, 0
 	return v
@@ -204,10 +213,14 @@ func stepsOfKey(key string) int {
 // typed changes the filter.
 func (v View) typed(key string) View {
 	switch {
+	case key == "enter" && v.jumping && v.filter != "":
+		name := v.filter
+		v.typing, v.jumping, v.filter = false, false, ""
+		return v.entered(name)
 	case key == "enter":
-		v.typing = false
+		v.typing, v.jumping = false, false
 	case key == "esc":
-		v.typing, v.filter = false, ""
+		v.typing, v.jumping, v.filter = false, false, ""
 	case key == "backspace":
 		_, size := utf8.DecodeLastRuneInString(v.filter)
 		v.filter = v.filter[:len(v.filter)-size]

@@ -20,7 +20,9 @@ type Object struct {
 	Changes [][]string  // the newest first
 	Patch   string      // unified diff of the newest change, without secrets
 	YAML    string      // the object without secrets; "" for other keys
-	Err     error       // why it could not be read
+	// Description, if set, is shown instead of the changes and the object.
+	Description string
+	Err         error // why it could not be read
 }
 
 // scope is a group whose objects are listed.
@@ -104,7 +106,10 @@ func (d Data) objectLines(v View, width int) []line {
 	for _, f := range o.Facts {
 		facts = append(facts, line{styled(f[0]+" ", faint), styled(f[1], plain)})
 	}
-	all = slices.Concat(all, flow(facts, width), o.changeLines(width))
+	if all = append(all, flow(facts, width)...); o.Description != "" {
+		return slices.Concat(all, []line{nil}, textLines(o.Description))
+	}
+	all = append(all, o.changeLines(width)...)
 	if o.Patch != "" {
 		all = append(all, nil, line{{"last change", strong}})
 	}
@@ -123,7 +128,11 @@ func (d Data) objectLines(v View, width int) []line {
 	if o.YAML != "" {
 		all = append(all, nil, line{{"object", strong}})
 	}
-	for l := range strings.Lines(o.YAML) {
+	return append(all, textLines(o.YAML)...)
+}
+
+func textLines(s string) (all []line) {
+	for l := range strings.Lines(s) {
 		all = append(all, text(strings.TrimSuffix(l, "\n")))
 	}
 	return all
@@ -151,16 +160,16 @@ func (o *Object) changeLines(width int) []line {
 
 // followObject reads the opened object, and stops when its page is closed.
 func (s *session) followObject(ctx context.Context) {
-	if s.followed == s.view.object {
+	if s.followed == s.view.object && s.described == s.view.described {
 		return
 	}
 	s.unfollow()
-	if s.followed, s.fresh.Object = s.view.object, nil; s.followed == nil {
+	if s.followed, s.described, s.fresh.Object = s.view.object, s.view.described, nil; s.followed == nil {
 		return
 	}
 	ctx, s.unfollow = context.WithCancel(ctx)
 	o := s.followed.Object
-	s.keepFeeding(ctx, s.source.Object(o), func(d *Data, err error) {
+	s.keepFeeding(ctx, s.source.Object(o, s.described), func(d *Data, err error) {
 		if err != nil {
 			last := *cmp.Or(d.Object, &Object{Key: o.Key}) // its values stay on the page
 			last.Err, d.Object = err, &last

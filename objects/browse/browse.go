@@ -162,7 +162,7 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if l.Columns[size-1].Title == "message" { // long text comes last
 		size--
 		for i, c := range l.Columns { // a narrow screen keeps what has happened
-			l.Columns[i].Rank = slices.Index([]string{"type", "namespace", "object"}, c.Title) + 1
+			l.Columns[i].Rank = slices.Index([]string{"object", "type", "namespace"}, c.Title) + 1
 		}
 	}
 	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
@@ -174,6 +174,9 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		cells = slices.Insert(cells, size, Cell{output.Bytes(int64(i.Stored)), float64(i.Stored)})
 		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells})
 	})
+	if seen := slices.IndexFunc(l.Columns, func(c Column) bool { return c.Title == "last seen" }); seen >= 0 {
+		slices.SortStableFunc(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
+	}
 	return err
 }
 
@@ -192,13 +195,33 @@ func cellsOf(table *columns.Table, i *objects.Item, now time.Time) []Cell {
 	cells := make([]Cell, len(texts))
 	for n, text := range texts {
 		cells[n].Text = text
-		if first, _, _ := strings.Cut(text, " "); table.Columns[n].Title != "name" { // such as "3 (5m ago)"
-			count, _ := strconv.Atoi(first) // other cells are sorted by their text
+		switch table.Columns[n].Title {
+		case "name":
+		case "age", "last seen":
+			cells[n].Value = secondsOf(text)
+		case "restarts": // such as "3 (5m ago)", which would push other columns off the screen
+			cells[n].Text, _, _ = strings.Cut(text, " ")
+			fallthrough
+		default:
+			count, _ := strconv.Atoi(cells[n].Text) // other cells are sorted by their text
 			cells[n].Value = float64(count)
-		}
-		if table.Columns[n].Title == "age" && err == nil {
-			cells[n].Value = now.Sub(meta.Created).Seconds()
 		}
 	}
 	return cells
+}
+
+// secondsOf returns an age as kubectl formats it, such as 3d4h, in seconds. It ignores what follows the age.
+func secondsOf(age string) (seconds float64) {
+	units, count := map[rune]float64{'s': 1, 'm': 60, 'h': 3600, 'd': 86400, 'y': 365 * 86400}, 0.0
+	for _, c := range age {
+		switch {
+		case '0' <= c && c <= '9':
+			count = 10*count + float64(c-'0')
+		case units[c] == 0:
+			return seconds
+		default:
+			seconds, count = seconds+count*units[c], 0
+		}
+	}
+	return seconds
 }

@@ -88,3 +88,16 @@ func TestAFilterSearchesBeyondTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNewestEventComesFirst(t *testing.T) {
+	t.Parallel()
+	now, pairs := time.Unix(1e9, 0), map[string]string{}
+	for name, age := range map[string]time.Duration{"a": 50 * time.Hour, "b": 72 * time.Second, "c": 5*time.Minute + 30*time.Second} {
+		pairs["/registry/events/shop/"+name] = fmt.Sprintf(`{"kind":"Event","apiVersion":"v1","metadata":{"name":%q},"firstTimestamp":%[2]q,"lastTimestamp":%[2]q}`,
+			name, now.Add(-age).UTC().Format(time.RFC3339))
+	}
+	list, err := browse.Members(t.Context(), readerOf(t, pairs), "ev", "", now)
+	if err != nil || len(list.Rows) != 3 || list.Rows[0].Name != "events shop/b" || list.Rows[2].Name != "events shop/a" {
+		t.Errorf("%v, %+v", err, list)
+	}
+}
