@@ -1,9 +1,11 @@
 package commands
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -48,5 +50,27 @@ func TestTopKeepsTheLastStateOfADeletedObject(t *testing.T) {
 	}
 	if last := after(clientv3.OpDelete(f.key)); !strings.Contains(last.YAML, "name: shop") || !strings.HasPrefix(last.Facts[0][1], "deleted") {
 		t.Errorf("%+v", last)
+	}
+}
+
+// countedSearches is a keyspace without Kubernetes that counts the searches for it.
+type countedSearches struct {
+	keyspace.Source
+	count int
+}
+
+func (c *countedSearches) Kubernetes(context.Context) (prefixes []string, unjudged string, err error) {
+	c.count++
+	return nil, "", nil
+}
+
+func TestTopSearchesForKubernetesAtMostOnceAMinute(t *testing.T) {
+	t.Parallel()
+	source, keys := &panelSource{}, &countedSearches{}
+	for _, step := range []struct{ second, searches int }{{0, 1}, {1, 1}, {59, 1}, {60, 2}, {61, 2}} {
+		now := func() time.Time { return time.Unix(int64(step.second), 0) }
+		if err := source.findPrefixes(t.Context(), &openKeys{Source: keys}, nil, now); err != nil || keys.count != step.searches {
+			t.Errorf("after %d s: %v, %d searches, want %d", step.second, err, keys.count, step.searches)
+		}
 	}
 }

@@ -23,6 +23,8 @@ const (
 	shownLeases = 20
 	// listPause is how many times longer top pauses after a list of keys than it took to read it.
 	listPause = 20
+	// searchPause is the time after which top looks for Kubernetes again if it has not found it.
+	searchPause = time.Minute
 )
 
 // panels returns the feeds of the panels that ask the cluster for more than its metrics.
@@ -38,6 +40,7 @@ type panelSource struct {
 
 	mu       sync.Mutex
 	prefixes []string
+	searched time.Time // when the last search for them ended
 }
 
 // connectKeys connects to a member that is alive, and returns the prefixes. The caller closes the keys.
@@ -56,12 +59,21 @@ func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []strin
 		return nil, nil, err
 	}
 	keys := liveKeys(a, client)
-	if len(s.prefixes) == 0 { // Kubernetes may have started since
-		if s.prefixes, err = writtenPrefixes(ctx, keys, given); err != nil {
-			return nil, nil, errors.Join(err, keys.Close())
-		}
+	if err := s.findPrefixes(ctx, keys, given, time.Now); err != nil {
+		return nil, nil, errors.Join(err, keys.Close())
 	}
 	return keys, s.prefixes, nil
+}
+
+// findPrefixes sets s.prefixes, unless they are known or were searched a moment ago. The caller holds s.mu.
+func (s *panelSource) findPrefixes(ctx context.Context, keys *openKeys, given []string, now func() time.Time) (err error) {
+	if len(s.prefixes) > 0 || now().Sub(s.searched) < searchPause {
+		return nil
+	}
+	if s.prefixes, err = writtenPrefixes(ctx, keys, given); err == nil {
+		s.searched = now()
+	}
+	return err
 }
 
 // writers watches all keys, and sends who writes them.
