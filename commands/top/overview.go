@@ -27,10 +27,13 @@ func (d Data) overview(selected item, s Screen, room int) []line {
 		left -= len(lines)
 		return lines
 	}
-	charts := take(d.charts(s, lowest))
+	hasCharts := left >= lowest+chartFrame
+	if hasCharts {
+		left -= lowest + chartFrame
+	}
 	sums := d.sums(s.Columns)
 	sums = take(sums[:min(len(sums), left)])
-	var actions, requests []line
+	var charts, actions, requests []line
 	if _, rows := d.loads(Requests); len(rows) > 0 && s.Rows >= tallScreen {
 		titles, items := table{columnsOf(Requests), rows}.draw(s.Columns)
 		requests = take(append([]line{nil, titles}, View{}.listed(items, s.Columns)...))
@@ -43,7 +46,7 @@ func (d Data) overview(selected item, s Screen, room int) []line {
 		}
 		actions = take(actions)
 	}
-	if charts != nil {
+	if hasCharts {
 		more := min(left, highest-lowest)
 		charts, left = d.charts(s, lowest+more), left-more
 	}
