@@ -132,7 +132,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 	}
 }
 
-// If nobody answers, no member keeps its role on the screen. When the members are there again, the view goes on.
+// In a total outage, "no answer" replaces the role of each member. The view resumes when the members return.
 func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})

@@ -111,7 +111,7 @@ func silent() Data {
 	return d
 }
 
-// If nobody answers, every state says so. Only the sizes and the panels keep their last values, dimmed.
+// In a total outage, each member shows "no answer". Only the sizes and the panels keep their last values, dimmed.
 func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	t.Parallel()
 	for name, keys := range map[string]string{"silent": "", "silent-requests": "2"} {
