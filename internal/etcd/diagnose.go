@@ -53,6 +53,9 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 			return hint.With(fmt.Errorf("%s: the server speaks HTTP/1.1, not gRPC", c.Endpoints[i]),
 				"use the client port (usually 2379), not the peer port (2380) or the metrics port (2381)")
 		}
+		if _, failed := errors.AsType[*NoConnectionError](err); cause == nil && failed && strings.Contains(err.Error(), ErrConnectionRefused.Error()) {
+			return &UnreachableError{hint.With(fmt.Errorf("%s: %w", c.Endpoints[i], ErrConnectionRefused), "the port is open again, so etcd is probably starting: retry in a few seconds")}
+		}
 		if cause == nil {
 			// This endpoint is reachable, so it is the cluster that does not respond.
 			return hint.With(&silentError{c.Endpoints[i], withoutGRPCWrapping(err)}, silentNext)

@@ -198,3 +198,13 @@ func TestPlainTextAtTheTLSPortOfAnEtcdIsNamed(t *testing.T) {
 		}
 	}
 }
+
+// A member that starts can refuse the request, and accept the probe a moment later.
+func TestARefusalIsNotExplainedAsAHang(t *testing.T) {
+	t.Parallel()
+	live := config(etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	err := etcd.Diagnose(t.Context(), live, &etcd.NoConnectionError{Cause: errors.New("transport: Error while dialing: connect: connection refused")})
+	if err.Error() != live.Endpoints[0]+": connection refused" || !strings.Contains(hint.Of(err), "starting") {
+		t.Errorf("got %q with hint %q", err, hint.Of(err))
+	}
+}
