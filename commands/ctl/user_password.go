@@ -134,6 +134,8 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		return "", err
 	}
 	switch {
+	case t.InTTY && !t.upstream() && (p.file == "" || p.file == "-"): // the terminal would show what is typed
+		return askTwice(t, user)
 	case p.file == "-":
 		return firstLine(t.Input())
 	case p.file != "":

@@ -136,6 +136,14 @@ func (e *Env) AskPassword(prompt string) (string, error) {
 	return Interruptible(e, func() (string, error) { return t.ReadPassword(prompt) })
 }
 
+// ReadSecretLine is ReadLine for a secret. If a person types it, it follows a prompt and is not shown.
+func (e *Env) ReadSecretLine(prompt string) (string, error) {
+	if e.InTTY {
+		return e.AskPassword(prompt)
+	}
+	return e.ReadLine()
+}
+
 // Ask asks a yes-or-no question on the user's terminal. Any answer except yes is no.
 func (e *Env) Ask(question string) (bool, error) {
 	t, err := e.openTTY()

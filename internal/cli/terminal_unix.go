@@ -119,7 +119,11 @@ func readHidden(f *os.File, out io.Writer, prompt string) (string, error) {
 	if err := unix.IoctlSetTermios(fd, setTermios, &hidden); err != nil {
 		return "", err
 	}
-	defer unix.IoctlSetTermios(fd, setTermios, before) //nolint:errcheck // nothing is left to do about it
+	defer func() {
+		if !inBackground(f) { // otherwise the settings are those of the shell, and the kernel would stop the process
+			_ = unix.IoctlSetTermios(fd, setTermios, before)
+		}
+	}()
 	defer setAgainAfterStop(f, func() { _ = unix.IoctlSetTermios(fd, setTermios, &hidden) })()
 	if _, err := io.WriteString(out, prompt); err != nil {
 		return "", err

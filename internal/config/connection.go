@@ -87,7 +87,7 @@ func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 	case a.User == "":
 		return etcd.Auth{}, nil
 	case f.PasswordFile == "-":
-		password, err := env.ReadLine()
+		password, err := env.ReadSecretLine("Password: ")
 		if err != nil {
 			return a, cli.Usage(fmt.Errorf("--password-file: read the password from standard input: %w", err))
 		}
