@@ -51,7 +51,7 @@ func (p *prompt) mayOpenSource(ctx context.Context) bool {
 	if _, moment, err := utl.SplitMoment(source, p.Now()); err != nil || moment.IsSet() {
 		return false
 	}
-	backup, err := f.openSource(ctx, p.App, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})
+	backup, err := f.openSource(ctx, p.App, source, readOptions(repository.Moment{}))
 	if err != nil {
 		return false
 	}

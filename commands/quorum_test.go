@@ -34,4 +34,32 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	if _, stdout, _ := run(t, "etcdkit", "snapshot", "list", repo); strings.Count(stdout, "without quorum") != 2 {
 		t.Errorf("want both backups:\n%s", stdout)
 	}
+	if code, _, stderr := kit(t, "db", "info", repo+"latest"); code != 0 || !strings.Contains(stderr, "without quorum") {
+		t.Errorf("db info: exit code %d, want the only backups that exist, and a warning:\n%s", code, stderr)
+	}
+}
+
+// An operator must not inspect one backup and restore another.
+func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	repo := t.TempDir() + "/"
+	must := func(args ...string) {
+		if code, _, stderr := run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...); code != 0 {
+			t.Fatalf("%s: exit code %d:\n%s", args, code, stderr)
+		}
+	}
+	must("put", "k", "with quorum")
+	must("snapshot", "save", repo)
+	must("put", "k", "later")
+	cluster.Members[1].Kill()
+	must("--command-timeout", "2s", "snapshot", "save", repo)
+	for _, source := range []string{repo, repo + "latest"} {
+		if _, stdout, stderr := kit(t, "db", "get", source, "k"); !strings.Contains(stdout, "with quorum") || !strings.Contains(stderr, "skipped the newer backup") {
+			t.Errorf("%s:\n%s%s", source, stdout, stderr)
+		}
+	}
+	if _, _, stderr := kit(t, "db", "get", repo+"lastest", "k"); !strings.Contains(stderr, "did you mean "+repo+"latest?") {
+		t.Error(stderr)
+	}
 }

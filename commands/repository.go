@@ -335,6 +335,9 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 	if errors.Is(err, repository.ErrEmptied) {
 		return nil, cli.Guard(err)
 	}
+	if parent, name := filepath.Split(source); errors.Is(err, os.ErrNotExist) && name != "latest" && config.Nearest(name, []string{"latest"}) != "" {
+		return nil, hint.Replace(err, "did you mean %slatest?", parent)
+	}
 	return o, storeKind(err)
 }
 

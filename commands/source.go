@@ -125,10 +125,16 @@ func isEncoded(name string) bool {
 	return codec.IsEncoded(file)
 }
 
+// readOptions selects the backup that a restore would select, so that the user inspects what would be restored. Reading
+// harms nothing, so a backup without quorum is accepted if there is no other.
+func readOptions(moment repository.Moment) repository.OpenOptions {
+	return repository.OpenOptions{AnyTrailer: true, ElseAnyQuorum: true, Moment: moment}
+}
+
 // decode writes a backup without its compression and encryption to a temporary file.
 // taken is when the backup was taken, or zero.
 func (f *sourceFlags) decode(ctx context.Context, a *app.App, source string) (file *scratch.File, name string, taken time.Time, err error) {
-	backup, err := f.openSource(ctx, a, source, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true})
+	backup, err := f.openSource(ctx, a, source, readOptions(repository.Moment{}))
 	if err != nil {
 		return nil, "", taken, repository.AdviseCluster(err, source)
 	}

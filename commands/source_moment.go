@@ -27,7 +27,7 @@ func pastFolders() scratch.Kind { return scratch.Kind{Prefix: "etcdkit-past-", M
 
 // openMoment rebuilds the database of a cluster as it was at a moment, with the history that the repository contains.
 func (f *sourceFlags) openMoment(ctx context.Context, a *app.App, repo string, moment repository.Moment) (db *dbfile.File, taken time.Time, err error) {
-	backup, err := f.openSource(ctx, a, repo, repository.OpenOptions{AnyTrailer: true, AnyQuorum: true, Moment: moment})
+	backup, err := f.openSource(ctx, a, repo, readOptions(moment))
 	if err != nil {
 		return nil, taken, err
 	}
@@ -43,7 +43,7 @@ func (f *sourceFlags) openStored(ctx context.Context, a *app.App, source string)
 	if source, err = f.expandID(ctx, a, source); err != nil {
 		return nil, taken, err
 	}
-	opts := repository.OpenOptions{AnyTrailer: true, AnyQuorum: true}
+	opts := readOptions(repository.Moment{})
 	if info, err := os.Stat(source); !f.ignoreLog && (err != nil || info.IsDir()) && repository.ParsePlace(source).Name == "" {
 		opts.LogOptional, opts.Revision = true, cmp.Or(f.revision, archive.End)
 	}

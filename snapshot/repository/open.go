@@ -124,6 +124,8 @@ type OpenOptions struct {
 	AnyQuorum  bool     // latest may select a backup that was taken without quorum
 	OlderOK    bool     // latest may select a backup that is older than an unusable one
 	Damaged    []string // names of backups that latest must not select, see Choice
+	// ElseAnyQuorum turns AnyQuorum on if no backup with quorum fits.
+	ElseAnyQuorum bool
 	// Moment selects a state in the past. If the repository has a log of changes, the newest backup
 	// from before the moment is opened, else the first good one that has reached the revision.
 	Moment
@@ -214,6 +216,10 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 		return nil, err
 	}
 	o, err := l.openSelected(ctx, cluster, name, opts)
+	if errors.Is(err, ErrNoBackup) && opts.ElseAnyQuorum {
+		opts.AnyQuorum = true
+		o, err = l.openSelected(ctx, cluster, name, opts)
+	}
 	if err != nil || !isLatest(name) {
 		return o, err
 	}
