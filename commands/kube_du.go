@@ -293,7 +293,7 @@ func (v kubeUsage) simple(w io.Writer) {
 	header, rows := v.table()
 	output.Columns(w, header, rows, minorUsage()...)
 	if v.more > 0 {
-		fmt.Fprintf(w, "and %d more; --top sets how many are shown, such as --top 100\n", v.more)
+		fmt.Fprintf(w, "%s; --top sets how many are shown, such as --top 100\n", output.Count(v.more, "more row"))
 	}
 	if v.By == "object" {
 		return

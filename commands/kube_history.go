@@ -158,6 +158,9 @@ func (r *historyReader) noteRecovery(events []objects.Event) {
 	if resource == "secrets" {
 		words = append(words, "--include-secrets")
 	}
+	if r.consistency == "s" {
+		words = append(words, "--consistency", "s")
+	}
 	if r.config != "" {
 		words = append(words, "--encryption-config", r.config)
 	}

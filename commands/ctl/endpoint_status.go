@@ -53,7 +53,7 @@ usage.`),
 // statusFleet shows the endpoints of several clusters.
 func statusFleet() app.Fleet {
 	return app.Fleet{
-		Header:    []string{"endpoint", "version", "db size", "is leader", "raft index"},
+		Header:    []string{"endpoint", "version", "db size", "is leader", "raft index", "id"},
 		OwnStatus: true,
 		Problems:  statusProblems,
 		Rows: func(result []byte) (rows [][]string, err error) {
@@ -64,7 +64,7 @@ func statusFleet() app.Fleet {
 			for _, s := range all {
 				r := s.Status
 				if r == nil {
-					rows = append(rows, []string{"failed", s.Endpoint, "-", "-", "-", "-"})
+					rows = append(rows, []string{"failed", s.Endpoint, "-", "-", "-", "-", "-"})
 					continue
 				}
 				status := "ok"
@@ -74,12 +74,13 @@ func statusFleet() app.Fleet {
 				isLeader := r.GetLeader() == r.GetHeader().GetMemberId()
 				rows = append(rows, []string{
 					status, s.Endpoint, r.GetVersion(), output.Bytes(r.GetDbSize()), strconv.FormatBool(isLeader), fmt.Sprint(r.GetRaftIndex()),
+					output.ID(r.GetHeader().GetMemberId()),
 				})
 			}
 			slices.SortFunc(rows, slices.Compare)
 			return rows, nil
 		},
-		Optional: []string{"raft index", "version", "db size"},
+		Optional: []string{"id", "raft index", "version", "db size"},
 	}
 }
 

@@ -16,13 +16,15 @@ import (
 )
 
 // plannedCluster returns the --initial-cluster of a plan. Without flags that describe
-// members, it has the voters of the source.
-func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State) string {
+// members, it has the voters of the source. unread means that the source could not be decrypted.
+func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State, unread bool) string {
 	if !o.noMembers {
 		return o.cluster
 	}
 	names, cluster := storedVoters(state)
 	switch {
+	case len(names) == 0 && unread:
+		t.Warn("the names of the old members are encrypted, so this plan has a single member; for a cluster, add --identity or --initial-cluster")
 	case len(names) == 0:
 		t.Warn("the names of the old members are unknown or ambiguous, so this plan has a single member; for a cluster, add --initial-cluster")
 	case o.name != defaultName && !slices.Contains(names, o.name):

@@ -47,7 +47,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	case src.later != nil:
 		src.warnSmallBump(t, src.manifest.LatestRevision(), facts.Bump.By)
 	}
-	opts.InitialCluster = plannedCluster(t, o, facts.State)
+	opts.InitialCluster = plannedCluster(t, o, facts.State, unread)
 	var plan []planStep
 	for _, m := range restore.Members(opts) {
 		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source)

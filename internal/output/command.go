@@ -24,6 +24,8 @@ func continueCommand(line string, room int) string {
 	for _, part := range parts[1:] {
 		if last := &lines[len(lines)-1]; displaywidth.String(*last+" "+part+continued) <= room {
 			*last += " " + part
+		} else if left := room - displaywidth.String(part+continued); left >= 0 { // a smaller indent keeps the backslash on its line
+			lines = append(lines, (margin + "  ")[:min(len(margin)+2, left)]+part)
 		} else {
 			lines = append(lines, margin+"  "+part)
 		}

@@ -141,7 +141,7 @@ func (f *Freshness) blameArchive(j judged, now time.Time) judged {
 	if f.LogRevision > 0 && errors.Is(j.err, ErrTooOld) {
 		j.err = hint.With(j.err, "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository")
 		j.problem = fmt.Sprintf("the archive ended %s ago, at revision %d; the limit is %s",
-			output.Duration(now.Sub(f.LogEnd).Round(time.Second)), f.LogRevision, output.Seconds(f.MaxSeconds))
+			output.Elapsed(now.Sub(f.LogEnd)), f.LogRevision, output.Seconds(f.MaxSeconds))
 	}
 	return j
 }
@@ -296,7 +296,7 @@ func judgeAge(what string, all []dated, limit time.Duration, now time.Time) (j j
 		if age <= limit {
 			return j
 		}
-		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, j.name, output.Duration(age.Round(time.Second)), output.Duration(limit))
+		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, j.name, output.Elapsed(age), output.Duration(limit))
 	}
 	switch {
 	case limit <= 0:
