@@ -106,10 +106,14 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		{"", "1 of 1 voter"},
 		{"7", "2 keys by resource or folder"},
 		{"\r", "Opaque"},
-		{":secret\r", "secret > 2 keys"},
+		{"\x1b", "2 keys by resource or folder"},
+		{":secret\r", "secrets > 2 keys"},
 		{"d", "Namespace: "},
-		{"\x1b", "secret > 2 keys"},
-		{"/db\r", "secret > 1 key"},
+		{"y", "kind: Secret"},
+		{"/opaque\r", "1 of 1   "},
+		{"\x1b", "Esc back"},
+		{"\x1b", "secrets > 2 keys"},
+		{"/db\r", "secrets > 1 key"},
 		{"\r", "password: "},
 		{"a", "COMMANDS FOR secrets shop/db"},
 		{"jy", "Copied."},
@@ -238,6 +242,27 @@ func TestAPasswordStaysHiddenAfterCtrlZ(t *testing.T) {
 	term.Wait("hidden")
 	term.Type("\x03")
 	term.End()
+}
+
+func TestAPasswordFromStandardInputIsHiddenOnATerminal(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for line, prompts := range map[string][]string{
+		"get a --user u --password-file -":      {"Password"},
+		"user add a --new-user-password-file -": {"Password of a", "again"},
+		"user add b --interactive=false":        {"Password of b", "again"},
+	} {
+		cmd := program(t, "etcdkit", endpoint, line)
+		term := pty.Start(t, 80, cmd)
+		for _, prompt := range prompts {
+			term.Wait(prompt)
+			term.Type("hunter2\n")
+		}
+		term.End()
+		if err := cmd.Wait(); err != nil || strings.Contains(term.Raw(), "hunter2") {
+			t.Errorf("%s failed or showed the password: %v", line, err)
+		}
+	}
 }
 
 // timeout(1) runs its command in the background. A full screen would stop the command there, beyond the reach of SIGTERM.

@@ -57,6 +57,8 @@ type followedKey struct {
 	now    func() time.Time // for the ages in a description; nil if the page has no description
 	seen   int64            // the newest revision at which the key is known to exist
 	page   *top.Object      // of that revision, nil before the first read
+	newest *keyspace.Record // that revision, if it is a readable object
+	due    time.Time        // when the description is read again
 }
 
 // read returns the page of the key. It reads the values only if the key has changed, and keeps them if it is deleted.
@@ -67,7 +69,7 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 	}
 	exists := len(now.Kvs) > 0
 	if exists && now.Kvs[0].ModRevision != f.seen {
-		f.seen, f.page = now.Kvs[0].ModRevision, nil
+		f.seen, f.page, f.newest, f.due = now.Kvs[0].ModRevision, nil, nil, time.Time{}
 	}
 	if f.page == nil {
 		at := f.seen
@@ -81,11 +83,12 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 		if f.page = (&top.Object{Key: f.key}); len(records) > 0 {
 			f.page.Facts = recordFacts(records[0])
 		}
-		if addChanges(ctx, f.page, f.reader, records); f.now != nil && f.page.YAML != "" {
-			if f.page.Description, err = f.describe(ctx, records[0]); err != nil {
-				return nil, err
-			}
+		if addChanges(ctx, f.page, f.reader, records); f.page.YAML != "" {
+			f.newest = records[0]
 		}
+	}
+	if err := f.updateDescription(ctx); err != nil {
+		return nil, err
 	}
 	if exists {
 		return f.page, nil
@@ -93,6 +96,20 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 	deleted := *f.page
 	deleted.Facts = [][2]string{{"state", fmt.Sprintf("deleted; last seen at revision %d, later changes are not shown", f.seen)}}
 	return &deleted, nil
+}
+
+// updateDescription describes the object again, because its Events and ages change without it. The Events can be many,
+// so it pauses as a list does.
+func (f *followedKey) updateDescription(ctx context.Context) (err error) {
+	if f.now == nil || f.newest == nil || f.now().Before(f.due) {
+		return nil
+	}
+	began, page := f.now(), *f.page // the view may be drawing the old page
+	if page.Description, err = f.describe(ctx, f.newest); err != nil {
+		return err
+	}
+	f.page, f.due = &page, f.now().Add(listPause*f.now().Sub(began))
+	return nil
 }
 
 // describe returns what kube describe prints for a record that is a readable object.

@@ -74,3 +74,24 @@ func TestTopSearchesForKubernetesAtMostOnceAMinute(t *testing.T) {
 		}
 	}
 }
+
+func TestTopDescribesAnUnchangedObjectAgain(t *testing.T) {
+	t.Parallel()
+	client := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	keys, now := &keyspace.Cluster{Client: client}, time.Unix(0, 0)
+	f := &followedKey{keys: keys, reader: &objects.Reader{Keys: keys, Prefixes: []string{"/registry"}}, key: "/registry/configmaps/shop/web", now: func() time.Time { return now }}
+	for _, step := range []struct{ key, value, want string }{
+		{f.key, `{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"web","namespace":"shop"}}`, "web"},
+		{
+			"/registry/events/shop/web.1",
+			`{"kind":"Event","apiVersion":"v1","metadata":{"name":"web.1","namespace":"shop"},"involvedObject":{"kind":"ConfigMap","namespace":"shop","name":"web"},"reason":"Reloaded"}`,
+			"Reloaded",
+		},
+	} {
+		_, err := client.Put(t.Context(), step.key, step.value)
+		page, readErr := f.read(t.Context())
+		if err := errors.Join(err, readErr); err != nil || !strings.Contains(page.Description, step.want) {
+			t.Errorf("%v; want %q in %+v", err, step.want, page)
+		}
+	}
+}

@@ -99,7 +99,7 @@ func (d Data) actionsFor(selected item) (subject string, all []action) {
 	subject, all = "the cluster", d.clusterActions()
 	if i := d.memberIndex(selected.member); i >= 0 {
 		subject, all = d.Tick.Members[i].Label(), d.memberActions(i)
-	} else if found := objectActions(selected.object); found != nil {
+	} else if found := objectActions(selected.object, d.hasQuorum()); found != nil {
 		subject, all = selected.object.Name, found
 	}
 	for i, a := range all {
@@ -126,21 +126,27 @@ func (a action) lines(width int) []line {
 const maxCommandKey = 1000
 
 // objectActions returns the commands that read an object or a key. A key that is a token, too long or not printable has no commands.
-func objectActions(o *objects.Rate) []action {
+func objectActions(o *objects.Rate, hasQuorum bool) []action {
 	if o == nil {
 		return nil
 	}
 	key := o.Object.Key
+	read := func(args ...string) string {
+		if !hasQuorum {
+			args = append(args, "--consistency", "s")
+		}
+		return hint.Command(append([]string{"etcdkit"}, args...)...)
+	}
 	switch {
 	case len(key) > maxCommandKey || kube.ShownKey([]byte(key)) != key || output.Printable(key) != key || strings.HasPrefix(key, "-"):
 		return nil
 	case o.Name == key: // outside Kubernetes
-		return []action{{"print the value", hint.Command("etcdkit", "get", key)}, {"watch it", hint.Command("etcdkit", "watch", key)}}
+		return []action{{"print the value", read("get", key)}, {"watch it", hint.Command("etcdkit", "watch", key)}}
 	}
 	return []action{
-		{"describe", hint.Command("etcdkit", "kube", "describe", key)},
-		{"print as YAML", hint.Command("etcdkit", "kube", "get", key, "-o", "yaml")},
-		{"show its history", hint.Command("etcdkit", "kube", "history", key)},
+		{"describe", read("kube", "describe", key)},
+		{"print as YAML", read("kube", "get", key, "-o", "yaml")},
+		{"show its history", read("kube", "history", key)},
 	}
 }
 

@@ -79,7 +79,7 @@ func TestAKeyThatCannotBeShownHasNoCommands(t *testing.T) {
 	for key, want := range map[string]bool{
 		"/app/a b": true, "/app/a\nrm -rf x": false, "--prefix": false, "/openshift.io/oauth/accesstokens/secret": false,
 	} {
-		if got := objectActions(&objects.Rate{Name: key, Object: &objects.Written{Key: key}}); (got != nil) != want {
+		if got := objectActions(&objects.Rate{Name: key, Object: &objects.Written{Key: key}}, true); (got != nil) != want {
 			t.Errorf("%q: %v", key, got)
 		}
 	}
@@ -101,5 +101,18 @@ func TestANextStepKeepsItsCondition(t *testing.T) {
 	d.Tick.Problems[0].Member = "control-1" // the row now belongs to another member
 	if lines, _ = Draw(d, v, s); !strings.Contains(strings.Join(lines, "\n"), "COMMANDS FOR control-2") {
 		t.Errorf("the subject has changed:\n%s", strings.Join(lines, "\n"))
+	}
+}
+
+func TestAnObjectCanBeReadWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	pod := item{object: &objects.Rate{Name: "pods shop/web", Object: &objects.Written{Key: "/registry/pods/shop/web"}}}
+	for want, d := range map[bool]Data{false: cluster(), true: lost()} {
+		_, all := d.actionsFor(pod)
+		for _, a := range all {
+			if strings.HasSuffix(a.command, " --consistency s") != want {
+				t.Errorf("without quorum: %v, got %q", want, a.command)
+			}
+		}
 	}
 }

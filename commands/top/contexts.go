@@ -41,7 +41,8 @@ func (s *session) show(ctx context.Context, source Source) {
 func (s *session) pressInMenu(ctx context.Context, key string) bool {
 	m := s.view.menu
 	switch {
-	case m == nil && key == "c" && !s.view.typing:
+	case m == nil && key == "c" && !s.view.typing && !s.view.search.typing:
+		s.view.search, s.view.unused = search{}, ""
 		names := slices.Sorted(maps.Keys(s.Contexts))
 		if s.Source.Context == "" {
 			names = append([]string{s.Source.name()}, names...)

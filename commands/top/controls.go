@@ -38,7 +38,7 @@ func (v View) tabs(width int) (l line) {
 // choices shows what the user has chosen for the list below, if anything.
 func (v View) choices() []line {
 	if v.jumping {
-		return []line{{styled("resource: "+v.filter+"_", strong), piece{"   such as pods, deploy or cm; Enter opens it", faint}}}
+		return []line{{styled("resource: "+v.filter+"_", strong), piece{"   such as pods, deploy or cm shop; Tab completes it", faint}}}
 	}
 	if v.typing {
 		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   Enter keeps it, Esc clears it", faint}}}
@@ -59,35 +59,42 @@ func (v View) choices() []line {
 	return []line{{styled(strings.Join(parts, "   "), strong), piece{"   Esc resets", faint}}}
 }
 
+// keys returns the keys of the page, the most important first.
+func (v View) keys() []string {
+	page := []string{"q quit", "Esc back", "/ find", "up/down scroll"}
+	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
+	switch {
+	case v.menu != nil:
+		return []string{"q quit", "Esc back", "Enter switch", "up/down select"}
+	case v.help:
+		return page
+	case v.acting:
+		return []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
+	case v.object != nil:
+		return slices.Insert(page, 2, "y YAML", "d describe", "Enter changes", "a actions")
+	case v.opened:
+		return append(page, "a actions")
+	case v.scope != nil:
+		return slices.Replace(list, 2, 5, "Esc back", "Enter changes", "y YAML", "d describe", "/ filter", "a actions")
+	case v.Panel == Writers:
+		return slices.Insert(list, 3, "g group")
+	}
+	return list
+}
+
 // footer shows the keys for which there is room.
 func (v View) footer(width int) line {
-	keys := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
-	switch {
-	case v.scope != nil:
-		keys = slices.Insert(keys, 2, "Esc back", "d describe")
-	case v.Panel == Writers:
-		keys = slices.Insert(keys, 3, "g group")
-	}
-	if v.showsPage() {
-		keys = []string{"q quit", "Esc back", "up/down scroll"}
-	}
-	switch {
-	case v.help:
-	case v.acting:
-		keys = []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
-	case v.object != nil:
-		keys = append(keys, "d describe or YAML", "a actions")
-	case v.showsPage():
-		keys = append(keys, "a actions")
-	}
-	if v.menu != nil {
-		keys = []string{"q quit", "Esc back", "Enter switch", "up/down select"}
-	}
 	var l line
 	if v.Paused {
 		l = line{{"PAUSED", chosen}, {text: "   "}}
 	}
-	for i, key := range keys {
+	switch {
+	case v.unused != "":
+		return append(l, styled(fmt.Sprintf("The key %q does nothing here.", v.unused), warning), piece{"  ? lists the keys, a the commands", faint})
+	case v.search.typing || v.search.text != "":
+		return append(l, v.search.footer()...)
+	}
+	for i, key := range v.keys() {
 		if i > 0 {
 			key = "  " + key
 		}
@@ -103,12 +110,12 @@ func helpLines() (all []line) {
 		{"1 to 7", "select a panel; Tab and the arrow keys select the next one"},
 		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
 		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
-		{":, d", "go to a resource, such as :pods or :deploy; describe the object"},
-		{"a", "list commands for the row: defragment, move the leader, describe, ..."},
-		{"y, Enter", "in that list: copy the command, or quit and print it"},
+		{":", "go to a resource, such as :pods, :deploy or :cm shop"},
+		{"y, d", "show the selected object as YAML, or describe it"},
+		{"a", "list commands for the row; y then copies one, and Enter prints it"},
 		{"space", "pause all panels, or continue"},
 		{"s, S", "sort the list of the selected row by the next or the previous column"},
-		{"/", "show only rows that contain a text; Esc resets the filter and order"},
+		{"/", "filter the rows, or find a text on a page (n: next); Esc resets"},
 		{"g", "group writers by resource, namespace, field manager or object"},
 		{"c", "switch to another context of the configuration file"},
 		{"q, Ctrl-C", "quit"},

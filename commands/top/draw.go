@@ -112,6 +112,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 			v.offset = 0
 		}
 		v.offset = follow(followed, key, v.offset, room)
+	} else {
+		rows, v = v.searchIn(rows, room, s.Columns)
 	}
 	v.offset = min(v.offset, max(0, len(rows)-room))
 	shown := clip(rows[v.offset:], room, s.Columns)

@@ -42,7 +42,7 @@ func cluster() Data {
 	report := health.Report{
 		Verdict: health.Degraded,
 		Problems: []health.Problem{
-			{Severity: health.Warning, Member: "control-2", Check: health.KindReach, Evidence: "does not answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
+			{Severity: health.Warning, Member: "control-2", Check: health.KindReach, Evidence: "no answer at https://10.0.0.2:2379: connection refused", Next: "check the etcd log on that host; if the host is lost, replace the member:\n  etcdkit member replace control-2 --dry-run"},
 			{Severity: health.Warning, Check: health.KindQuorum, Evidence: "no further voter may fail: 2 of 3 voters are alive", Next: "bring back the member that does not answer"},
 		},
 		Facts: health.Facts{

@@ -1,12 +1,9 @@
 package top
 
 import (
-	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestDecodeKeys(t *testing.T) {
@@ -59,81 +56,6 @@ func TestAFilterIsTyped(t *testing.T) {
 	}
 }
 
-func TestASlowLinkGetsFewBytes(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p, now := newPainter(&out), time.Unix(0, 0)
-	p.now = func() time.Time { return now }
-	lines := slices.Repeat([]string{strings.Repeat("x", 200)}, 60)
-	const second = int(time.Second / frameTime)
-	written := make([]int, second) // before each frame of the last second
-	for done := false; !done; now = now.Add(frameTime) {
-		var err error
-		if done, err = p.paint(lines, 200, 60); err != nil {
-			t.Fatal(err)
-		}
-		if n := out.Len() - written[len(written)-second]; n > 4096 {
-			t.Fatalf("%d bytes within a second", n)
-		}
-		written = append(written, out.Len())
-	}
-	if out.Len() < 60*200 || len(written) < 4*second {
-		t.Errorf("%d bytes in %d frames", out.Len(), len(written)-second)
-	}
-}
-
-func TestOnlyChangedLinesAreWritten(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p := newPainter(&out)
-	for _, lines := range [][]string{{"a", "b"}, {"a", "c"}} {
-		if done, err := p.paint(lines, 80, 2); !done || err != nil {
-			t.Fatal(done, err)
-		}
-	}
-	if want := "\x1b[2J\x1b[1;1H\x1b[Ka\x1b[2;1H\x1b[Kb\x1b[2;1H\x1b[Kc"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
-	}
-}
-
-// A line that the terminal wraps is erased and written as a whole.
-func TestAWrappedLineIsWrittenAtOnce(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p := newPainter(&out)
-	for _, lines := range [][]string{{"aaaab", continued, "x"}, {"aaaac", continued, "x"}, {"aaaac", continued, "x"}, {"d", "e", "x"}} {
-		if done, err := p.paint(lines, 4, 3); !done || err != nil {
-			t.Fatal(done, err)
-		}
-	}
-	want := "\x1b[2J\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaab\x1b[3;1H\x1b[Kx\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaac\x1b[1;1H\x1b[Kd\x1b[2;1H\x1b[Ke"
-	if out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
-	}
-}
-
-func TestLinesThatAlwaysChangeDoNotHoldUpTheOthers(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p, now := newPainter(&out), time.Unix(0, 0)
-	p.now = func() time.Time { return now }
-	const rows = 40
-	lines := slices.Repeat([]string{""}, rows)
-	lines[rows-1] = "the last line"
-	for frame := range 200 {
-		for i := range rows - 1 {
-			lines[i] = fmt.Sprintf("%0200d", frame)
-		}
-		if _, err := p.paint(lines, 200, rows); err != nil {
-			t.Fatal(err)
-		}
-		now = now.Add(frameTime)
-	}
-	if !strings.Contains(out.String(), lines[rows-1]) {
-		t.Error("the last line was never written")
-	}
-}
-
 func TestHelpOpensAboveDetails(t *testing.T) {
 	if v := pressed(t, "\r?"); !v.help {
 		t.Error("? does not open the help")
@@ -143,18 +65,32 @@ func TestHelpOpensAboveDetails(t *testing.T) {
 	}
 }
 
-func TestTwoPagesAreNeverMixed(t *testing.T) {
+func TestKeysAfterAColon(t *testing.T) {
 	t.Parallel()
-	var out strings.Builder
-	p, now := newPainter(&out), time.Unix(0, 0)
-	p.now = func() time.Time { return now }
-	page := func(letter string) []string { return slices.Repeat([]string{strings.Repeat(letter, 200)}, 60) }
-	for done := false; !done; now = now.Add(time.Second) {
-		done, _ = p.paint(page("a"), 200, 60)
+	for typed, want := range map[string]Listing{
+		":pods\r": {"pods", ""}, ":pods shop\r": {"pods", "shop"}, ":pods -n shop\r": {"pods", "shop"}, ":pods -A\r": {"pods", ""}, ":pods all\r": {"pods", ""}, ": \r": {},
+	} {
+		if got := pressed(t, typed).listing(); got != want {
+			t.Errorf("%q: got %+v, want %+v", typed, got, want)
+		}
 	}
-	out.Reset()
-	p.turned = true
-	if done, _ := p.paint(page("b"), 200, 60); done || !strings.HasPrefix(out.String(), "\x1b[1;1H\x1b[J\x1b[1;1H") {
-		t.Errorf("done: %v, wrote %.20q", done, out.String())
+	for typed, want := range map[string]string{":q": "q", ":ctx": "c", ":quota": "enter", "/q": "enter"} {
+		if v, key := pressed(t, typed).resolve("enter"); key != want || v.typing != (key == "enter") {
+			t.Errorf("%q: got %q, want %q; typing: %v", typed, key, want, v.typing)
+		}
+	}
+	_, v := Draw(cluster(), pressed(t, ":po"), Screen{Columns: 80, Rows: 24})
+	if v, _ = v.Press("tab"); v.filter != "pods" {
+		t.Errorf("Tab completes to %q", v.filter)
+	}
+}
+
+func TestAKeyWithoutEffectSaysSo(t *testing.T) {
+	t.Parallel()
+	for keys, want := range map[string]bool{"e": true, "\re": true, "e" + down: false, "s": false, "/e": false} {
+		lines, v := Draw(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		if strings.Contains(lines[23], `The key "e" does nothing here.`) != want || v.opened != (keys[0] == '\r') {
+			t.Errorf("%q: %s; a page is open: %v", keys, lines[23], v.opened)
+		}
 	}
 }

@@ -69,9 +69,9 @@ func listRows(l *browse.List) (note string, rows []row) {
 	case l.Group == "":
 		return output.Count(keys, "key") + " by resource or folder (Enter lists them)", rows
 	case l.More:
-		return fmt.Sprintf("%s > the first %s (/ searches all of them)", l.Group, output.Count(len(rows), "key")), rows
+		return fmt.Sprintf("%s > the first %s (/ searches all of them)", l.Title, output.Count(len(rows), "key")), rows
 	}
-	return l.Group + " > " + output.Count(len(rows), "key"), rows
+	return l.Title + " > " + output.Count(len(rows), "key"), rows
 }
 
 // lookOfCell gives the status of an object the colour that kube get gives it.

@@ -2,9 +2,12 @@ package top
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -96,5 +99,24 @@ func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 		if lines, _ := Draw(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))
 		}
+	}
+}
+
+func TestSlowOperationsComeFirstAndIdleOnesAreOmitted(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Load[0].Operations = []live.Operation{{Name: "apply Put", Slow: 9}, {Name: "apply unknown"}}
+	_, rows := d.loads(Slow)
+	if len(rows) != 3 || rows[0].cells[1].plain() != "apply Put" {
+		t.Errorf("got %+v", rows)
+	}
+}
+
+func TestAMissingPermissionIsExplained(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Failed[Objects] = fmt.Errorf("read the keys: %w", rpctypes.ErrPermissionDenied)
+	if got := d.outdated(Objects); got != "This panel needs a user who may read all keys." {
+		t.Error(got)
 	}
 }

@@ -4,16 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/time/rate"
 )
-
-// bytesPerSecond is the average speed at which the screen is written, and also the most that is written
-// at once. Within any second, a slow link therefore gets at most 4 KB.
-const bytesPerSecond = 2000
 
 // continued stands for a line of the screen that the one above fills, because it is longer than
 // the terminal is wide.
@@ -24,9 +19,10 @@ type painter struct {
 	w             io.Writer
 	shown         []string // what the terminal shows
 	columns, rows int
-	next          int  // the line to begin with, so that lines that always change do not hold up the others
-	turned        bool // a key may have opened another page
-	budget        *rate.Limiter
+	next          int    // the line to begin with, so that lines that always change do not hold up the others
+	turned        bool   // a key may have opened another page, or scrolled this one
+	copied        string // waits to be sent to the clipboard
+	budget        *budget
 	now           func() time.Time
 }
 
@@ -56,7 +52,7 @@ func (w impatient) Write(p []byte) (int, error) {
 }
 
 func newPainter(w io.Writer) *painter {
-	return &painter{w: w, budget: rate.NewLimiter(bytesPerSecond, bytesPerSecond), now: time.Now}
+	return &painter{w: w, budget: newBudget(), now: time.Now}
 }
 
 // forget makes the next call of paint write every line.
@@ -65,17 +61,42 @@ func (p *painter) forget() { p.columns, p.rows = 0, 0 }
 // paint makes the terminal show the lines. done is false if the rest has to wait for the next call.
 func (p *painter) paint(lines []string, columns, rows int) (done bool, err error) {
 	var out strings.Builder
+	now := p.now()
 	if columns != p.columns || rows != p.rows {
 		p.columns, p.rows, p.shown = columns, rows, make([]string, len(lines))
+		p.budget.resize(now, columns*rows)
 		out.WriteString("\x1b[2J")
 	}
 	if p.turned {
-		out.WriteString(p.eraseOldPage(lines))
+		p.budget.notePress(now)
 	}
-	done, p.turned = true, false
-	first := p.next
+	room := p.budget.room(now)
+	add := func(s string) bool { // a text that exceeds every budget is sent alone
+		fits := out.Len()+len(s) <= room || out.Len() == 0 && room >= bytesPerSecond
+		if fits {
+			out.WriteString(s)
+		}
+		return fits
+	}
+	if p.copied != "" && add(clipboard(p.copied)) {
+		p.copied = ""
+	}
+	if p.turned {
+		out.WriteString(p.scroll(lines))
+		out.WriteString(p.eraseOldPage(lines, room))
+	}
+	done, p.turned = p.addChanges(lines, add) && p.copied == "", false
+	if out.Len() > 0 {
+		p.budget.spend(now, out.Len())
+		_, err = io.WriteString(p.w, out.String())
+	}
+	return done, err
+}
+
+// addChanges hands each line that has changed to add. It reports whether add has accepted all of them.
+func (p *painter) addChanges(lines []string, add func(string) bool) bool {
 	for n := range lines {
-		i := (first + n) % len(lines)
+		i := (p.next + n) % len(lines)
 		end := i + 1
 		for end < len(lines) && lines[end] == continued {
 			end++
@@ -86,37 +107,91 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 		// Erase first: after a full line, many terminals would erase its last character.
 		change := ""
 		for row := end; row > i; row-- {
-			change += fmt.Sprintf("\x1b[%d;1H\x1b[K", row)
+			change += moveTo(row-1) + "\x1b[K"
 		}
-		change += lines[i]
-		if !p.budget.AllowN(p.now(), min(len(change), bytesPerSecond)) {
-			p.next, done = i, false
-			break
+		if end == i+1 {
+			change += skipSpaces(lines[i])
+		} else {
+			change += lines[i]
 		}
-		out.WriteString(change)
+		if !add(change) {
+			p.next = i
+			return false
+		}
 		copy(p.shown[i:end], lines[i:end])
 	}
-	if out.Len() > 0 {
-		_, err = io.WriteString(p.w, out.String())
-	}
-	return done, err
+	return true
 }
 
-// eraseOldPage returns what erases the screen from its first changed line, if the new lines cannot be written at once.
-// Otherwise the lines of two pages would be mixed for a moment.
-func (p *painter) eraseOldPage(lines []string) string {
-	first, size := -1, 0
+// moveTo returns what moves the cursor to the beginning of a row. The first row is 0.
+func moveTo(row int) string { return fmt.Sprintf("\x1b[%d;1H", row+1) }
+
+// manySpaces matches more spaces than it takes bytes to skip them.
+var manySpaces = regexp.MustCompile(` {6,}`)
+
+// skipSpaces returns a line for an empty row, in which the cursor jumps over long gaps. Highlighted spaces must be written.
+func skipSpaces(l string) string {
+	if strings.Contains(l, "\x1b["+string(chosen)) {
+		return l
+	}
+	return manySpaces.ReplaceAllStringFunc(l, func(gap string) string { return fmt.Sprintf("\x1b[%dC", len(gap)) })
+}
+
+// missingBytes returns the size of the lines that are not shown yet.
+func missingBytes(lines, shown []string) (size int) {
 	for i, l := range lines {
-		if l != p.shown[i] {
-			if size += len(l); first < 0 {
-				first = i
-			}
+		if l != shown[i] {
+			size += len(l)
 		}
 	}
-	if size <= bytesPerSecond {
+	return size
+}
+
+// scroll returns what moves a part of the screen up or down, if fewer bytes are missing after that.
+// It deletes and inserts lines, because a scrolling region would outlast a crash.
+func (p *painter) scroll(lines []string) (move string) {
+	if slices.Contains(p.shown, continued) {
 		return ""
+	}
+	const moveBytes = 30
+	shown, least := p.shown, missingBytes(lines, p.shown)-moveBytes
+	for shift := 1 - len(lines); shift < len(lines); shift++ {
+		first, last := -1, -1 // of the lines that the shift puts in their places
+		for i := max(0, -shift); i < min(len(lines), len(lines)-shift); i++ {
+			if lines[i] != "" && lines[i] != shown[i] && lines[i] == shown[i+shift] {
+				if last = i; first < 0 {
+					first = i
+				}
+			}
+		}
+		if first < 0 {
+			continue
+		}
+		deleted, inserted, n := first, last+1, shift
+		if shift < 0 {
+			deleted, inserted, n = last+shift+1, first+shift, -shift
+		}
+		moved := slices.Concat(shown[:deleted], shown[deleted+n:])
+		moved = slices.Insert(moved, inserted, make([]string, n)...)
+		if size := missingBytes(lines, moved); size < least {
+			least, p.shown = size, moved
+			move = fmt.Sprintf("%s\x1b[%dM%s\x1b[%[2]dL", moveTo(deleted), n, moveTo(inserted))
+		}
+	}
+	return move
+}
+
+// eraseOldPage returns what erases the screen from its first changed line, if the new page is large and there is no room
+// for all of it. Otherwise the lines of two pages would be mixed for a moment.
+func (p *painter) eraseOldPage(lines []string, room int) string {
+	if missingBytes(lines, p.shown) <= max(room, bytesPerSecond/2) {
+		return ""
+	}
+	first := 0
+	for lines[first] == p.shown[first] {
+		first++
 	}
 	clear(p.shown[first:])
 	p.next = first
-	return fmt.Sprintf("\x1b[%d;1H\x1b[J", first+1)
+	return moveTo(first) + "\x1b[J"
 }

@@ -7,8 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -85,7 +88,9 @@ func (d Data) panel(v View, width int) content {
 		note, t.rows = listRows(d.List)
 		empty = "No keys."
 	default:
-		note, t.rows = d.loads(v.Panel)
+		if note, t.rows = d.loads(v.Panel); v.Panel == Slow && d.Tick.Total.Measured {
+			empty = "No operations."
+		}
 	}
 	found := t.sorted(v.sorted[v.Panel]).matching(v.filter)
 	titles, items := found.draw(width)
@@ -113,7 +118,7 @@ func (d Data) outdated(p Panel) string {
 		return "No member answers."
 	case readsKeys && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
 		return "This panel cannot read keys without quorum."
-	case d.Failed[p] != nil && strings.Contains(d.Failed[p].Error(), "etcdserver: permission denied"):
+	case d.Failed[p] != nil && etcd.Is(d.Failed[p], rpctypes.ErrPermissionDenied):
 		return "This panel needs a user who may read all keys."
 	case d.Failed[p] != nil:
 		return d.Failed[p].Error() + "."
@@ -170,12 +175,20 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 			rows = append(rows, d.memberRow(i, key, append(cells, numberCell(perSecond(w.Events), w.Events))))
 		case p == Slow:
 			for _, o := range load.Operations {
-				rows = append(rows, d.memberRow(i, key+o.Name, operation(name, o)))
+				if o.Slow > 0 || o.Rate > 0 {
+					rows = append(rows, d.memberRow(i, key+o.Name, operation(name, o)))
+				}
 			}
 		}
 	}
+	if p == Slow {
+		rows = table{columnsOf(Slow), rows}.sorted(slowColumn).rows
+	}
 	return strings.TrimSpace(note + unread), rows
 }
+
+// slowColumn is the number of the column SLOW.
+const slowColumn = 3
 
 func operation(member cell, o live.Operation) []cell {
 	return []cell{

@@ -36,14 +36,30 @@ func (d Data) problems(filter string, width int) (all []item) {
 		all = append(all, item{key: problemKey + kindOf(g[0]), lines: lines, detail: problemDetail(g), member: g[0].Member, next: g[0].Next})
 	}
 	if len(ended) > 0 {
+		if len(now) == 0 && filter == "" && d.Tick.Verdict == health.Healthy {
+			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
+		}
 		first := groupProblems(ended)[0]
 		row := line{severityPiece(health.Info), styled("ended: "+first.subject().plain()+": "+first.text(), faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
-		all = append(all, item{lines: []line{{{"No problems found.", good}}}})
+		row := line{{"No problems found.", good}}
+		if slices.ContainsFunc(d.Tick.Load, isAboveLimit) {
+			row = append(row, piece{" A p99 is high, but it is based on too few writes to count.", faint})
+		}
+		all = append(all, item{lines: []line{row}})
 	}
 	return append(all, d.gaps(filter, width)...)
+}
+
+// isAboveLimit reports whether the p99 that a member shows for fsyncs or commits is above its limit.
+func isAboveLimit(l live.Load) bool {
+	above := func(series []float64, limit float64) bool {
+		at := lastValueIndex(series)
+		return at >= 0 && series[at] > limit
+	}
+	return above(l.Fsync, fsyncLimit) || above(l.Commit, commitLimit)
 }
 
 // gaps lists what could not be checked. Below problems, it takes one row.
@@ -96,7 +112,7 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 
 var (
 	// asides matches the parts of the evidence that a row omits: remarks, limits, the length of the sample, and the address of a silent member.
-	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*| within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
+	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|,? within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
 	// measurement matches a word that is a measured number.
 	measurement = regexp.MustCompile(`^\d{1,9}(\.\d+)?%?$`)
 )

@@ -35,3 +35,23 @@ func TestProblemsAreAListThatLeavesRoomForCharts(t *testing.T) {
 		}
 	}
 }
+
+func TestAProblemRowEndsWithAWord(t *testing.T) {
+	t.Parallel()
+	g := problemGroup{{Evidence: "8 requests took longer than 100 ms each to apply, within 1.7 s"}}
+	if got := g.text(); !strings.HasSuffix(got, "to apply") {
+		t.Error(got)
+	}
+}
+
+func TestAHighP99WithoutAProblemIsExplained(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Verdict, d.Tick.Problems = health.Healthy, nil
+	for p99, want := range map[float64]bool{0.002: false, 0.055: true} {
+		d.Tick.Load[0].Fsync = []float64{p99}
+		if got := d.problems("", 80)[0].lines[0]; strings.Contains(got.plain(), "too few writes") != want || got.width() > 80 {
+			t.Errorf("with a p99 of %v s: %s", p99, got.plain())
+		}
+	}
+}

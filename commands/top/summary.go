@@ -24,7 +24,7 @@ func (d Data) summary(width int) []line {
 	return []line{d.headline(width), beside(leader, database), beside(revision, change)}
 }
 
-// headline returns the verdict, the context and the state of the quorum.
+// headline returns the verdict, the context, the worst problem and the state of the quorum.
 func (d Data) headline(width int) line {
 	t, c := d.Tick, d.Tick.Cluster
 	l := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}.pad(indent, false)
@@ -47,7 +47,31 @@ func (d Data) headline(width int) line {
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})
 	}
-	return append(l, piece{text: fmt.Sprintf("%d of %d voters alive, tolerates %s", c.Alive, c.Voters, output.Count(c.CanLose, "more failure"))})
+	alive, cause := fmt.Sprintf("%d of %d voters alive", c.Alive, c.Voters), d.cause()
+	quorum := alive + ", tolerates " + output.Count(c.CanLose, "more failure")
+	if cause == nil {
+		return append(l, piece{text: quorum})
+	}
+	const between = "; "
+	room := width - l.width() - len(between)
+	if cause.width()+len(quorum) > room {
+		quorum = alive
+	}
+	return slices.Concat(l, cause.cut(room-len(quorum)), text(between+quorum))
+}
+
+// cause returns the beginning of the worst problem, or nil if there is only information.
+func (d Data) cause() line {
+	groups := groupProblems(d.Tick.Problems)
+	if len(groups) == 0 || groups[0][0].Severity == health.Info {
+		return nil
+	}
+	worst := groups[0]
+	words, _, _ := strings.Cut(worst.text(), ": ")
+	if worst[0].Member != "" {
+		words = worst.subject().plain() + ": " + words
+	}
+	return line{styled(words, lookOfSeverity(worst[0].Severity))}
 }
 
 // hasStatus reports whether any member has returned its status.

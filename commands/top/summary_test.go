@@ -62,3 +62,17 @@ func TestTheFrameNeverMoves(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHeadlineNamesTheWorstProblem(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	for width, want := range map[int]string{
+		140: "DEGRADED  control-2: no answer; 2 of 3 voters alive, tolerates 0 more failures",
+		60:  "DEGRADED  control-2: no answer; 2 of 3 voters alive",
+		45:  "DEGRADED  control-2: no…; 2 of 3 voters alive",
+	} {
+		if got := d.headline(width).plain(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -186,6 +187,25 @@ func wrap(s string, l look, indent, width int) (all []line) {
 			part = strings.Repeat(" ", indent) + part
 		}
 		all = append(all, line{{part, l}})
+	}
+	return all
+}
+
+// textLines returns a text with its own layout, such as YAML. A line that is too long continues below, indented a little
+// more than its beginning.
+func textLines(s string, l look, width int) (all []line) {
+	for rest := range strings.Lines(s) {
+		rest = output.Printable(strings.TrimRight(rest, " \n"))
+		indent := min(width/2, len(rest)-len(strings.TrimLeft(rest, " "))+2*gap)
+		for margin := ""; ; margin = strings.Repeat(" ", indent) {
+			part := cmp.Or(displaywidth.TruncateString(rest, max(1, width-len(margin)), ""), rest)
+			if space := strings.LastIndexByte(part, ' '); part != rest && space > len(part)/2 {
+				part = part[:space+1]
+			}
+			if all, rest = append(all, line{{margin + part, l}}), rest[len(part):]; rest == "" {
+				break
+			}
+		}
 	}
 	return all
 }

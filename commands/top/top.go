@@ -207,27 +207,24 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			}
 			continue
 		}
-		if s.pressInMenu(ctx, key) {
-			s.stale = true
+		s.stale, s.painter.turned = true, true
+		if s.view, key = s.view.resolve(key); s.pressInMenu(ctx, key) {
 			continue
 		}
-		panel, copied := s.view.Panel, s.view.acting && s.view.offer.copied
+		panel := s.view.Panel
 		if s.view, quit = s.view.Press(key); quit {
 			return true, nil
 		}
-		if (s.view.opened || s.view.acting) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
+		if (s.view.opened || s.view.acting || s.view.jumping) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
 			_, s.view = Draw(s.shown, s.view, s.Screen)
 		}
-		if !copied && s.view.acting && s.view.offer.copied {
-			if _, err := io.WriteString(s.painter.w, clipboard(s.view.offer.command)); err != nil {
-				return false, err
-			}
+		if key == "y" && s.view.acting && s.view.offer.copied {
+			s.painter.copied = s.view.offer.command
 		}
 		if s.view.Panel != panel {
 			s.fresh.Writers, s.fresh.Leases = nil, nil
 			s.startFeed(ctx)
 		}
-		s.stale, s.painter.turned = true, true
 	}
 	return false, nil
 }

@@ -46,6 +46,20 @@ func (g group) of(r *objects.Rates) []objects.Rate {
 	return [groups][]objects.Rate{r.Resources, r.Namespaces, r.Managers, r.Objects}[g]
 }
 
+// objectPage is what the page of an object shows.
+type objectPage int
+
+const (
+	changesPage objectPage = iota
+	yamlPage
+	descriptionPage
+)
+
+// pageOfKey returns the page that a key opens: those of y and d are the same as in k9s.
+func pageOfKey(key string) objectPage {
+	return map[string]objectPage{"y": yamlPage, "d": descriptionPage}[key]
+}
+
 // View is what the user has chosen to see.
 type View struct {
 	Panel  Panel
@@ -53,23 +67,25 @@ type View struct {
 	// Command is the command with which the user has quit, if any.
 	Command string
 
-	help      bool
-	opened    bool // the details of the selected row are shown
-	acting    bool // the commands for the selected row are shown
-	typing    bool // the filter is being typed
-	jumping   bool // what is being typed is the name of a resource
-	described bool // the page of an object shows its description
-	filter    string
-	sorted    [panels]int // number of the column, 0 for the order of the panel
-	members   int         // number of the column by which the members are sorted, 0 for their names
-	group     group
-	offset    int // lines scrolled away
-	cursor    cursor
-	offer     offer         // while acting
-	columns   []column      // of the list of objects that was drawn last
-	scope     *scope        // nil unless the objects of one group are listed
-	object    *objects.Rate // nil unless the page of an object is open
-	menu      *contextMenu  // nil unless it is open
+	help    bool
+	opened  bool // the details of the selected row are shown
+	acting  bool // the commands for the selected row are shown
+	typing  bool // the filter is being typed
+	jumping bool // what is being typed is the name of a resource
+	filter  string
+	unused  string // the last key, if it has done nothing
+	search  search // on a page
+	page    objectPage
+	sorted  [panels]int // number of the column, 0 for the order of the panel
+	members int         // number of the column by which the members are sorted, 0 for their names
+	group   group
+	offset  int // lines scrolled away
+	cursor  cursor
+	offer   offer         // while acting
+	columns []column      // of the list of objects that was drawn last
+	scope   *scope        // nil unless the objects of one group are listed
+	object  *objects.Rate // nil unless the page of an object is open
+	menu    *contextMenu  // nil unless it is open
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
@@ -85,64 +101,83 @@ const memberKey, problemKey, groupKey = "member ", "problem ", "group "
 
 // chosenAgain returns the view without a selected row, after other rows are shown.
 func (v View) chosenAgain() View {
-	v.offset, v.cursor, v.opened, v.acting = 0, cursor{}, false, false
+	v.offset, v.cursor, v.search, v.opened, v.acting = 0, cursor{}, search{}, false, false
 	return v
 }
 
 // Press returns the view after a key. quit is true if the key ends the program.
 func (v View) Press(key string) (_ View, quit bool) {
+	v.unused = ""
 	switch {
 	case key == "ctrl+c":
 		return v, true
 	case v.typing:
 		return v.typed(key), false
+	case v.search.typing:
+		v.search = v.search.typed(key)
+		return v, false
 	case key == "q":
 		return v, true
 	case key == " ":
 		v.Paused = !v.Paused
 		return v, false
 	case !v.help && (key == "?" || key == "h"):
-		v.help, v.offset = true, 0
+		v.help, v.offset, v.search = true, 0, search{}
 		return v, false
 	case isPanelKey(key):
 		return v.showPanel(Panel(key[0] - '1')), false
 	case key == "a" && !v.acting && !v.help:
-		v.opened = false
+		v.opened, v.acting, v.offset, v.offer, v.search = false, true, 0, offer{}, search{}
+		return v, false
 	case v.acting && !v.help:
 		return v.act(key)
 	case key == ":":
 		v = v.showPanel(Objects).chosenAgain()
 		v.typing, v.jumping, v.filter = true, true, ""
 		return v, false
-	case key == "d" && v.object != nil && !v.help:
-		v.described, v.offset = !v.described, 0
-		return v, false
 	case v.showsPage():
 		return v.read(key), false
 	}
-	switch key {
-	case "enter", "d":
-		v.opened, v.described, v.offset = true, key == "d", 0
-	case "a":
-		v.acting, v.offset, v.offer = true, 0, offer{}
-	case "/":
+	return v.browse(key), false
+}
+
+// browse handles a key while the lists are shown.
+func (v View) browse(key string) View {
+	switch {
+	case key == "enter", key == "d", key == "y":
+		v.opened, v.page, v.offset = true, pageOfKey(key), 0
+	case key == "/":
 		v = v.chosenAgain()
 		v.typing, v.filter = true, ""
-	case "esc":
+	case key == "esc":
 		v = v.escaped()
-	case "s":
+	case key == "s":
 		v = v.sortedNext(1)
-	case "S":
+	case key == "S":
 		v = v.sortedNext(-1)
-	case "g":
-		if v.Panel == Writers {
-			v = v.chosenAgain()
-			v.group, v.scope = (v.group+1)%groups, nil
-		}
+	case key == "g" && v.Panel == Writers:
+		v = v.chosenAgain()
+		v.group, v.scope = (v.group+1)%groups, nil
+	case key == "tab", key == "right":
+		v = v.showPanel((v.Panel + 1) % panels)
+	case key == "shift+tab", key == "left":
+		v = v.showPanel((v.Panel + panels - 1) % panels)
+	case stepsOfKey(key) != 0:
+		v.cursor.moves += stepsOfKey(key)
 	default:
-		v = v.moved(key)
+		v.unused = key
 	}
-	return v, false
+	return v
+}
+
+// resolve returns the key that stands for a typed command, such as :q, and the view without that command. It returns
+// other keys unchanged.
+func (v View) resolve(key string) (View, string) {
+	short := map[string]string{"q": "q", "q!": "q", "quit": "q", "ctx": "c", "context": "c", "contexts": "c", "help": "?"}[v.filter]
+	if key != "enter" || !v.jumping || short == "" {
+		return v, key
+	}
+	return v.typed("esc"), short
 }
 
 // act handles a key on the page of commands. Enter quits with the selected command, and other keys close the page.
@@ -191,43 +226,71 @@ func (v View) panelColumns() []column {
 	return columnsOf(v.Panel)
 }
 
-// read scrolls the help or the details. Other keys close the page that is shown.
+// read handles a key on the help or on a page of details.
 func (v View) read(key string) View {
-	if by := stepsOfKey(key); by != 0 {
-		v.offset = max(0, v.offset+by)
-		return v
+	switch {
+	case stepsOfKey(key) != 0:
+		v.offset = max(0, v.offset+stepsOfKey(key))
+	case key == "/":
+		v.search = search{typing: true}
+	case v.search.text != "" && (key == "n" || key == "N" || key == "esc"):
+		v.search = v.search.pressed(key)
+	case v.help:
+		v.help, v.offset, v.search = false, 0, search{}
+	case v.object != nil && (key == "y" || key == "d" || key == "enter"):
+		v.page, v.offset, v.search = pageOfKey(key), 0, search{}
+	case key == "esc", key == "enter", key == "backspace", key == "left":
+		v.opened, v.object, v.offset, v.search = false, nil, 0, search{}
+	default:
+		v.unused = key
 	}
-	if !v.help {
-		v.opened, v.described, v.object = false, false, nil
-	}
-	v.help, v.offset = false, 0
 	return v
 }
 
 // stepsOfKey returns by how many lines or rows a key moves.
 func stepsOfKey(key string) int {
 	const page, all = 10, 1 << 20
-	return map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "home": -all, "end": all, "G": all}[key]
+	return map[string]int{"down": 1, "j": 1, "up": -1, "k": -1, "pgdown": page, "pgup": -page, "home": -all, "g": -all, "end": all, "G": all}[key]
 }
 
 // typed changes the filter.
 func (v View) typed(key string) View {
 	switch {
-	case key == "enter" && v.jumping && v.filter != "":
-		name := v.filter
-		v.typing, v.jumping, v.filter = false, false, ""
-		return v.entered(name)
+	case key == "enter" && v.jumping && strings.TrimSpace(v.filter) != "":
+		return v.jumped()
 	case key == "enter":
 		v.typing, v.jumping = false, false
 	case key == "esc":
 		v.typing, v.jumping, v.filter = false, false, ""
-	case key == "backspace":
-		_, size := utf8.DecodeLastRuneInString(v.filter)
-		v.filter = v.filter[:len(v.filter)-size]
-	case utf8.RuneCountInString(key) == 1:
-		v.filter += key
+	case key == "tab" && v.jumping && strings.HasPrefix(v.cursor.key, groupKey):
+		v.filter = strings.TrimPrefix(v.cursor.key, groupKey)
+	default:
+		v.filter = edited(v.filter, key)
 	}
 	return v
+}
+
+// jumped lists the resource that was typed. A last word after it is a filter, as in "pods shop" or "pods -n shop".
+func (v View) jumped() View {
+	words := strings.Fields(v.filter)
+	v.typing, v.jumping, v.filter = false, false, ""
+	v = v.entered(words[0])
+	if last := words[len(words)-1]; len(words) > 1 && last != "all" && last[0] != '-' {
+		v.filter = last
+	}
+	return v
+}
+
+// edited returns a text that is being typed, after a key.
+func edited(text, key string) string {
+	if key == "backspace" {
+		_, size := utf8.DecodeLastRuneInString(text)
+		return text[:len(text)-size]
+	}
+	if utf8.RuneCountInString(key) == 1 {
+		return text + key
+	}
+	return text
 }
 
 func isPanelKey(key string) bool { return len(key) == 1 && key[0] >= '1' && key[0] < '1'+byte(panels) }
@@ -241,18 +304,6 @@ func (v View) showPanel(panel Panel) View {
 		v.filter, v.sorted[v.Panel] = "", v.scope.sorted
 	}
 	v.Panel, v.help, v.scope, v.object, v.menu = panel, false, nil, nil, nil
-	return v
-}
-
-// moved selects a panel or a row.
-func (v View) moved(key string) View {
-	switch key {
-	case "tab", "right":
-		return v.showPanel((v.Panel + 1) % panels)
-	case "shift+tab", "left":
-		return v.showPanel((v.Panel + panels - 1) % panels)
-	}
-	v.cursor.moves += stepsOfKey(key)
 	return v
 }
 

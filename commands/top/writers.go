@@ -20,7 +20,7 @@ type Object struct {
 	Changes [][]string  // the newest first
 	Patch   string      // unified diff of the newest change, without secrets
 	YAML    string      // the object without secrets; "" for other keys
-	// Description, if set, is shown instead of the changes and the object.
+	// Description is what kube describe prints; "" unless the feed was asked for it.
 	Description string
 	Err         error // why it could not be read
 }
@@ -106,8 +106,12 @@ func (d Data) objectLines(v View, width int) []line {
 	for _, f := range o.Facts {
 		facts = append(facts, line{styled(f[0]+" ", faint), styled(f[1], plain)})
 	}
-	if all = append(all, flow(facts, width)...); o.Description != "" {
-		return slices.Concat(all, []line{nil}, textLines(o.Description))
+	all = append(all, flow(facts, width)...)
+	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[v.page]; body != "" {
+		return slices.Concat(all, []line{nil}, textLines(body, plain, width))
+	}
+	if v.page != changesPage && o.YAML == "" && o.Err == nil {
+		all = append(all, wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)...)
 	}
 	all = append(all, o.changeLines(width)...)
 	if o.Patch != "" {
@@ -123,19 +127,12 @@ func (d Data) objectLines(v View, width int) []line {
 		case '@':
 			tone = faint
 		}
-		all = append(all, line{styled(strings.TrimSuffix(l, "\n"), tone)})
+		all = append(all, textLines(l, tone, width)...)
 	}
 	if o.YAML != "" {
 		all = append(all, nil, line{{"object", strong}})
 	}
-	return append(all, textLines(o.YAML)...)
-}
-
-func textLines(s string) (all []line) {
-	for l := range strings.Lines(s) {
-		all = append(all, text(strings.TrimSuffix(l, "\n")))
-	}
-	return all
+	return append(all, textLines(o.YAML, plain, width)...)
 }
 
 // changeLines returns the table of changes below an empty line.
@@ -160,11 +157,12 @@ func (o *Object) changeLines(width int) []line {
 
 // followObject reads the opened object, and stops when its page is closed.
 func (s *session) followObject(ctx context.Context) {
-	if s.followed == s.view.object && s.described == s.view.described {
+	described := s.view.page == descriptionPage
+	if s.followed == s.view.object && s.described == described {
 		return
 	}
 	s.unfollow()
-	if s.followed, s.described, s.fresh.Object = s.view.object, s.view.described, nil; s.followed == nil {
+	if s.followed, s.described, s.fresh.Object = s.view.object, described, nil; s.followed == nil {
 		return
 	}
 	ctx, s.unfollow = context.WithCancel(ctx)

@@ -226,3 +226,13 @@ func TestAForecastNeedsALongEnoughMeasurement(t *testing.T) {
 		t.Errorf("after 2 minutes: %+v, want a forecast", g)
 	}
 }
+
+// health reports the counter of slow applies, so the sum of the slow operations must not be smaller.
+func TestEverySlowRequestIsCounted(t *testing.T) {
+	t.Parallel()
+	counted := func(n string) string { return page + "etcd_server_slow_apply_total " + n + "\n" }
+	got := new(Monitor).add(report(0, member(t, 1, 1, 1, counted("2"), counted("12")))).Load[0]
+	if got.Operations[0].Slow != 10 {
+		t.Errorf("got %+v, want 10 slow requests", got.Operations)
+	}
+}

@@ -192,6 +192,14 @@ func (r rates) operations(begin health.Samples) []Operation {
 			})
 		}
 	}
+	// health uses this counter. It also has the reads that were slow only because they waited.
+	other := r.last.Value("etcd_server_slow_apply_total") - begin.Value("etcd_server_slow_apply_total")
+	for _, o := range all {
+		other -= float64(o.Slow)
+	}
+	if other > 0 {
+		all = append(all, Operation{Name: "other, such as reads that waited", Slow: uint64(other)})
+	}
 	if reads := r.last.Value("etcd_server_slow_read_indexes_total"); reads > 0 {
 		all = append(all, Operation{Name: "confirm a read", Slow: uint64(max(0, reads-begin.Value("etcd_server_slow_read_indexes_total")))})
 	}

@@ -29,6 +29,7 @@ const Ungrouped = "(other keys)"
 // List is a table of groups, objects or keys.
 type List struct {
 	Group   string // "" for the list of groups
+	Title   string // the group with the full name of its resource, such as pods for po
 	Filter  string // that the rows match
 	Columns []Column
 	Rows    []Row
@@ -102,7 +103,7 @@ var errFull = errors.New("the list is full")
 
 // Members lists the objects or keys of a group that contain the filter in a cell, in any case. Ages end at now.
 func Members(ctx context.Context, r *objects.Reader, group, filter string, now time.Time) (*List, error) {
-	list := &List{Group: group, Filter: filter}
+	list := &List{Group: group, Title: group, Filter: filter}
 	var err error
 	if group == Ungrouped || strings.HasSuffix(group, "/") {
 		err = list.addKeys(ctx, r)
@@ -149,6 +150,7 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if err != nil {
 		return err
 	}
+	l.Title = resource.GroupResource.String()
 	table := columns.NewTable(resource, false)
 	if resource.Namespaced {
 		l.Columns = []Column{{Title: "namespace"}}

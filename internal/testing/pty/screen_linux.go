@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -21,27 +22,41 @@ func (p *Terminal) Resize(columns, rows int) {
 
 // Screen returns the lines that a full-screen program shows now, with their colours. The program must
 // draw whole lines: it moves to the beginning of a line, clears it and writes it.
-func (p *Terminal) Screen() []string {
-	var lines []string
+func (p *Terminal) Screen() []string { return Replay(p.Raw()) }
+
+// Replay returns the lines that a terminal shows after this output, as [Terminal.Screen] does.
+func Replay(raw string) (lines []string) {
 	row := 0
-	for _, m := range regexp.MustCompile(`\x1b\[(\d*)(?:;1)?H|\x1b\[2J|\x1b\[\?1049[hl]|\x1b\[K|\x1b\[[\d;]*m|\x1b\[\?\d+[hl]|[^\x1b]+|\x1b`).FindAllStringSubmatch(p.Raw(), -1) {
+	for _, m := range regexp.MustCompile(`\x1b\[(\d*)(?:;1)?([HJKCLM])|\x1b\[[\d;]*m|\x1b\[\?\d+[hl]|[^\x1b]+|\x1b`).FindAllStringSubmatch(raw, -1) {
+		n, _ := strconv.Atoi(m[1])
 		switch {
 		case m[0] == "\x1b[2J", strings.HasPrefix(m[0], "\x1b[?1049"):
 			lines = nil
-		case strings.HasSuffix(m[0], "H"):
-			row, _ = strconv.Atoi(m[1])
-			row = max(0, row-1)
-		case strings.HasPrefix(m[0], "\x1b[?"):
-		default:
-			for len(lines) <= row {
-				lines = append(lines, "")
-			}
-			if m[0] == "\x1b[K" {
-				lines[row] = ""
-			} else {
-				lines[row] += m[0]
-			}
+		case m[2] == "H":
+			row = max(0, n-1)
+		case !strings.HasPrefix(m[0], "\x1b[?"):
+			lines = append(lines, make([]string, max(0, row+1-len(lines)))...)
+			lines = changed(lines, row, m[2], n, m[0])
 		}
+	}
+	return lines
+}
+
+// changed returns the lines after the control sequence with this final letter and number, or else after the text.
+func changed(lines []string, row int, letter string, n int, text string) []string {
+	switch letter {
+	case "J":
+		clear(lines[row:])
+	case "K":
+		lines[row] = ""
+	case "C":
+		lines[row] += strings.Repeat(" ", n)
+	case "L":
+		return slices.Insert(lines, row, make([]string, n)...)
+	case "M":
+		return slices.Delete(lines, row, min(row+n, len(lines)))
+	default:
+		lines[row] += text
 	}
 	return lines
 }

@@ -1,0 +1,72 @@
+package top
+
+import (
+	"fmt"
+	"slices"
+)
+
+// search finds a text on a page. [Draw] moves it to the next line that contains the text.
+type search struct {
+	text   string
+	typing bool
+	at     int  // index of the current line among those that contain the text
+	found  int  // how many lines contain it
+	moved  bool // a key has selected another line
+}
+
+// typed changes the text.
+func (s search) typed(key string) search {
+	switch key {
+	case "esc":
+		return search{}
+	case "enter":
+		s.typing = false
+		return s
+	}
+	return search{text: edited(s.text, key), typing: true, moved: true}
+}
+
+// pressed selects the next line for n and the previous one for N. Other keys end the search.
+func (s search) pressed(key string) search {
+	step, ok := map[string]int{"n": 1, "N": -1}[key]
+	if !ok {
+		return search{}
+	}
+	s.at, s.moved = s.at+step, true
+	return s
+}
+
+// searchIn highlights the current line of the search. After a key, it also scrolls to that line.
+func (v View) searchIn(rows []line, room, width int) ([]line, View) {
+	var found []int
+	for i, l := range rows {
+		if v.search.text != "" && !l.isJoined() && contains(l.plain(), v.search.text) {
+			found = append(found, i)
+		}
+	}
+	if v.search.found = len(found); len(found) == 0 {
+		return rows, v
+	}
+	v.search.at = (v.search.at%len(found) + len(found)) % len(found)
+	row := found[v.search.at]
+	if v.search.moved && (row < v.offset || row >= v.offset+room) {
+		v.offset = max(0, row-room/2)
+	}
+	rows, v.search.moved = slices.Clone(rows), false
+	rows[row] = rows[row].highlighted(width)
+	return rows, v
+}
+
+// footer returns the text, what was found, and the keys of the search.
+func (s search) footer() line {
+	typed, state, keys := "/"+s.text, fmt.Sprintf("%d of %d", s.at+1, s.found), "n next  N previous  Esc end the search"
+	if s.typing {
+		typed, keys = typed+"_", "Enter keeps it, Esc clears it"
+	}
+	if s.text == "" {
+		state = "type a text to find"
+	} else if s.found == 0 {
+		state = "not found"
+	}
+	return line{styled(typed, strong), {"   " + state + "   ", plain}, {keys, faint}}
+}
