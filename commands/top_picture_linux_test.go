@@ -18,6 +18,7 @@ import (
 )
 
 // make picture draws docs/top.svg: the view of three members while controllers renew their leases.
+// If the disk is too slow for a screen without problems, set TMPDIR to a folder in memory.
 func TestDrawThePictureOfTop(t *testing.T) {
 	const columns, rows = 110, 28
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Fsync: true})
@@ -62,10 +63,11 @@ func isTypical(screen []string) bool {
 		!regexp.MustCompile(`\x1b\[3[13]m|quota full`).MatchString(text)
 }
 
-// renew writes an object again and again, as a controller does.
+// renew reads and writes an object again and again, as a controller does.
 func renew(ctx context.Context, client *clientv3.Client, key, manager string, every time.Duration) {
 	for n := 0; ctx.Err() == nil; n++ {
 		object := fmt.Sprintf(`{"kind":"Lease","apiVersion":"v1","metadata":{"managedFields":[{"manager":%q}]},"spec":{"n":%d}}`, manager, n)
+		_, _ = client.Get(ctx, key)
 		_, _ = client.Put(ctx, key, object)
 		time.Sleep(every)
 	}

@@ -177,10 +177,10 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk"})
 	}
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      ended: control-1, control-3: slow reads\n") || strings.Count(screen, "slow reads") != 1 {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      earlier on control-1, control-3: slow reads\n") || strings.Count(screen, "slow reads") != 1 {
 		t.Errorf("got\n%s", screen)
 	}
-	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "ended: ") })
+	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "earlier on ") })
 	lines, _ = Draw(d, View{}, Screen{Columns: 80, Rows: whole})
 	if last := lines[whole-2]; !strings.HasSuffix(last, " more lines") {
 		t.Errorf("the last line is %q, want how many are missing", last)

@@ -40,7 +40,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
 		}
 		first := groupProblems(ended)[0]
-		row := line{severityPiece(health.Info), styled("ended: "+first.subject().plain()+": "+first.text(), faint)}
+		row := line{severityPiece(health.Info), styled("earlier on "+first.subject().plain()+": "+first.text(), faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {

@@ -174,7 +174,7 @@ func (t table) join(cells []cell, widths []int, width int) (l line) {
 			return slices.Concat(l, c.line, c.rest).cut(width)
 		}
 		if c.width() > widths[i] {
-			c.line = c.abridged(widths[i])
+			c.line = line{{output.Abridge(c.plain(), widths[i]), c.line[0].look}}
 		}
 		l = append(l, c.pad(widths[i], t.columns[i].right)...)
 	}

@@ -74,14 +74,6 @@ func (l line) cut(width int) line {
 	return append(slices.Clip(l), piece{"…", l[len(l)-1].look})
 }
 
-// abridged shortens a name in its middle, because generated names differ at their ends.
-func (l line) abridged(width int) line {
-	const kept = 6 // characters
-	name := []rune(l.plain())
-	end := line{{string(name[max(0, len(name)-kept):]), l[len(l)-1].look}}
-	return slices.Concat(l.cut(width-end.width()), end)
-}
-
 // shortened returns the beginning of the line.
 func (l line) shortened(width int) line {
 	for i, p := range l {

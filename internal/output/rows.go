@@ -214,12 +214,18 @@ func Lines(w io.Writer, lines []string) {
 	r.Footer("")
 }
 
-// shorten removes the middle of a text that is too wide, because generated names differ at their end.
+// shorten is Abridge, and notes for the footer that a cell is incomplete.
 func (r *Rows) shorten(text string, width int) string {
+	short := Abridge(text, width)
+	r.shortened = r.shortened || short != text
+	return short
+}
+
+// Abridge removes the middle of a text that is too wide, because generated names differ at their end.
+func Abridge(text string, width int) string {
 	if width = max(width, 1); displaywidth.String(text) <= width {
 		return text
 	}
-	r.shortened = true
 	head, tail := displaywidth.TruncateString(text, width/2, "")+"…", []rune(text)
 	tail = tail[max(0, len(tail)-width):]
 	for len(tail) > 0 && displaywidth.String(head+string(tail)) > width {
