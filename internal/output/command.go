@@ -24,13 +24,16 @@ func continueCommand(line string, room int) string {
 	for _, part := range parts[1:] {
 		if last := &lines[len(lines)-1]; displaywidth.String(*last+" "+part+continued) <= room {
 			*last += " " + part
-		} else if left := room - displaywidth.String(part+continued); left >= 0 { // a smaller indent keeps the backslash on its line
-			lines = append(lines, (margin + "  ")[:min(len(margin)+2, left)]+part)
 		} else {
 			lines = append(lines, margin+"  "+part)
 		}
 	}
-	return strings.Join(lines, continued+"\n")
+	for i, l := range lines[:len(lines)-1] {
+		if lines[i] += continued; displaywidth.String(l) == room-1 { // the indent of the next line separates the words, too
+			lines[i] = l + `\`
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 // canContinue reports whether text is certainly a command, because messages also indent lists.
