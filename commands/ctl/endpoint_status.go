@@ -93,11 +93,20 @@ func statusProblems(result []byte, failure app.Problem) (problems []app.Problem)
 	for _, s := range all {
 		for _, text := range s.Status.GetErrors() {
 			if !slices.Contains(seen, text) {
-				seen, problems = append(seen, text), append(problems, app.Problem{Text: strings.TrimSpace(text)})
+				seen, problems = append(seen, text), append(problems, app.Problem{Text: statusError(text)})
 			}
 		}
 	}
 	return append(problems, failure)
+}
+
+// statusError returns an error in a status for people. etcd gives an alarm the ID of its member as a decimal number.
+func statusError(text string) string {
+	member, alarm := uint64(0), ""
+	if _, err := fmt.Sscanf(text, "memberID:%d alarm:%s", &member, &alarm); err != nil {
+		return strings.TrimSpace(text)
+	}
+	return "alarm " + alarm + " on member " + output.ID(member)
 }
 
 func runEndpointStatus(ctx context.Context, t *tree, args []string, cluster *bool) error {
