@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // damagedLatest returns a repository with a good backup and two newer ones with a changed byte.
@@ -76,7 +77,7 @@ func TestOlderOKSkipsDamageFoundDuringTheRestore(t *testing.T) {
 			t.Errorf("%q: the error names the backup twice:\n%s", flags, errs)
 		}
 		code, out, errs := kit(t, append(args, "--older-ok")...)
-		if code != 0 || strings.Count(errs, "skipped the newer backup") != 2 || !strings.Contains(errs, filepath.Base(newest)) {
+		if code != 0 || strings.Count(errs, "skipped the newer backup") != 2 || !strings.Contains(errs, repository.ShortID(newest)) {
 			t.Errorf("%q with --older-ok: exit code %d, want 0 and two skipped backups:\n%s", flags, code, errs)
 		}
 		if flags != nil && !strings.Contains(out, filepath.Base(good)) {
@@ -91,11 +92,14 @@ func TestOlderOKSkipsDamageFoundDuringTheRestore(t *testing.T) {
 func TestVerifyNamesTheNewerBackupsThatItSkips(t *testing.T) {
 	t.Parallel()
 	repo, good, newest := damagedLatest(t)
-	if code, _, errs := kit(t, "snapshot", "verify", repo, "--all"); code != 3 {
-		t.Fatalf("verify --all: exit code %d, want 3\n%s", code, errs)
+	if code, _, errs := kit(t, "snapshot", "verify", repo, "--all"); code != 3 || !strings.Contains(errs, "save a new backup") {
+		t.Fatalf("verify --all: exit code %d, want 3 and a next step\n%s", code, errs)
 	}
 	code, out, errs := kit(t, "snapshot", "verify", repo, "--latest")
-	if code != 0 || !strings.Contains(out, filepath.Base(good)+": OK") || !strings.Contains(errs, "skipped the newer backup "+filepath.Base(newest)+": a verification found it damaged") {
+	if code != 0 || !strings.Contains(out, filepath.Base(good)+": OK") || !strings.Contains(errs, "skipped the newer backup "+repository.ShortID(newest)+": a verification found it damaged") {
 		t.Errorf("exit code %d, want 0 and a note about %s:\n%s%s", code, newest, out, errs)
+	}
+	if code, _, errs := kit(t, "snapshot", "delete", repo, repository.ShortID(newest), "--yes"); code != 5 || !strings.Contains(errs, " is DAMAGED, but newer") {
+		t.Errorf("delete: exit code %d, want 5 and the state of the backup:\n%s", code, errs)
 	}
 }

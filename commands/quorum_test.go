@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // A job that saves an outdated backup must not look like a success, but the backup may be the last one.
@@ -59,7 +60,13 @@ func TestLatestIsTheSameBackupInEveryCommand(t *testing.T) {
 			t.Errorf("%s:\n%s%s", source, stdout, stderr)
 		}
 	}
-	if _, _, stderr := kit(t, "db", "get", repo+"lastest", "k"); !strings.Contains(stderr, "did you mean "+repo+"latest?") {
-		t.Error(stderr)
+	_, stdout, _ := kit(t, "snapshot", "list", repo, "-o", "name")
+	id := repository.ShortID(strings.Fields(stdout)[0])
+	for typed, meant := range map[string]string{"lastest": repo + "latest", id[:5]: id} {
+		for _, command := range []string{"db info", "snapshot verify", "snapshot show", "snapshot restore --plan"} {
+			if code, _, stderr := kit(t, append(strings.Fields(command), repo+typed)...); code == 0 || !strings.Contains(stderr, "did you mean "+meant+"?") {
+				t.Errorf("%s %s: exit code %d\n%s", command, typed, code, stderr)
+			}
+		}
 	}
 }

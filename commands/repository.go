@@ -276,15 +276,26 @@ func (f *repoFlags) place(ctx context.Context, a *app.App, location string, clus
 	return repo, p.Name, err
 }
 
-// expandID replaces the short ID in REPO/ID by the name of the backup. It returns any other source as it is.
+// expandID replaces the short ID in REPO/ID by the name of the backup. It returns any other source as it is, but
+// refuses one that looks like a mistyped backup.
 func (f *repoFlags) expandID(ctx context.Context, a *app.App, source string) (string, error) {
 	parent, id := filepath.Split(source)
-	if parent == "" || parent == "s3://" || !repository.IsShortID(id) {
+	if parent == "" || parent == "s3://" {
+		return source, nil
+	}
+	mistyped := id != "latest" && config.Nearest(id, []string{"latest"}) != ""
+	if !mistyped && !repository.BeginsShortID(id) {
 		return source, nil
 	}
 	location, err := f.locate(a, source, "")
 	if err != nil {
 		return "", err
+	}
+	if mistyped {
+		if _, err := os.Lstat(location); errors.Is(err, os.ErrNotExist) && isRepositoryDir(filepath.Dir(location)) {
+			return "", hint.With(fmt.Errorf("find backup %s: %w", id, repository.ErrNoBackup), "did you mean %slatest?", parent)
+		}
+		return source, nil
 	}
 	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.openStore(ctx, a, location) })
 	return parent + cmp.Or(name, id), err
@@ -334,9 +345,6 @@ func (f *repoFlags) openSource(ctx context.Context, a *app.App, source string, o
 	}
 	if errors.Is(err, repository.ErrEmptied) {
 		return nil, cli.Guard(err)
-	}
-	if parent, name := filepath.Split(source); errors.Is(err, os.ErrNotExist) && name != "latest" && config.Nearest(name, []string{"latest"}) != "" {
-		return nil, hint.Replace(err, "did you mean %slatest?", parent)
 	}
 	return o, storeKind(err)
 }

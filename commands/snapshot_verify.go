@@ -319,7 +319,8 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 	case bad == 1 && len(results) == 1:
 		return errors.Join(err, cli.Verdict(errors.New("the backup is damaged")))
 	case bad > 0:
-		return errors.Join(err, cli.Verdict(fmt.Errorf("%d of %s damaged", bad, output.Count(len(results), "backup"))))
+		damaged := fmt.Errorf("%d of %s damaged", bad, output.Count(len(results), "backup"))
+		return errors.Join(err, cli.Verdict(hint.With(damaged, "save a new backup, and check the disk or the store for the cause")))
 	case unknown > 0:
 		cause := fmt.Errorf("%d of %s could not be verified", unknown, output.Count(len(results), "backup"))
 		if len(results) == 1 {

@@ -219,7 +219,7 @@ func TestLatestReportsSkippedBackups(t *testing.T) {
 				}
 				o, err = repository.OpenBackup(t.Context(), repo, "", "latest", repository.OpenOptions{OlderOK: true})
 			}
-			if err != nil || o.Manifest.Name != good.Name || len(o.Notes) != 1 || !strings.Contains(o.Notes[0], "skipped the newer backup "+all[1].Name+": "+why) {
+			if err != nil || o.Manifest.Name != good.Name || len(o.Notes) != 1 || !strings.Contains(o.Notes[0], "skipped the newer backup "+repository.ShortID(all[1].Name)+": "+why) {
 				t.Errorf("%+v, %v; want the good one and a note of %s", o, err, all[1].Name)
 			}
 			if err := o.Close(); err != nil {

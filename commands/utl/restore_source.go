@@ -220,7 +220,7 @@ func (s *restoreSource) adviseOlder(err error, flags []string) error {
 		return err
 	}
 	if s.older == "" {
-		return hint.With(err, "this backup is damaged, and no good one before it is known; to choose another one, run:%s",
+		return hint.With(err, "this backup is damaged; to choose another one, run:%s",
 			hint.Command("etcdkit", "snapshot", "list", s.repository))
 	}
 	return hint.With(err, "this backup is damaged; to restore the newest good one before it, run:%s",

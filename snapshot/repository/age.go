@@ -296,7 +296,7 @@ func judgeAge(what string, all []dated, limit time.Duration, now time.Time) (j j
 		if age <= limit {
 			return j
 		}
-		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, j.name, output.Elapsed(age), output.Duration(limit))
+		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, ShortID(j.name), output.Elapsed(age), output.Duration(limit))
 	}
 	switch {
 	case limit <= 0:

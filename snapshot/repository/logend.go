@@ -58,7 +58,7 @@ func (f *routeFinder) followUsers(ctx context.Context, r *route, m Moment) {
 	for _, b := range f.bases() {
 		exact := b.EarliestRevision() == r.revision && b.LatestRevision() == r.revision
 		if exact && (m.Time.IsZero() || f.isBefore(b)) {
-			r.notes[len(r.notes)-1] = fmt.Sprintf("using backup %s, which contains revision %d", b.Name, r.revision)
+			r.notes[len(r.notes)-1] = fmt.Sprintf("using backup %s, which contains revision %d", ShortID(b.Name), r.revision)
 			r.base, r.log = b, nil
 		}
 	}

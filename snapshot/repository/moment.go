@@ -97,7 +97,7 @@ func (o *Opened) Source() restore.Source {
 
 // describe returns a note about a route with a log.
 func (r *route) describe() string {
-	note := fmt.Sprintf("using backup %s and its log", r.base.Name)
+	note := fmt.Sprintf("using backup %s and its log", ShortID(r.base.Name))
 	if r.auth == 0 { // else a restore reports whether they have changed
 		note += "; users and roles are those of the backup"
 	}
@@ -303,7 +303,7 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 		reaches := b.EarliestRevision() >= r.revision && b.CompactRevision != nil && *b.CompactRevision <= r.revision
 		if exact || reaches || b.EarliestRevision() >= r.revision && !isLatest(f.choice.Name) {
 			r.base = b
-			r.notes = append(r.notes, fmt.Sprintf("using backup %s, which contains revision %d", b.Name, r.revision))
+			r.notes = append(r.notes, fmt.Sprintf("using backup %s, which contains revision %d", ShortID(b.Name), r.revision))
 			return nil
 		}
 	}

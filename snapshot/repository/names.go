@@ -201,6 +201,11 @@ func Label(name string) string {
 // IsShortID reports whether s has the form of a short ID.
 func IsShortID(s string) bool { return isHex(s, RunDigits) }
 
+// BeginsShortID reports whether s has the form of a short ID, or of its first half or more.
+func BeginsShortID(s string) bool {
+	return len(s) >= RunDigits/2 && len(s) <= RunDigits && isHex(s, len(s))
+}
+
 // isCalled reports whether name is the short ID of the backup base, its name, or that of its data or manifest.
 // A signature, a record or a range ID..ID does not name a backup.
 func isCalled(base, name string) bool {
@@ -268,7 +273,12 @@ func findNamed(all []*Backup, name string) (found *Backup, err error) {
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("find backup %s: %w", name, ErrNoBackup)
+		err = fmt.Errorf("find backup %s: %w", name, ErrNoBackup)
+		// The beginning of an ID is not accepted: a revision can look the same, and would select a backup by chance.
+		if i := slices.IndexFunc(all, func(b *Backup) bool { return BeginsShortID(name) && strings.HasPrefix(ShortID(b.Name), name) }); i >= 0 {
+			err = hint.With(err, "did you mean %s? An ID has %d digits", ShortID(all[i].Name), RunDigits)
+		}
+		return nil, err
 	}
 	return found, nil
 }

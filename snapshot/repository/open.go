@@ -263,7 +263,7 @@ func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts O
 	}
 	switch {
 	case isLatest(name) && opts.Revision > 0:
-		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first good backup that has reached revision %d", b.Name, opts.Revision))
+		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first good backup that has reached revision %d", ShortID(b.Name), opts.Revision))
 	case isLatest(name):
 		o.Notes = append(o.Notes, SkippedNotes(all, b)...)
 		o.latest = l.Repo
@@ -309,7 +309,7 @@ func SkippedNotes(all []*Backup, latest *Backup) (notes []string) {
 			why = "a verification found it damaged"
 		}
 		if why != "" && b.ClusterID == latest.ClusterID && b.Order().After(latest.Order()) {
-			notes = append(notes, fmt.Sprintf("skipped the newer backup %s: %s", b.Name, why))
+			notes = append(notes, fmt.Sprintf("skipped the newer backup %s: %s", ShortID(b.Name), why))
 		}
 	}
 	return notes

@@ -92,6 +92,9 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 func losses(ctx context.Context, l *repository.Listing, all, doomed []*repository.Backup) (lost []string, err error) {
 	for _, b := range doomed {
 		if reason := protection(all, b); reason != "" {
+			if !b.Good() {
+				reason = defectOf(b) + ", but " + reason
+			}
 			lost = append(lost, repository.ShortID(b.Name)+" is "+reason)
 		}
 	}

@@ -86,8 +86,12 @@ func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {
 	p.protectNewest(decisions)
 	p.limitSize(decisions)
 	for _, d := range decisions {
-		if !d.Keep && len(d.Reasons) == 0 {
+		switch {
+		case d.Keep || len(d.Reasons) > 0:
+		case d.Backup.Good():
 			d.drop("not kept by any rule")
+		default:
+			d.drop(defectOf(d.Backup) + ", so no rule counts it")
 		}
 	}
 	return decisions

@@ -29,6 +29,7 @@ func TestEachDecisionHasItsReasons(t *testing.T) {
 		"two examined ones":            {retention.Policy{Last: 1}, "2h+ 1h+", "not kept by any rule; last 1 of 1, newest good backup"},
 		"a rule, within a size":        {retention.Policy{Last: 1, MaxSize: 200}, "4h 3h 2h 1h", "not kept by any rule; not kept by any rule; not kept by any rule; last 1 of 1, newest good backup"},
 		"none with quorum is younger":  {retention.Policy{Last: 1}, "2h 1h!", "last 1 of 1, newest good backup; taken without quorum but newer than the newest good backup"},
+		"one without quorum is older":  {retention.Policy{Last: 3}, "2h! 1h", "taken without quorum, so no rule counts it; last 1 of 3, newest good backup"},
 		"clock and revision disagree":  {retention.Policy{Last: 1}, "900h#9 1h#3", "newest good backup; last 1 of 1, good backup with the latest time"},
 	} {
 		t.Run(name, func(t *testing.T) {
