@@ -116,7 +116,7 @@ func (f *repoFlags) askCluster(ctx context.Context, a *app.App, cluster *string)
 }
 
 // withOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
-// cluster, it sets cluster to that ID and calls read again. It never takes the newest backups: they may be those of a test cluster.
+// running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
 // The current context counts as a selection, so commands that delete or restore must not use it.
 func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
 	err := read()
@@ -127,16 +127,13 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	if err := f.askCluster(ctx, a, cluster); err != nil {
 		return err
 	}
-	if *cluster == "" && (f.byDefault.OfContext || a.Global.ClusterTyped()) {
-		*cluster = clusterOfEndpoints(a, ambiguous)
-	}
 	if err := f.askCurrentContext(ctx, a, ambiguous.Clusters, cluster); err != nil {
 		return err
 	}
 	if *cluster != "" {
 		return read()
 	}
-	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd), a.Global.ClusterTyped())
+	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd), f.asked)
 }
 
 // askCurrentContext sets cluster to that of the current context, if it answers and is among the stored ones.
@@ -180,26 +177,21 @@ func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 		a.Note("the repository has no backups of cluster %s", f.running)
 		return "", nil
 	}
-	return clusterOfEndpoints(a, among), nil
-}
-
-// clusterOfEndpoints returns the cluster whose backups were saved from the selected endpoints, or "".
-func clusterOfEndpoints(a *app.App, among *repository.AmbiguousError) string {
 	conn, err := a.Connection()
 	if err != nil {
-		return "" // askCluster has reported it, and the user can still name the cluster
+		return "", nil //nolint:nilerr // askCluster has reported it, and the user can still name the cluster
 	}
 	host, _ := os.Hostname()
 	if cluster, replaced := among.Successor(conn.Endpoints, host); cluster != "" && a.Global.ClusterTyped() {
 		a.Warn("using the backups of cluster %s, which replaced %s at your endpoints", cluster, strings.Join(replaced, ", "))
-		return cluster
+		return cluster, nil
 	}
 	b := among.SavedFrom(conn.Endpoints, host)
 	if b == nil {
-		return ""
+		return "", nil
 	}
 	a.Warn("using the backups of %s, the only cluster whose last backup is from one of your endpoints (%s, %s)", b.ClusterID, b.Endpoint, output.Time(b.CreatedAt))
-	return b.ClusterID
+	return b.ClusterID, nil
 }
 
 // warnOtherContext warns if the user has selected one context, and the backup was saved through another one.

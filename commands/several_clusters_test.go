@@ -132,21 +132,3 @@ func testPlaces(t *testing.T, repo, cluster string, do func(string) (string, str
 		t.Errorf("two clusters in one command: exit code %d\n%s", code, errs)
 	}
 }
-
-// The backups of a cluster matter most when it is down.
-func TestTheEndpointsOfAStoppedClusterSelectItsBackups(t *testing.T) {
-	t.Parallel()
-	repo := t.TempDir() + "/"
-	stopped, other := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
-	for _, c := range []*etcdtest.Servers{stopped, other} {
-		if code, _, errs := kit(t, "snapshot", "save", repo, "--endpoints", c.Endpoints()[0]); code != 0 {
-			t.Fatalf("exit code %d\n%s", code, errs)
-		}
-	}
-	stopped.Members[0].Kill()
-	for _, check := range []string{"age", "verify", "show"} {
-		if code, _, errs := kit(t, "snapshot", check, repo, "--endpoints", stopped.Endpoints()[0]); code != 0 || !strings.Contains(errs, "your endpoints ("+stopped.Endpoints()[0]) {
-			t.Errorf("%s: exit code %d\n%s", check, code, errs)
-		}
-	}
-}

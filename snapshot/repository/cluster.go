@@ -146,7 +146,7 @@ func AdviseCluster(err error, source string) error {
 }
 
 // AdviseClusterCommand is AdviseCluster with a whole command line for each cluster.
-// selected means that the user has already given --context or --endpoints.
+// selected means that a context or --endpoints was already tried.
 func AdviseClusterCommand(err error, command []string, source string, flags []string, selected bool) error {
 	ambiguous, ok := errors.AsType[*AmbiguousError](err)
 	if !ok {
