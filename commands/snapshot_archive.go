@@ -75,7 +75,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	fs.BoolVar(&f.Once, "once", false, "store the changes up to now, and exit")
 	fs.StringVar(&f.Spool, "spool", "", "local folder in which changes wait while REPO does not accept them")
 	fs.Var(&f.spoolSize, "spool-size", "maximum size of --spool (default 1 GiB)")
-	fs.StringVar(&f.lockUntil, "lock-until", "", "protect new objects from deletion until this date or time, or for a duration such as 30d")
+	fs.StringVar(&f.lockUntil, "lock-until", "", "protect new objects from deletion for a duration such as 30d; with --once also until a date or time")
 	config.Filled(fs, "lock-until")
 	fs.StringVar(&f.metricsFile, "metrics-file", "", "write the state to this file every --interval, for the Prometheus textfile collector")
 	return cmd
@@ -104,6 +104,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if opts.Save, err = f.saveFlags.options(a); err != nil {
 		return err
 	}
+	if f.lockUntil != "" && !f.Once && new(longDuration).Set(f.lockUntil) != nil {
+		return cli.Usage(hint.With(fmt.Errorf("--lock-until %s is a date: after it, the store would refuse every segment", f.lockUntil), "use a duration, such as --lock-until 30d"))
+	}
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
@@ -119,7 +122,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	opts.Dial = func(ctx context.Context, endpoint string) (archiver.Client, error) {
 		return a.Dial(ctx, conn.At(endpoint))
 	}
-	opts.Connect = func(ctx context.Context) (*clientv3.Client, error) { return a.Dial(context.WithoutCancel(ctx), conn) }
+	opts.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
+		return a.Dial(context.WithoutCancel(ctx), conn.At(endpoints...))
+	}
 	opts.MaxBytes, opts.MaxSpool, opts.BaseEvery, opts.Temp = int64(f.maxSize), int64(f.spoolSize), time.Duration(f.baseEvery), f.Spool
 	opts.Protect = func() store.Lock {
 		lock := opts.Save.Lock

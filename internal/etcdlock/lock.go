@@ -41,37 +41,63 @@ type Lock struct {
 
 // Try acquires the lock with a key, or returns ErrHeld. The key of this holder gets the value.
 func Try(ctx context.Context, client *clientv3.Client, key, value string, ttl time.Duration) (*Lock, error) {
-	return acquire(ctx, client, key, ttl, func(l *Lock) error {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		if err := l.putValue(ctx, key, value); err != nil {
-			return err
-		}
-		return l.mutex.TryLock(ctx)
-	})
+	return acquire(ctx, client, key, ttl, func(l *Lock) error { return l.try(ctx, key, value) })
 }
 
 // Wait acquires the lock with a key as soon as no other process holds it. The key of this holder gets the value.
 func Wait(ctx context.Context, client *clientv3.Client, key, value string, ttl time.Duration) (*Lock, error) {
 	return acquire(ctx, client, key, ttl, func(l *Lock) error {
-		// A restored cluster may contain neither this lease nor the key for whose deletion the mutex waits.
+		// A restored cluster may lack this lease.
 		waiting, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(l.session.Ctx(), cancel)()
-		for {
-			err := l.putValue(waiting, key, value)
-			if err == nil {
-				err = l.mutex.Lock(waiting)
-			}
-			if ctx.Err() == nil && waiting.Err() != nil {
-				return ErrExpired
-			}
-			// If the connection was lost after a compaction, the mutex cannot continue its watch.
-			if !etcd.Is(err, rpctypes.ErrCompacted) {
-				return err
+		err := concurrency.ErrLocked
+		for errors.Is(err, concurrency.ErrLocked) {
+			if err = l.awaitTurn(waiting, key, value); err == nil {
+				err = l.try(waiting, key, value)
 			}
 		}
+		if ctx.Err() == nil && waiting.Err() != nil {
+			return ErrExpired
+		}
+		return err
 	})
+}
+
+// try takes the lock if it is free, or if this process is the first in its queue.
+func (l *Lock) try(ctx context.Context, key, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := l.putValue(ctx, key, value); err != nil {
+		return err
+	}
+	return l.mutex.TryLock(ctx)
+}
+
+// awaitTurn joins the queue of the lock, and waits until no other process is before this one. It polls, because a watch on a member
+// that hangs or is cut off never reports the release, while the other members renew the lease: all later processes would wait forever.
+func (l *Lock) awaitTurn(ctx context.Context, key, value string) error {
+	const every = 500 * time.Millisecond
+	joining, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := l.putValue(joining, key, value); err != nil {
+		return err
+	}
+	for timeout := 2 * every; sleep.For(ctx, every) == nil; {
+		asking, cancel := context.WithTimeout(ctx, timeout) // the next request goes to the next member
+		first, err := l.Client().Get(asking, key+"/", clientv3.WithFirstCreate()...)
+		switch cancel(); {
+		case err != nil && timeout > requestTimeout: // this process would not see its turn, so it leaves the queue
+			return err
+		case err != nil:
+			timeout *= 2
+		case len(first.Kvs) == 0 || clientv3.LeaseID(first.Kvs[0].Lease) == l.session.Lease():
+			return nil
+		default:
+			timeout = 2 * every
+		}
+	}
+	return ctx.Err()
 }
 
 // putValue creates the key of this holder before the mutex does, which would leave its value empty.

@@ -66,8 +66,8 @@ type Options struct {
 	// Once ends the run as soon as the log contains the present revision.
 	Once bool
 
-	// Connect returns a client of all members, for the lock. It must work after ctx is done.
-	Connect func(ctx context.Context) (*clientv3.Client, error)
+	// Connect returns a client of these endpoints of Source, for the lock. It must work after ctx is done.
+	Connect func(ctx context.Context, endpoints ...string) (*clientv3.Client, error)
 
 	Spool    string // folder for segments that the repository does not accept at the moment; "" means none
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects DefaultMaxSpool
@@ -108,13 +108,16 @@ type archiver struct {
 
 	lockOwner string // random; the value of each lock of this run begins with it
 
-	refused atomic.Int64 // last revision of the last segment that could not be stored
+	own     atomic.Pointer[[]string] // the last result of ownEndpoints
+	refused atomic.Int64             // last revision of the last segment that could not be stored
 
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
 	// The rest is only used by the goroutine that follows the cluster.
 	writer    archive.Writer
+	cluster   uint64             // ID of the archived cluster; 0 if it is unknown, or if there is only one endpoint
+	strangers []uint64           // IDs of the clusters that have answered beside it
 	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
 	end       *follower.Position // of the log, nil if a base must be saved first
 	fresh     bool               // end is the end of a base that was just saved

@@ -400,7 +400,7 @@ func TestASharedSpoolIsRefused(t *testing.T) {
 	} {
 		opts := options([]string{"127.0.0.1:1"}, store.NewFolder(t.TempDir()))
 		opts.Spool, opts.Once, opts.Report = t.TempDir(), true, func(archiver.Event) {}
-		opts.Connect = func(context.Context) (*clientv3.Client, error) { return nil, errors.New("no cluster") }
+		opts.Connect = func(context.Context, ...string) (*clientv3.Client, error) { return nil, errors.New("no cluster") }
 		if err := archiver.Run(t.Context(), opts); errors.Is(err, scratch.ErrUnsafe) {
 			t.Fatal(err)
 		}

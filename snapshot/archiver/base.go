@@ -60,9 +60,11 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 		}
 	}
 	if a.Protect != nil {
-		opts.Lock = a.Protect()
+		if opts.Lock = a.Protect(); !opts.Lock.Until.IsZero() { // the segments that need this base are locked later
+			opts.Lock.Until = opts.Lock.Until.Add(a.BaseEvery)
+		}
 	}
-	src := a.Source
+	src := a.ownSource()
 	src.Endpoints = slices.DeleteFunc(slices.Clone(src.Endpoints), func(endpoint string) bool { return endpoint == a.state.watched() })
 	var saved *snapshot.Saved
 	err := snapshot.ErrNoMember
@@ -70,7 +72,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 		saved, err = snapshot.Save(ctx, src, a.Repository, opts)
 	}
 	if errors.Is(err, snapshot.ErrNoMember) || err == nil && !saved.Manifest.Quorum {
-		saved, err = snapshot.Save(ctx, a.Source, a.Repository, opts)
+		saved, err = snapshot.Save(ctx, a.ownSource(), a.Repository, opts)
 	}
 	if err != nil {
 		return nil, err

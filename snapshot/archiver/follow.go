@@ -108,6 +108,11 @@ func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.Ge
 		endpoint := a.Source.Endpoints[a.member%len(a.Source.Endpoints)]
 		client, now, err = a.connectTo(ctx, endpoint)
 		if err == nil {
+			if err = a.checkCluster(ctx, endpoint, now.Header.GetClusterId()); err != nil {
+				_ = client.Close() // it only read
+			}
+		}
+		if err == nil {
 			a.state.setWatched(endpoint)
 			a.state.setReached(now.Header.GetRevision())
 			return client, now, nil

@@ -176,11 +176,12 @@ func TestTheArchiveIsLocked(t *testing.T) {
 		if strings.HasSuffix(o.Key, "/idle.json") { // is replaced again and again
 			continue
 		}
-		if lock, err := r.Repository.Locked(t.Context(), o.Key); err != nil || lock.Until.Before(until.Add(-time.Second)) {
-			t.Errorf("%s is locked until %s, %v; want %s", o.Key, lock.Until, err, until)
-		}
+		want := until.Add(archiver.DefaultBaseEvery) // a base outlasts the segments that need it
 		if strings.Contains(o.Key, "/log/") {
-			log = append(log, o)
+			log, want = append(log, o), until
+		}
+		if lock, err := r.Repository.Locked(t.Context(), o.Key); err != nil || lock.Until.Before(want.Add(-time.Second)) {
+			t.Errorf("%s is locked until %s, %v; want %s", o.Key, lock.Until, err, want)
 		}
 	}
 	last := r.segments()[0]

@@ -62,7 +62,11 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 // tryLock waits for the lock. If etcd refuses to grant a lease, this run is active without the lock, or it returns
 // ErrActive if another run holds it.
 func (a *archiver) tryLock(ctx context.Context) (*held, error) {
-	client, err := a.Connect(ctx)
+	endpoints, err := a.ownEndpoints(ctx)
+	if err != nil {
+		return nil, err
+	}
+	client, err := a.Connect(ctx, endpoints...)
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +81,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	case errors.Is(err, etcdlock.ErrHeld) && a.Once:
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
+		a.begun = true // the cluster has answered, so the settings are right
 		a.state.setStandby()
 		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
 		lock, err = etcdlock.Wait(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)

@@ -222,7 +222,10 @@ func TestAStandbyTakesOverARestoredCluster(t *testing.T) {
 	_, err := r.client.Put(t.Context(), archiver.LockKey+"/other", "", clientv3.WithLease(r.lease))
 	fail(t, err)
 	start(t, r.Options)
-	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.watchers() > 0 })
+	etcdtest.Until(t, "a standby in the queue", func(ctx context.Context) bool {
+		queue, err := r.client.Get(ctx, archiver.LockKey+"/", clientv3.WithPrefix())
+		return err == nil && queue.Count == 2
+	})
 	rollBack()
 	etcdtest.Until(t, "a base", func(context.Context) bool { return len(r.bases()) > 0 })
 }

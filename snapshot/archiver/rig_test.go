@@ -118,7 +118,7 @@ func options(endpoints []string, repo store.Store) archiver.Options {
 			Dial:      func(_ context.Context, endpoint string) (snapshot.Client, error) { return dial(endpoint) },
 		},
 		Dial:       func(_ context.Context, endpoint string) (archiver.Client, error) { return dial(endpoint) },
-		Connect:    func(context.Context) (*clientv3.Client, error) { return dial(endpoints...) },
+		Connect:    func(_ context.Context, own ...string) (*clientv3.Client, error) { return dial(own...) },
 		Repository: repo, Save: snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}, Now: time.Now},
 		Interval: 50 * time.Millisecond,
 	}

@@ -24,7 +24,7 @@ func newEncryptedRig(t *testing.T) *rig {
 	id, err := age.GenerateX25519Identity()
 	fail(t, err)
 	r.Save.Recipients = []age.Recipient{id.Recipient()}
-	r.Connect = func(context.Context) (*clientv3.Client, error) {
+	r.Connect = func(context.Context, ...string) (*clientv3.Client, error) {
 		c, err := dial(r.servers.Endpoints()...)
 		if err == nil {
 			c.Lease = longLeases{c.Lease}
