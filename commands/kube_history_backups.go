@@ -36,7 +36,7 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	if len(backups) == 0 {
 		return cli.CannotTell(fmt.Errorf("%s has no usable backups", place.Repository))
 	}
-	last := len(backups) - 1
+	last, skipped := len(backups)-1, r.unread
 	newest := r.readBackup(ctx, place, backups[last]) // it decides what the resource is
 	if last > 0 && ctx.Err() == nil {
 		r.readBetween(ctx, place, backups, r.readBackup(ctx, place, backups[0]), newest)
@@ -44,7 +44,7 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	if err := r.readEarly(ctx, place, len(found.Windows) > 0); err != nil {
 		return err
 	}
-	if r.unread == len(backups) || r.history.Selection.Name == "" {
+	if r.unread-skipped >= len(backups) || r.history.Selection.Name == "" {
 		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", place.Repository))
 	}
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))

@@ -103,3 +103,20 @@ func TestVerifyNamesTheNewerBackupsThatItSkips(t *testing.T) {
 		t.Errorf("delete: exit code %d, want 5 and the state of the backup:\n%s", code, errs)
 	}
 }
+
+func TestAHistoryUsesTheBackupThatIsLeft(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "put a 1", "")
+	do(0, "snapshot save DIR/r/", "")
+	older, _ := filepath.Glob(dir + "/r/*/*.db")
+	do(0, "put a 2", "")
+	do(0, "snapshot save DIR/r/", "")
+	if err := os.Remove(older[0]); err != nil {
+		t.Fatal(err)
+	}
+	if _, out, errs := kit(t, "db", "history", dir+"/r/", "a"); !strings.Contains(out, "REVISION") || strings.Contains(errs, "no backup in") {
+		t.Errorf("want the history from the newer backup:\n%s%s", out, errs)
+	}
+}

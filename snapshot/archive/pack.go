@@ -143,7 +143,10 @@ func hoursOf(all []*Manifest, now time.Time) (groups [][]*Manifest) {
 
 // isLocked reports whether a segment cannot be deleted yet.
 func (l *Log) isLocked(ctx context.Context, segments []*Manifest, now time.Time) (bool, error) {
-	for _, m := range []*Manifest{segments[0], segments[len(segments)-1]} {
+	for i, m := range segments {
+		if i > 0 && i < len(segments)-1 && segments[i+1].Writer.Run == m.Writer.Run { // the last segment of a run is locked the longest
+			continue
+		}
 		lock, err := l.Repository.Locked(ctx, m.DataKey())
 		if err != nil && !errors.Is(err, store.ErrNotExist) || lock.Active(now) {
 			return true, err

@@ -369,3 +369,17 @@ func TestALostBaseIsListed(t *testing.T) {
 		}
 	})
 }
+
+// A watched member that lags leaves whole segments without a mark.
+func TestATimeIsFoundIfTheNextMarkIsFarBehindABackup(t *testing.T) {
+	checkMoments(t, map[string]momentCase{"two segments later": {moment: during(19), base: 10, revision: 17, change: func(l *timeline) {
+		l.markOf = func(n int64) *archive.Mark {
+			if n > 17 && n < 28 {
+				return nil
+			}
+			return &archive.Mark{Revision: n, From: minute(n), To: minute(n)}
+		}
+		l.loseLog()
+		l.writeLog(codec.Codec{}, 0)
+	}}})
+}

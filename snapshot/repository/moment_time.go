@@ -86,6 +86,11 @@ func (f *routeFinder) findMark(ctx context.Context, log *archive.Log, before, af
 		// Nothing was written between the end of the log and the next backup.
 		return &archive.Mark{Revision: h.Last, From: f.Time, To: f.Time}, nil, nil
 	}
+	if errors.Is(err, archive.ErrTime) && after != nil && h.Last >= upTo { // a member that lags delays the next mark by several segments
+		if found, next, laterErr := f.findMark(ctx, log, before, nil); laterErr == nil && found.Revision <= after.LatestRevision() {
+			return found, next, nil
+		}
+	}
 	return found, next, err
 }
 

@@ -263,7 +263,7 @@ func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts O
 	}
 	switch {
 	case isLatest(name) && opts.Revision > 0:
-		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first good backup that has reached revision %d", ShortID(b.Name), opts.Revision))
+		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first usable backup that has reached revision %d", ShortID(b.Name), opts.Revision))
 	case isLatest(name):
 		o.Notes = append(o.Notes, SkippedNotes(all, b)...)
 		o.latest = l.Repo
