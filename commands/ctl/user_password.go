@@ -134,8 +134,12 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		return "", err
 	}
 	switch {
-	case t.InTTY && !t.upstream() && (p.file == "" || p.file == "-"): // the terminal would show what is typed
-		return askTwice(t, user)
+	case t.InTTY && !t.upstream() && (p.file == "" && !p.interactive || p.file == "-" || p.file == "/dev/stdin"):
+		line, err := t.ReadSecretLine(fmt.Sprintf("Password of %s: ", user))
+		if err != nil {
+			return "", fmt.Errorf("read the new password: %w", err)
+		}
+		return firstLine(strings.NewReader(line))
 	case p.file == "-":
 		return firstLine(t.Input())
 	case p.file != "":

@@ -138,10 +138,13 @@ func (e *Env) AskPassword(prompt string) (string, error) {
 
 // ReadSecretLine is ReadLine for a secret. If a person types it, it follows a prompt and is not shown.
 func (e *Env) ReadSecretLine(prompt string) (string, error) {
-	if e.InTTY {
-		return e.AskPassword(prompt)
+	in, _ := e.In.(*os.File)
+	if !isTerminal(in) {
+		return e.ReadLine()
 	}
-	return e.ReadLine()
+	defer e.hide(in)() // also after a signal
+	defer fmt.Fprintln(e.Err)
+	return Interruptible(e, func() (string, error) { return readHidden(in, e.Err, prompt) })
 }
 
 // Ask asks a yes-or-no question on the user's terminal. Any answer except yes is no.

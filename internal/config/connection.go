@@ -86,7 +86,7 @@ func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 		return etcd.Auth{Token: a.Token}, nil
 	case a.User == "":
 		return etcd.Auth{}, nil
-	case f.PasswordFile == "-":
+	case f.PasswordFile == "-", f.PasswordFile == "/dev/stdin" && env.InTTY:
 		password, err := env.ReadSecretLine("Password: ")
 		if err != nil {
 			return a, cli.Usage(fmt.Errorf("--password-file: read the password from standard input: %w", err))
