@@ -23,8 +23,15 @@ import (
 // shows waits until the screen contains a text, and no longer something older.
 func shows(t *testing.T, term *pty.Terminal, want string) {
 	t.Helper()
+	screen := ""
+	defer func() {
+		if !strings.Contains(screen, want) {
+			t.Logf("the screen:\n%s", screen)
+		}
+	}()
 	etcdtest.Until(t, want+" on the screen", func(context.Context) bool {
-		return strings.Contains(strings.Join(term.Screen(), "\n"), want)
+		screen = strings.Join(term.Screen(), "\n")
+		return strings.Contains(screen, want)
 	})
 }
 
@@ -107,6 +114,8 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		{"7", "2 keys by resource or folder"},
 		{"\r", "Opaque"},
 		{"\x1b", "2 keys by resource or folder"},
+		{":secret sho\r", "No keys."},
+		{":secret shop\r", "secrets in shop > 2 keys"},
 		{":secret\r", "secrets > 2 keys"},
 		{"d", "Namespace: "},
 		{"y", "kind: Secret"},
@@ -247,17 +256,13 @@ func TestAPasswordStaysHiddenAfterCtrlZ(t *testing.T) {
 func TestAPasswordFromStandardInputIsHiddenOnATerminal(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
-	for line, prompts := range map[string][]string{
-		"get a --user u --password-file -":      {"Password"},
-		"user add a --new-user-password-file -": {"Password of a", "again"},
-		"user add b --interactive=false":        {"Password of b", "again"},
+	for _, line := range []string{
+		"get a --user u --password-file -", "get a --user u --password-file /dev/stdin", "user add a --new-user-password-file -", "user add b --interactive=false",
 	} {
 		cmd := program(t, "etcdkit", endpoint, line)
 		term := pty.Start(t, 80, cmd)
-		for _, prompt := range prompts {
-			term.Wait(prompt)
-			term.Type("hunter2\n")
-		}
+		term.Wait("Password")
+		term.Type("hunter2\n")
 		term.End()
 		if err := cmd.Wait(); err != nil || strings.Contains(term.Raw(), "hunter2") {
 			t.Errorf("%s failed or showed the password: %v", line, err)

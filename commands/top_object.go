@@ -80,7 +80,7 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.page = (&top.Object{Key: f.key}); len(records) > 0 {
+		if f.page = (&top.Object{Key: f.key, Revision: f.seen}); len(records) > 0 {
 			f.page.Facts = recordFacts(records[0])
 		}
 		if addChanges(ctx, f.page, f.reader, records); f.page.YAML != "" {

@@ -168,7 +168,7 @@ func (o topOptions) list(a *app.App, source *panelSource, l top.Listing) top.Fee
 			if l.Group == "" {
 				list, err = browse.Groups(ctx, reader)
 			} else {
-				list, err = browse.Members(ctx, reader, l.Group, l.Filter, a.Now())
+				list, err = browse.Members(ctx, reader, l, a.Now())
 			}
 			if err != nil {
 				return err

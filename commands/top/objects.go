@@ -11,10 +11,7 @@ import (
 )
 
 // Listing selects a list of the panel Objects.
-type Listing struct {
-	Group  string // "" for the list of groups
-	Filter string
-}
+type Listing = browse.Query
 
 // listing returns the list that the panel Objects needs.
 func (v View) listing() Listing {
@@ -22,9 +19,9 @@ func (v View) listing() Listing {
 	case v.Panel != Objects || v.scope == nil:
 		return Listing{}
 	case v.typing:
-		return Listing{Group: v.scope.name}
+		return Listing{Group: v.scope.name, Namespace: v.scope.namespace}
 	}
-	return Listing{v.scope.name, v.filter}
+	return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Filter: v.filter}
 }
 
 // followListing reads another list if the view needs one.
@@ -36,7 +33,7 @@ func (s *session) followListing(ctx context.Context) {
 
 // listColumns returns the columns of the list that the panel Objects shows, nil while it is being read.
 func (d Data) listColumns(v View) (all []column) {
-	if d.List == nil || d.List.Group != v.listing().Group {
+	if d.List == nil || d.List.Group != v.listing().Group || d.List.Namespace != v.listing().Namespace {
 		return nil
 	}
 	for i, c := range d.List.Columns {

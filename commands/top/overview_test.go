@@ -95,7 +95,7 @@ func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 	t.Parallel()
 	d, v := cluster(), View{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
 	for filter, want := range map[string]string{"": "Searching.", "late": "No row contains"} {
-		d.List = &browse.List{Group: "pods", Filter: filter, Columns: d.List.Columns}
+		d.List = &browse.List{Query: Listing{Group: "pods", Filter: filter}, Columns: d.List.Columns}
 		if lines, _ := Draw(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))
 		}

@@ -3,6 +3,7 @@ package top
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // search finds a text on a page. [Draw] moves it to the next line that contains the text.
@@ -36,14 +37,25 @@ func (s search) pressed(key string) search {
 	return s
 }
 
-// searchIn highlights the current line of the search. After a key, it also scrolls to that line.
-func (v View) searchIn(rows []line, room, width int) ([]line, View) {
-	var found []int
-	for i, l := range rows {
-		if v.search.text != "" && !l.isJoined() && contains(l.plain(), v.search.text) {
-			found = append(found, i)
+// rowsWith returns the rows in which a text begins, one for each line. It also finds a text that continues in the next row.
+func rowsWith(rows []line, text string) (found []int) {
+	for i := 0; i < len(rows) && text != ""; {
+		first, whole := i, []byte(strings.ToLower(rows[i].plain()))
+		ends := []int{len(whole)}
+		for i++; i < len(rows) && len(rows[i]) > 0 && rows[i][0].look == wrapped; i++ {
+			whole = append(whole, strings.ToLower(rows[i][2:].plain())...)
+			ends = append(ends, len(whole))
+		}
+		if at := strings.Index(string(whole), strings.ToLower(text)); at >= 0 && !rows[first].isJoined() {
+			found = append(found, first+slices.IndexFunc(ends, func(end int) bool { return end > at }))
 		}
 	}
+	return found
+}
+
+// searchIn highlights the current line of the search. After a key, it also scrolls to that line.
+func (v View) searchIn(rows []line, room, width int) ([]line, View) {
+	found := rowsWith(rows, v.search.text)
 	if v.search.found = len(found); len(found) == 0 {
 		return rows, v
 	}

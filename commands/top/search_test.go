@@ -62,3 +62,11 @@ func TestALongLineOfAnObjectContinuesBelow(t *testing.T) {
 		}
 	}
 }
+
+func TestATextIsFoundAcrossALineBreak(t *testing.T) {
+	t.Parallel()
+	rows := textLines("a: b\nimage: "+strings.Repeat("x", 60)+"/project/image-name\n", plain, 40)
+	if got := rowsWith(rows, "X/project/image-name"); len(rows) != 4 || len(got) != 1 || got[0] != 2 {
+		t.Errorf("found in %v of %d rows", got, len(rows))
+	}
+}

@@ -29,7 +29,7 @@ func (d Data) headline(width int) line {
 	t, c := d.Tick, d.Tick.Cluster
 	l := line{styled(strings.ToUpper(string(t.Verdict)), lookOf(t.Verdict))}.pad(indent, false)
 	if d.Context != "" {
-		l = append(l, piece{"context ", faint}, styled(d.Context, strong), piece{text: "   "})
+		l = append(l, piece{"context ", faint}, styled(output.Abridge(d.Context, width/4), strong), piece{text: "   "})
 	}
 	lost, _ := health.LostQuorum(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
@@ -56,6 +56,9 @@ func (d Data) headline(width int) line {
 	room := width - l.width() - len(between)
 	if cause.width()+len(quorum) > room {
 		quorum = alive
+	}
+	if room-len(quorum) < len("m1: no…") {
+		return append(l, piece{text: quorum})
 	}
 	return slices.Concat(l, cause.cut(room-len(quorum)), text(between+quorum))
 }

@@ -69,6 +69,7 @@ func TestTheHeadlineNamesTheWorstProblem(t *testing.T) {
 	for width, want := range map[int]string{
 		140: "DEGRADED  control-2: no answer; 2 of 3 voters alive, tolerates 0 more failures",
 		60:  "DEGRADED  control-2: no answer; 2 of 3 voters alive",
+		36:  "DEGRADED  2 of 3 voters alive",
 		45:  "DEGRADED  control-2: no…; 2 of 3 voters alive",
 	} {
 		if got := d.headline(width).plain(); got != want {

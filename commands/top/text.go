@@ -29,6 +29,8 @@ const (
 
 	// joined begins a line that continues the one above without a line break.
 	joined look = "joined"
+	// wrapped begins a line that continues a long one after a line break. A margin and the text follow.
+	wrapped look = "wrapped"
 )
 
 // piece is text in one look. Text from outside must come from [styled].
@@ -194,7 +196,11 @@ func textLines(s string, l look, width int) (all []line) {
 			if space := strings.LastIndexByte(part, ' '); part != rest && space > len(part)/2 {
 				part = part[:space+1]
 			}
-			if all, rest = append(all, line{{margin + part, l}}), rest[len(part):]; rest == "" {
+			next := line{{part, l}}
+			if margin != "" {
+				next = line{{"", wrapped}, {margin, plain}, {part, l}}
+			}
+			if all, rest = append(all, next), rest[len(part):]; rest == "" {
 				break
 			}
 		}

@@ -200,6 +200,10 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 	keys, rest := decodeKeys(s.typed+typed, final)
 	s.typed = rest
 	for _, key := range keys {
+		if key == "ctrl+l" {
+			s.painter.forget()
+			continue
+		}
 		if key == "ctrl+z" {
 			s.painter.forget()
 			if err := s.Terminal.Suspend(); err != nil {

@@ -173,7 +173,8 @@ func (v View) browse(key string) View {
 // resolve returns the key that stands for a typed command, such as :q, and the view without that command. It returns
 // other keys unchanged.
 func (v View) resolve(key string) (View, string) {
-	short := map[string]string{"q": "q", "q!": "q", "quit": "q", "ctx": "c", "context": "c", "contexts": "c", "help": "?"}[v.filter]
+	command, _, _ := strings.Cut(v.filter, " ")
+	short := map[string]string{"q": "q", "q!": "q", "quit": "q", "ctx": "c", "context": "c", "contexts": "c", "help": "?"}[command]
 	if key != "enter" || !v.jumping || short == "" {
 		return v, key
 	}
@@ -270,14 +271,19 @@ func (v View) typed(key string) View {
 	return v
 }
 
-// jumped lists the resource that was typed. A last word after it is a filter, as in "pods shop" or "pods -n shop".
+// jumped lists the resource that was typed, such as "pods", "pods shop" or "pods -n shop". The list reports any other text
+// as an unknown resource.
 func (v View) jumped() View {
-	words := strings.Fields(v.filter)
-	v.typing, v.jumping, v.filter = false, false, ""
-	v = v.entered(words[0])
-	if last := words[len(words)-1]; len(words) > 1 && last != "all" && last[0] != '-' {
-		v.filter = last
+	words := slices.DeleteFunc(strings.Fields(v.filter), func(word string) bool { return word == "-n" || word == "-A" })
+	name, namespace := strings.TrimSpace(v.filter), ""
+	if len(words) == 1 || len(words) == 2 && words[1] == "all" {
+		name = words[0]
+	} else if len(words) == 2 && words[1][0] != '-' {
+		name, namespace = words[0], words[1]
 	}
+	v.typing, v.jumping, v.filter = false, false, ""
+	v = v.entered(name)
+	v.scope.namespace = namespace
 	return v
 }
 

@@ -14,12 +14,13 @@ import (
 
 // Object is what was read about one object or key.
 type Object struct {
-	Key     string      // identifies it; never shown, because it may contain a token
-	Facts   [][2]string // names and values
-	Header  []string    // of Changes
-	Changes [][]string  // the newest first
-	Patch   string      // unified diff of the newest change, without secrets
-	YAML    string      // the object without secrets; "" for other keys
+	Key      string      // identifies it; never shown, because it may contain a token
+	Revision int64       // the newest one that was read
+	Facts    [][2]string // names and values
+	Header   []string    // of Changes
+	Changes  [][]string  // the newest first
+	Patch    string      // unified diff of the newest change, without secrets
+	YAML     string      // the object without secrets; "" for other keys
 	// Description is what kube describe prints; "" unless the feed was asked for it.
 	Description string
 	Err         error // why it could not be read
@@ -27,10 +28,11 @@ type Object struct {
 
 // scope is a group whose objects are listed.
 type scope struct {
-	name   string
-	cursor cursor // in the list of groups
-	filter string // of that list
-	sorted int    // likewise
+	name      string
+	namespace string // of its objects, "" for all
+	cursor    cursor // in the list of groups
+	filter    string // of that list
+	sorted    int    // likewise
 }
 
 func groupName(name string) string { return cmp.Or(name, "(no namespace)") }
@@ -78,7 +80,7 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 
 // entered returns the view with the objects of a group.
 func (v View) entered(name string) View {
-	v.scope, v.filter = &scope{name, v.cursor, v.filter, v.sorted[v.Panel]}, ""
+	v.scope, v.filter = &scope{name: name, cursor: v.cursor, filter: v.filter, sorted: v.sorted[v.Panel]}, ""
 	v.sorted[v.Panel] = 0
 	return v.chosenAgain()
 }
@@ -95,8 +97,8 @@ func (v View) listedGroup(r *objects.Rates) group {
 func (d Data) objectLines(v View, width int) []line {
 	all, o := wrap(v.object.Name, strong, 0, width), d.Object
 	switch missing := o == nil || o.Key != v.object.Object.Key; {
-	case missing && v.Paused:
-		return append(all, text("Press space to end the pause and read its changes."))
+	case v.Paused && (missing || v.page == descriptionPage && o.Description == "" && o.YAML != ""):
+		return append(all, text("Press space to end the pause and read it."))
 	case missing:
 		return append(all, text("Reading its changes."))
 	case o.Err != nil:
@@ -162,12 +164,16 @@ func (s *session) followObject(ctx context.Context) {
 		return
 	}
 	s.unfollow()
+	last := s.fresh.Object
 	if s.followed, s.described, s.fresh.Object = s.view.object, described, nil; s.followed == nil {
 		return
 	}
 	ctx, s.unfollow = context.WithCancel(ctx)
-	o := s.followed.Object
-	s.keepFeeding(ctx, s.source.Object(o, s.described), func(d *Data, err error) {
+	o := *s.followed.Object
+	if last != nil && last.Key == o.Key { // a deleted object would return to the revision of its row
+		o.Revision = max(o.Revision, last.Revision)
+	}
+	s.keepFeeding(ctx, s.source.Object(&o, s.described), func(d *Data, err error) {
 		if err != nil {
 			last := *cmp.Or(d.Object, &Object{Key: o.Key}) // its values stay on the page
 			last.Err, d.Object = err, &last

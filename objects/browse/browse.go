@@ -26,11 +26,17 @@ const MaxRows = 2000
 // Ungrouped is the group of the keys that are not in a folder.
 const Ungrouped = "(other keys)"
 
+// Query selects the rows of a list.
+type Query struct {
+	Group     string // "" for the list of groups
+	Namespace string // of the objects, "" for all
+	Filter    string // that a cell contains, in any case
+}
+
 // List is a table of groups, objects or keys.
 type List struct {
-	Group   string // "" for the list of groups
-	Title   string // the group with the full name of its resource, such as pods for po
-	Filter  string // that the rows match
+	Query
+	Title   string // the group with the full name of its resource, such as pods for po, and the namespace
 	Columns []Column
 	Rows    []Row
 	More    bool // there are more rows than the limit allows
@@ -101,9 +107,9 @@ func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
 
 var errFull = errors.New("the list is full")
 
-// Members lists the objects or keys of a group that contain the filter in a cell, in any case. Ages end at now.
-func Members(ctx context.Context, r *objects.Reader, group, filter string, now time.Time) (*List, error) {
-	list := &List{Group: group, Title: group, Filter: filter}
+// Members lists the objects or keys of a group. Ages end at now.
+func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*List, error) {
+	list, group := &List{Query: q, Title: q.Group}, q.Group
 	var err error
 	if group == Ungrouped || strings.HasSuffix(group, "/") {
 		err = list.addKeys(ctx, r)
@@ -150,7 +156,10 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if err != nil {
 		return err
 	}
-	l.Title = resource.GroupResource.String()
+	selection := objects.Selection{Resource: resource}
+	if l.Title = resource.GroupResource.String(); resource.Namespaced && l.Namespace != "" {
+		l.Title, selection.Namespace = l.Title+" in "+l.Namespace, l.Namespace
+	}
 	table := columns.NewTable(resource, false)
 	if resource.Namespaced {
 		l.Columns = []Column{{Title: "namespace"}}
@@ -168,7 +177,7 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		}
 	}
 	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
-	_, err = r.Each(ctx, objects.Selection{Resource: resource}, func(i *objects.Item) error {
+	_, err = r.Each(ctx, selection, func(i *objects.Item) error {
 		cells := cellsOf(table, i, now)
 		if resource.Namespaced {
 			cells = slices.Insert(cells, 0, Cell{Text: i.Namespace})

@@ -58,12 +58,12 @@ func TestEveryKeyIsInOneList(t *testing.T) {
 	}
 	all := ""
 	for _, group := range groups.Rows {
-		list, err := browse.Members(t.Context(), r, group.Name, "", time.Unix(70, 0))
+		list, err := browse.Members(t.Context(), r, browse.Query{Group: group.Name}, time.Unix(70, 0))
 		if err != nil || len(list.Rows) != int(group.Cells[1].Value) || len(list.Columns) != len(list.Rows[0].Cells) {
 			t.Fatalf("%s: %v, %+v", group.Name, err, list)
 		}
 		all += textOf(list)
-		if list, err = browse.Members(t.Context(), r, group.Name, "hunter", time.Time{}); err != nil || len(list.Rows) > 0 {
+		if list, err = browse.Members(t.Context(), r, browse.Query{Group: group.Name, Filter: "hunter"}, time.Time{}); err != nil || len(list.Rows) > 0 {
 			t.Errorf("%s: a filter can confirm a secret: %v", group.Name, err)
 		}
 	}
@@ -82,7 +82,7 @@ func TestAFilterSearchesBeyondTheLimit(t *testing.T) {
 	}
 	r := readerOf(t, pairs)
 	for filter, want := range map[string]int{"": browse.MaxRows, "LAST": 1} {
-		list, err := browse.Members(t.Context(), r, "a/", filter, time.Time{})
+		list, err := browse.Members(t.Context(), r, browse.Query{Group: "a/", Filter: filter}, time.Time{})
 		if err != nil || len(list.Rows) != want || list.More != (filter == "") {
 			t.Errorf("%q: %v, %d rows, more: %v", filter, err, len(list.Rows), list.More)
 		}
@@ -96,7 +96,7 @@ func TestTheNewestEventComesFirst(t *testing.T) {
 		pairs["/registry/events/shop/"+name] = fmt.Sprintf(`{"kind":"Event","apiVersion":"v1","metadata":{"name":%q},"firstTimestamp":%[2]q,"lastTimestamp":%[2]q}`,
 			name, now.Add(-age).UTC().Format(time.RFC3339))
 	}
-	list, err := browse.Members(t.Context(), readerOf(t, pairs), "ev", "", now)
+	list, err := browse.Members(t.Context(), readerOf(t, pairs), browse.Query{Group: "ev"}, now)
 	if err != nil || len(list.Rows) != 3 || list.Rows[0].Name != "events shop/b" || list.Rows[2].Name != "events shop/a" {
 		t.Errorf("%v, %+v", err, list)
 	}
