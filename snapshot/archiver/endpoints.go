@@ -19,18 +19,15 @@ const clusterTimeout = 3 * time.Second
 var errOtherCluster = errors.New("the endpoint belongs to another cluster; to archive that one, restart this run")
 
 // ownEndpoints returns the endpoints without those that now belong to another cluster, such as a member that was removed
-// and started again with an empty disk. A new cluster counts as a replacement only if it has never answered beside the archived one.
+// and started again with an empty disk.
 func (a *archiver) ownEndpoints(ctx context.Context) (own []string, err error) {
 	all := a.Source.Endpoints
 	if len(all) == 1 {
 		return all, nil
 	}
 	ids := a.clusterIDs(ctx)
-	if a.cluster == 0 || !slices.Contains(ids, a.cluster) {
-		if i := slices.IndexFunc(ids, func(id uint64) bool { return id != 0 && !slices.Contains(a.strangers, id) }); i >= 0 {
-			a.cluster = ids[i]
-		}
-	}
+	a.cluster = chooseCluster(ids, a.cluster, a.strangers)
+	a.strangers = slices.DeleteFunc(a.strangers, func(id uint64) bool { return id == a.cluster })
 	for i, id := range ids {
 		switch {
 		case id == 0 || id == a.cluster:
@@ -45,6 +42,23 @@ func (a *archiver) ownEndpoints(ctx context.Context) (own []string, err error) {
 	}
 	a.own.Store(&own)
 	return own, nil
+}
+
+// chooseCluster returns the cluster that answers at the most endpoints; in a tie, the current one. While the current one is
+// silent, a stranger does not replace it, but an unknown cluster does, because a restore looks like that.
+func chooseCluster(ids []uint64, current uint64, strangers []uint64) uint64 {
+	answers := map[uint64]int{}
+	for _, id := range ids {
+		answers[id]++
+	}
+	delete(answers, 0)
+	chosen := current
+	for _, id := range ids {
+		if answers[id] > answers[chosen] && (answers[current] > 0 || !slices.Contains(strangers, id)) {
+			chosen = id
+		}
+	}
+	return chosen
 }
 
 // checkCluster returns an error if an endpoint that has answered for a cluster must be skipped.
