@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -305,5 +306,28 @@ func TestSegmentsWithTheSameEndAreCompared(t *testing.T) {
 	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
 	if _, err := changes(t.Context(), log, 10, 40); !errors.Is(err, archive.ErrForked) {
 		t.Errorf("%v, want ErrForked", err)
+	}
+}
+
+// Of three runs in one hour, only the second one locks its segments.
+func TestAnHourWithALockedRunIsNotMerged(t *testing.T) {
+	t.Parallel()
+	repo, later := repositorytest.New(), start.Add(2*time.Hour)
+	at := archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}
+	for _, writer := range []string{"00000001", "00000002", "00000003", "00000003", "00000003"} {
+		m, data := segment(t, at, at.First+2, codec.Codec{})
+		m.Name, m.Data, m.Writer.Run = strings.Replace(m.Name, run, writer, 1), strings.Replace(m.Data, run, writer, 1), writer
+		fail(t, m.Store(t.Context(), repo, bytes.NewReader(data)))
+		if writer == "00000002" {
+			repo.Locks[m.DataKey()] = store.Lock{Until: later.Add(time.Hour)}
+		}
+		at.First, at.Previous = m.Last+1, m.StoredSHA256
+	}
+	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+	if removed, err := log.Merge(t.Context(), later, run); removed != 0 || err != nil {
+		t.Errorf("removed %d segments during the lock: %v", removed, err)
+	}
+	if removed, err := log.Merge(t.Context(), later.Add(2*time.Hour), run); removed == 0 || err != nil {
+		t.Errorf("removed %d segments after the lock: %v", removed, err)
 	}
 }
