@@ -105,27 +105,41 @@ func (v View) footer(width int) line {
 	return l
 }
 
-func helpLines() (all []line) {
-	for _, row := range [][2]string{
-		{"1 to 7", "select a panel; Tab and the arrow keys select the next one"},
-		{"up, down", "select a member or a row; also j, k, Page Up, Page Down, Home, End"},
-		{"Enter", "open the selected row: its details, objects or changes; Esc goes back"},
-		{":", "go to a resource, such as :pods, :deploy or :cm shop"},
-		{"y, d", "show the selected object as YAML, or describe it"},
-		{"a", "list commands for the row; y then copies one, and Enter prints it"},
-		{"space", "pause all panels, or continue"},
-		{"s, S", "sort the list of the selected row by the next or the previous column"},
-		{"/", "filter the rows, or find a text on a page (n: next); Esc resets"},
-		{"g", "group writers by resource, namespace, field manager or object"},
-		{"c", "switch to another context of the configuration file"},
-		{"q, Ctrl-C", "quit"},
-	} {
-		all = append(all, line{{fmt.Sprintf("%-10s", row[0]), strong}, {row[1], plain}})
+// helpLines returns the keys in groups, two of them side by side if the screen is wide enough.
+func helpLines(width int) (all []line) {
+	const column = 40
+	groups := [][]line{
+		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "move by 10 rows", "Home, End", "first or last row", "Enter", "open the row", "Esc", "go back"),
+		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue"),
+		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "y", "show an object as YAML", "d", "describe an object"),
+		keyGroup("GENERAL", "a", "list commands for the row", "c", "switch the context", "Ctrl-L", "draw the screen again", "q", "quit"),
 	}
-	return append(all, nil,
+	for pair := range slices.Chunk(groups, 2) {
+		if width < 2*column {
+			all = slices.Concat(all, pair[0], []line{nil}, pair[1], []line{nil})
+			continue
+		}
+		for i, left := range pair[0] {
+			if i < len(pair[1]) {
+				left = append(left.pad(column, false), pair[1][i]...)
+			}
+			all = append(all, left)
+		}
+		all = append(all, nil)
+	}
+	return append(all, line{{"VALUES", strong}},
 		text("Rates and p99 values are those since the last update; dimmed ones are older."),
 		text("A yellow p99 is above its limit. It becomes a problem if enough writes are slow."),
 		text("The requests with which top measures the members are not counted."),
 		text("Bars show the last 10 minutes, the newest at the right."),
 		text("Half a bar is 10 ms for fsync and 25 ms for commit; a full one is 16 times that."))
+}
+
+// keyGroup returns a title, and a line for each pair of a key and its effect.
+func keyGroup(title string, pairs ...string) []line {
+	all := []line{{{title, strong}}}
+	for pair := range slices.Chunk(pairs, 2) {
+		all = append(all, line{{padded(pair[0], len("PgUp, PgDn")+gap), advised}, {pair[1], plain}})
+	}
+	return all
 }

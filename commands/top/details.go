@@ -43,7 +43,7 @@ func (d Data) memberDetail(i int) detail {
 				fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
 				fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
 			for _, o := range load.Operations {
-				if o.Rate == 0 && o.Slow == 0 {
+				if o.Slow == 0 && (o.Rate == 0 || o.Name == "apply unknown") { // etcd's name for its own entries
 					continue
 				}
 				facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})

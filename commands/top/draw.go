@@ -1,6 +1,7 @@
 package top
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -68,8 +69,14 @@ type item struct {
 func Draw(d Data, v View, s Screen) ([]string, View) {
 	head, members := d.members(v, s)
 	summary := head[:max(0, len(head)-1)] // without the titles of the members
-	if v.Panel == Objects {               // its lists are long
+	if isLong := v.Panel == Objects || v.object != nil || v.help; isLong && d.Tick != nil && s.Rows < tallScreen {
+		summary = summary[:1] // the headline
+	}
+	if v.Panel == Objects { // its lists are long
 		head, members = summary, nil
+	}
+	if len(summary) == 1 && d.Tick != nil {
+		summary = []line{summary[0], s.rule()}
 	}
 	v.columns = d.listColumns(v)
 	body := d.panel(v, s.Columns)
@@ -86,7 +93,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	case v.menu != nil:
 		return s.fill(slices.Concat(summary, v.menu.lines(s.Columns, s.Rows-len(summary)-1)), v.footer(s.Columns)), v
 	case v.help:
-		head, rows = summary, helpLines()
+		head, rows = summary, helpLines(s.Columns)
 	case v.acting:
 		head, followed, v = d.actionPage(selected, v, s.Columns)
 		key = v.offer.command
@@ -117,10 +124,19 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	v.offset = min(v.offset, max(0, len(rows)-room))
 	shown := clip(rows[v.offset:], room, s.Columns)
-	if below := len(rows) - v.offset - room; below > 0 && room < all {
-		shown = append(slices.Clip(shown), line{{output.Count(below, "more line"), faint}})
+	if room < all {
+		shown = append(slices.Clip(shown), position(v.offset, room, len(rows)))
 	}
 	return s.fill(slices.Concat(head, shown), v.footer(s.Columns)), v
+}
+
+// position says which lines of a long list or page are shown.
+func position(offset, shown, all int) line {
+	words := fmt.Sprintf("%d-%d of %d", offset+1, offset+shown, all)
+	if below := all - offset - shown; below > 0 {
+		words += "; " + output.Count(below, "more line")
+	}
+	return line{{words, faint}}
 }
 
 // selectAmong moves the cursor, and returns the selected item. An object stays selected while its page is open.

@@ -128,7 +128,8 @@ func timingCell(series []float64, measured bool, bars int, limit float64, s Scre
 			l = warning
 		}
 	}
-	return cell{line: line{{fmt.Sprintf("%-8s ", now), l}, {spark(series, bars, limit, s.bars()), faint}}, value: value}
+	trend := line{{strings.TrimLeft(spark(series, bars, limit, s.bars()), " "), faint}} // the first bars stay beside their number
+	return cell{line: append(line{{fmt.Sprintf("%-8s ", now), l}}, trend.pad(bars, false)...), value: value}
 }
 
 // silentSince says when a member stopped answering, "" if it answers.

@@ -35,7 +35,7 @@ func (d Data) overview(selected item, s Screen, room int) []line {
 	sums = take(sums[:min(len(sums), left)])
 	var charts, actions, requests []line
 	if _, rows := d.loads(Requests); len(rows) > 0 && s.Rows >= tallScreen {
-		titles, items := table{columnsOf(Requests), rows}.draw(s.Columns)
+		titles, items := table{columns: columnsOf(Requests), rows: rows}.draw(s.Columns)
 		requests = take(append([]line{nil, titles}, View{}.listed(items, s.Columns)...))
 	}
 	if s.Rows >= tallScreen {

@@ -86,7 +86,7 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 	d := cluster()
 	d.List.Rows[1].Cells[0].Text = strings.Repeat("long-", 30) + "abcde"
 	lines, _ := Draw(d, View{Panel: Objects}, Screen{Columns: 40, Rows: 24})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-lo…-long-long-abcde     2") {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-lo…g-long-long-abcde    2") {
 		t.Error(screen)
 	}
 }

@@ -182,7 +182,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 		}
 	}
 	if p == Slow {
-		rows = table{columnsOf(Slow), rows}.sorted(slowColumn).rows
+		rows = table{columns: columnsOf(Slow), rows: rows}.sorted(slowColumn).rows
 	}
 	return strings.TrimSpace(note + unread), rows
 }

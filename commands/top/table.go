@@ -46,6 +46,15 @@ type cell struct {
 type table struct {
 	columns []column
 	rows    []row
+	tight   bool // the columns are one space apart
+}
+
+// gap returns the space between the columns.
+func (t table) gap() int {
+	if t.tight {
+		return 1
+	}
+	return gap
 }
 
 // row is a row of a table.
@@ -111,12 +120,12 @@ func (t table) widths() []int {
 
 // width returns how wide the screen must be for the table.
 func (t table) width() int {
-	n := -gap
+	n := -t.gap()
 	for i, w := range t.widths() {
 		if room := t.columns[i].room; room > 0 {
 			w = min(w, room)
 		}
-		n += w + gap
+		n += w + t.gap()
 	}
 	return n
 }
@@ -148,6 +157,7 @@ func (t table) draw(width int) (header line, items []item) {
 	widths := t.widths()
 	for i, c := range t.columns[:max(0, len(t.columns)-1)] { // the edge of the screen cuts the last one
 		if c.room > 0 {
+			t.tight = t.tight || widths[i] > c.room+max(0, width-t.width()) // whole names matter more than space
 			widths[i] = min(widths[i], c.room+max(0, width-t.width()))
 		}
 	}
@@ -165,7 +175,7 @@ func (t table) draw(width int) (header line, items []item) {
 func (t table) join(cells []cell, widths []int, width int) (l line) {
 	for i, c := range cells {
 		if i > 0 {
-			l = append(l, piece{text: strings.Repeat(" ", gap)})
+			l = append(l, piece{text: strings.Repeat(" ", t.gap())})
 		}
 		if c.short != nil && l.width()+c.width() > width {
 			c.line = c.short

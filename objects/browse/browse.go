@@ -105,13 +105,16 @@ func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
 	return list, nil
 }
 
+// IsFolder reports whether a group consists of keys outside Kubernetes.
+func IsFolder(group string) bool { return group == Ungrouped || strings.HasSuffix(group, "/") }
+
 var errFull = errors.New("the list is full")
 
 // Members lists the objects or keys of a group. Ages end at now.
 func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*List, error) {
 	list, group := &List{Query: q, Title: q.Group}, q.Group
 	var err error
-	if group == Ungrouped || strings.HasSuffix(group, "/") {
+	if IsFolder(group) {
 		err = list.addKeys(ctx, r)
 	} else {
 		err = list.addObjects(ctx, r, now)
