@@ -94,7 +94,7 @@ func (m *contextMenu) lines(width, rows int) []line {
 	case m.failed != nil:
 		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
 	case len(m.names) == 1:
-		note = []line{nil, text("No other context is configured. To add one, run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
+		note = []line{nil, text("No other context is configured. To add one, quit top and run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
 	}
 	column := len("CONTEXT")
 	for name := range m.endpoints {

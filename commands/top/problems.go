@@ -45,21 +45,29 @@ func (d Data) problems(filter string, width int) (all []item) {
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
 		row := line{{"No problems found.", good}}
-		if slices.ContainsFunc(d.Tick.Load, isAboveLimit) {
-			row = append(row, piece{" A p99 is high, but it is based on too few writes to count.", faint})
+		if high := d.highP99(); high != "" {
+			row = append(row, styled(" Too few writes to judge the high "+high+".", faint))
 		}
 		all = append(all, item{lines: []line{row}})
 	}
 	return append(all, d.gaps(filter, width)...)
 }
 
-// isAboveLimit reports whether the p99 that a member shows for fsyncs or commits is above its limit.
-func isAboveLimit(l live.Load) bool {
+// highP99 names the first p99 of the members that is above its limit, or returns "".
+func (d Data) highP99() string {
 	above := func(series []float64, limit float64) bool {
 		at := lastValueIndex(series)
 		return at >= 0 && series[at] > limit
 	}
-	return above(l.Fsync, fsyncLimit) || above(l.Commit, commitLimit)
+	for _, i := range d.byName() {
+		switch load, name := d.Tick.Load[i], d.Tick.Members[i].Label(); {
+		case above(load.Fsync, fsyncLimit):
+			return "fsync p99 of " + name
+		case above(load.Commit, commitLimit):
+			return "commit p99 of " + name
+		}
+	}
+	return ""
 }
 
 // gaps lists what could not be checked. Below problems, it takes one row.

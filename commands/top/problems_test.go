@@ -50,7 +50,7 @@ func TestAHighP99WithoutAProblemIsExplained(t *testing.T) {
 	d.Tick.Verdict, d.Tick.Problems = health.Healthy, nil
 	for p99, want := range map[float64]bool{0.002: false, 0.055: true} {
 		d.Tick.Load[0].Fsync = []float64{p99}
-		if got := d.problems("", 80)[0].lines[0]; strings.Contains(got.plain(), "too few writes") != want || got.width() > 80 {
+		if got := d.problems("", 80)[0].lines[0]; strings.Contains(got.plain(), "high fsync p99 of control-3") != want || got.width() > 80 {
 			t.Errorf("with a p99 of %v s: %s", p99, got.plain())
 		}
 	}
