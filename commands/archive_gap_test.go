@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -105,6 +106,49 @@ func TestOnlyALostBeginningOfTheLogIsAGap(t *testing.T) {
 	intact("copy/")
 }
 
+func TestADeletionOfTheOldestBaseWithItsLogIsReported(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	archive := func(flags string) {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/r/ --once"+flags, "")
+	}
+	archive("")
+	archive("")
+	bases, _ := filepath.Glob(dir + "/r/*/2*")
+	archive(" --base-every 1ms")
+	segments, _ := filepath.Glob(dir + "/r/*/log/0*")
+	archive("")
+	do(0, "snapshot verify DIR/r/ --chain --quiet", "^$")
+	do(0, "snapshot copy DIR/r/ DIR/pruned/", "")
+	do(0, "snapshot prune DIR/pruned/ --keep-last 1", "")
+	do(0, "snapshot verify DIR/pruned/ --chain --quiet", "^$")
+	for _, path := range append(bases, segments...) {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	do(0, "snapshot verify DIR/r/ --chain --quiet", `warning: the archive before revision \d+ is missing`)
+}
+
+func TestATimeWithoutALog(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	var times []string
+	for _, change := range []string{"put a 1", "get a", "put a 2"} {
+		do(0, change, "")
+		do(0, "snapshot save DIR/r/", "")
+		times = append(times, time.Now().UTC().Format(time.RFC3339Nano))
+	}
+	const restore = "snapshot restore DIR/r/ --data-dir DIR/d --to-time "
+	do(1, restore+times[1], `last backup before that time[^\n]*revision 2:.*first backup after that time[^\n]*revision 3:`)
+	do(1, restore+times[2], `last backup before that time[^\n]*revision 3:`)
+	do(0, restore+times[0], "no key has changed")
+	do(0, "db get DIR/d a", "1")
+}
+
 // After the loss of the cluster, the spool has the only copy of its last changes.
 func TestTheSpoolOfALostClusterIsUploaded(t *testing.T) {
 	t.Parallel()
@@ -148,4 +192,21 @@ func TestASignedLogIsPruned(t *testing.T) {
 	do(0, "snapshot list DIR/keyless/"+trust, "pruned.json has no signature")
 	do(0, "snapshot prune DIR/r/ --keep-last 1"+sign, "deleted")
 	do(0, "snapshot verify DIR/r/ --chain"+trust, "OK: ")
+}
+
+func TestASignedPruneRepairsTheRecordOfAnUnsignedOne(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	const sign = " --sign-with DIR/k.key"
+	verify := "snapshot verify DIR/r/ --chain --trust " + keyFiles(t, dir, "k")
+	for _, flags := range []string{"", "", " --base-every 1ms", ""} {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/r/ --once"+sign+flags, "")
+	}
+	do(0, "snapshot prune DIR/r/ --keep-last 1", "prune it with --sign-with")
+	do(0, "snapshot prune DIR/r/ --keep-last 1 --dry-run"+sign, "")
+	do(0, verify, "warning: the archive before")
+	do(0, "snapshot prune DIR/r/ --keep-last 1"+sign, "")
+	do(0, verify, "^ok [^!]*OK: [^\n]*\n(etcdkit: the result[^\n]*\n)?$")
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -104,7 +105,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if opts.Save, err = f.saveFlags.options(a); err != nil {
 		return err
 	}
-	if f.lockUntil != "" && !f.Once && new(longDuration).Set(f.lockUntil) != nil {
+	if f.lockUntil != "" && !f.Once && f.lockFor == 0 {
 		return cli.Usage(hint.With(fmt.Errorf("--lock-until %s is a date: after it, the store would refuse every segment", f.lockUntil), "use a duration, such as --lock-until 30d"))
 	}
 	if err := f.checkTarget(target, opts.Save); err != nil {
@@ -125,11 +126,14 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	opts.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
 		return a.Dial(context.WithoutCancel(ctx), conn.At(endpoints...))
 	}
+	if f.cluster {
+		opts.Locate = func(ctx context.Context, members []*pb.Member) []string { return locateMembers(ctx, a, conn, members) }
+	}
 	opts.MaxBytes, opts.MaxSpool, opts.BaseEvery, opts.Temp = int64(f.maxSize), int64(f.spoolSize), time.Duration(f.baseEvery), f.Spool
 	opts.Protect = func() store.Lock {
 		lock := opts.Save.Lock
-		if until, err := parseUntil(f.lockUntil, a.Now()); err == nil { // a duration begins anew for each object
-			lock.Until = until
+		if f.lockFor > 0 { // a duration begins anew for each object
+			lock.Until = a.Now().Add(f.lockFor).UTC().Truncate(time.Second)
 		}
 		return lock
 	}

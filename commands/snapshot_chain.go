@@ -22,7 +22,9 @@ func reportChain(a *app.App, links []*verify.Link, err error) error {
 	}
 	count := map[repository.Result]int{}
 	for _, l := range links {
-		count[l.Result]++
+		if count[l.Result]++; l.Warning != "" {
+			a.Warn("%s", l.Warning)
+		}
 	}
 	intact := err == nil && count[repository.ResultOK] == len(links)
 	err = errors.Join(a.Print(chainResult(links, intact)), err)

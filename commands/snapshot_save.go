@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -36,6 +38,7 @@ type saveFlags struct {
 	partSize  byteSize
 	labels    []string
 	lockUntil string
+	lockFor   time.Duration // lockUntil, if that is a duration
 	stale     longDuration
 	metrics   []string
 	quorum    bool // required
@@ -210,7 +213,7 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	if _, err := codec.ParseCompression(opts.Compression); err != nil {
 		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))
 	}
-	if opts.Lock.Until, err = parseUntil(f.lockUntil, a.Now()); err != nil {
+	if opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now()); err != nil {
 		return opts, cli.Usage(err)
 	}
 	for _, label := range f.labels {
@@ -270,11 +273,16 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 	if err != nil {
 		return src, fmt.Errorf("list members: %w", err)
 	}
-	src.Endpoints = nil
-	for _, v := range a.Visits(ctx, conn, members) {
-		src.Endpoints = append(src.Endpoints, v.Endpoint)
-	}
+	src.Endpoints = locateMembers(ctx, a, conn, members)
 	return src, nil
+}
+
+// locateMembers returns an endpoint for each member that has started.
+func locateMembers(ctx context.Context, a *app.App, conn etcd.Config, members []*pb.Member) (endpoints []string) {
+	for _, v := range a.Visits(ctx, conn, members) {
+		endpoints = append(endpoints, v.Endpoint)
+	}
+	return endpoints
 }
 
 // save writes the snapshot to target.
@@ -345,10 +353,10 @@ func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy
 	})
 }
 
-// parseUntil parses a date, a time, or a duration from now.
-func parseUntil(s string, now time.Time) (time.Time, error) {
+// parseUntil parses a date, a time, or a duration from now. The duration is 0 for a date or a time.
+func parseUntil(s string, now time.Time) (time.Time, time.Duration, error) {
 	if s == "" {
-		return time.Time{}, nil
+		return time.Time{}, 0, nil
 	}
 	t, err := app.ParseTime(s)
 	if err != nil {
@@ -356,13 +364,13 @@ func parseUntil(s string, now time.Time) (time.Time, error) {
 	}
 	if err == nil {
 		if !t.After(now) {
-			return t, fmt.Errorf("--lock-until %s is in the past", s)
+			return t, 0, fmt.Errorf("--lock-until %s is in the past", s)
 		}
-		return t.UTC(), nil
+		return t.UTC(), 0, nil
 	}
 	var d longDuration
 	if err := d.Set(s); err != nil || d == 0 {
-		return time.Time{}, fmt.Errorf("invalid --lock-until %q: want a date such as 2027-01-31, a time, or a duration such as 30d", s)
+		return time.Time{}, 0, fmt.Errorf("invalid --lock-until %q: want a date such as 2027-01-31, a time, or a duration such as 30d", s)
 	}
-	return now.Add(time.Duration(d)).UTC().Truncate(time.Second), nil
+	return now.Add(time.Duration(d)).UTC().Truncate(time.Second), time.Duration(d), nil
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
 
+var errNoQuorum = errors.New("the member has no quorum, or is a learner")
+
 // sink stores the encoded bytes of a snapshot.
 type sink struct {
 	// put stores src. If src does not end with io.EOF, put must not store anything.
@@ -45,6 +47,10 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 	}
 	for _, c := range usable {
 		c.awaitDefrag(ctx, opts.StallTimeout)
+		if opts.RequireQuorum && !c.quorum {
+			saved.Failed = append(saved.Failed, &MemberError{c.endpoint, errNoQuorum})
+			continue
+		}
 		if put.skip != nil {
 			if m := put.skip(c); m != nil {
 				saved.Manifest, saved.Unchanged = m, true

@@ -210,7 +210,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	if err == nil {
 		saved.apart = k.contradictingLogs(ctx, m)
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
-			saved.logged = k.opts.Continues()
+			saved.logged = k.opts.Continues(saved.logged)
 		}
 		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
@@ -235,7 +235,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	}
 	for _, key := range k.objects(m) {
 		if err := k.repo.SetLock(ctx, key, k.opts.Lock); err != nil {
-			return fmt.Errorf("backup %s is stored, but could not be locked: %w", m.Name, err)
+			return fmt.Errorf("backup %s is stored, but %w: %w", m.Name, ErrNotLocked, err)
 		}
 	}
 	return nil

@@ -30,6 +30,8 @@ var (
 	ErrOptions  = errors.New("invalid options")
 	ErrNoMember = errors.New("no member could provide a snapshot")
 	ErrTooLong  = errors.New("the save took longer than --max-duration")
+	// ErrNotLocked means that the backup is complete, but has no object lock.
+	ErrNotLocked = errors.New("could not be locked")
 )
 
 // Codec says how a snapshot is compressed and encrypted before it is stored.
@@ -49,6 +51,7 @@ type SaveOptions struct {
 	Keep          bool       // exempt the backup from pruning
 	Overwrite     bool       // replace FILE without checks
 	SkipUnchanged bool       // only write a small record if nothing has changed since the last backup
+	RequireQuorum bool       // fail instead of using a learner, or a member without quorum
 	Lock          store.Lock // set on data and manifest after both are stored
 
 	Signing repository.Signing // for the manifest of a file; a repository has its own
@@ -68,8 +71,8 @@ type SaveOptions struct {
 	// Apart is a lineage whose log of changes the cluster is known not to continue.
 	Apart string
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
-	// continue, or "". A contradiction overrides this proof.
-	Continues func() string
+	// continue, or "". It gets the lineage that the save has proven in this way. A contradiction overrides this proof.
+	Continues func(logged string) string
 	// Base is set by an archiver.
 	Base archive.Role
 

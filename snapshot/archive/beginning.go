@@ -25,7 +25,7 @@ const prunedName = "pruned" + manifestSuffix
 // missingBeforeFirst returns the number of revisions that are missing before the first window of a lineage. It is 0
 // if the log is proven to be complete since it was started, or since it was pruned. Without this proof, its first segments may
 // have been lost. bases are sorted by revision.
-func (f *windowFinder) missingBeforeFirst(ctx context.Context, w *Window, bases []Base, log []*stretch) int64 {
+func (f *windowFinder) missingBeforeFirst(ctx context.Context, w *Window, bases []Base) int64 {
 	after := w.First - w.MissingBefore - 1 // the last revision before the missing ones
 	switch i := slices.IndexFunc(bases, func(b Base) bool { return b.Role != "" }); {
 	case i >= 0 && bases[i].Revision < w.First: // a log has followed this base
@@ -33,15 +33,31 @@ func (f *windowFinder) missingBeforeFirst(ctx context.Context, w *Window, bases 
 	case i >= 0 && bases[i].Revision == w.First && bases[i].Role == FirstBase, w.MissingBefore == 0:
 		return 0
 	}
-	begin := w.First
-	if len(log) > 0 && log[0].last >= w.First { // pruning can delete a base and keep the log after it
-		begin = min(begin, log[0].first-1)
-	}
 	pruned := f.prunedUpTo(ctx, w)
-	if pruned >= begin {
+	if pruned >= w.logBegins {
 		return 0
 	}
 	return w.First - max(after, pruned) - 1
+}
+
+// beginningOf returns the revision after which the log of the first window of a lineage begins.
+func beginningOf(w *Window, log []*stretch) int64 {
+	if len(log) > 0 && log[0].last >= w.First { // pruning can delete a base and keep the log after it
+		return min(w.First, log[0].first-1)
+	}
+	return w.First
+}
+
+// LostBeginning reports whether older bases and their log were deleted without pruning, so that a window is now the first
+// one of its lineage. Nothing shows how many revisions are missing. oldest is the oldest base that an archiver has saved in this lineage.
+func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest Base) bool {
+	if w.logBegins == 0 || w.MissingBefore > 0 || oldest.Role != LaterBase {
+		return false
+	}
+	upTo, _ := readPruned(ctx, repo, w.ClusterID) // an unusable record explains nothing
+	pruned := upTo[w.Lineage]
+	mayBeginLineage := (oldest.Unproven || len(oldest.Apart) > 0) && pruned == 0 && w.logBegins >= oldest.Revision
+	return pruned < w.logBegins && !mayBeginLineage
 }
 
 // prunedUpTo returns the revision up to which the log of a window was pruned. If the record is unusable, it returns 0 and
@@ -73,12 +89,24 @@ type signer interface {
 	Trusted() store.Store
 }
 
+// trusted returns a repository without the records that must not be signed again: the new signature would make a forged one valid.
+func trusted(repo store.Store) store.Store {
+	if s, ok := repo.(signer); ok {
+		return s.Trusted()
+	}
+	return repo
+}
+
+// isRecordUnusable reports whether the record of pruning is damaged, or lacks a trusted signature.
+func isRecordUnusable(ctx context.Context, repo store.Store, clusterID string) bool {
+	_, err := readPruned(ctx, trusted(repo), clusterID)
+	return err != nil && !errors.Is(err, store.ErrUnreachable) && !errors.Is(err, store.ErrDenied)
+}
+
 // RecordPruned stores that the log of some lineages is no longer needed up to a revision. It ignores a failure, because the
 // credentials may only permit deleting. The pruned part then counts as a gap.
 func RecordPruned(ctx context.Context, repo store.Store, clusterID string, revision int64, lineages ...string) {
-	if s, ok := repo.(signer); ok { // the new signature would make a forged record valid
-		repo = s.Trusted()
-	}
+	repo = trusted(repo)
 	upTo, _ := readPruned(ctx, repo, clusterID) // an unusable record is replaced
 	for _, lineage := range lineages {
 		upTo[lineage] = max(upTo[lineage], revision)

@@ -52,6 +52,7 @@ type Window struct {
 	timing   *Timing // at the end of the window, nil if it is unknown
 	unmarked int64   // number of revisions that were written after To
 
+	logBegins int64 // see beginningOf; 0 if this is not the first window of its lineage
 	prunedErr error // why the record of pruning cannot explain MissingBefore
 }
 
@@ -263,7 +264,8 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			continue // a backup without a log
 		}
 		if len(some) == 0 {
-			w.MissingBefore = f.missingBeforeFirst(ctx, &w, bases, log)
+			w.logBegins = beginningOf(&w, log)
+			w.MissingBefore = f.missingBeforeFirst(ctx, &w, bases)
 		} else { // backups without a log do not divide a gap
 			w.MissingBefore = w.First - some[len(some)-1].Last - 1
 		}

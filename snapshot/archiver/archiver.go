@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
@@ -68,6 +69,8 @@ type Options struct {
 
 	// Connect returns a client of these endpoints of Source, for the lock. It must work after ctx is done.
 	Connect func(ctx context.Context, endpoints ...string) (*clientv3.Client, error)
+	// Locate, if set, returns the endpoints of members. The run then follows changes of the membership. It requires Connect.
+	Locate func(ctx context.Context, members []*pb.Member) []string
 
 	Spool    string // folder for segments that the repository does not accept at the moment; "" means none
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects DefaultMaxSpool
@@ -108,16 +111,15 @@ type archiver struct {
 
 	lockOwner string // random; the value of each lock of this run begins with it
 
-	own     atomic.Pointer[[]string] // the last result of ownEndpoints
-	refused atomic.Int64             // last revision of the last segment that could not be stored
+	endpoints endpoints
+	listing   sync.WaitGroup // of followMembers
+	refused   atomic.Int64   // last revision of the last segment that could not be stored
 
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
 	// The rest is only used by the goroutine that follows the cluster.
 	writer    archive.Writer
-	cluster   uint64             // ID of the archived cluster; 0 if it is unknown, or if there is only one endpoint
-	strangers []uint64           // IDs of the clusters that have answered beside it
 	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
 	end       *follower.Position // of the log, nil if a base must be saved first
 	fresh     bool               // end is the end of a base that was just saved
@@ -145,7 +147,8 @@ func (a *archiver) warn(format string, args ...any) {
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
 	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text()}
-	a.state.changed = make(chan struct{}, 1)
+	a.state.changed, a.endpoints.all = make(chan struct{}, 1), o.Source.Endpoints
+	defer a.listing.Wait()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	if a.out, err = openOutbox(ctx, a); err != nil {
 		return err

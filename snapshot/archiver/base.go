@@ -51,12 +51,13 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	a.note("saving a base: %s", reason)
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage(), a.state.continued, role
+	opts.RequireQuorum = true
 	if copied != nil {
-		opts.Copy, opts.Continues = copied.create, func() string {
+		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()
 			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
 			a.state.setFollowing(err == nil && (afterOwnBase || a.end.IsIn(ctx, db)) || err != nil && a.watchProvesEnd(ctx))
-			return a.state.continued()
+			return a.state.continued("")
 		}
 	}
 	if a.Protect != nil {
@@ -71,17 +72,16 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	if len(src.Endpoints) > 0 {
 		saved, err = snapshot.Save(ctx, src, a.Repository, opts)
 	}
-	if errors.Is(err, snapshot.ErrNoMember) || err == nil && !saved.Manifest.Quorum {
+	if errors.Is(err, snapshot.ErrNoMember) {
 		saved, err = snapshot.Save(ctx, a.ownSource(), a.Repository, opts)
 	}
-	if err != nil {
+	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || a.begun) { // another base would not be locked either
+		a.warn("%v", err)
+	} else if err != nil {
 		return nil, err
 	}
 	if a.Saved != nil {
 		defer a.Saved(saved)
-	}
-	if !saved.Manifest.Quorum {
-		return nil, fmt.Errorf("save a base: %w with quorum", snapshot.ErrNoMember)
 	}
 	a.state.setBase(saved.Manifest)
 	return saved.Manifest, nil

@@ -3,7 +3,10 @@ package archiver
 import (
 	"context"
 	"errors"
+	"fmt"
+	"time"
 
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -35,6 +38,27 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	case ctx.Err() == nil:
 		a.warn("check the archive: %v", err)
 	}
+}
+
+// checkProtection makes a new base due if the latest one, which can be nil, could be deleted before new segments. If that base
+// has no lock, it gets a short one. A repository without object locks thereby fails the run before it stores another base.
+func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest) error {
+	if base == nil || a.Protect == nil || a.Protect().Until.IsZero() {
+		return nil
+	}
+	key := base.ClusterID + "/" + base.Data
+	lock, err := a.Repository.Locked(ctx, key)
+	if err != nil || !lock.Until.Before(a.Protect().Until) { // a user may have the right to set locks, but not to read them
+		return nil //nolint:nilerr // the next regular base is locked
+	}
+	a.state.renew("the last base is not locked for as long as new changes")
+	if !lock.Until.IsZero() || a.begun {
+		return nil
+	}
+	if err := a.Repository.SetLock(ctx, key, store.Lock{Until: a.Save.Now().Add(time.Minute)}); err != nil {
+		return fmt.Errorf("lock base %s: %w", repository.ShortID(base.Name), err)
+	}
+	return nil
 }
 
 // isUnusable reports whether a part of the log stays unusable, however often it is read.

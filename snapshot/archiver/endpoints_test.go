@@ -2,8 +2,11 @@ package archiver_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -29,5 +32,59 @@ func TestAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	fail(t, stop())
 	if now, err := etcdtest.Client(t, other.Endpoints()...).Get(t.Context(), "a"); err != nil || now.Header.Revision != 1 {
 		t.Errorf("the other cluster was changed: %v, %v", now, err)
+	}
+}
+
+// locateByURL makes a run follow the members, as --cluster does.
+func locateByURL(_ context.Context, members []*pb.Member) (endpoints []string) {
+	for _, m := range members {
+		endpoints = append(endpoints, m.ClientURLs[0])
+	}
+	return endpoints
+}
+
+// join adds a member to the cluster and starts it.
+func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddResponse, error)) *etcdtest.Server {
+	r.t.Helper()
+	m := r.servers.Join(r.t)
+	etcdtest.Until(r.t, "a new member", func(ctx context.Context) bool {
+		_, err := add(ctx, []string{m.PeerURL})
+		return err == nil
+	})
+	m.Start()
+	return m
+}
+
+func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	first := r.servers.Members[0]
+	stopActive := start(t, r.Options)
+	r.awaitLog()
+	r.Locate = locateByURL
+	stop := start(t, r.Options)
+	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.reported("on standby") })
+	old, err := r.client.Status(t.Context(), first.Endpoint)
+	fail(t, err)
+	second := r.join(r.client.MemberAdd)
+	etcdtest.Until(t, "the new endpoint", func(context.Context) bool { return r.reported("now also using " + second.Endpoint) })
+	r.client = etcdtest.Client(t, second.Endpoint)
+	etcdtest.Until(t, "the removal", func(ctx context.Context) bool {
+		_, err := r.client.MemberRemove(ctx, old.Header.MemberId)
+		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
+	})
+	etcdtest.Until(t, "a dropped endpoint", func(context.Context) bool { return r.reported("no longer using " + first.Endpoint) })
+	_ = stopActive() // it has lost its only member
+	r.awaitArchived(r.write(3))
+	fail(t, stop())
+}
+
+func TestALearnerProvidesNoBase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Source.Endpoints = append(r.Source.Endpoints, r.join(r.client.MemberAddAsLearner).Endpoint)
+	r.once()
+	if all := r.bases(); len(all) != 1 || !all[0].Quorum {
+		t.Errorf("%d backups, want one with quorum", len(all))
 	}
 }

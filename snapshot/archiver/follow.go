@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -65,11 +66,12 @@ func (a *archiver) archive(ctx context.Context) error {
 			retry, failures = pause{}, 0
 		}
 		if !a.repair(err) {
-			if failures++; (a.Once || !a.begun) && failures > len(a.Source.Endpoints) {
+			endpoints := len(a.endpoints.list())
+			if failures++; (a.Once || !a.begun) && (failures > endpoints || errors.Is(err, snapshot.ErrNotLocked)) {
 				return err
 			}
 			next := "retrying"
-			if len(a.Source.Endpoints) > 1 && a.member == member+1 {
+			if endpoints > 1 && a.member == member+1 {
 				next = "trying the next member"
 			}
 			a.reportFailure(err, next)
@@ -104,11 +106,12 @@ func newRun() string {
 // connect connects to a member that serves linearizable reads. It begins with the present one, and also
 // returns the answer to such a read, which contains the cluster ID and the revision.
 func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.GetResponse, err error) {
-	for range a.Source.Endpoints {
-		endpoint := a.Source.Endpoints[a.member%len(a.Source.Endpoints)]
+	all := a.endpoints.list()
+	for range all {
+		endpoint := all[a.member%len(all)]
 		client, now, err = a.connectTo(ctx, endpoint)
 		if err == nil {
-			if err = a.checkCluster(ctx, endpoint, now.Header.GetClusterId()); err != nil {
+			if err = a.checkCluster(ctx, now.Header.GetClusterId()); err != nil {
 				_ = client.Close() // it only read
 			}
 		}

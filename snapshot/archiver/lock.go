@@ -72,6 +72,8 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	}
 	if a.Once {
 		_, err = etcdlock.AwaitAbandoned(ctx, client, LockKey, a.note)
+	} else if a.Locate != nil {
+		a.listing.Go(func() { a.followMembers(client) })
 	}
 	var lock *etcdlock.Lock
 	if err == nil {

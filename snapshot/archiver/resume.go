@@ -38,6 +38,9 @@ func (a *archiver) resume(ctx context.Context) error {
 	if err != nil && !damaged {
 		return err
 	}
+	if err := a.checkProtection(ctx, base); err != nil {
+		return err
+	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
 	known := a.end
 	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, "", false, false

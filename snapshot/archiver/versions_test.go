@@ -12,7 +12,7 @@ import (
 )
 
 // Each version of etcd is archived. A member that was restored from a base and the log starts in the version that wrote
-// them and in the next one, and has the hash of the live cluster.
+// them and in all later ones, and has the hash of the live cluster.
 func TestEveryVersionIsArchived(t *testing.T) {
 	t.Parallel()
 	for _, program := range archivedVersions() {
@@ -40,15 +40,21 @@ func TestEveryVersionIsArchived(t *testing.T) {
 	}
 }
 
-// boot starts a restored member in all versions that support it. The version that wrote the base must return the hash.
+// boot starts a restored member in all later versions; one that skips a version is migrated first. The version that wrote the base must return the hash.
 func (r *rig) boot(wrote reference.Program, revision int64, hash uint32) {
 	r.t.Helper()
 	started := 0
 	for _, program := range reference.Servers() {
+		if program.Version() < wrote.Version() {
+			continue
+		}
 		to := etcdtest.NewServers(r.t, etcdtest.ServerOptions{Program: program})
 		restored := r.restoreAs(revision, snapshottest.MemberOf(to, 0))
 		if !slices.ContainsFunc(dbfile.BootsIn(restored.Report.State), func(minor string) bool { return strings.HasPrefix(program.Version(), minor+".") }) {
-			continue
+			target, err := dbfile.ParseTarget(program.Version()[:len("3.7")])
+			fail(r.t, err)
+			_, err = dbfile.Migrate(r.t.Context(), dbfile.MigrateOptions{DataDir: restored.DataDir, Target: target, Bootable: true, Wait: snapshottest.LockWait})
+			fail(r.t, err)
 		}
 		to.Start()
 		started++

@@ -221,9 +221,12 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"it may be older":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionBefore = 0, 9 }},
 		"it may be newer":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionAfter = 0, 11 }},
 		"after a gap":            {moment: atRevision(20), base: 20, change: func(l *timeline) { l.loseSegments(16) }},
-		"there has been no log":  {moment: atRevision(15), base: 20, change: (*timeline).loseLog},
-		"a time requires a log":  {moment: during(15), err: repository.ErrNoLog, change: (*timeline).loseLog},
-		"so does the log's end":  {moment: atRevision(archive.End), err: repository.ErrNoLog, change: (*timeline).loseLog},
+		"only a backup without quorum": {moment: atRevision(45), base: 50, says: "without quorum", change: func(l *timeline) {
+			l.backup(50).Quorum, l.backup(50).CompactRevision, l.opts.ElseAnyQuorum = false, new(int64), true
+		}},
+		"there has been no log": {moment: atRevision(15), base: 20, change: (*timeline).loseLog},
+		"a time requires a log": {moment: during(15), err: repository.ErrNoLog, change: (*timeline).loseLog},
+		"so does the log's end": {moment: atRevision(archive.End), err: repository.ErrNoLog, change: (*timeline).loseLog},
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -46,6 +47,35 @@ func (f *routeFinder) resolveTime(ctx context.Context, r *route, before, after *
 	r.revision, r.at = found.Revision, found.To
 	r.notes = append(r.notes, describeMarks(found, next))
 	return nil
+}
+
+// routeWithoutLog finds a time in a repository that has only backups. They prove the revision if it is the same in the
+// backups before and after the time. Otherwise, the error names these backups.
+func (l *Listing) routeWithoutLog(ctx context.Context, c Choice, at time.Time, location string) (*route, error) {
+	f := &routeFinder{Listing: l, choice: c, Moment: Moment{Time: at}}
+	if err := f.readBases(ctx); err != nil {
+		return nil, err
+	}
+	before, _ := f.newestBefore()
+	var after *Backup
+	for _, b := range f.all {
+		if f.usable(b) && b.CreatedAt.After(at) && (after == nil || b.Order().Before(after.Order())) {
+			after = b
+		}
+	}
+	if before != nil && after != nil && before.Lineage == after.Lineage && before.EarliestRevision() == after.LatestRevision() {
+		note := fmt.Sprintf("using backup %s: no key has changed between it and the next backup", ShortID(before.Name))
+		return &route{base: before, revision: before.LatestRevision(), at: at, notes: []string{note}}, nil
+	}
+	text := ""
+	for i, b := range []*Backup{before, after} {
+		if b != nil {
+			text += fmt.Sprintf("the %s that time is from %s, at revision %d:\n%s%s\n", [...]string{"last backup before", "first backup after"}[i],
+				formatSecond(b.CreatedAt), b.LatestRevision(), hint.Indent, location+ShortID(b.Name))
+		}
+	}
+	return nil, hint.With(fmt.Errorf("find %s: %w", formatSecond(at), ErrNoLog), "%sto restore any time in future, archive the cluster:%s",
+		text, hint.Command("etcdkit", "snapshot", "archive", location))
 }
 
 // mark returns the revision of a backup, and when it was taken.

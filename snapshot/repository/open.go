@@ -216,9 +216,11 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 		return nil, err
 	}
 	o, err := l.openSelected(ctx, cluster, name, opts)
-	if errors.Is(err, ErrNoBackup) && opts.ElseAnyQuorum {
+	if opts.ElseAnyQuorum && lacksBackup(err, opts.Moment) {
 		opts.AnyQuorum = true
-		o, err = l.openSelected(ctx, cluster, name, opts)
+		if other, otherErr := l.openSelected(ctx, cluster, name, opts); otherErr == nil || errors.Is(err, ErrNoBackup) {
+			o, err = other, otherErr
+		}
 	}
 	if err != nil || !isLatest(name) {
 		return o, err
@@ -227,6 +229,11 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 		return nil, errors.Join(err, o.Close())
 	}
 	return o, nil
+}
+
+// lacksBackup reports whether one more backup could avoid an error. It does not replace a damaged end of the log.
+func lacksBackup(err error, m Moment) bool {
+	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBase) || errors.Is(err, ErrMoment) || errors.Is(err, archive.ErrGap) && !m.RequiresLog()
 }
 
 func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts OpenOptions) (*Opened, error) {

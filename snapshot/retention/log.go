@@ -150,7 +150,7 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 			p.Logs = append(p.Logs, *t)
 		}
 		if (recorded || t != nil && t.Objects > 0) && !repository.IsSigning(plan.Repo) && slices.ContainsFunc(plan.Logs[plan.cluster], isSignature) {
-			p.Notes = append(p.Notes, "the log of cluster "+plan.cluster+" is signed: always prune it with --sign-with; until such a run deletes a segment, --trust reports the pruned part as a gap")
+			p.Notes = append(p.Notes, "the log of cluster "+plan.cluster+" is signed: always prune it with --sign-with; until such a run, --trust reports the pruned part as a gap")
 		}
 		if err != nil {
 			return err

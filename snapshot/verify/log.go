@@ -25,6 +25,7 @@ type Link struct {
 	Revision    int64             `json:"revision"`     // up to which the log was replayed
 	Result      repository.Result `json:"result"`
 	Detail      string            `json:"detail"`
+	Warning     string            `json:"warning,omitempty"`
 	TookSeconds float64           `json:"tookSeconds"`
 }
 
@@ -55,6 +56,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		if w.MissingBefore > 0 {
 			links = append(links, gap("", w.Bases[0], w.GapBefore()))
 		}
+		first := len(links)
 		v := &chainVerifier{repo: repo, opts: opts, log: &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
 		var before *repository.Backup
 		for _, name := range w.Bases {
@@ -70,6 +72,9 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		case w.First == w.Last:
 			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
 		}
+		if first < len(links) && lostBeginning(ctx, repo, w, all) {
+			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; check who can delete in this repository", w.First)
+		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
 			links = append(links, gap(before.Name, "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
 		}
@@ -78,6 +83,12 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		}
 	}
 	return links, nil
+}
+
+// lostBeginning reports whether the part of the archive before a window was deleted without pruning.
+func lostBeginning(ctx context.Context, repo store.Store, w archive.Window, all []*repository.Backup) bool {
+	i := slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Lineage == w.Lineage && b.Good() && b.Writer.Base != "" })
+	return i >= 0 && w.LostBeginning(ctx, repo, all[i].AsBase())
 }
 
 // segmentDelay is how long the log may take to reach the revision of a new backup.

@@ -1,0 +1,62 @@
+package archiver_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+)
+
+// useBucket makes a bucket the repository.
+func (r *rig) useBucket(server *s3test.Server, bucket string) {
+	r.t.Helper()
+	server.Setenv(r.t)
+	var err error
+	r.Repository, err = store.Open(r.t.Context(), "s3://"+bucket+"/", store.S3Options{Endpoint: server.URL})
+	fail(r.t, err)
+}
+
+func protectFor(d time.Duration) func() store.Lock {
+	return func() store.Lock { return store.Lock{Until: time.Now().Add(d).UTC().Truncate(time.Second)} }
+}
+
+func TestLockedSegmentsGetALockedBase(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	r.once()
+	for _, step := range []struct {
+		lock  time.Duration
+		bases int
+	}{{time.Hour, 2}, {time.Hour, 2}, {48 * time.Hour, 3}} {
+		r.write(2)
+		r.Protect = protectFor(step.lock)
+		r.once()
+		all := r.bases()
+		last := all[len(all)-1]
+		lock, err := r.Repository.Locked(t.Context(), last.Key(last.Data))
+		fail(t, err)
+		if len(all) != step.bases || lock.Until.Before(r.Protect().Until) {
+			t.Errorf("locks of %s: %d bases, the last one locked until %s; want %d", step.lock, len(all), lock.Until, step.bases)
+		}
+	}
+}
+
+// A service manager restarts the run again and again.
+func TestABucketWithoutLocksGetsOneBase(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.Bucket(t))
+	r.Protect = protectFor(time.Hour)
+	for range 3 {
+		if err := archiver.Run(t.Context(), r.Options); err == nil || !strings.Contains(err.Error(), "lock") {
+			t.Errorf("%v, want an error about the lock", err)
+		}
+	}
+	if n := len(r.bases()); n != 1 || r.reported("gap") {
+		t.Errorf("%d bases, want 1 and no gap: %q", n, r.events)
+	}
+}
