@@ -14,7 +14,7 @@ func TestHealthWatchOpensTopUnlessTopLacksAFlag(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	for line, want := range map[string]string{
-		"health --watch":             "1 Problems",
+		"health --watch":             "1 Overview",
 		"health --watch --max-lag 7": ", every 5 s   q quit",
 		"health --watch -o wide":     ", every 5 s   q quit",
 	} {

@@ -127,6 +127,15 @@ func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 	return app.Unread(app.Judged(err))
 }
 
+// endpointsByContext returns the endpoints of each context in a configuration file.
+func endpointsByContext(file *config.File) map[string]string {
+	all := map[string]string{}
+	for _, c := range contextViews(file, "") {
+		all[c.Name] = strings.Join(c.Endpoints, ", ")
+	}
+	return all
+}
+
 // showTop shows the view until the user quits.
 func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	defer holdMessages(a)()
@@ -139,17 +148,21 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		return noScreen()
 	}
 	defer terminal.Close()
-	contexts := map[string]string{}
-	for _, c := range contextViews(a.Global.File, "") {
-		contexts[c.Name] = strings.Join(c.Endpoints, ", ")
-	}
+	env := *a.Env // the end of the view changes the original
 	p := &top.Program{
 		Terminal: terminal,
 		Interval: opts.interval,
 		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
 		Source:   source,
-		Contexts: contexts,
-		Open:     func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
+		Contexts: endpointsByContext(a.Global.File),
+		ReadContexts: func() map[string]string {
+			file, err := config.Load(a.Global.ConfigFile, &env)
+			if err != nil {
+				return nil
+			}
+			return endpointsByContext(file)
+		},
+		Open: func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
 	command, err := p.Run(ctx)
 	if err != nil || command == "" {

@@ -76,7 +76,7 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 		{"3", "  secrets"},
 		{"/secrets\r\r", "  shop/db"},
 		{"\r", "last change"},
-		{"\x1b", "secrets > 1 key"},
+		{"\x1b", "Writers > secrets  1 key"},
 		{"\x1b", "filter: secrets"},
 		{"/not\r\r", "  /app/db"},
 		{"\r", "REVISION"},
@@ -115,14 +115,16 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		{"\r", "Opaque"},
 		{"\x1b", "2 keys by resource or folder"},
 		{":secret sho\r", "No keys."},
-		{":secret shop\r", "secrets in shop > 2 objects"},
-		{":secret\r", "secrets > 2 objects"},
+		{":secret shop\r", "secrets in shop  2 objects"},
+		{":secret\r", "secrets  2 objects"},
+		{"n", "secrets in shop  2 objects"},
+		{"n", "secrets  2 objects"},
 		{"d", "Namespace: "},
 		{"y", "kind: Secret"},
 		{"/opaque\r", "1 of 1   "},
 		{"\x1b", "Esc back"},
-		{"\x1b", "secrets > 2 objects"},
-		{"/db\r", "secrets > 1 matching object"},
+		{"\x1b", "secrets  2 objects"},
+		{"/db\r", "secrets  1 matching object"},
 		{"\r", "password: "},
 		{"a", "COMMANDS FOR secrets shop/db"},
 		{"jy", "Copied."},
@@ -161,7 +163,7 @@ func TestTopKeepsThePictureInAnOutage(t *testing.T) {
 	shows(t, term, "critical ")
 	shows(t, term, "start etcd there")
 	for _, m := range servers.Members {
-		row := regexp.MustCompile(`\n` + m.Name + ` +no answer since `)
+		row := regexp.MustCompile(`\n. ` + m.Name + ` +no answer since `)
 		etcdtest.Until(t, m.Name+" without an answer", func(context.Context) bool { return row.MatchString(strings.Join(term.Screen(), "\n")) })
 	}
 	if screen := strings.Join(term.Screen(), "\n"); strings.Contains(screen, "revision  0") {
@@ -311,9 +313,10 @@ func TestTopGoesOnWhileAMemberHangs(t *testing.T) {
 	term.Type("3")
 	showsWriter("/before")
 	hung.Pause()
-	shows(t, term, " since ")
 	shows(t, term, "2 of 3 voters alive")
 	showsWriter("/after")
+	term.Type("1")
+	shows(t, term, "no answer since ")
 	term.Type("q")
 	term.End()
 }
@@ -337,7 +340,7 @@ func TestTopSwitchesTheContext(t *testing.T) {
 		{"c", "* other"},
 		{"kk\r", "no member answers"},
 		{"cjjj\r", "Opening the context"},
-		{"c", "1 Problems"},
+		{"c", "1 Overview"},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

@@ -198,7 +198,7 @@ func meaning(placeholder string) string {
 	case "DIR":
 		return "a folder"
 	case "KEY", "key":
-		return "a key"
+		return "a name such as /app/config"
 	case "RESOURCE":
 		return "a resource such as pods or deployments.apps"
 	case "memberID", "transferee-member-id", "OLD":

@@ -24,7 +24,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
 		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},
 		"no member is left":   {silent(), "a", "etcdkit --context=prod health", "replace"},
-		"Esc closes the page": {cluster(), "a\x1b", "1 Problems", "top runs nothing"},
+		"Esc closes the page": {cluster(), "a\x1b", "1 Overview", "top runs nothing"},
 	} {
 		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
 		lines, _ := Draw(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
@@ -52,7 +52,7 @@ func TestTheOverviewFillsTheScreenWithoutProblems(t *testing.T) {
 		lines, _ := Draw(d, View{}, s)
 		compare(t, filepath.Join("testdata", "overview-"+size+".txt"), strings.Join(onScreen(t, lines, s.Columns), "\n")+"\n")
 	}
-	for rows := 13; rows < 60; rows++ {
+	for rows := 14; rows < 60; rows++ {
 		if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: rows}); strings.Contains(strings.Join(lines, "\n"), "more line") {
 			t.Errorf("the overview does not fit %d rows:\n%s", rows, strings.Join(lines, "\n"))
 		}

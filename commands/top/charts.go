@@ -3,15 +3,14 @@ package top
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// chartFrame is the number of rows that a chart needs beside its bars: the title and the time axis.
-const chartFrame = 2
+// lowestChart is the least number of rows in a chart.
+const lowestChart = 3
 
 // measure is what a chart shows.
 type measure struct {
@@ -21,28 +20,46 @@ type measure struct {
 	unit   float64 // ratio between two units of the format
 }
 
-// charts returns charts with bars of this height side by side, as many as the screen has room for.
-func (d Data) charts(s Screen, height int) []line {
-	const leastWidth, between = 24, 3
-	all := []measure{
-		{"REVISIONS/S", func(m live.Moment) float64 { return m.Revisions }, perSecond, 1000},
-		{"IN USE", func(m live.Moment) float64 { return m.InUseBytes }, func(v float64) string { return output.Bytes(int64(v)) }, 1024},
-		{"READ TIME", func(m live.Moment) float64 { return m.ReadSeconds }, output.Seconds, 1000},
-		{"READS/S", func(m live.Moment) float64 { return m.Reads }, perSecond, 1000},
+func revisionsMeasure() measure {
+	return measure{"Revisions/s", func(m live.Moment) float64 { return m.Revisions }, perSecond, 1000}
+}
+
+func readsMeasure() measure {
+	return measure{"Reads/s", func(m live.Moment) float64 { return m.Reads }, perSecond, 1000}
+}
+
+func readTimeMeasure() measure {
+	return measure{"Read time", func(m live.Moment) float64 { return m.ReadSeconds }, output.Seconds, 1000}
+}
+
+func inUseMeasure() measure {
+	return measure{"Database in use", func(m live.Moment) float64 { return m.InUseBytes }, func(v float64) string { return output.Bytes(int64(v)) }, 1024}
+}
+
+// charts fills so many rows with the first charts for which there is room, two in a row. It returns nil if even low ones do not fit.
+func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
+	const leastWidth, goodHeight = 28, 7 + borderRows
+	if room < lowestChart+borderRows {
+		return nil
 	}
-	all = all[:max(1, min(len(all), (s.Columns+between)/(leastWidth+between)))]
-	width := (s.Columns+between)/len(all) - between
-	lines := make([]line, height+chartFrame)
-	for n, m := range all {
-		for i, l := range m.chart(d.Tick.Course, s, width, height) {
-			lines[i] = append(lines[i].pad(n*(width+between), false), l.cut(width)...)
+	rows := slices.Collect(slices.Chunk(all, min(2, max(1, s.Columns/leastWidth))))
+	rows = rows[:min(len(rows), max(1, room/goodHeight))]
+	for n, row := range rows {
+		height := (room - len(lines)) / (len(rows) - n)
+		joined := make([]line, height)
+		for at, m := range row {
+			width := (s.Columns - joined[0].width()) / (len(row) - at)
+			for i, l := range m.chart(d.Tick.Course, s, width-borderColumns, height-borderRows).lines(s, width, height) {
+				joined[i] = append(joined[i], l...)
+			}
 		}
+		lines = append(lines, joined...)
 	}
 	return lines
 }
 
-// chart returns the title, the bars with their scale, and the time axis. Every scale begins at 0.
-func (m measure) chart(course []live.Moment, s Screen, width, height int) []line {
+// chart returns a pane with a curve, its scale and its period. Every scale begins at 0.
+func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 	const scaleWidth = len("500 MiB")
 	series, now, high := make([]float64, len(course)), "-", 0.0
 	for i, moment := range course {
@@ -50,31 +67,26 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) []line
 			now, high = m.format(series[i]), max(high, series[i])
 		}
 	}
-	title, top := line{{m.title, strong}, {" " + now, plain}}, roundedUp(min(high, ceiling(series)), m.unit)
+	p, top := pane{title: titled(m.title, now)}, roundedUp(min(high, ceiling(series)), m.unit)
 	if high > top {
-		title = append(title, piece{" max " + m.format(high), faint})
+		p.title = append(p.title, piece{"  max " + m.format(high), faint})
 	}
-	upright, corner, stroke := "│", "└", "─"
-	if s.ASCII {
-		upright, corner, stroke = "|", "+", "-"
-	}
-	all, plot := []line{title}, max(1, width-scaleWidth-1)
-	for row, bars := range barRows(peaks(series, plot), top, height, s.bars()) {
+	plot := max(1, width-scaleWidth-len(" |"))
+	for row, curve := range curveRows(peaks(series, plot), top, height) {
 		scale := ""
-		if row == 0 && high > 0 {
-			scale = m.format(top)
-		} else if height >= 4 && 2*row == height && high > 0 {
-			scale = m.format(top / 2)
+		switch {
+		case row == height-1:
+			scale = "0"
+		case high > 0 && (row == 0 || height >= 5 && 2*row == height-1):
+			scale = m.format(top * float64(height-1-row) / float64(height-1))
 		}
-		all = append(all, append(line{{scale, faint}}.pad(scaleWidth, true), piece{upright, faint}, piece{bars, advised}))
+		p.rows = append(p.rows, append(line{{scale, faint}}.pad(scaleWidth, true), piece{s.stroke(" ┤"), faint}, piece{s.stroke(curve), advised}))
 	}
-	begin := ""
 	if n := len(course); n > 1 { // a short course fills only the right end
 		span := course[n-1].Time.Sub(course[0].Time) * time.Duration(max(plot, n)) / time.Duration(n-1)
-		begin = "-" + output.Roughly(span.Round(5*time.Second))
+		p.right = line{{"the last " + output.Roughly(span.Round(5*time.Second)), faint}}
 	}
-	axis := begin + strings.Repeat(stroke, max(0, plot-len(begin+"now"))) + "now"
-	return append(all, append(line{{"0", faint}}.pad(scaleWidth, true), piece{corner + axis, faint}))
+	return p
 }
 
 // roundedUp returns the top of a scale: 1, 2 or 5 times a power of ten, of a unit such as MiB.
@@ -103,22 +115,34 @@ func ceiling(series []float64) float64 {
 	return math.Inf(1)
 }
 
-// barRows draws values from 0 to top as bars of several rows, the highest row first. A missing value has no bar.
-func barRows(values []float64, top float64, height int, bars []rune) (all []string) {
-	for row := height - 1; row >= 0; row-- {
-		var b strings.Builder
-		for _, v := range values {
-			level := -1 // the highest part of the bar in this row
-			if v > 0 {
-				level = int(math.Ceil(min(v, top)/top*float64(height*len(bars)))) - 1 - row*len(bars)
-			}
-			if level < 0 {
-				b.WriteByte(' ')
-			} else {
-				b.WriteRune(bars[min(level, len(bars)-1)])
-			}
+// curveRows draws values from 0 to top as a line, the highest row first. A missing value interrupts the line.
+func curveRows(values []float64, top float64, height int) (all []string) {
+	grid := make([][]rune, height)
+	for row := range grid {
+		grid[row] = slices.Repeat([]rune{' '}, len(values))
+	}
+	before := -1 // the row of the previous value
+	for x, v := range values {
+		if math.IsNaN(v) {
+			before = -1
+			continue
 		}
-		all = append(all, b.String())
+		row := int(math.Round((1 - min(max(v, 0), top)/top) * float64(height-1)))
+		switch {
+		case before < 0 || before == row:
+			grid[row][x] = '─'
+		case row < before:
+			grid[before][x], grid[row][x] = '╯', '╭'
+		default:
+			grid[before][x], grid[row][x] = '╮', '╰'
+		}
+		for between := min(row, before) + 1; before >= 0 && between < max(row, before); between++ {
+			grid[between][x] = '│'
+		}
+		before = row
+	}
+	for _, row := range grid {
+		all = append(all, string(row))
 	}
 	return all
 }

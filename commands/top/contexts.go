@@ -43,11 +43,8 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 	switch {
 	case m == nil && key == "c" && !s.view.typing && !s.view.search.typing:
 		s.view.search, s.view.unused = search{}, ""
-		names := slices.Sorted(maps.Keys(s.Contexts))
-		if s.Source.Context == "" {
-			names = append([]string{s.Source.name()}, names...)
-		}
-		s.view.menu = &contextMenu{names: names, endpoints: s.Contexts, current: s.source.name(), at: max(0, slices.Index(names, s.source.name()))}
+		s.view.menu = s.newMenu(s.source.name())
+		s.updateMenu(ctx, s.view.menu)
 	case m == nil, key == "q", key == "ctrl+c", isPanelKey(key):
 		return false
 	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current:
@@ -61,6 +58,44 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 	return true
 }
 
+// newMenu returns the menu with a name selected.
+func (s *session) newMenu(selected string) *contextMenu {
+	names := slices.Sorted(maps.Keys(s.Contexts))
+	for _, name := range []string{s.source.name(), s.Source.name()} { // not a context, or one that was deleted
+		if !slices.Contains(names, name) {
+			names = slices.Insert(names, 0, name)
+		}
+	}
+	return &contextMenu{names: names, endpoints: s.Contexts, current: s.source.name(), at: max(0, slices.Index(names, selected))}
+}
+
+// updateMenu reads the contexts again in the background, because their file can hang.
+func (s *session) updateMenu(ctx context.Context, m *contextMenu) {
+	if s.ReadContexts == nil {
+		return
+	}
+	s.inBackground(ctx, func() func() {
+		contexts := s.ReadContexts()
+		return func() {
+			if contexts != nil && !m.opening && !maps.Equal(contexts, s.Contexts) {
+				s.Contexts, s.stale = contexts, true
+				*m = *s.newMenu(m.names[m.at])
+			}
+		}
+	})
+}
+
+// inBackground runs work in a goroutine, and then the function that it returns in the session.
+func (s *session) inBackground(ctx context.Context, work func() (finish func())) {
+	s.start(func() {
+		finish := work()
+		select {
+		case s.opened <- finish:
+		case <-ctx.Done():
+		}
+	})
+}
+
 // switchTo shows the selected cluster. The first one keeps its flags and the password that the user has typed.
 // Another one opens in the background, because its files or a name server can hang.
 func (s *session) switchTo(ctx context.Context, m *contextMenu) {
@@ -70,17 +105,13 @@ func (s *session) switchTo(ctx context.Context, m *contextMenu) {
 		return
 	}
 	m.opening = true
-	s.start(func() {
+	s.inBackground(ctx, func() func() {
 		source, err := s.Open(ctx, name)
-		finish := func() {
+		return func() {
 			m.opening, m.failed, s.stale = false, err, true
 			if err == nil && s.view.menu == m { // otherwise the user has left the menu
 				s.show(ctx, source)
 			}
-		}
-		select {
-		case s.opened <- finish:
-		case <-ctx.Done():
 		}
 	})
 }
@@ -94,7 +125,7 @@ func (m *contextMenu) lines(width, rows int) []line {
 	case m.failed != nil:
 		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
 	case len(m.names) == 1:
-		note = []line{nil, text("No other context is configured. To add one, quit top and run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
+		note = []line{nil, text("No other context is configured. To add one, run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
 	}
 	column := len("CONTEXT")
 	for name := range m.endpoints {

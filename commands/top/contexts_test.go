@@ -42,8 +42,21 @@ func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 func TestTheMenuShowsEndpoints(t *testing.T) {
 	t.Parallel()
 	s := &session{Program: &Program{Source: Source{Context: "a"}, Contexts: map[string]string{"a": "a:2379", "production": "p:2379"}}}
+	s.source = s.Source
 	s.pressInMenu(t.Context(), "c")
 	if got := s.view.menu.lines(80, 10)[2].plain(); got != "  production  p:2379" {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestTheMenuFindsANewContext(t *testing.T) {
+	t.Parallel()
+	source := Source{Endpoints: "a:2379"}
+	s := &session{Program: &Program{Source: source}, source: source, opened: make(chan func())}
+	s.ReadContexts = func() map[string]string { return map[string]string{"new": "n:2379"} }
+	s.pressInMenu(t.Context(), "c")
+	(<-s.opened)()
+	if m := s.view.menu; !reflect.DeepEqual(m.names, []string{"a:2379", "new"}) || m.at != 0 {
+		t.Errorf("got %+v", m)
 	}
 }

@@ -44,9 +44,6 @@ func (v View) choices() []line {
 		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   Enter keeps it, Esc clears it", faint}}}
 	}
 	var parts []string
-	if v.members > 0 {
-		parts = append(parts, "members sorted by "+memberColumns()[v.members-1].title)
-	}
 	if by := v.sorted[v.Panel]; by > 0 && by <= len(v.panelColumns()) {
 		parts = append(parts, "sorted by "+v.panelColumns()[by-1].title)
 	}
@@ -95,10 +92,11 @@ func (v View) footer(width int) line {
 		return append(l, v.search.footer()...)
 	}
 	for i, key := range v.keys() {
+		key, effect, _ := strings.Cut(key, " ")
 		if i > 0 {
 			key = "  " + key
 		}
-		if next := append(l[:len(l):len(l)], piece{key, faint}); next.width() <= width {
+		if next := append(slices.Clip(l), piece{key, advised}, piece{" " + effect, faint}); next.width() <= width {
 			l = next
 		}
 	}
@@ -111,7 +109,7 @@ func helpLines(width int) (all []line) {
 	groups := [][]line{
 		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "move by 10 rows", "Home, End", "first or last row", "Enter", "open the row", "Esc", "go back"),
 		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue"),
-		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "y", "show an object as YAML", "d", "describe an object"),
+		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "y", "show an object as YAML", "d", "describe an object"),
 		keyGroup("GENERAL", "a", "list commands for the row", "c", "switch the context", "Ctrl-L", "draw the screen again", "q", "quit"),
 	}
 	for pair := range slices.Chunk(groups, 2) {
@@ -130,9 +128,7 @@ func helpLines(width int) (all []line) {
 	return append(all, line{{"VALUES", strong}},
 		text("Rates and p99 values are those since the last update; dimmed ones are older."),
 		text("A yellow p99 is above its limit. It becomes a problem if enough writes are slow."),
-		text("The requests with which top measures the members are not counted."),
-		text("Bars show the last 10 minutes, the newest at the right."),
-		text("Half a bar is 10 ms for fsync and 25 ms for commit; a full one is 16 times that."))
+		text("The limits are 10 ms for fsync and 25 ms for commit: half the height of a bar."))
 }
 
 // keyGroup returns a title, and a line for each pair of a key and its effect.

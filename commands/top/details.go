@@ -42,6 +42,9 @@ func (d Data) memberDetail(i int) detail {
 			facts = append(facts,
 				fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
 				fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
+			if sharesMetrics(m) {
+				facts = append(facts, fact{"metrics", "shared with the other members in this process"})
+			}
 			for _, o := range load.Operations {
 				if o.Slow == 0 && (o.Rate == 0 || o.Name == "apply unknown") { // etcd's name for its own entries
 					continue

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,15 +45,6 @@ func (s Screen) bars() []rune {
 	return []rune("▁▂▃▄▅▆▇█")
 }
 
-// rule returns the line between the members and the panel.
-func (s Screen) rule() line {
-	stroke := "─"
-	if s.ASCII {
-		stroke = "-"
-	}
-	return line{{strings.Repeat(stroke, s.Columns), faint}}
-}
-
 // item is a part of a list that can be selected if it has a key.
 type item struct {
 	key    string
@@ -67,76 +59,107 @@ type item struct {
 // the screen is wide also fills the next ones. The view comes back with its scrolling and its
 // selected row limited to what there is.
 func Draw(d Data, v View, s Screen) ([]string, View) {
-	head, members := d.members(v, s)
-	summary := head[:max(0, len(head)-1)] // without the titles of the members
-	if isLong := v.Panel == Objects || v.object != nil || v.help; isLong && d.Tick != nil && s.Rows < tallScreen {
-		summary = summary[:1] // the headline
+	if d.Tick == nil && v.menu == nil && !v.help {
+		return s.fill(wrap("Connecting to "+d.Endpoints+". The first rates take a second.", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
 	}
-	if v.Panel == Objects { // its lists are long
-		head, members = summary, nil
+	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == (Listing{Group: d.List.Group}) && d.List.Filter == "" {
+		v.namespaces = namespacesOf(d.List)
 	}
-	if len(summary) == 1 && d.Tick != nil {
-		summary = []line{summary[0], s.rule()}
-	}
-	v.columns = d.listColumns(v)
-	body := d.panel(v, s.Columns)
-	v, selected := v.selectAmong(members, body.items)
+	titles, members := d.members(v, s)
+	list := d.list(v, s)
+	v, selected := v.selectAmong(members, list.items)
 	if name, ok := strings.CutPrefix(selected.key, groupKey); ok && v.opened {
 		return Draw(d, v.entered(name), s)
 	}
-	if head = slices.Concat(head, v.listed(members, s.Columns)); d.Tick != nil {
-		head = append(head, s.rule())
+	all := d.header(v, s)
+	if v.menu != nil || v.showsPage() {
+		page, v := d.page(selected, v, s, s.Rows-1-len(all))
+		return s.fill(append(all, page...), v.footer(s.Columns)), v
 	}
-	var rows []line
-	followed, key := []item(nil), "" // the list whose selected item stays visible
-	switch {
-	case v.menu != nil:
-		return s.fill(slices.Concat(summary, v.menu.lines(s.Columns, s.Rows-len(summary)-1)), v.footer(s.Columns)), v
-	case v.help:
-		head, rows = summary, helpLines(s.Columns)
-	case v.acting:
-		head, followed, v = d.actionPage(selected, v, s.Columns)
-		key = v.offer.command
-		head, rows = slices.Concat(summary, head), View{cursor: cursor{key: key}}.listed(followed, s.Columns)
-	case v.object != nil:
-		head, rows = summary, d.objectLines(v, s.Columns)
-	case v.opened:
-		head, rows = summary, selected.detail(s.Columns)
-	default:
-		head = slices.Concat(head, []line{v.tabs(s.Columns)}, v.choices(), body.fixed)
-		rows, followed, key = v.listed(body.items, s.Columns), body.items, v.cursor.key
-		if v.Panel == Problems && v.filter == "" && selected.key != "" {
-			rows = append(rows, d.overview(selected, s, s.Rows-1-len(head)-len(rows))...)
-		}
+	all = append(all, v.tabs(s.Columns))
+	if v.Panel == Overview {
+		p := d.memberPane(v)
+		p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
+		all = append(all, p.lines(s, s.Columns, 0)...)
 	}
-	all := max(0, s.Rows-len(head)-1)
-	room := all
-	if len(rows) > all { // the last line says how many are missing
-		room = max(0, all-1)
-	}
-	if followed != nil {
-		if v.acting { // the conditions above a command stay visible as long as possible
-			v.offset = 0
-		}
-		v.offset = follow(followed, key, v.offset, room)
-	} else {
-		rows, v = v.searchIn(rows, room, s.Columns)
-	}
-	v.offset = min(v.offset, max(0, len(rows)-room))
-	shown := clip(rows[v.offset:], room, s.Columns)
-	if room < all {
-		shown = append(slices.Clip(shown), position(v.offset, room, len(rows)))
-	}
-	return s.fill(slices.Concat(head, shown), v.footer(s.Columns)), v
+	room, inner := s.Rows-1-len(all), list.inner(s)
+	list.rows = slices.Concat(v.namespaceBar(inner), v.choices(), list.rows)
+	rows := v.listed(list.items, inner)
+	visible := max(0, room-borderRows-len(list.rows))
+	v.offset = follow(list.items, v.cursor.key, v.offset, visible)
+	v.offset = list.show(rows, v.offset, visible, inner)
+	below := d.below(v, s, room-borderRows-len(list.rows))
+	return s.fill(slices.Concat(all, list.lines(s, s.Columns, room-len(below)), below), v.footer(s.Columns)), v
 }
 
-// position says which lines of a long list or page are shown.
-func position(offset, shown, all int) line {
-	words := fmt.Sprintf("%d-%d of %d", offset+1, offset+shown, all)
-	if below := all - offset - shown; below > 0 {
-		words += "; " + output.Count(below, "more line")
+// unselected returns the view while there is no row to select.
+func (v View) unselected() View {
+	v.offset, v.cursor, v.opened, v.acting = 0, cursor{}, false, false
+	return v
+}
+
+// header returns the state of the cluster. Long lists and pages leave room only for the headline.
+func (d Data) header(v View, s Screen) []line {
+	switch {
+	case d.Tick == nil:
+		return nil
+	case v.Panel == Objects || v.object != nil || v.help:
+		return []line{d.headline(s.Columns)}
 	}
-	return line{{words, faint}}
+	return d.summary(s.Columns)
+}
+
+// below returns what follows a list that leaves this many rows.
+func (d Data) below(v View, s Screen, room int) []line {
+	switch {
+	case v.filter != "" || v.typing:
+	case v.Panel == Overview:
+		return d.overview(s, room)
+	case v.Panel == Requests:
+		return d.charts(s, room, readsMeasure(), revisionsMeasure())
+	}
+	return nil
+}
+
+// page returns the menu, the help, the commands or the details that replace the lists. Their text may be copied, so they have no sides.
+func (d Data) page(selected item, v View, s Screen, height int) ([]line, View) {
+	p, rows, room := pane{open: true}, []line(nil), max(0, height-borderRows)
+	switch {
+	case v.menu != nil:
+		p.title, p.rows = titled("Contexts", ""), v.menu.lines(s.Columns, room)
+		return p.lines(s, s.Columns, height), v
+	case v.help:
+		p.title, rows = titled("Help", ""), helpLines(s.Columns)
+	case v.acting:
+		var items []item
+		p.rows, items, v = d.actionPage(selected, v, s.Columns)
+		room = max(0, room-len(p.rows))
+		rows = View{cursor: cursor{key: v.offer.command}}.listed(items, s.Columns)
+		// The conditions above a command stay visible as long as possible.
+		p.title, v.offset = titled(v.Panel.title()+" > actions", ""), follow(items, v.offer.command, 0, room)
+	case v.object != nil:
+		p.title, rows = titled(v.objectPath(s.Columns), ""), d.objectLines(v, s.Columns)
+	default:
+		p.title, rows = titled(v.Panel.title()+" > "+cmp.Or(selected.member, "details"), ""), selected.detail(s.Columns)
+	}
+	if !v.acting || v.help {
+		rows, v = v.searchIn(rows, room, s.Columns)
+	}
+	v.offset = p.show(rows, v.offset, room, s.Columns)
+	return p.lines(s, s.Columns, height), v
+}
+
+// show adds the rows from an offset for which there is room, and says which ones these are. It returns the limited offset.
+func (p *pane) show(rows []line, offset, room, width int) int {
+	offset = min(offset, max(0, len(rows)-room))
+	p.rows = slices.Concat(p.rows, clip(rows[offset:], room, width))
+	if len(rows) > room {
+		p.right = text(fmt.Sprintf("%d-%d of %d", offset+1, offset+room, len(rows)))
+	}
+	if below := len(rows) - offset - room; below > 0 {
+		p.right = append(p.right, piece{text: "; " + output.Count(below, "more line")})
+	}
+	return offset
 }
 
 // selectAmong moves the cursor, and returns the selected item. An object stays selected while its page is open.
@@ -216,17 +239,18 @@ func (s Screen) fill(lines []line, last line) []string {
 	return out
 }
 
-// members returns the lines above the members, and the members.
-func (d Data) members(v View, s Screen) (head []line, members []item) {
-	if d.Tick == nil {
-		return append(wrap("Connecting to "+d.Endpoints+". The first rates take a second.", plain, 0, s.Columns), nil), nil
+// members returns the table of members, which only the overview has.
+func (d Data) members(v View, s Screen) (titles line, members []item) {
+	if d.Tick == nil || v.Panel != Overview {
+		return nil, nil
 	}
-	titles, members := d.memberRows(v.members, s)
-	if most := max(1, s.Rows/2-1); len(members) > most { // the panel needs room, too
+	s.Columns = pane{}.inner(s)
+	titles, members = d.memberRows(v.members, s)
+	if most := max(1, s.Rows/2-3); len(members) > most { // the problems need room, too
 		hidden := len(members) - most + 1
 		members = append(members[:most-1:most-1], item{lines: []line{text("and " + output.Count(hidden, "more member"))}})
 	}
-	return append(d.summary(s.Columns), nil, titles), members
+	return titles, members
 }
 
 // silent reports whether no member answers any more.

@@ -121,7 +121,7 @@ func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	lines, _ := Draw(silent(), View{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
 	if i := slices.IndexFunc(lines, func(l string) bool {
 		return strings.Contains(l, "control-1 800")
-	}); i < 0 || !strings.HasPrefix(lines[i], "\x1b[2m") {
+	}); i < 0 || !strings.Contains(lines[i], "\x1b[2mcontrol-3") {
 		t.Errorf("the old values are not dimmed:\n%q", lines)
 	}
 }
@@ -177,12 +177,12 @@ func TestEndedProblemsTakeOneLine(t *testing.T) {
 		d.Tick.Problems = append(d.Tick.Problems, health.Problem{Severity: health.Info, Member: member, Check: health.KindReads, Evidence: "recently: slow reads, above the limit of 1 s", Next: "check its disk"})
 	}
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 50})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      earlier on control-1, control-3: slow reads\n") || strings.Count(screen, "slow reads") != 1 {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "info      control-1, control-3  slow reads (earlier) ") || strings.Count(screen, "slow reads") != 1 {
 		t.Errorf("got\n%s", screen)
 	}
-	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "earlier on ") })
-	lines, _ = Draw(d, View{}, Screen{Columns: 80, Rows: whole})
-	if last := lines[whole-2]; !strings.HasSuffix(last, " more lines") {
+	whole := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "(earlier)") })
+	lines, _ = Draw(d, View{}, Screen{Columns: 80, Rows: whole + 1})
+	if last := lines[whole-1]; !strings.Contains(last, " more lines") {
 		t.Errorf("the last line is %q, want how many are missing", last)
 	}
 }
@@ -205,7 +205,7 @@ func TestTheFirstRowIsSelectedFromTheStart(t *testing.T) {
 func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 	t.Parallel()
 	for keys, want := range map[string]string{
-		"s": "members sorted by MEMBER", "sss": "members sorted by LAG", "sS": "", "S": "members sorted by VERSION", "ss\x1b": "",
+		"s": "Members  sorted by MEMBER", "sss": "Members  sorted by LAG", "sS": "", "S": "Members  sorted by VERSION", "ss\x1b": "",
 		"2s": "sorted by MEMBER", "2sS": "", "2ss\x1b": "", strings.Repeat("s", 12): "",
 	} {
 		lines, _ := Draw(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
@@ -215,7 +215,7 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 		}
 	}
 	lines, _ := Draw(cluster(), pressed(t, "sss"), Screen{Columns: 80, Rows: 24})
-	if all := strings.Join(lines, "\n"); strings.Index(all, "\ncontrol-3") > strings.Index(all, "\ncontrol-1") {
+	if all := strings.Join(lines, "\n"); strings.Index(all, "│ control-3") > strings.Index(all, "│ control-1") {
 		t.Errorf("the member that lags is not the first one:\n%s", all)
 	}
 }
@@ -291,7 +291,7 @@ func TestTheSelectionFollowsItsRow(t *testing.T) {
 		d.Writers.Resources = append([]objects.Rate{{Name: fmt.Sprint("r", len(d.Writers.Resources))}}, d.Writers.Resources...)
 	}
 	lines, v := Draw(d, v, s)
-	if !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(l, "\x1b[7;1m") && strings.Contains(l, "events") }) || v.cursor.key != groupKey+"events" {
+	if !slices.ContainsFunc(lines, func(l string) bool { return strings.Contains(l, "\x1b[7;1m") && strings.Contains(l, "events") }) || v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %+v in\n%s", v.cursor, strings.Join(lines, "\n"))
 	}
 	d.Writers.Resources = d.Writers.Resources[:3]
@@ -376,8 +376,8 @@ func TestEveryScreenSizeIsDrawn(t *testing.T) {
 			}
 		}
 	}
-	lines, _ := Draw(many, View{Panel: Requests}, Screen{Columns: 80, Rows: 24})
-	if text := strings.Join(lines, "\n"); !strings.Contains(text, "more members") || !strings.Contains(text, "TXN/S") {
+	lines, _ := Draw(many, View{}, Screen{Columns: 80, Rows: 24})
+	if text := strings.Join(lines, "\n"); !strings.Contains(text, "more members") || !strings.Contains(text, "Problems") {
 		t.Errorf("33 members leave no room for the panel:\n%s", text)
 	}
 }

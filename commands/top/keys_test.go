@@ -45,7 +45,7 @@ func FuzzDecodeKeys(f *testing.F) {
 
 func TestAFilterIsTyped(t *testing.T) {
 	t.Parallel()
-	if v := pressed(t, "/1qé\x7fx"); v.filter != "1qx" || !v.typing || v.Panel != Problems {
+	if v := pressed(t, "/1qé\x7fx"); v.filter != "1qx" || !v.typing || v.Panel != Overview {
 		t.Errorf("got %+v", v)
 	}
 	if v := pressed(t, "/ab\r3"); v.filter != "ab" || v.typing || v.Panel != Writers {

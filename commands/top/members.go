@@ -18,6 +18,29 @@ const (
 	fsyncLimit, commitLimit = 0.010, 0.025
 )
 
+// memberPane returns the frame of the members, which says how to read their values.
+func (d Data) memberPane(v View) pane {
+	p := pane{title: titled("Members", "")}
+	if v.members > 0 {
+		p.title = titled("Members", "sorted by "+memberColumns()[v.members-1].title)
+	}
+	switch {
+	case !d.hasStatus():
+	case !d.hasQuorum():
+		p.left = line{{"without quorum, the rates count requests that fail", warning}}
+	case slices.ContainsFunc(d.Tick.Members, sharesMetrics):
+		p.left = line{{"these members run in one process, so they share their metrics", faint}}
+	default:
+		p.left = line{{"bars: the last 10 minutes; above half height is too slow", faint}}
+	}
+	return p
+}
+
+// sharesMetrics reports whether a member runs in one process with others, as in a playground: it has a round trip to itself.
+func sharesMetrics(m health.Member) bool {
+	return m.Metrics != nil && slices.ContainsFunc(m.Metrics.PeerRoundTrips, func(t health.Trip) bool { return t.To == peerID(m) })
+}
+
 // memberRows returns the table of members, sorted by a column. The bars use the room that the columns leave.
 func (d Data) memberRows(by int, s Screen) (titles line, members []item) {
 	free := s.Columns - d.memberTable(s, minSpark).narrowed(s.Columns).width()

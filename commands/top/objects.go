@@ -66,15 +66,15 @@ func listRows(l *browse.List) (note string, rows []row) {
 	}
 	switch {
 	case l.Group == "" && l.More:
-		return fmt.Sprintf("The first %s; there are more.", output.Count(len(rows), "group")), rows
+		return fmt.Sprintf("the first %s; there are more", output.Count(len(rows), "group")), rows
 	case l.Group == "":
-		return output.Count(keys, "key") + " by resource or folder (Enter lists them)", rows
+		return output.Count(keys, "key") + " by resource or folder", rows
 	case l.More:
-		return fmt.Sprintf("%s > the first %s (/ searches all of them)", l.Title, output.Count(len(rows), noun)), rows
+		return fmt.Sprintf("the first %s (/ searches all of them)", output.Count(len(rows), noun)), rows
 	case l.Filter != "":
 		noun = "matching " + noun
 	}
-	return l.Title + " > " + output.Count(len(rows), noun), rows
+	return output.Count(len(rows), noun), rows
 }
 
 // lookOfCell gives the status of an object the colour that kube get gives it.

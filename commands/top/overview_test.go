@@ -20,14 +20,15 @@ func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 		d.Tick.Course = append(d.Tick.Course, live.Moment{Time: time.Unix(int64(2*i), 0), Revisions: rate})
 	}
 	got := ""
-	for _, l := range d.charts(Screen{Columns: 28}, 2) {
-		got += "\n" + strings.TrimRight(l.plain(), " ")
+	for _, l := range d.charts(Screen{Columns: 32}, 5, revisionsMeasure()) {
+		got += "\n" + l.plain()
 	}
 	want := `
-REVISIONS/S 2.5 max 274
-    5.0│                █
-       │                █▄██
-      0└-40 s────────────now`
+╭─ Revisions/s  2.5  max 274 ──╮
+│     5.0 ┤               ─╮   │
+│         ┤                │╭─ │
+│       0 ┤                ╰╯  │
+╰────────────── the last 40 s ─╯`
 	if got != want {
 		t.Errorf("got%s\nwant%s", got, want)
 	}
@@ -49,7 +50,7 @@ func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 	d := cluster()
 	d.Tick.Problems[1].Evidence = strings.Repeat("many words ", 20) + "end"
 	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
-	if screen := strings.Join(lines, "\n"); strings.Count(screen, "words") != 20 || !strings.Contains(screen, "end\n") {
+	if screen := strings.Join(lines, "\n"); strings.Count(screen, "words") != 20 || !strings.Contains(screen, " end ") {
 		t.Error(screen)
 	}
 }
@@ -85,7 +86,7 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.List.Rows[1].Cells[0].Text = strings.Repeat("long-", 30) + "abcde"
-	lines, _ := Draw(d, View{Panel: Objects}, Screen{Columns: 40, Rows: 24})
+	lines, _ := Draw(d, View{Panel: Objects}, Screen{Columns: 44, Rows: 24})
 	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "long-long-long-lo…g-long-long-abcde    2") {
 		t.Error(screen)
 	}

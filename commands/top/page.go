@@ -37,6 +37,8 @@ func ShowPages(ctx context.Context, t Terminal, feed func(ctx context.Context, s
 		case <-t.Continued():
 			err = t.Reopen()
 			screen.painter.forget()
+		case <-t.Resized():
+			screen.painter.forget()
 		case <-frame.C:
 		}
 		if key != "" || err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -127,14 +126,14 @@ func (p *painter) addChanges(lines []string, add func(string) bool) bool {
 func moveTo(row int) string { return fmt.Sprintf("\x1b[%d;1H", row+1) }
 
 // manySpaces matches more spaces than it takes bytes to skip them.
-var manySpaces = regexp.MustCompile(` {6,}`)
+var manySpaces = lazyPattern(` {6,}`)
 
 // skipSpaces returns a line for an empty row, in which the cursor jumps over long gaps. Highlighted spaces must be written.
 func skipSpaces(l string) string {
 	if strings.Contains(l, "\x1b["+string(chosen)) {
 		return l
 	}
-	return manySpaces.ReplaceAllStringFunc(l, func(gap string) string { return fmt.Sprintf("\x1b[%dC", len(gap)) })
+	return manySpaces().ReplaceAllStringFunc(l, func(gap string) string { return fmt.Sprintf("\x1b[%dC", len(gap)) })
 }
 
 // missingBytes returns the size of the lines that are not shown yet.

@@ -15,15 +15,45 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// content is what a panel shows: lines that stay, and items that scroll.
+// content is what a panel shows: a pane whose rows stay, and items that scroll.
 type content struct {
-	fixed []line
+	pane
 	items []item
 }
 
 // sentence returns the content of a panel that has no rows.
 func sentence(s string, l look, width int) content {
 	return content{items: []item{{lines: wrap(s, l, 0, width)}}}
+}
+
+// list returns the content of the chosen panel. It has no sides if a command continues in the next line, or if a narrow screen
+// needs their room for objects.
+func (d Data) list(v View, s Screen) content {
+	const wide = 100
+	inner := pane{}.inner(s)
+	hasLine := func(c content, is func(line) bool) bool {
+		return slices.ContainsFunc(c.items, func(i item) bool { return slices.ContainsFunc(i.lines, is) })
+	}
+	open := v.Panel == Objects && v.scope != nil && s.Columns < wide
+	if open {
+		inner = s.Columns
+	}
+	c := d.panel(v, inner)
+	if v.Panel == Overview && hasLine(c, func(l line) bool { return l.isJoined() || strings.HasSuffix(l.plain(), `\`) }) {
+		c, open = d.panel(v, s.Columns), true
+	}
+	if c.open = open; c.title == nil {
+		c.title = titled(v.path(), "")
+	}
+	return c
+}
+
+// path names the list that is shown, and how the user has reached it.
+func (v View) path() string {
+	if v.scope == nil {
+		return v.Panel.title()
+	}
+	return v.Panel.title() + " > " + groupName(v.scope.name)
 }
 
 // columnsOf returns the columns of a panel. The panel of problems has none.
@@ -54,8 +84,8 @@ func (d Data) panel(v View, width int) content {
 	if d.Tick == nil {
 		return content{}
 	}
-	if v.Panel == Problems {
-		return content{items: d.problems(v.filter, width)}
+	if v.Panel == Overview {
+		return content{pane{title: titled("Problems", "")}, d.problems(v.filter, width)}
 	}
 	outdated := d.outdated(v.Panel)
 	if missing := v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil || v.Panel == Objects && v.columns == nil; missing && outdated != "" {
@@ -65,7 +95,7 @@ func (d Data) panel(v View, width int) content {
 	}
 	d = d.known()
 	t := table{columns: v.panelColumns()}
-	note, empty := "", "No member has readable metrics."
+	title, note, empty := v.path(), "", "No member has readable metrics."
 	switch v.Panel {
 	case Writers:
 		if d.Writers == nil {
@@ -86,7 +116,9 @@ func (d Data) panel(v View, width int) content {
 			return sentence("Reading keys.", plain, width)
 		}
 		note, t.rows = listRows(d.List)
-		empty = "No keys."
+		if empty = "No keys."; v.scope != nil {
+			title = v.Panel.title() + " > " + d.List.Title
+		}
 	default:
 		if note, t.rows = d.loads(v.Panel); v.Panel == Slow && d.Tick.Total.Measured {
 			empty = "No operations."
@@ -94,13 +126,16 @@ func (d Data) panel(v View, width int) content {
 	}
 	found := t.sorted(v.sorted[v.Panel]).matching(v.filter)
 	titles, items := found.draw(width)
-	fixed := wrap(note, faint, 0, width)
+	p := pane{title: titled(title, note)}
 	if outdated != "" {
-		items, fixed = dimmed(items), wrap(outdated+" These are the last values.", warning, 0, width)
+		items, p.rows = dimmed(items), wrap(outdated+" These are the last values.", warning, 0, width)
+	} else if p.title.width() > width-len("  ") {
+		p.title, p.rows = titled(title, ""), wrap(note, faint, 0, width)
 	}
 	switch {
 	case len(items) > 0:
-		return content{append(fixed, titles), items}
+		p.rows = append(p.rows, titles)
+		return content{p, items}
 	case v.jumping:
 		empty = "Press Enter to look it up."
 	case v.Panel == Objects && d.List.Filter != v.listing().Filter:
@@ -108,7 +143,7 @@ func (d Data) panel(v View, width int) content {
 	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
 		empty = fmt.Sprintf("No row contains %q.", v.filter)
 	}
-	return content{fixed, sentence(empty, plain, width).items}
+	return content{p, sentence(empty, plain, width).items}
 }
 
 // outdated returns why a panel gets no new values, or "" if it does.
@@ -145,15 +180,20 @@ func (d Data) leases() (note string, rows []row) {
 // loads returns the rows of a panel that shows the load of each member.
 func (d Data) loads(p Panel) (note string, rows []row) {
 	unread := ""
-	if p == Slow {
-		note = "SLOW counts operations over 100 ms since top was started."
+	switch total := d.Tick.Total; {
+	case p == Slow:
+		note = "SLOW counts operations over 100 ms since top was started"
+	case p == Requests && total.Measured:
+		note = "per second: " + requestsText(total.Requests)
+	case total.Measured:
+		note = watchesText(total.Watches)
 	}
 	for _, i := range d.byName() {
 		m, load := d.Tick.Members[i], d.Tick.Load[i]
 		name, key := textCell(m.Label()), "load "+m.IDHex+m.Endpoint
 		switch {
 		case !load.Measured:
-			unread = " Members without readable metrics are missing."
+			unread = "; members without metrics are missing"
 		case p == Requests:
 			cells := []cell{name}
 			r := load.Requests
@@ -184,7 +224,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 	if p == Slow {
 		rows = table{columns: columnsOf(Slow), rows: rows}.sorted(slowColumn).rows
 	}
-	return strings.TrimSpace(note + unread), rows
+	return strings.TrimPrefix(note+unread, "; "), rows
 }
 
 // slowColumn is the number of the column SLOW.

@@ -3,7 +3,6 @@ package top
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,7 +39,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
 		}
 		first := groupProblems(ended)[0]
-		row := line{severityPiece(health.Info), styled("earlier on "+first.subject().plain()+": "+first.text(), faint)}
+		row := line{severityPiece(health.Info), styled(first.subject().pad(max(names, first.subject().width()+gap), false).plain()+first.text()+" (earlier)", faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
@@ -120,21 +119,21 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 
 var (
 	// asides matches the parts of the evidence that a row omits: remarks, limits, the length of the sample, and the address of a silent member.
-	asides = regexp.MustCompile(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|,? within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
+	asides = lazyPattern(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|,? within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
 	// measurement matches a word that is a measured number.
-	measurement = regexp.MustCompile(`^\d{1,9}(\.\d+)?%?$`)
+	measurement = lazyPattern(`^\d{1,9}(\.\d+)?%?$`)
 )
 
 // briefWords returns the words of a problem for its row.
 func briefWords(p health.Problem) []string {
-	return strings.Fields(asides.ReplaceAllString(p.Evidence, "$1"))
+	return strings.Fields(asides().ReplaceAllString(p.Evidence, "$1"))
 }
 
 // kindOf returns a text that is equal for problems whose rows differ only in the member and in measured numbers.
 func kindOf(p health.Problem) string {
 	words := briefWords(p)
 	for i, word := range words {
-		words[i] = measurement.ReplaceAllString(word, "#")
+		words[i] = measurement().ReplaceAllString(word, "#")
 	}
 	return fmt.Sprint(p.Severity, p.Check, p.Member == "", words)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 )
 
-func TestProblemsAreAListThatLeavesRoomForCharts(t *testing.T) {
+func TestProblemsAreAListThatLeavesRoomForEvents(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.Tick.Problems = []health.Problem{{
@@ -21,13 +21,13 @@ func TestProblemsAreAListThatLeavesRoomForCharts(t *testing.T) {
 	}
 	for _, tc := range []struct{ keys, want, omit string }{
 		{"", "warning   m4      no answer: connection refused", "https://m4"},
-		{"", "next: start etcd on m4 (Enter shows more)\n", "member replace"},
-		{"", "\ninfo      m1, m3  reads take 99.5-147 ms\n", "check its disk"},
-		{"", "\ninfo      m2      reads take 1.2 s\n", "median"},
-		{"", "REVISIONS/S", "more line"},
+		{"", "next: start etcd on m4 (Enter shows more)  ", "member replace"},
+		{"", "│ info      m1, m3  reads take 99.5-147 ms  ", "check its disk"},
+		{"", "│ info      m2      reads take 1.2 s  ", "median"},
+		{"", "─ Events", "more line"},
 		{"\r", "etcdkit member replace m4", "COMMANDS FOR"},
 		{"/m3\r\r", "m3: reads take 99.5 ms (median of 3), above the limit of 50 ms\n          next: check its disk", "m1"},
-		{"/certs\r\r", "not checked: control-2: certs: connection refused", "1 Problems"},
+		{"/certs\r\r", "not checked: control-2: certs: connection refused", "1 Overview"},
 	} {
 		lines, _ := Draw(d, pressed(t, tc.keys), Screen{Columns: 80, Rows: 24})
 		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {

@@ -39,7 +39,7 @@ func TestThePagesOfAnObject(t *testing.T) {
 		{"y/field7\rng", "field0: value", "field70"},
 		{"y/quota\r", "not found", "»"},
 		{"y/field7\r\x1b", "field7: value", "»"},
-		{"y/field7\r\x1b\x1b", "1 Problems", "field7"},
+		{"y/field7\r\x1b\x1b", "1 Overview", "field7"},
 	} {
 		if screen := openedPod(t, tc.keys); !strings.Contains(screen, tc.want) || strings.Contains(screen, tc.omit) {
 			t.Errorf("%q: want %q and no %q in\n%s", tc.keys, tc.want, tc.omit, screen)

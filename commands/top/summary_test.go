@@ -45,7 +45,7 @@ func TestTheFrameNeverMoves(t *testing.T) {
 	for _, columns := range []int{40, 60, 79, 80, 81, 100, 140, 200} {
 		frame := func(d Data) (places []int, titles, screen string) {
 			lines, _ := Draw(d, View{}, Screen{Columns: columns, Rows: 24})
-			for _, label := range []string{"leader  ", "database  ", "growth  ", "MEMBER", "─", "[1 Problems]"} {
+			for _, label := range []string{"leader  ", "database  ", "growth  ", "MEMBER", "─ Problems", "[1 Overview]"} {
 				row := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, label) })
 				if places = append(places, row, strings.Index(lines[row], label)); label == "MEMBER" {
 					titles = lines[row]

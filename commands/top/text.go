@@ -3,8 +3,10 @@ package top
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/clipperhouse/displaywidth"
@@ -24,6 +26,7 @@ const (
 	warning look = "33"
 	bad     look = "31"
 	advised look = "36"
+	heading look = "1;36"
 
 	selected look = "7;1" // also without colours: nothing else shows it
 
@@ -121,6 +124,7 @@ func (l line) render(s Screen) string {
 		if s.ASCII {
 			p.text = strings.ReplaceAll(p.text, "…", "~")
 		}
+		p.text = withoutPiledMarks(p.text)
 		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {
 			b.WriteString(p.text)
 			continue
@@ -128,6 +132,23 @@ func (l line) render(s Screen) string {
 		b.WriteString("\x1b[" + string(p.look) + "m" + p.text + "\x1b[m")
 	}
 	return strings.TrimRight(b.String(), " ")
+}
+
+// withoutPiledMarks replaces a character that consists of very many bytes. It takes one cell, but could block a slow link for minutes.
+func withoutPiledMarks(s string) string {
+	const mostBytes = 40 // an emoji of a family has 25
+	if len(s) <= mostBytes {
+		return s
+	}
+	var b strings.Builder
+	for characters := displaywidth.StringGraphemes(s); characters.Next(); {
+		if c := characters.Value(); len(c) <= mostBytes {
+			b.WriteString(c)
+		} else {
+			b.WriteString(strings.Repeat("?", characters.Width()))
+		}
+	}
+	return b.String()
 }
 
 // unbroken returns text as one line for the terminal, which wraps it itself. A command that is
@@ -222,4 +243,9 @@ func secondsOrDash(s *float64) string {
 		return "-"
 	}
 	return output.Duration(time.Duration(*s * float64(time.Second)))
+}
+
+// lazyPattern compiles a regular expression at its first use, so that it does not delay other commands.
+func lazyPattern(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

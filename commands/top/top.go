@@ -20,6 +20,8 @@ type Terminal interface {
 	Suspend() error
 	// Continued receives a signal when the process continues after something else stopped it.
 	Continued() <-chan os.Signal
+	// Resized receives a signal when the size has changed, even if it has changed back since.
+	Resized() <-chan os.Signal
 	// Reopen shows an empty page.
 	Reopen() error
 }
@@ -44,6 +46,8 @@ type Program struct {
 	Interval time.Duration     // between two measurements of the cluster
 	Source   Source            // at the start
 	Contexts map[string]string // the endpoints of each context of the configuration file
+	// ReadContexts, if set, returns Contexts as they are now, or nil if the file is unreadable. It must not use the terminal.
+	ReadContexts func() map[string]string
 	// Open returns the source of another context. It must not use the terminal.
 	Open func(ctx context.Context, name string) (Source, error)
 }
@@ -58,7 +62,7 @@ const (
 type session struct {
 	*Program
 	changes chan func(*Data)
-	opened  chan func() // finishes a switch of the context
+	opened  chan func() // finishes what the menu of contexts has started
 	painter *painter
 	view    View
 	fresh   Data   // the newest data
@@ -111,6 +115,8 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 			quit, err = s.press(ctx, keys, false)
 		case <-p.Terminal.Continued():
 			err = p.Terminal.Reopen()
+			s.painter.forget()
+		case <-p.Terminal.Resized():
 			s.painter.forget()
 		case now := <-frame.C:
 			s.noteSilence(now)

@@ -27,6 +27,7 @@ func (hangingTerminal) Close() error                { return nil }
 func (hangingTerminal) Size() (columns, rows int)   { return 80, 24 }
 func (hangingTerminal) Suspend() error              { return nil }
 func (hangingTerminal) Reopen() error               { return nil }
+func (hangingTerminal) Resized() <-chan os.Signal   { return nil }
 func (hangingTerminal) Continued() <-chan os.Signal { return nil }
 
 func TestASignalEndsTheViewOnATerminalThatHangs(t *testing.T) {

@@ -8,12 +8,12 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// Panel is one of the lists below the members.
+// Panel is one of the screens that the keys 1 to 7 select.
 type Panel int
 
 // The panels, in the order of their keys.
 const (
-	Problems Panel = iota
+	Overview Panel = iota
 	Requests
 	Writers
 	Leases
@@ -24,7 +24,7 @@ const (
 )
 
 func (p Panel) title() string {
-	return [panels]string{"Problems", "Requests", "Writers", "Leases", "Watchers", "Slow", "Objects"}[p]
+	return [panels]string{"Overview", "Requests", "Writers", "Leases", "Watchers", "Slow", "Objects"}[p]
 }
 
 // group is what the writers are grouped by.
@@ -86,6 +86,8 @@ type View struct {
 	scope   *scope        // nil unless the objects of one group are listed
 	object  *objects.Rate // nil unless the page of an object is open
 	menu    *contextMenu  // nil unless it is open
+
+	namespaces []string // of the resource in scope, as far as they were seen
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
@@ -158,6 +160,8 @@ func (v View) browse(key string) View {
 	case key == "g" && v.Panel == Writers:
 		v = v.chosenAgain()
 		v.group, v.scope = (v.group+1)%groups, nil
+	case (key == "n" || key == "N") && v.hasNamespaces():
+		v = v.inNextNamespace(map[string]int{"n": 1, "N": -1}[key])
 	case key == "tab", key == "right":
 		v = v.showPanel((v.Panel + 1) % panels)
 	case key == "shift+tab", key == "left":
@@ -207,19 +211,19 @@ func (v View) escaped() View {
 	return v
 }
 
-// sortedNext sorts the list of the selected row by another column. The list of problems has no columns.
+// sortedNext sorts the list by another column. In the overview, that is the list of members.
 func (v View) sortedNext(step int) View {
 	next := func(by int, columns []column) int { return (by + step + len(columns) + 1) % (len(columns) + 1) }
-	if columns := v.panelColumns(); columns != nil && !strings.HasPrefix(v.cursor.key, memberKey) {
-		v = v.chosenAgain()
-		v.sorted[v.Panel] = next(v.sorted[v.Panel], columns)
+	if v.Panel == Overview {
+		v.members = next(v.members, memberColumns())
 		return v
 	}
-	v.members = next(v.members, memberColumns())
+	v = v.chosenAgain()
+	v.sorted[v.Panel] = next(v.sorted[v.Panel], v.panelColumns())
 	return v
 }
 
-// panelColumns returns the columns of the list below the members.
+// panelColumns returns the columns of the list of a panel.
 func (v View) panelColumns() []column {
 	if v.Panel == Objects {
 		return v.columns
@@ -317,7 +321,7 @@ func (v View) showPanel(panel Panel) View {
 // row, it is the first one of the panel. Without problems, it is the first member; another empty panel selects nothing.
 func (v View) selectIn(keys []string, members int) View {
 	c := v.cursor
-	if len(keys) == 0 || len(keys) == members && v.Panel != Problems && !c.chosen && c.moves == 0 {
+	if len(keys) == 0 || len(keys) == members && v.Panel != Overview && !c.chosen && c.moves == 0 {
 		v.cursor = cursor{}
 		return v
 	}

@@ -73,15 +73,15 @@ func writers(r *objects.Rates, v View) (note string, rows []row) {
 		rows = append(rows, next)
 	}
 	if v.scope != nil {
-		return fmt.Sprintf("%s > %s written in the last %s", groupName(v.scope.name), output.Count(len(rows), "key"), last), rows
+		return fmt.Sprintf("%s written in the last %s", output.Count(len(rows), "key"), last), rows
 	}
-	return fmt.Sprintf("%s writes/s in the last %s, by %s (g: next group)", perSecond(float64(r.Total.Writes)/period), last, by.title()), rows
+	return fmt.Sprintf("%s writes/s in the last %s, by %s", perSecond(float64(r.Total.Writes)/period), last, by.title()), rows
 }
 
 // entered returns the view with the objects of a group.
 func (v View) entered(name string) View {
 	v.scope, v.filter = &scope{name: name, cursor: v.cursor, filter: v.filter, sorted: v.sorted[v.Panel]}, ""
-	v.sorted[v.Panel] = 0
+	v.sorted[v.Panel], v.namespaces = 0, nil
 	return v.chosenAgain()
 }
 
@@ -93,9 +93,21 @@ func (v View) listedGroup(r *objects.Rates) group {
 	return v.group
 }
 
+// objectPath returns the title of the page of the opened object. It omits a name that does not fit the width.
+func (v View) objectPath(width int) string {
+	page := [...]string{"changes", "YAML", "description"}[v.page]
+	if whole := v.Panel.title() + " > " + v.object.Name + " > " + page; text(whole).width() <= width-borderColumns-len("  ") {
+		return whole
+	}
+	return v.Panel.title() + " > " + page
+}
+
 // objectLines returns the page of the opened object.
-func (d Data) objectLines(v View, width int) []line {
-	all, o := wrap(v.object.Name, strong, 0, width), d.Object
+func (d Data) objectLines(v View, width int) (all []line) {
+	o := d.Object
+	if !strings.Contains(v.objectPath(width), " > "+v.object.Name+" > ") {
+		all = wrap(v.object.Name, strong, 0, width)
+	}
 	switch missing := o == nil || o.Key != v.object.Object.Key; {
 	case v.Paused && (missing || v.page == descriptionPage && o.Description == "" && o.YAML != ""):
 		return append(all, text("Press space to end the pause and read it."))

@@ -256,6 +256,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
+	v.alone = o.isAloneByDefault(&r.Report.State)
 	v.Start, v.backups = v.start.Line(), src.newPlace(r)
 	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), t.Now()
 	return t.print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {

@@ -37,9 +37,14 @@ func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State, unread bool)
 	return o.cluster
 }
 
-// warnSingleMember warns if a source with several members became a single member by default.
+// isAloneByDefault reports whether a source with several members becomes a single member because no flag names others.
+func (o restoreOptions) isAloneByDefault(state *mvccdb.State) bool {
+	return o.noCluster && len(state.Members) > 1
+}
+
+// warnSingleMember warns if the member is alone by default.
 func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source string) {
-	if !o.noCluster || len(state.Members) < 2 {
+	if !o.isAloneByDefault(state) {
 		return
 	}
 	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // the plan has all members, and the resolved revision

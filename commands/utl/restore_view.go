@@ -60,6 +60,7 @@ type restoredView struct {
 	members  int    // of the new cluster
 	backups  string // see newPlace
 	now      time.Time
+	alone    bool // see isAloneByDefault
 	withLog  bool // changes after the backup were applied
 }
 
@@ -156,7 +157,11 @@ func (v restoredView) nextSteps(w io.Writer) {
 	if v.members > 1 {
 		step("Restore the other members from the same snapshot.")
 	}
-	step(strings.TrimSpace("Start etcd "+strings.Join(v.BootsIn, " or ")) + v.start.Advice() + ":")
+	start := "Start etcd "
+	if v.alone {
+		start = "If one member is what you want, start etcd "
+	}
+	step(strings.TrimSpace(start+strings.Join(v.BootsIn, " or ")) + v.start.Advice() + ":")
 	if output.IsScreen(w) {
 		output.Script(w, hint.Indent+v.start.Line())
 	} else {

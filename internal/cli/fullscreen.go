@@ -43,6 +43,7 @@ type FullScreen struct {
 	restore   func() error    // the settings from before the page was opened; nil while the page is closed
 	endRescue func()
 	continued chan os.Signal
+	resized   chan os.Signal
 	close     func() error
 }
 
@@ -56,15 +57,18 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	if !ok || e.Getenv("TERM") == "dumb" || raw.inBackground() {
 		return nil, errors.Join(ErrNoTerminal, t.Close())
 	}
-	f := &FullScreen{rawTerminal: raw, ending: cmp.Or(e.ending, context.Background()), endRescue: raw.startRescue(), continued: make(chan os.Signal, 1)}
+	f := &FullScreen{rawTerminal: raw, ending: cmp.Or(e.ending, context.Background()), endRescue: raw.startRescue()}
+	f.continued, f.resized = make(chan os.Signal, 1), make(chan os.Signal, 1)
 	f.close = sync.OnceValue(func() error {
 		signal.Stop(f.continued)
+		signal.Stop(f.resized)
 		return errors.Join(f.leave(), raw.Close())
 	})
 	if err := f.Reopen(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	notifyContinued(f.continued)
+	notifyResized(f.resized)
 	return f, nil
 }
 
@@ -124,6 +128,9 @@ func (f *FullScreen) Suspend() error {
 // Continued receives a signal when the process continues after something else stopped it. The shell has
 // changed the terminal meanwhile, so the caller must call Reopen.
 func (f *FullScreen) Continued() <-chan os.Signal { return f.continued }
+
+// Resized receives a signal when the size of the terminal has changed. The terminal may have cut the page.
+func (f *FullScreen) Resized() <-chan os.Signal { return f.resized }
 
 // Close leaves the terminal as it was. Further calls do nothing.
 func (f *FullScreen) Close() error { return f.close() }

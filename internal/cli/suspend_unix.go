@@ -29,3 +29,6 @@ func stopProcess() {
 // KeepRunningInBackground makes a read from the terminal fail while the process is a background job.
 // Otherwise such a read stops the process.
 func KeepRunningInBackground() { signal.Ignore(syscall.SIGTTIN) }
+
+// notifyResized makes c receive a signal when the size of the terminal changes.
+func notifyResized(c chan<- os.Signal) { signal.Notify(c, syscall.SIGWINCH) }

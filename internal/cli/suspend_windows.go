@@ -11,3 +11,5 @@ func awaitInput(*os.File)              {}
 
 // KeepRunningInBackground does nothing.
 func KeepRunningInBackground() {}
+
+func notifyResized(chan<- os.Signal) {}

@@ -230,14 +230,14 @@ func isEncrypted(head []byte) bool {
 // decrypt returns a reader of the clear text. head is the beginning of src.
 func decrypt(src io.Reader, head []byte, identities []age.Identity) (io.Reader, error) {
 	if len(identities) == 0 {
-		return nil, hint.With(fmt.Errorf("decrypt: %w: the backup is encrypted, and no identity was given", ErrNoIdentity), "pass --identity FILE")
+		return nil, hint.With(fmt.Errorf("the data is encrypted, and there is %w", ErrNoIdentity), "pass --identity FILE")
 	}
 	if bytes.HasPrefix(head, []byte(armor.Header)) {
 		src = armor.NewReader(&shortLines{src: src})
 	}
 	decrypted, err := age.Decrypt(src, identities...)
 	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
-		return nil, hint.With(fmt.Errorf("decrypt: %w", ErrNoIdentity), "pass the identity of one of the recipients with --identity FILE")
+		return nil, hint.With(fmt.Errorf("the data is encrypted for another key: %w", ErrNoIdentity), "pass the identity of one of the recipients with --identity FILE")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)

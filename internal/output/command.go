@@ -25,15 +25,14 @@ func continueCommand(line string, room int) string {
 		if last := &lines[len(lines)-1]; displaywidth.String(*last+" "+part+continued) <= room {
 			*last += " " + part
 		} else {
-			lines = append(lines, margin+"  "+part)
+			indent := margin + "  "
+			if over := displaywidth.String(indent+part+continued) - room; over > 0 && over <= len("  ") { // a smaller indent keeps the word in one line
+				indent = indent[over:]
+			}
+			lines = append(lines, indent+part)
 		}
 	}
-	for i, l := range lines[:len(lines)-1] {
-		if lines[i] += continued; displaywidth.String(l) == room-1 { // the indent of the next line separates the words, too
-			lines[i] = l + `\`
-		}
-	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, continued+"\n")
 }
 
 // canContinue reports whether text is certainly a command, because messages also indent lists.

@@ -51,7 +51,7 @@ func TestABackslashStaysOnItsLine(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 37)
 	got := on(40, func(w io.Writer) { output.Command(w, "etcdkit put "+long+" value") })
-	if want := "etcdkit put \\\n  " + long + "\\\n  value\n"; got != want {
+	if want := "etcdkit put \\\n " + long + " \\\n  value\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
