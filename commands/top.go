@@ -22,11 +22,11 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-const topHelp = `Shows a cluster live: its verdict, the growth of the database, and for each
-member its lag, disk latency and requests. Panels below list problems with their
-next steps, requests, writers, leases, watchers, slow operations, and the stored
-objects. Press ? for the keys, c to switch to another context, and a to copy a
-command that acts on the selected row. The view itself changes nothing.
+const topHelp = `Shows a cluster live: its verdict, the growth of the database, the lag and disk
+latency of each member, and problems with their next steps. Other panels list
+requests, writers, leases, watchers, slow operations, and the stored objects.
+Press ? for the keys, c to switch to another context, and a to copy a command
+that acts on the selected row. The view itself changes nothing.
 
 The view needs only a connection to etcd, and works over slow links. Without a
 terminal, -o json prints one line per interval.

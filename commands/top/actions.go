@@ -80,9 +80,10 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 		items = slices.Concat([]item{{lines: []line{{{"NEXT STEPS", strong}}}}}, items, []item{{lines: []line{nil}}})
 	}
 	items = append(items, item{lines: []line{{styled("COMMANDS FOR "+subject, strong)}}})
+	beside := !slices.ContainsFunc(others, func(a action) bool { return purposeWidth+text(a.command).width() > width })
 	for _, a := range others {
 		if !slices.Contains(list[:steps], action{command: a.command}) {
-			list, items = append(list, a), append(items, item{key: a.command, lines: a.lines(width)})
+			list, items = append(list, a), append(items, item{key: a.command, lines: a.lines(beside, width)})
 		}
 	}
 	v.offer = v.offer.selectIn(list, steps)
@@ -111,12 +112,14 @@ func (d Data) actionsFor(selected item) (subject string, all []action) {
 	return subject, all
 }
 
+// purposeWidth is the width of the column with the purposes of commands.
+const purposeWidth = 19
+
 // lines returns the purpose with the command beside it, or else below it.
-func (a action) lines(width int) []line {
-	const label = 19
-	title := line{{padded(a.purpose, label), faint}}
-	if beside := append(title, styled(a.command, advised)); beside.width() <= width {
-		return []line{beside}
+func (a action) lines(beside bool, width int) []line {
+	title := line{{padded(a.purpose, purposeWidth), faint}}
+	if beside {
+		return []line{append(title, styled(a.command, advised))}
 	}
 	return append([]line{title}, commandLines(a.command, gap, width)...)
 }

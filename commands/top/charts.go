@@ -72,7 +72,7 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 		p.title = append(p.title, piece{"  max " + m.format(high), faint})
 	}
 	plot := max(1, width-scaleWidth-len(" |"))
-	for row, curve := range curveRows(peaks(series, plot), top, height) {
+	for row, curve := range curveRows(peaks(stretched(series, plot), plot), top, height) {
 		scale := ""
 		switch {
 		case row == height-1:
@@ -82,11 +82,22 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 		}
 		p.rows = append(p.rows, append(line{{scale, faint}}.pad(scaleWidth, true), piece{s.stroke(" ┤"), faint}, piece{s.stroke(curve), advised}))
 	}
-	if n := len(course); n > 1 { // a short course fills only the right end
-		span := course[n-1].Time.Sub(course[0].Time) * time.Duration(max(plot, n)) / time.Duration(n-1)
-		p.right = line{{"the last " + output.Roughly(span.Round(5*time.Second)), faint}}
+	if n := len(course); n > 1 {
+		p.right = line{{"the last " + output.Roughly(course[n-1].Time.Sub(course[0].Time).Round(time.Second)), faint}}
 	}
 	return p
+}
+
+// stretched repeats the values of a short series, so that it fills a width.
+func stretched(series []float64, width int) []float64 {
+	if len(series) == 0 || len(series) >= width {
+		return series
+	}
+	all := make([]float64, width)
+	for i := range all {
+		all[i] = series[i*len(series)/width]
+	}
+	return all
 }
 
 // roundedUp returns the top of a scale: 1, 2 or 5 times a power of ten, of a unit such as MiB.

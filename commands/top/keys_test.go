@@ -95,3 +95,10 @@ func TestAKeyWithoutEffectSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestEscReturnsFromThePromptToWhereItWasOpened(t *testing.T) {
+	t.Parallel()
+	if v := pressed(t, "3/ev\r:po\x1b"); v.Panel != Writers || v.filter != "ev" || v.typing || v.jumping {
+		t.Errorf("got %+v", v)
+	}
+}

@@ -25,10 +25,10 @@ func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 	}
 	want := `
 ╭─ Revisions/s  2.5  max 274 ──╮
-│     5.0 ┤               ─╮   │
-│         ┤                │╭─ │
-│       0 ┤                ╰╯  │
-╰────────────── the last 40 s ─╯`
+│     5.0 ┤─────╮              │
+│         ┤     │    ╭──────── │
+│       0 ┤     ╰────╯         │
+╰─────────────── the last 6 s ─╯`
 	if got != want {
 		t.Errorf("got%s\nwant%s", got, want)
 	}

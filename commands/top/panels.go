@@ -162,7 +162,9 @@ func (d Data) outdated(p Panel) string {
 }
 
 func (d Data) leases() (note string, rows []row) {
-	note = output.Count(d.Leases.Total, "lease") + "; per second: " + leasesText(d.Tick.Total.Leases)
+	if note = output.Count(d.Leases.Total, "lease"); d.Tick.Total.Leases != (live.Leases{}) {
+		note += "; per second: " + leasesText(d.Tick.Total.Leases)
+	}
 	if n := len(d.Leases.First); n < d.Leases.Total {
 		note += fmt.Sprintf("; showing the %d that expire first", n)
 	}

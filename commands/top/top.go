@@ -218,17 +218,16 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			continue
 		}
 		s.stale, s.painter.turned = true, true
-		if s.view, key = s.view.resolve(key); s.pressInMenu(ctx, key) {
-			continue
-		}
 		panel := s.view.Panel
-		if s.view, quit = s.view.Press(key); quit {
-			return true, nil
+		if s.view, key = s.view.resolve(key); !s.pressInMenu(ctx, key) {
+			if s.view, quit = s.view.Press(key); quit {
+				return true, nil
+			}
 		}
 		if (s.view.opened || s.view.acting || s.view.jumping) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
 			_, s.view = Draw(s.shown, s.view, s.Screen)
 		}
-		if key == "y" && s.view.acting && s.view.offer.copied {
+		if key == "y" && s.view.menu == nil && s.view.acting && s.view.offer.copied {
 			s.painter.copied = s.view.offer.command
 		}
 		if s.view.Panel != panel {

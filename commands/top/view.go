@@ -85,6 +85,7 @@ type View struct {
 	columns []column      // of the list of objects that was drawn last
 	scope   *scope        // nil unless the objects of one group are listed
 	object  *objects.Rate // nil unless the page of an object is open
+	before  *View         // to which Esc returns while jumping
 	menu    *contextMenu  // nil unless it is open
 
 	namespaces []string // of the resource in scope, as far as they were seen
@@ -134,8 +135,9 @@ func (v View) Press(key string) (_ View, quit bool) {
 	case v.acting && !v.help:
 		return v.act(key)
 	case key == ":":
+		before := v
 		v = v.showPanel(Objects).chosenAgain()
-		v.typing, v.jumping, v.filter = true, true, ""
+		v.typing, v.jumping, v.filter, v.before = true, true, "", &before
 		return v, false
 	case v.showsPage():
 		return v.read(key), false
@@ -264,9 +266,11 @@ func (v View) typed(key string) View {
 	case key == "enter" && v.jumping && strings.TrimSpace(v.filter) != "":
 		return v.jumped()
 	case key == "enter":
-		v.typing, v.jumping = false, false
+		v.typing, v.jumping, v.before = false, false, nil
+	case key == "esc" && v.jumping:
+		return *v.before
 	case key == "esc":
-		v.typing, v.jumping, v.filter = false, false, ""
+		v.typing, v.filter = false, ""
 	case key == "tab" && v.jumping && strings.HasPrefix(v.cursor.key, groupKey):
 		v.filter = strings.TrimPrefix(v.cursor.key, groupKey)
 	default:
@@ -285,7 +289,7 @@ func (v View) jumped() View {
 	} else if len(words) == 2 && words[1][0] != '-' {
 		name, namespace = words[0], words[1]
 	}
-	v.typing, v.jumping, v.filter = false, false, ""
+	v.typing, v.jumping, v.filter, v.before = false, false, "", nil
 	v = v.entered(name)
 	v.scope.namespace = namespace
 	return v
