@@ -194,19 +194,16 @@ func TestASignedLogIsPruned(t *testing.T) {
 	do(0, "snapshot verify DIR/r/ --chain"+trust, "OK: ")
 }
 
-func TestASignedPruneRepairsTheRecordOfAnUnsignedOne(t *testing.T) {
+// The first run stores no segment, so the prune deletes only a base.
+func TestAPrunedBaseBeforeAGapIsNotALoss(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
-	const sign = " --sign-with DIR/k.key"
-	verify := "snapshot verify DIR/r/ --chain --trust " + keyFiles(t, dir, "k")
-	for _, flags := range []string{"", "", " --base-every 1ms", ""} {
-		do(0, "put a 1", "")
-		do(0, "snapshot archive DIR/r/ --once"+sign+flags, "")
+	for _, line := range []string{
+		"put a 1", "snapshot archive DIR/r/ --once", "put a 2", "put a 3", "put a 4", "compaction 7", "snapshot archive DIR/r/ --once",
+		"snapshot prune DIR/r/ --keep-last 1",
+	} {
+		do(0, line, "")
 	}
-	do(0, "snapshot prune DIR/r/ --keep-last 1", "prune it with --sign-with")
-	do(0, "snapshot prune DIR/r/ --keep-last 1 --dry-run"+sign, "")
-	do(0, verify, "warning: the archive before")
-	do(0, "snapshot prune DIR/r/ --keep-last 1"+sign, "")
-	do(0, verify, "^ok [^!]*OK: [^\n]*\n(etcdkit: the result[^\n]*\n)?$")
+	do(0, "snapshot verify DIR/r/ --chain --quiet", "^$")
 }

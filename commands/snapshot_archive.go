@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -126,9 +125,6 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	opts.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
 		return a.Dial(context.WithoutCancel(ctx), conn.At(endpoints...))
 	}
-	if f.cluster {
-		opts.Locate = func(ctx context.Context, members []*pb.Member) []string { return locateMembers(ctx, a, conn, members) }
-	}
 	opts.MaxBytes, opts.MaxSpool, opts.BaseEvery, opts.Temp = int64(f.maxSize), int64(f.spoolSize), time.Duration(f.baseEvery), f.Spool
 	opts.Protect = func() store.Lock {
 		lock := opts.Save.Lock
@@ -139,6 +135,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	}
 	done := f.report(a, &opts)
 	if opts.Source, err = f.source(ctx, a); err == nil {
+		if opts.FollowMembers = f.cluster && !f.Once; opts.FollowMembers { // a stable name may later lead to other members
+			opts.Source.Endpoints = append(opts.Source.Endpoints, conn.Endpoints...)
+		}
 		err = archiver.Run(ctx, opts)
 	} else if !errors.Is(err, cli.ErrUsage) && !errors.Is(err, cli.ErrGuard) {
 		archiver.UploadSpool(ctx, opts)

@@ -10,14 +10,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -273,16 +271,11 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 	if err != nil {
 		return src, fmt.Errorf("list members: %w", err)
 	}
-	src.Endpoints = locateMembers(ctx, a, conn, members)
-	return src, nil
-}
-
-// locateMembers returns an endpoint for each member that has started.
-func locateMembers(ctx context.Context, a *app.App, conn etcd.Config, members []*pb.Member) (endpoints []string) {
+	src.Endpoints = nil
 	for _, v := range a.Visits(ctx, conn, members) {
-		endpoints = append(endpoints, v.Endpoint)
+		src.Endpoints = append(src.Endpoints, v.Endpoint)
 	}
-	return endpoints
+	return src, nil
 }
 
 // save writes the snapshot to target.

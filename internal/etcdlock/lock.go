@@ -3,6 +3,7 @@
 package etcdlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,10 +69,21 @@ func Wait(ctx context.Context, client *clientv3.Client, key, value string, ttl t
 func (l *Lock) try(ctx context.Context, key, value string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := l.putValue(ctx, key, value); err != nil {
+	if err := cmp.Or(l.removeCopies(ctx, key), l.putValue(ctx, key, value)); err != nil {
 		return err
 	}
 	return l.mutex.TryLock(ctx)
+}
+
+// removeCopies deletes the keys of a lock that have no lease. No process holds them: make-mirror or an import has copied them.
+func (l *Lock) removeCopies(ctx context.Context, key string) error {
+	found, err := l.Client().Get(ctx, key+"/", clientv3.WithPrefix())
+	for i := 0; err == nil && i < len(found.Kvs); i++ {
+		if name := string(found.Kvs[i].Key); found.Kvs[i].Lease == 0 {
+			_, err = l.Client().Txn(ctx).If(clientv3.Compare(clientv3.LeaseValue(name), "=", 0)).Then(clientv3.OpDelete(name)).Commit()
+		}
+	}
+	return err
 }
 
 // awaitTurn joins the queue of the lock, and waits until no other process is before this one. It polls, because a watch on a member
@@ -91,7 +103,7 @@ func (l *Lock) awaitTurn(ctx context.Context, key, value string) error {
 			return err
 		case err != nil:
 			timeout *= 2
-		case len(first.Kvs) == 0 || clientv3.LeaseID(first.Kvs[0].Lease) == l.session.Lease():
+		case len(first.Kvs) == 0 || first.Kvs[0].Lease == 0 || clientv3.LeaseID(first.Kvs[0].Lease) == l.session.Lease():
 			return nil
 		default:
 			timeout = 2 * every

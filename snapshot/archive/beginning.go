@@ -89,24 +89,12 @@ type signer interface {
 	Trusted() store.Store
 }
 
-// trusted returns a repository without the records that must not be signed again: the new signature would make a forged one valid.
-func trusted(repo store.Store) store.Store {
-	if s, ok := repo.(signer); ok {
-		return s.Trusted()
-	}
-	return repo
-}
-
-// isRecordUnusable reports whether the record of pruning is damaged, or lacks a trusted signature.
-func isRecordUnusable(ctx context.Context, repo store.Store, clusterID string) bool {
-	_, err := readPruned(ctx, trusted(repo), clusterID)
-	return err != nil && !errors.Is(err, store.ErrUnreachable) && !errors.Is(err, store.ErrDenied)
-}
-
 // RecordPruned stores that the log of some lineages is no longer needed up to a revision. It ignores a failure, because the
 // credentials may only permit deleting. The pruned part then counts as a gap.
 func RecordPruned(ctx context.Context, repo store.Store, clusterID string, revision int64, lineages ...string) {
-	repo = trusted(repo)
+	if s, ok := repo.(signer); ok { // the new signature would make a forged record valid
+		repo = s.Trusted()
+	}
 	upTo, _ := readPruned(ctx, repo, clusterID) // an unusable record is replaced
 	for _, lineage := range lineages {
 		upTo[lineage] = max(upTo[lineage], revision)

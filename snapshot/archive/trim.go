@@ -64,17 +64,10 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 			return t, err
 		}
 	}
-	t.Deleted = !opts.DryRun && t.Objects > 0
-	if t.Deleted || !opts.DryRun && canRepairRecord(clusterID, objects, opts.UpTo) && isRecordUnusable(ctx, repo, clusterID) {
+	if t.Deleted = !opts.DryRun && t.Objects > 0; t.Deleted {
 		RecordPruned(ctx, repo, clusterID, opts.UpTo, opts.Lineages...)
 	}
 	return t, nil
-}
-
-// canRepairRecord reports whether a listing has a record of pruning, and whether pruning up to a revision explains where its log begins.
-func canRepairRecord(clusterID string, objects []store.Object, upTo int64) bool {
-	return slices.ContainsFunc(objects, func(o store.Object) bool { return o.Key == Folder(clusterID)+prunedName }) &&
-		slices.ContainsFunc(spansOf(clusterID, objects), func(s *span) bool { return s.first-1 <= upTo })
 }
 
 // isDoomed reports whether a segment or a pack is no longer needed. An unreadable one stays.

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
@@ -69,8 +68,8 @@ type Options struct {
 
 	// Connect returns a client of these endpoints of Source, for the lock. It must work after ctx is done.
 	Connect func(ctx context.Context, endpoints ...string) (*clientv3.Client, error)
-	// Locate, if set, returns the endpoints of members. The run then follows changes of the membership. It requires Connect.
-	Locate func(ctx context.Context, members []*pb.Member) []string
+	// FollowMembers also uses the URLs of members that are added during the run.
+	FollowMembers bool
 
 	Spool    string // folder for segments that the repository does not accept at the moment; "" means none
 	MaxSpool int64  // maximum size of the spool in bytes; 0 selects DefaultMaxSpool
@@ -111,9 +110,9 @@ type archiver struct {
 
 	lockOwner string // random; the value of each lock of this run begins with it
 
-	endpoints endpoints
-	listing   sync.WaitGroup // of followMembers
-	refused   atomic.Int64   // last revision of the last segment that could not be stored
+	endpoints *endpoints
+	surveyor  surveyor
+	refused   atomic.Int64 // last revision of the last segment that could not be stored
 
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
@@ -147,8 +146,8 @@ func (a *archiver) warn(format string, args ...any) {
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
 	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text()}
-	a.state.changed, a.endpoints.all = make(chan struct{}, 1), o.Source.Endpoints
-	defer a.listing.Wait()
+	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
+	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	if a.out, err = openOutbox(ctx, a); err != nil {
 		return err
@@ -162,6 +161,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer wg.Wait()
 	defer stop()
 	wg.Go(func() { a.keepClock(background) })
+	wg.Go(func() { a.keepSurveying(background) })
 	wg.Go(func() { a.observe(background) })
 	wg.Go(func() { a.out.upload(background) })
 
@@ -173,7 +173,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			return a.unstored()
 		}
 		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
-		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early {
+		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early || errors.Is(err, snapshot.ErrNotLocked) {
 			return err
 		}
 		if err != nil {
@@ -185,12 +185,15 @@ func Run(ctx context.Context, o Options) (err error) {
 
 // archiveWithLock archives the cluster while this run holds the lock.
 func (a *archiver) archiveWithLock(ctx context.Context) error {
-	lock, err := a.lock(ctx)
-	if err != nil {
-		return ignoreEnd(ctx, err)
-	}
 	active, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	a.surveyor.setRestart(cancel)
+	lock, err := a.lock(active)
+	if cause := context.Cause(active); err != nil && errors.Is(cause, ErrLost) {
+		return cause
+	} else if err != nil {
+		return ignoreEnd(ctx, err)
+	}
 	go func() {
 		select {
 		case <-lock.lost:
@@ -200,8 +203,8 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 	}()
 	err = a.archive(active)
 	a.state.setActive(false)
-	if errors.Is(context.Cause(active), ErrLost) {
-		err = errors.Join(err, ErrLost)
+	if cause := context.Cause(active); errors.Is(cause, ErrLost) {
+		err = errors.Join(err, cause)
 	}
 	if ctx.Err() != nil && a.state.awaitsBase() {
 		err = errors.Join(err, hint.With(ErrNoBase, "run the command again; it saves the base"))

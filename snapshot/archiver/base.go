@@ -65,17 +65,20 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 			opts.Lock.Until = opts.Lock.Until.Add(a.BaseEvery)
 		}
 	}
-	src := a.ownSource()
-	src.Endpoints = slices.DeleteFunc(slices.Clone(src.Endpoints), func(endpoint string) bool { return endpoint == a.state.watched() })
+	all, err := a.ownSource(ctx)
+	if err != nil {
+		return nil, err
+	}
+	others := all
+	others.Endpoints = slices.DeleteFunc(slices.Clone(all.Endpoints), func(endpoint string) bool { return endpoint == a.state.watched() })
 	var saved *snapshot.Saved
-	err := snapshot.ErrNoMember
-	if len(src.Endpoints) > 0 {
-		saved, err = snapshot.Save(ctx, src, a.Repository, opts)
+	if err = snapshot.ErrNoMember; len(others.Endpoints) > 0 {
+		saved, err = snapshot.Save(ctx, others, a.Repository, opts)
 	}
 	if errors.Is(err, snapshot.ErrNoMember) {
-		saved, err = snapshot.Save(ctx, a.ownSource(), a.Repository, opts)
+		saved, err = snapshot.Save(ctx, all, a.Repository, opts)
 	}
-	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || a.begun) { // another base would not be locked either
+	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && role == archive.LaterBase { // another base would not be locked either
 		a.warn("%v", err)
 	} else if err != nil {
 		return nil, err
@@ -246,7 +249,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 	}
 }
 
-// saveIfDue saves a new base if one is due. If the base begins a new lineage, the log continues after it.
+// saveIfDue saves a new base if one is due.
 func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	a.saving.Lock() // a base that is being saved can make this one unnecessary
 	reason := a.state.due(a.Save.Now(), a.BaseEvery)
@@ -256,7 +259,7 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	}
 	base, err := a.save(ctx, reason, archive.LaterBase, nil)
 	if err == nil {
-		a.state.switchTo(base)
+		a.state.checkLineage(base)
 	}
 	return err == nil, err
 }

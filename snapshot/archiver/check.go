@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -46,19 +47,28 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 	if base == nil || a.Protect == nil || a.Protect().Until.IsZero() {
 		return nil
 	}
-	key := base.ClusterID + "/" + base.Data
+	const slack = time.Minute // the lock of a base is computed before the base begins
+	key, now := base.ClusterID+"/"+base.Data, a.Save.Now()
+	needed := a.Protect().Until.Add(max(0, base.CreatedAt.Add(a.BaseEvery).Sub(now)-slack)) // by the last segment before the next base
 	lock, err := a.Repository.Locked(ctx, key)
-	if err != nil || !lock.Until.Before(a.Protect().Until) { // a user may have the right to set locks, but not to read them
+	if err != nil || !lock.Until.Before(needed) { // a user may have the right to set locks, but not to read them
 		return nil //nolint:nilerr // the next regular base is locked
 	}
-	a.state.renew("the last base is not locked for as long as new changes")
-	if !lock.Until.IsZero() || a.begun {
+	if a.state.renew("the last base is not locked for as long as new changes"); !lock.Until.IsZero() {
 		return nil
 	}
-	if err := a.Repository.SetLock(ctx, key, store.Lock{Until: a.Save.Now().Add(time.Minute)}); err != nil {
-		return fmt.Errorf("lock base %s: %w", repository.ShortID(base.Name), err)
+	return lockError(ctx, "base "+repository.ShortID(base.Name), a.Repository.SetLock(ctx, key, store.Lock{Until: now.Add(time.Minute)}))
+}
+
+// lockError names the object whose lock has failed. Unless that can pass, the result ends the run: a retry would store the object again.
+func lockError(ctx context.Context, object string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil, errors.Is(err, store.ErrUnreachable):
+		return fmt.Errorf("lock %s: %w", object, err)
 	}
-	return nil
+	return fmt.Errorf("%s %w: %w", object, snapshot.ErrNotLocked, err)
 }
 
 // isUnusable reports whether a part of the log stays unusable, however often it is read.

@@ -2,43 +2,73 @@ package archiver
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-func TestWhichClusterIsArchived(t *testing.T) {
+// answersOf returns the answers of a cluster whose members are named by letters. Each one answers at the endpoint with its name.
+func answersOf(cluster uint64, revision int64, members, answering string) (all []answer) {
+	var list []*pb.Member
+	for _, name := range members {
+		list = append(list, &pb.Member{ID: uint64(name), ClientURLs: []string{string(name)}})
+	}
+	for _, name := range answering {
+		all = append(all, answer{string(name), identity{cluster, uint64(name)}, revision, list})
+	}
+	return all
+}
+
+func TestWhichEndpointsAreUsed(t *testing.T) {
 	t.Parallel()
-	const own, stranger, unknown = 1, 2, 3
+	old := func(answering string) []answer { return answersOf(1, 100, "abc", answering) }
+	empty, twin := answersOf(2, 1, "c", "c"), answersOf(1, 1, "c", "c")
 	for name, tc := range map[string]struct {
-		ids           []uint64
-		current, want uint64
+		surveys [][]answer
+		want    string
 	}{
-		"at the start":                  {[]uint64{0, own, own}, 0, own},
-		"a tie":                         {[]uint64{unknown, own, 0}, own, own},
-		"only a stranger answers":       {[]uint64{0, stranger, 0}, own, own},
-		"a restored cluster":            {[]uint64{0, unknown, 0}, own, unknown},
-		"the majority returns":          {[]uint64{own, unknown, own}, unknown, own},
-		"a stranger has most endpoints": {[]uint64{stranger, own, stranger}, own, stranger},
-		"no endpoint answers":           {[]uint64{0, 0, 0}, own, own},
+		"a silent member stays":                    {[][]answer{old("ab")}, "a b c"},
+		"another cluster is skipped":               {[][]answer{append(old("a"), empty...)}, "a b"},
+		"so is one with the same ID":               {[][]answer{append(twin, old("a")...)}, "a b"},
+		"a larger one does not take over":          {[][]answer{append(old("a"), answersOf(2, 900, "bc", "bc")...)}, "a"},
+		"a stranger stays one in an outage":        {[][]answer{append(old("ab"), empty...), empty}, "a b"},
+		"so does one with the same ID":             {[][]answer{append(old("ab"), twin...), twin}, "a b"},
+		"a restored cluster is used":               {[][]answer{nil, empty}, "c"},
+		"the old one returns, even in a tie":       {[][]answer{empty, append(old("a"), empty...)}, "a"},
+		"the old one returns beside its twin":      {[][]answer{twin, append(twin, old("a")...)}, "a b"},
+		"an old member does not replace a cluster": {[][]answer{answersOf(2, 50, "bc", "bc"), append(answersOf(1, 100, "a", "a"), answersOf(2, 50, "bc", "bc")...)}, "b c"},
+		"a stranger takes over the members":        {[][]answer{append(old("ab"), empty...), answersOf(2, 5, "bc", "bc")}, "b c"},
 	} {
-		if got := chooseCluster(tc.ids, tc.current, []uint64{stranger}); got != tc.want {
-			t.Errorf("%s: got cluster %d, want %d", name, got, tc.want)
+		e := newEndpoints([]string{"a", "b", "c"})
+		e.update(old("abc"))
+		for _, answers := range tc.surveys {
+			e.update(answers)
+		}
+		if got := strings.Join(e.own(), " "); got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
 	}
 }
 
-// The run has taken cluster 2 for a restored cluster 1.
-func TestOnlyAClusterItselfRemovesItsEndpoints(t *testing.T) {
+func TestOnlyALongSilenceRemovesAnEndpoint(t *testing.T) {
 	t.Parallel()
-	e := &endpoints{all: []string{"a", "b", "c"}}
-	e.sort(e.all, []uint64{1, 1, 1})
-	e.sort(e.all, []uint64{0, 0, 2})
-	if _, dropped := e.replace(2, "c", []string{"c"}); dropped != nil {
-		t.Errorf("dropped %q", dropped)
-	}
-	e.sort(e.all, []uint64{1, 1, 2})
-	added, dropped := e.replace(1, "b d", []string{"b", "d"})
-	if got := fmt.Sprint(added, dropped, e.own()); got != "[d] [a] [b d]" {
-		t.Errorf("added, dropped and own endpoints: %s", got)
+	e, now := newEndpoints([]string{"a"}), time.Now()
+	for _, step := range []struct {
+		after              time.Duration
+		members, answering string
+		all, used          string
+	}{
+		{0, "abc", "a", "[a b c]", "[a]"},
+		{0, "abc", "ab", "[a b c]", "[a b]"},
+		{time.Hour, "b", "b", "[a b c]", "[a b]"},
+		{forgetAfter + time.Second, "b", "b", "[a b]", "[a b]"},
+	} {
+		chosen, _, _ := e.update(answersOf(1, 1, step.members, step.answering))
+		if e.addMembers(chosen, now.Add(step.after)); fmt.Sprint(e.list()) != step.all || fmt.Sprint(e.own()) != step.used {
+			t.Errorf("%+v: asking %q, using %q", step, e.list(), e.own())
+		}
 	}
 }
 

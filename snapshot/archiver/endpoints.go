@@ -1,227 +1,207 @@
 package archiver
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/sleep"
-	"github.com/etcdkit/etcdkit/snapshot"
 )
 
-const (
-	// clusterTimeout limits the question to which cluster an endpoint belongs. It delays the lock if a member hangs.
-	clusterTimeout = 3 * time.Second
-	// listEvery is the time between two requests for the members.
-	listEvery = 5 * time.Second
-)
+// forgetAfter is how long the URL of a former member must be silent before it is no longer asked.
+const forgetAfter = 24 * time.Hour
 
 // errOtherCluster means that an endpoint belongs to a cluster that has existed beside the archived one.
 var errOtherCluster = errors.New("the endpoint belongs to another cluster; to archive that one, restart this run")
 
+// answer is what a member with quorum has said at an endpoint.
+type answer struct {
+	endpoint string
+	identity
+	revision int64
+	members  []*pb.Member
+}
+
+// identity names a member of a cluster.
+type identity struct{ cluster, member uint64 }
+
+func (a answer) lists(member uint64) bool {
+	return slices.ContainsFunc(a.members, func(m *pb.Member) bool { return m.GetID() == member })
+}
+
+// side is the answers of one cluster. Its ID is not enough: the first member gets the same one again if it starts with an empty disk.
+type side []answer
+
+func sidesOf(answers []answer) (all []side) {
+	for _, a := range answers {
+		i := slices.IndexFunc(all, func(s side) bool { return s[0].cluster == a.cluster && s[0].lists(a.member) && a.lists(s[0].member) })
+		if i < 0 {
+			i, all = len(all), append(all, nil)
+		}
+		all[i] = append(all[i], a)
+	}
+	return all
+}
+
+// size returns the number of members that have answered.
+func (s side) size() int {
+	members := map[uint64]bool{}
+	for _, a := range s {
+		members[a.member] = true
+	}
+	return len(members)
+}
+
+// standing is what the last answer at an endpoint has shown.
+type standing int
+
+const (
+	unanswered standing = iota
+	own
+	foreign
+)
+
+// endpoint is an address at which a member may answer.
+type endpoint struct {
+	url string
+	standing
+	silent bool      // in the last survey
+	seen   time.Time // when it last answered or was advertised; zero if the user has given it, so that it stays
+}
+
 // endpoints is what a run knows about its endpoints. It is shared by the goroutines of an archiver.
 type endpoints struct {
 	mu        sync.Mutex
-	all       []string
-	skipped   []string // those that belonged to another cluster at the last check
-	cluster   uint64   // ID of the archived cluster; 0 if it is unknown, or if the run can only have one endpoint
-	strangers []uint64 // IDs of the clusters that have answered beside it
-
-	// byCluster contains the endpoints of each cluster that was archived. Only a cluster itself can remove one of its
-	// endpoints, so a run that has mistaken another cluster for a restored one can return.
-	byCluster map[uint64][]string
-	members   string // the members whose endpoints were located last
+	all       []*endpoint
+	cluster   uint64            // ID of the archived cluster; 0 until a survey has found one
+	archived  []uint64          // IDs of all clusters that were selected
+	strangers map[identity]bool // members that have answered beside the archived cluster
 }
 
-// list returns all endpoints.
-func (e *endpoints) list() []string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.all
-}
-
-// own returns the endpoints without the skipped ones.
-func (e *endpoints) own() []string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(e.all), func(endpoint string) bool { return slices.Contains(e.skipped, endpoint) })
-}
-
-// archived returns the ID of the archived cluster.
-func (e *endpoints) archived() uint64 {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.cluster
-}
-
-// sort selects the archived cluster by the cluster IDs of some endpoints, and skips the endpoints of other clusters. It returns
-// a warning for each new cluster among these.
-func (e *endpoints) sort(asked []string, ids []uint64) (warnings []string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.cluster, e.skipped = chooseCluster(ids, e.cluster, e.strangers), nil
-	if e.byCluster == nil && e.cluster != 0 {
-		e.byCluster = map[uint64][]string{e.cluster: e.all}
-	}
-	e.strangers = slices.DeleteFunc(e.strangers, func(id uint64) bool { return id == e.cluster })
-	for i, id := range ids {
-		if id == 0 || id == e.cluster {
-			continue
-		}
-		if e.skipped = append(e.skipped, asked[i]); !slices.Contains(e.strangers, id) {
-			e.strangers = append(e.strangers, id)
-			warnings = append(warnings, fmt.Sprintf("skipping %s: it belongs to cluster %s, not to %s", asked[i], output.ID(id), output.ID(e.cluster)))
+func newEndpoints(given []string) *endpoints {
+	e := &endpoints{strangers: map[identity]bool{}}
+	for _, url := range given {
+		if e.find(url) == nil {
+			e.all = append(e.all, &endpoint{url: url})
 		}
 	}
-	return warnings
+	return e
 }
 
-// knowsMembers reports whether the endpoints of these members were located last.
-func (e *endpoints) knowsMembers(members string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.members == members
-}
-
-// replace sets the endpoints of a cluster's members. It returns the new endpoints, and those that were dropped.
-func (e *endpoints) replace(cluster uint64, members string, located []string) (added, dropped []string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.byCluster[cluster], e.members = located, members
-	known := slices.Concat(slices.Collect(maps.Values(e.byCluster))...)
-	var all []string
-	for _, endpoint := range slices.Concat(e.all, located) {
-		switch {
-		case slices.Contains(all, endpoint):
-		case !slices.Contains(known, endpoint):
-			dropped = append(dropped, endpoint)
-		case slices.Contains(e.all, endpoint):
-			all = append(all, endpoint)
-		default:
-			all, added = append(all, endpoint), append(added, endpoint)
-		}
-	}
-	e.all = all
-	return added, dropped
-}
-
-// chooseCluster returns the cluster that answers at the most endpoints; in a tie, the current one. While the current one is
-// silent, a stranger does not replace it, but an unknown cluster does, because a restore looks like that.
-func chooseCluster(ids []uint64, current uint64, strangers []uint64) uint64 {
-	answers := map[uint64]int{}
-	for _, id := range ids {
-		answers[id]++
-	}
-	delete(answers, 0)
-	chosen := current
-	for _, id := range ids {
-		if answers[id] > answers[chosen] && (answers[current] > 0 || !slices.Contains(strangers, id)) {
-			chosen = id
-		}
-	}
-	return chosen
-}
-
-// ownEndpoints returns the endpoints without those that now belong to another cluster, such as a member that was removed
-// and started again with an empty disk.
-func (a *archiver) ownEndpoints(ctx context.Context) ([]string, error) {
-	all := a.endpoints.list()
-	if len(all) == 1 && a.Locate == nil {
-		return all, nil
-	}
-	for _, warning := range a.endpoints.sort(all, a.clusterIDs(ctx, all)) {
-		a.warn("%s", warning)
-	}
-	own := a.endpoints.own()
-	if len(own) == 0 {
-		return nil, fmt.Errorf("%s: %w", all[0], errOtherCluster)
-	}
-	return own, nil
-}
-
-// checkCluster returns an error if an endpoint that has answered for a cluster must be skipped.
-func (a *archiver) checkCluster(ctx context.Context, cluster uint64) error {
-	if cluster == a.endpoints.archived() {
-		return nil
-	}
-	_, err := a.ownEndpoints(ctx) // the other cluster may have replaced the archived one
-	if archived := a.endpoints.archived(); err != nil || archived != 0 && archived != cluster {
-		return errOtherCluster
+func (e *endpoints) find(url string) *endpoint {
+	if i := slices.IndexFunc(e.all, func(p *endpoint) bool { return etcd.HostPort(p.url) == etcd.HostPort(url) }); i >= 0 {
+		return e.all[i]
 	}
 	return nil
 }
 
-// ownSource returns the source for a base.
-func (a *archiver) ownSource() snapshot.Source {
-	src := a.Source
-	src.Endpoints = a.endpoints.own()
-	return src
-}
-
-// clusterIDs returns the cluster of each endpoint, 0 if it serves no linearizable read.
-func (a *archiver) clusterIDs(ctx context.Context, all []string) []uint64 {
-	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
-	defer cancel()
-	ids := make([]uint64, len(all))
-	var wg sync.WaitGroup
-	for i, endpoint := range all {
-		wg.Go(func() {
-			if client, now, err := a.connectTo(ctx, endpoint); err == nil {
-				ids[i] = now.Header.GetClusterId()
-				_ = client.Close() // it only read
+// matching returns the endpoints that satisfy the first condition that any endpoint satisfies.
+func (e *endpoints) matching(conditions ...func(*endpoint) bool) (urls []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for i := 0; i < len(conditions) && urls == nil; i++ {
+		for _, p := range e.all {
+			if conditions[i](p) {
+				urls = append(urls, p.url)
 			}
-		})
+		}
 	}
-	wg.Wait()
-	return ids
+	return urls
 }
 
-// followMembers updates the endpoints of the run and of the lock's client when members are added or removed, until this
-// client is closed. An unanswered request changes nothing.
-func (a *archiver) followMembers(client *clientv3.Client) {
-	for ctx := client.Ctx(); sleep.For(ctx, listEvery) == nil; {
-		asking, cancel := context.WithTimeout(ctx, askTimeout)
-		list, err := client.MemberList(asking)
-		if cancel(); err != nil || a.checkCluster(ctx, list.Header.GetClusterId()) != nil || a.endpoints.archived() == 0 {
-			continue
-		}
-		if !a.locateMembers(ctx, list.Header.GetClusterId(), list.Members) {
-			continue
-		}
-		if own, err := a.ownEndpoints(ctx); err == nil {
-			client.SetEndpoints(own...)
-		}
-	}
+func isOwn(p *endpoint) bool     { return p.standing == own }
+func isServing(p *endpoint) bool { return p.standing == own && !p.silent }
+func isUsable(p *endpoint) bool  { return p.standing != foreign }
+
+// list returns all endpoints.
+func (e *endpoints) list() []string { return e.matching(func(*endpoint) bool { return true }) }
+
+// own returns the endpoints at which the archived cluster has answered last, or else those that have not answered yet.
+func (e *endpoints) own() []string { return e.matching(isOwn, isUsable) }
+
+// serving is own without the silent endpoints, unless all of them are silent.
+func (e *endpoints) serving() []string { return e.matching(isServing, isUsable) }
+
+// accepts reports whether a cluster is the archived one, as far as that is known.
+func (e *endpoints) accepts(cluster uint64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.cluster == 0 || e.cluster == cluster
 }
 
-// locateMembers finds the endpoints of the voting members that have started, and reports whether these members have changed.
-func (a *archiver) locateMembers(ctx context.Context, cluster uint64, members []*pb.Member) (changed bool) {
-	members = slices.DeleteFunc(members, func(m *pb.Member) bool { return m.GetIsLearner() || len(m.GetClientURLs()) == 0 })
-	described := ""
-	for _, m := range members { // etcd sorts them by ID
-		described += fmt.Sprintln(m.GetID(), m.GetClientURLs())
+// choose returns the side to archive, or nil. A cluster that was archived comes first, then the larger one, and then the one
+// with more revisions. An unknown cluster is selected if it alone answers, because a restore looks like that. A side
+// that consists of strangers is never selected.
+func (e *endpoints) choose(answers []answer) side {
+	sides := slices.DeleteFunc(sidesOf(answers), func(s side) bool {
+		return !slices.ContainsFunc(s, func(a answer) bool { return !e.strangers[a.identity] })
+	})
+	if len(sides) == 0 {
+		return nil
 	}
-	if a.endpoints.knowsMembers(described) {
-		return false
+	known := func(s side) int { return min(0, slices.Index(e.archived, s[0].cluster)) }
+	return slices.MaxFunc(sides, func(a, b side) int {
+		return cmp.Or(cmp.Compare(known(a), known(b)), cmp.Compare(a.size(), b.size()), cmp.Compare(a[0].revision, b[0].revision))
+	})
+}
+
+// update takes the answers of a survey. It returns the side to archive, whether that is another cluster than before, and what to report.
+func (e *endpoints) update(answers []answer) (chosen side, replaced bool, events []Event) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if chosen = e.choose(answers); chosen != nil && chosen[0].cluster != e.cluster {
+		replaced, e.cluster, e.archived = e.cluster != 0, chosen[0].cluster, append(e.archived, chosen[0].cluster)
 	}
-	located := a.Locate(ctx, members)
-	if len(located) == 0 || ctx.Err() != nil {
-		return false
+	for _, p := range e.all {
+		i := slices.IndexFunc(answers, func(a answer) bool { return a.endpoint == p.url })
+		switch p.silent = i < 0; {
+		case p.silent && replaced:
+			p.standing = unanswered
+		case p.silent:
+		case slices.ContainsFunc(chosen, func(a answer) bool { return a.endpoint == p.url }):
+			if p.standing == unanswered && !p.seen.IsZero() {
+				events = append(events, Event{Text: "also using the member at " + p.url})
+			}
+			p.standing = own
+			delete(e.strangers, answers[i].identity)
+		default:
+			if !e.strangers[answers[i].identity] {
+				events = append(events, Event{Text: e.describeStranger(answers[i]), Warning: true})
+			}
+			p.standing, e.strangers[answers[i].identity] = foreign, true
+		}
 	}
-	added, dropped := a.endpoints.replace(cluster, described, located)
-	for _, endpoint := range added {
-		a.note("the members have changed: now also using %s", endpoint)
+	return chosen, replaced, events
+}
+
+func (e *endpoints) describeStranger(a answer) string {
+	if a.cluster == e.cluster {
+		return fmt.Sprintf("skipping %s: it has the ID of the cluster, but other members, so it was probably started with an empty disk", a.endpoint)
 	}
-	for _, endpoint := range dropped {
-		a.note("the members have changed: no longer using %s", endpoint)
+	return fmt.Sprintf("skipping %s: it belongs to cluster %s, not to %s", a.endpoint, output.ID(a.cluster), output.ID(e.cluster))
+}
+
+// addMembers adds the URLs of the members of a side that have not answered at any endpoint. A URL is only used after the next
+// survey has shown who answers there. It is only removed after a long silence, so that one wrong list of members does no harm.
+func (e *endpoints) addMembers(s side, now time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, m := range s[0].members {
+		answered := slices.ContainsFunc(s, func(a answer) bool { return a.member == m.GetID() })
+		for _, url := range m.GetClientURLs() {
+			switch p := e.find(url); {
+			case p == nil && !answered && !m.GetIsLearner():
+				e.all = append(e.all, &endpoint{url: url, seen: now})
+			case p != nil && !p.seen.IsZero():
+				p.seen = now
+			}
+		}
 	}
-	return true
+	e.all = slices.DeleteFunc(e.all, func(p *endpoint) bool { return !isServing(p) && !p.seen.IsZero() && now.Sub(p.seen) > forgetAfter })
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"testing"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -35,14 +34,6 @@ func TestAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	}
 }
 
-// locateByURL makes a run follow the members, as --cluster does.
-func locateByURL(_ context.Context, members []*pb.Member) (endpoints []string) {
-	for _, m := range members {
-		endpoints = append(endpoints, m.ClientURLs[0])
-	}
-	return endpoints
-}
-
 // join adds a member to the cluster and starts it.
 func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddResponse, error)) *etcdtest.Server {
 	r.t.Helper()
@@ -61,19 +52,18 @@ func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	first := r.servers.Members[0]
 	stopActive := start(t, r.Options)
 	r.awaitLog()
-	r.Locate = locateByURL
+	r.FollowMembers = true
 	stop := start(t, r.Options)
 	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.reported("on standby") })
 	old, err := r.client.Status(t.Context(), first.Endpoint)
 	fail(t, err)
 	second := r.join(r.client.MemberAdd)
-	etcdtest.Until(t, "the new endpoint", func(context.Context) bool { return r.reported("now also using " + second.Endpoint) })
+	etcdtest.Until(t, "the new endpoint", func(context.Context) bool { return r.reported("also using the member at " + second.Endpoint) })
 	r.client = etcdtest.Client(t, second.Endpoint)
 	etcdtest.Until(t, "the removal", func(ctx context.Context) bool {
 		_, err := r.client.MemberRemove(ctx, old.Header.MemberId)
 		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
 	})
-	etcdtest.Until(t, "a dropped endpoint", func(context.Context) bool { return r.reported("no longer using " + first.Endpoint) })
 	_ = stopActive() // it has lost its only member
 	r.awaitArchived(r.write(3))
 	fail(t, stop())

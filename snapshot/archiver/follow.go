@@ -67,7 +67,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		}
 		if !a.repair(err) {
 			endpoints := len(a.endpoints.list())
-			if failures++; (a.Once || !a.begun) && (failures > endpoints || errors.Is(err, snapshot.ErrNotLocked)) {
+			if failures++; (a.Once || !a.begun) && failures > endpoints || errors.Is(err, snapshot.ErrNotLocked) {
 				return err
 			}
 			next := "retrying"
@@ -106,14 +106,16 @@ func newRun() string {
 // connect connects to a member that serves linearizable reads. It begins with the present one, and also
 // returns the answer to such a read, which contains the cluster ID and the revision.
 func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.GetResponse, err error) {
-	all := a.endpoints.list()
+	a.survey(ctx)
+	all := a.endpoints.serving()
+	if len(all) == 0 {
+		return nil, nil, a.noEndpoint()
+	}
 	for range all {
 		endpoint := all[a.member%len(all)]
 		client, now, err = a.connectTo(ctx, endpoint)
-		if err == nil {
-			if err = a.checkCluster(ctx, now.Header.GetClusterId()); err != nil {
-				_ = client.Close() // it only read
-			}
+		if err == nil && !a.endpoints.accepts(now.Header.GetClusterId()) { // the next survey decides
+			err = errors.Join(errors.New("another cluster answers there"), client.Close())
 		}
 		if err == nil {
 			a.state.setWatched(endpoint)
@@ -150,8 +152,8 @@ func readRevision(ctx context.Context, client Client) (*clientv3.GetResponse, er
 // step saves the first base, reads a large backlog, or follows a member until that fails. done is true if
 // the log is complete and the run is to end.
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
-	if base := a.state.takeSwitch(); base != nil {
-		a.continueAfter(base)
+	if base := a.state.takeStray(); base != nil && a.end != nil {
+		a.checkLatest(base)
 	}
 	if err := a.out.checkRoom(); err != nil && a.end != nil { // the changes would be received again and again
 		return false, err
@@ -208,6 +210,7 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // reduces the load on the member if the watch keeps failing
 	from := a.Save.Now()
 	if now, err = readRevision(ctx, client); err != nil || now.Header.GetRevision() < a.end.First {
+		a.leaveWatch(ctx, f, w, err != nil)
 		return false, nil // the next step connects again
 	}
 	present := archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()}
@@ -216,9 +219,28 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 	}
 	if watchErr != nil {
 		a.warn("the changes after the base must be read again: %v", watchErr)
+		a.leaveWatch(ctx, f, w, !errors.Is(watchErr, follower.ErrBacklog))
 		return false, nil
 	}
 	return a.watch(ctx, a.newFollower(client), w, present)
+}
+
+// leaveWatch ends a watch that is older than a new base, and keeps the last transaction of the base from it. After a failure, the
+// cluster may have been rolled back during the upload, so the log cannot continue without that transaction. w can be nil.
+func (a *archiver) leaveWatch(ctx context.Context, f *follower.Follower, w *follower.Watch, failed bool) {
+	if w == nil || a.end.LastTransaction != "" {
+		return
+	}
+	if a.setEnd(f, w.Complete(ctx, *a.end)); failed && a.end.LastTransaction == "" {
+		a.unsure = true
+	}
+}
+
+// setEnd sets the position after a new base, with its last transaction.
+func (a *archiver) setEnd(f *follower.Follower, end follower.Position) {
+	end.Proof = f.ProofOf(end.LastContent)
+	a.end = &end
+	a.state.begin(end)
 }
 
 // watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
@@ -258,9 +280,7 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second) // the first revision, and a bumped one, have no transaction
 	defer cancel()
-	*a.end = a.end.WithLastTransaction(ctx, client)
-	a.end.Proof = a.newFollower(client).ProofOf(a.end.LastContent)
-	a.state.begin(*a.end)
+	a.setEnd(a.newFollower(client), a.end.WithLastTransaction(ctx, client))
 }
 
 // errStore means that a segment could not be stored, which is not the fault of the member.

@@ -62,18 +62,12 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 // tryLock waits for the lock. If etcd refuses to grant a lease, this run is active without the lock, or it returns
 // ErrActive if another run holds it.
 func (a *archiver) tryLock(ctx context.Context) (*held, error) {
-	endpoints, err := a.ownEndpoints(ctx)
-	if err != nil {
-		return nil, err
-	}
-	client, err := a.Connect(ctx, endpoints...)
+	client, err := a.connectLock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if a.Once {
 		_, err = etcdlock.AwaitAbandoned(ctx, client, LockKey, a.note)
-	} else if a.Locate != nil {
-		a.listing.Go(func() { a.followMembers(client) })
 	}
 	var lock *etcdlock.Lock
 	if err == nil {

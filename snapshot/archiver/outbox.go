@@ -146,8 +146,5 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 			err = o.Repository.SetLock(ctx, object.Key, lock)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("lock log segment %s: %w", m.Name, err)
-	}
-	return nil
+	return lockError(ctx, "log segment "+m.Name, err)
 }

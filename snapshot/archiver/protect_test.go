@@ -1,12 +1,16 @@
 package archiver_test
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -29,11 +33,11 @@ func TestLockedSegmentsGetALockedBase(t *testing.T) {
 	r.useBucket(server, server.LockedBucket(t))
 	r.once()
 	for _, step := range []struct {
-		lock  time.Duration
-		bases int
-	}{{time.Hour, 2}, {time.Hour, 2}, {48 * time.Hour, 3}} {
+		lock, baseEvery time.Duration
+		bases           int
+	}{{time.Hour, time.Hour, 2}, {time.Hour, time.Hour, 2}, {48 * time.Hour, time.Hour, 3}, {48 * time.Hour, 2 * time.Hour, 4}} {
 		r.write(2)
-		r.Protect = protectFor(step.lock)
+		r.Protect, r.BaseEvery = protectFor(step.lock), step.baseEvery
 		r.once()
 		all := r.bases()
 		last := all[len(all)-1]
@@ -58,5 +62,22 @@ func TestABucketWithoutLocksGetsOneBase(t *testing.T) {
 	}
 	if n := len(r.bases()); n != 1 || r.reported("gap") {
 		t.Errorf("%d bases, want 1 and no gap: %q", n, r.events)
+	}
+}
+
+func TestAStandbyFailsOnABucketWithoutLocks(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.Bucket(t))
+	stop := start(t, r.Options)
+	r.awaitLog()
+	r.Protect = protectFor(time.Hour)
+	ended := make(chan error, 1)
+	go func() { ended <- archiver.Run(t.Context(), r.Options) }()
+	etcdtest.Until(t, "a standby", func(context.Context) bool { return r.reported("on standby") })
+	fail(t, stop())
+	etcdtest.Until(t, "the end of the standby", func(context.Context) bool { return len(ended) > 0 })
+	if err := <-ended; !errors.Is(err, snapshot.ErrNotLocked) || len(r.bases()) != 1 {
+		t.Errorf("%v and %d bases, want an error about the lock and 1", err, len(r.bases()))
 	}
 }

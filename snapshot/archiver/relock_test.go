@@ -80,3 +80,12 @@ func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
 		t.Errorf("%v, want the missing revisions: %q", err, r.events)
 	}
 }
+
+// make-mirror copies the key of a lock without its lease.
+func TestACopiedLockBlocksNoRun(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	_, err := r.client.Put(t.Context(), archiver.LockKey+"/1234", "copied")
+	fail(t, err)
+	r.once()
+}

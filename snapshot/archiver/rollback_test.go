@@ -3,6 +3,7 @@ package archiver_test
 import (
 	"context"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -133,5 +134,42 @@ func TestAnOverwrittenLockIsNotARollback(t *testing.T) {
 	fail(t, err)
 	if r.once(); r.reported("lineage") {
 		t.Errorf("want the same lineage: %q", r.events)
+	}
+}
+
+// The run sees the rollback while the base is on its way. The changes of the new history must not follow that base.
+func TestARollbackDuringTheUploadOfABase(t *testing.T) {
+	t.Parallel()
+	for name, regular := range map[string]bool{"the first base": false, "a regular base": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newEncryptedRig(t)
+			r.Save.Recipients, r.Connect = nil, nil
+			rollBack := r.copyDisk()
+			r.create("old", 3)
+			if regular {
+				r.once()
+				r.create("older", 1)
+				r.once()
+				r.BaseEvery = time.Nanosecond
+			}
+			end, during := r.revision(), r.holdUpload(".json")
+			stop := start(t, r.Options)
+			during(func() {
+				rollBack()
+				for range 20 { // the raft log is long enough for the old history
+					_, err := r.client.Grant(t.Context(), 60)
+					fail(t, err)
+				}
+				r.create("new", 10)
+			})
+			etcdtest.Until(t, "new changes in the log", func(context.Context) bool { return r.write(1) > 0 && lastArchived(t, r.Repository) > end })
+			_ = stop() // it may be saving a base
+			for _, m := range r.segments() {
+				if m.Lineage == r.bases()[0].Lineage && m.Last > end {
+					t.Errorf("%s continues the old history: %q", m.Name, r.events)
+				}
+			}
+		})
 	}
 }

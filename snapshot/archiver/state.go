@@ -47,12 +47,12 @@ type state struct {
 	status    Status
 	cluster   string // its ID
 	lineage   string
-	live      archive.Mark // the newest one, archived or not
-	since     archive.Mark // the first one of the same revision
-	reached   int64        // revision of the cluster; during an upload, it is newer than live
-	endpoint  string       // of the watched member
-	interrupt func()       // ends the watch
-	next      *repository.Manifest
+	live      archive.Mark         // the newest one, archived or not
+	since     archive.Mark         // the first one of the same revision
+	reached   int64                // revision of the cluster; during an upload, it is newer than live
+	endpoint  string               // of the watched member
+	interrupt func()               // ends the watch
+	stray     *repository.Manifest // a regular base that does not belong to the log
 	apart     string               // the last lineage whose log the cluster did not continue
 	lastTxn   string               // fingerprint of the transaction with which the log ends, "" if it is unknown
 	proof     archive.ContentProof // of the same transaction
@@ -192,7 +192,7 @@ func (s *state) seen(m archive.Mark, authRevision int64) {
 func (s *state) idle() *archive.Idle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lineage == "" || s.next != nil || s.live.Revision != s.status.Revision {
+	if s.lineage == "" || s.stray != nil || s.live.Revision != s.status.Revision {
 		return nil
 	}
 	return &archive.Idle{
@@ -272,30 +272,31 @@ func (s *state) setInterrupt(interrupt func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.interrupt = interrupt
-	if s.next != nil {
+	if s.stray != nil {
 		interrupt()
 	}
 }
 
-// switchTo continues the log after a base if this has another lineage.
-func (s *state) switchTo(base *repository.Manifest) {
+// checkLineage ends the watch if a regular base has another lineage than the log. The log never continues after such a base,
+// because no watch has proven its history.
+func (s *state) checkLineage(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if base.Lineage == s.lineage {
+	if base.Lineage == s.lineage || s.lineage == "" { // without a lineage, a new base follows anyway
 		return
 	}
-	s.next = base
+	s.stray = base
 	if s.interrupt != nil {
 		s.interrupt()
 	}
 }
 
-// takeSwitch returns the base after which the log is to continue, or nil.
-func (s *state) takeSwitch() *repository.Manifest {
+// takeStray returns the base that checkLineage has refused, or nil.
+func (s *state) takeStray() *repository.Manifest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	base := s.next
-	s.next = nil
+	base := s.stray
+	s.stray = nil
 	return base
 }
 

@@ -216,6 +216,15 @@ func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Rec
 	return changes, nil
 }
 
+// Complete ends a watch that is older than a new backup. It completes the position after this backup with its last transaction,
+// if the watch has received it.
+func (w *Watch) Complete(ctx context.Context, p Position) Position {
+	if w.cancel(nil); w.clusterID == p.ClusterID && p.LastTransaction == "" {
+		_, _ = w.seek(ctx, nil, &p) // after an error, p is unchanged
+	}
+	return p
+}
+
 // WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
 // returns this transaction before ctx is done.
 func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {

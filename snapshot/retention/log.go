@@ -125,13 +125,6 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 		if len(plan.Logs[plan.cluster]) == 0 || slices.Contains(p.spared, plan.cluster) {
 			continue
 		}
-		recorded := false
-		for _, d := range plan.decisions {
-			if b := d.Backup; d.Deleted && b.Writer.Base == archive.FirstBase { // it was the proof of where the log began
-				archive.RecordPruned(ctx, plan.Repo, plan.cluster, b.LatestRevision(), b.Lineage)
-				recorded = true
-			}
-		}
 		upTo := plan.upTo
 		if upTo == 0 {
 			var err error
@@ -139,6 +132,7 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 				return err
 			}
 		}
+		recorded := plan.recordDeletedBases(ctx, upTo)
 		stale := opts.StaleAfter
 		if stale <= 0 {
 			stale = DefaultStaleAfter
@@ -150,13 +144,29 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 			p.Logs = append(p.Logs, *t)
 		}
 		if (recorded || t != nil && t.Objects > 0) && !repository.IsSigning(plan.Repo) && slices.ContainsFunc(plan.Logs[plan.cluster], isSignature) {
-			p.Notes = append(p.Notes, "the log of cluster "+plan.cluster+" is signed: always prune it with --sign-with; until such a run, --trust reports the pruned part as a gap")
+			p.Notes = append(p.Notes, "the log of cluster "+plan.cluster+" is signed: always prune it with --sign-with; until such a run deletes a segment, --trust reports the pruned part as a gap")
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recordDeletedBases records the deletion of the bases that showed where the log began. It reports whether there was one.
+func (p logPlan) recordDeletedBases(ctx context.Context, upTo int64) (recorded bool) {
+	for _, d := range p.decisions {
+		b := d.Backup
+		if oldest := b.Writer.Base != "" && b.LatestRevision() < upTo && p.covers(b); d.Deleted && (oldest || b.Writer.Base == archive.FirstBase) {
+			revision := b.LatestRevision()
+			if oldest {
+				revision = upTo
+			}
+			archive.RecordPruned(ctx, p.Repo, p.cluster, revision, b.Lineage)
+			recorded = true
+		}
+	}
+	return recorded
 }
 
 func isSignature(o store.Object) bool { return strings.HasSuffix(o.Key, repository.SignatureSuffix) }

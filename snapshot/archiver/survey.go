@@ -1,0 +1,164 @@
+package archiver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/snapshot"
+)
+
+const (
+	surveyEvery   = 5 * time.Second
+	surveyTimeout = 3 * time.Second // a member that hangs delays a new connection by this time
+	surveyValid   = time.Second     // how long the result is reused
+)
+
+// errReplaced means that the run must begin again, because the cluster that it has used is no longer the archived one.
+var errReplaced = fmt.Errorf("%w: another cluster is archived now", ErrLost)
+
+// surveyor asks all endpoints who answers there.
+type surveyor struct {
+	mu      sync.Mutex        // held during a survey
+	clients map[string]Client // stay open, because a login costs etcd processor time
+	ended   time.Time         // the last survey
+
+	locking *clientv3.Client // the client of the lock, nil until there is one
+	restart func(error)      // ends the present attempt to lock and archive
+}
+
+// needsSurveys reports whether the run can have more than one endpoint.
+func (a *archiver) needsSurveys() bool { return a.FollowMembers || len(a.Source.Endpoints) > 1 }
+
+// keepSurveying repeats the survey until ctx is done.
+func (a *archiver) keepSurveying(ctx context.Context) {
+	for a.needsSurveys() && sleep.For(ctx, surveyEvery) == nil {
+		a.survey(ctx)
+	}
+}
+
+// survey finds out which endpoints belong to the archived cluster, and applies the result to the lock and the watch.
+func (a *archiver) survey(ctx context.Context) {
+	s := &a.surveyor
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !a.needsSurveys() || time.Since(s.ended) < surveyValid {
+		return
+	}
+	answers, before := a.askAll(ctx), a.endpoints.own()
+	if ctx.Err() != nil {
+		return
+	}
+	chosen, replaced, events := a.endpoints.update(answers)
+	for _, e := range events {
+		a.Report(e)
+	}
+	if chosen != nil {
+		if s.ended = time.Now(); a.FollowMembers {
+			a.endpoints.addMembers(chosen, s.ended)
+		}
+	}
+	now, watched := a.endpoints.own(), a.state.watched()
+	switch {
+	case replaced, slices.Contains(before, watched) && !slices.Contains(a.endpoints.matching(isUsable), watched):
+		s.restart(errReplaced)
+	case s.locking != nil && s.locking.Ctx().Err() == nil && len(now) > 0 && !slices.Equal(now, before):
+		s.locking.SetEndpoints(now...)
+	}
+}
+
+// askAll returns the answers of the endpoints whose members have quorum.
+func (a *archiver) askAll(ctx context.Context) (answers []answer) {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	all := a.endpoints.list()
+	found, clients := make([]*answer, len(all)), make([]Client, len(all))
+	var wg sync.WaitGroup
+	for i, url := range all {
+		clients[i] = a.surveyor.clients[url]
+		delete(a.surveyor.clients, url)
+		wg.Go(func() { clients[i], found[i] = a.ask(ctx, url, clients[i]) })
+	}
+	wg.Wait()
+	a.surveyor.closeClients() // of endpoints that were removed
+	for i, url := range all {
+		if found[i] != nil {
+			answers, a.surveyor.clients[url] = append(answers, *found[i]), clients[i]
+		}
+	}
+	return answers
+}
+
+// ask returns the answer at an endpoint and the client, or nil for both. It connects if client is nil, or if that one fails.
+func (a *archiver) ask(ctx context.Context, url string, client Client) (_ Client, _ *answer) {
+	reused, err := client != nil, error(nil)
+	if !reused {
+		if client, err = a.Dial(ctx, url); err != nil {
+			return nil, nil
+		}
+	}
+	// Unlike the client library, this request does not wait for a member that refuses connections.
+	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+	var now *clientv3.GetResponse
+	if err == nil {
+		now, err = readRevision(ctx, client)
+	}
+	if err == nil {
+		return client, &answer{url, identity{list.GetHeader().GetClusterId(), list.GetHeader().GetMemberId()}, now.Header.GetRevision(), list.GetMembers()}
+	}
+	if _ = client.Close(); reused && ctx.Err() == nil { // the member may have restarted
+		return a.ask(ctx, url, nil)
+	}
+	return nil, nil
+}
+
+// closeClients closes the connections, which were only used to read.
+func (s *surveyor) closeClients() {
+	for _, client := range s.clients {
+		_ = client.Close()
+	}
+	s.clients = map[string]Client{}
+}
+
+// setRestart sets the function that ends the present attempt.
+func (s *surveyor) setRestart(restart func(error)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restart = restart
+}
+
+// connectLock returns a client for the lock. Each survey updates its endpoints.
+func (a *archiver) connectLock(ctx context.Context) (client *clientv3.Client, err error) {
+	a.survey(ctx)
+	a.surveyor.mu.Lock()
+	defer a.surveyor.mu.Unlock()
+	own := a.endpoints.own()
+	if len(own) == 0 {
+		return nil, a.noEndpoint()
+	}
+	if client, err = a.Connect(ctx, own...); err == nil {
+		a.surveyor.locking = client
+	}
+	return client, err
+}
+
+// noEndpoint returns the error of a run whose endpoints all belong to other clusters.
+func (a *archiver) noEndpoint() error {
+	return fmt.Errorf("%s: %w", a.endpoints.list()[0], errOtherCluster)
+}
+
+// ownSource returns the source for a base.
+func (a *archiver) ownSource(ctx context.Context) (snapshot.Source, error) {
+	a.survey(ctx)
+	src := a.Source
+	if src.Endpoints = a.endpoints.serving(); len(src.Endpoints) == 0 {
+		return src, a.noEndpoint()
+	}
+	return src, context.Cause(ctx) // the survey may have ended this attempt
+}
