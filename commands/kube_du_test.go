@@ -20,7 +20,7 @@ func TestKubeDu(t *testing.T) {
 	for args, want := range map[string]string{
 		"":               "secrets ",
 		"--quota 1MiB":   "% of the quota of 1.0 MiB",
-		"--top 1":        "; --top sets how many are shown",
+		"--top 1":        " more rows; --top sets how many are shown",
 		"--by namespace": "payments ",
 		"--by manager":   "(encrypted) ",
 		"--by manager -o json --encryption-config " + mixedConfig: `"name":"kubectl-create","keys":35,`,

@@ -76,7 +76,7 @@ func TestTopOpensAnObjectAndHidesSecrets(t *testing.T) {
 		{"3", "  secrets"},
 		{"/secrets\r\r", "  shop/db"},
 		{"\r", "last change"},
-		{"\x1b", "Writers > secrets  1 key"},
+		{"\x1b", "Writers > secrets"},
 		{"\x1b", "filter: secrets"},
 		{"/not\r\r", "  /app/db"},
 		{"\r", "REVISION"},
@@ -108,6 +108,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		}
 	}
 	cmd := program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry")
+	cmd.Env = append(cmd.Env, "NO_COLOR=1")
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
 		{"", "1 of 1 voter"},

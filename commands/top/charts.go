@@ -36,14 +36,22 @@ func inUseMeasure() measure {
 	return measure{"Database in use", func(m live.Moment) float64 { return m.InUseBytes }, func(v float64) string { return output.Bytes(int64(v)) }, 1024}
 }
 
-// charts fills so many rows with the first charts for which there is room, two in a row. It returns nil if even low ones do not fit.
+// charts returns the first charts for which there is room, side by side. Their size is limited, because each update sends them again.
+// It returns nil if even low ones do not fit.
 func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
-	const leastWidth, goodHeight = 28, 7 + borderRows
+	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 160, 7 + borderRows, 9 + borderRows
 	if room < lowestChart+borderRows {
 		return nil
 	}
-	rows := slices.Collect(slices.Chunk(all, min(2, max(1, s.Columns/leastWidth))))
+	beside := min(2, max(1, s.Columns/leastWidth))
+	if s.Columns >= wideScreen {
+		beside = len(all)
+	}
+	rows := slices.Collect(slices.Chunk(all, beside))
 	rows = rows[:min(len(rows), max(1, room/goodHeight))]
+	if most := len(rows) * mostHeight; room > most+borderRows { // what is left is enough for another pane
+		room = most
+	}
 	for n, row := range rows {
 		height := (room - len(lines)) / (len(rows) - n)
 		joined := make([]line, height)

@@ -47,7 +47,7 @@ func (s *session) pressInMenu(ctx context.Context, key string) bool {
 		s.updateMenu(ctx, s.view.menu)
 	case m == nil, key == "q", key == "ctrl+c", isPanelKey(key):
 		return false
-	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current:
+	case key == "esc", key == "c", key == "enter" && m.names[m.at] == m.current && !s.changed[m.current]:
 		s.view.menu = nil
 	case m.opening:
 	case key == "enter":
@@ -78,6 +78,9 @@ func (s *session) updateMenu(ctx context.Context, m *contextMenu) {
 		contexts := s.ReadContexts()
 		return func() {
 			if contexts != nil && !m.opening && !maps.Equal(contexts, s.Contexts) {
+				for name, endpoints := range s.Contexts {
+					s.changed[name] = s.changed[name] || contexts[name] != endpoints
+				}
 				s.Contexts, s.stale = contexts, true
 				*m = *s.newMenu(m.names[m.at])
 			}
@@ -100,7 +103,7 @@ func (s *session) inBackground(ctx context.Context, work func() (finish func()))
 // Another one opens in the background, because its files or a name server can hang.
 func (s *session) switchTo(ctx context.Context, m *contextMenu) {
 	name := m.names[m.at]
-	if name == s.Source.name() {
+	if name == s.Source.name() && !s.changed[name] {
 		s.show(ctx, s.Source)
 		return
 	}

@@ -60,3 +60,17 @@ func TestTheMenuFindsANewContext(t *testing.T) {
 		t.Errorf("got %+v", m)
 	}
 }
+
+// The commands of the view name the context, so it must not stand for two clusters.
+func TestAChangedContextIsOpenedAgain(t *testing.T) {
+	t.Parallel()
+	source := Source{Context: "prod"}
+	s := &session{Program: &Program{Source: source, Contexts: map[string]string{"prod": "old"}}, source: source, opened: make(chan func()), changed: map[string]bool{}}
+	s.ReadContexts = func() map[string]string { return map[string]string{"prod": "new"} }
+	s.Open = func(context.Context, string) (Source, error) { return Source{}, nil }
+	s.pressInMenu(t.Context(), "c")
+	(<-s.opened)()
+	if s.pressInMenu(t.Context(), "enter"); s.view.menu == nil || !s.view.menu.opening {
+		t.Errorf("got %+v", s.view.menu)
+	}
+}

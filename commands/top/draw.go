@@ -65,6 +65,16 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == (Listing{Group: d.List.Group}) && d.List.Filter == "" {
 		v.namespaces = namespacesOf(d.List)
 	}
+	if v.columns != nil && v.listing().Namespace != "" && d.List.Columns[0].Title != "namespace" { // the resource has no namespaces
+		v = v.inNextNamespace(1)
+		v.columns = nil
+	}
+	if d.isReading(v) && (v.offset > 0 || v.cursor.chosen) { // the view keeps its place until its rows are read
+		top := v
+		top.offset, top.cursor.chosen, top.cursor.moves = 0, false, 0
+		lines, _ := Draw(d, top, s)
+		return lines, v
+	}
 	titles, members := d.members(v, s)
 	list := d.list(v, s)
 	v, selected := v.selectAmong(members, list.items)
@@ -90,6 +100,14 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	v.offset = list.show(rows, v.offset, visible, inner)
 	below := d.below(v, s, room-borderRows-len(list.rows))
 	return s.fill(slices.Concat(all, list.lines(s, s.Columns, room-len(below)), below), v.footer(s.Columns)), v
+}
+
+// isReading reports whether the list of objects or the page of an object has no data yet.
+func (d Data) isReading(v View) bool {
+	if v.object != nil {
+		return d.Object == nil && !v.help && !v.acting && v.menu == nil
+	}
+	return v.Panel == Objects && v.columns == nil && !v.showsPage()
 }
 
 // unselected returns the view while there is no row to select.

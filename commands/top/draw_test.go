@@ -370,7 +370,7 @@ func TestEveryScreenSizeIsDrawn(t *testing.T) {
 		for panel := range panels {
 			for _, size := range []Screen{{}, {Columns: 1, Rows: 1}, {Columns: 20, Rows: 5, Colour: true}, {Columns: 500, Rows: 200}} {
 				lines, v := Draw(d, View{Panel: panel, offset: 1000}, size)
-				if len(lines) != size.Rows || v.offset > 1000-1 {
+				if len(lines) != size.Rows || v.offset > 1000-1 && !d.isReading(v) {
 					t.Errorf("%dx%d: %d lines, scrolled by %d", size.Columns, size.Rows, len(lines), v.offset)
 				}
 			}

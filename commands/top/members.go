@@ -85,7 +85,7 @@ func (d Data) memberTable(s Screen, bars int) table {
 			state.rest = line{{" " + since, bad}}
 		}
 		t.rows = append(t.rows, d.memberRow(i, memberKey+m.IDHex+m.Endpoint, []cell{
-			textCell(m.Label()),
+			textCell(d.shortened(m.Label())),
 			state,
 			lag,
 			timingCell(load.Fsync, load.Measured, bars, fsyncLimit, s), timingCell(load.Commit, load.Measured, bars, commitLimit, s),
@@ -98,6 +98,27 @@ func (d Data) memberTable(s Screen, bars int) table {
 // memberRow returns a row about the member with this index.
 func (d Data) memberRow(i int, key string, cells []cell) row {
 	return row{cells: cells, key: key, detail: d.memberDetail(i), member: d.Tick.Members[i].Label()}
+}
+
+// shortened returns a text in which long names of members lack their domain, or else their middle. Details have the whole names.
+func (d Data) shortened(words string) string {
+	const longest = 24
+	var names []string
+	for _, m := range d.Tick.Members {
+		names = append(names, m.Label())
+	}
+	slices.SortFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
+	var pairs []string
+	for _, name := range names {
+		short, _, _ := strings.Cut(name, ".")
+		if short == "" || slices.ContainsFunc(names, func(other string) bool { return other != name && strings.HasPrefix(other+".", short+".") }) {
+			short = name
+		}
+		if len(name) > longest {
+			pairs = append(pairs, name, output.Abridge(short, longest))
+		}
+	}
+	return strings.NewReplacer(pairs...).Replace(words)
 }
 
 // byName returns the indexes of the members in the order of their names.

@@ -23,3 +23,13 @@ func TestAKeySelectsTheNextNamespace(t *testing.T) {
 		}
 	}
 }
+
+func TestAListKeepsItsPlaceWhileItIsReadAgain(t *testing.T) {
+	t.Parallel()
+	d, s := cluster(), Screen{Columns: 80, Rows: 24}
+	_, v := Draw(d, pressed(t, "7"+down), s)
+	d.List = nil
+	if _, after := Draw(d, v, s); after.cursor != v.cursor {
+		t.Errorf("selected %+v, want %+v", after.cursor, v.cursor)
+	}
+}

@@ -32,7 +32,7 @@ func (d Data) overview(s Screen, room int) []line {
 func (d Data) events(most int) pane {
 	p := pane{title: titled("Events", "")}
 	for _, e := range slices.Backward(d.Tick.Events[max(0, len(d.Tick.Events)-most):]) {
-		p.rows = append(p.rows, line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}, styled(e.Text, lookOfSeverity(e.Severity))})
+		p.rows = append(p.rows, line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}, styled(d.shortened(e.Text), lookOfSeverity(e.Severity))})
 	}
 	if p.rows == nil {
 		p.rows = []line{{{"Nothing has happened since top was started.", faint}}}

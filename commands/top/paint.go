@@ -62,7 +62,10 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 	var out strings.Builder
 	now := p.now()
 	if columns != p.columns || rows != p.rows {
-		p.columns, p.rows, p.shown = columns, rows, make([]string, len(lines))
+		if p.shown != nil { // the user waits for the screen, as after a key
+			p.budget.notePress(now)
+		}
+		p.columns, p.rows, p.shown, p.next = columns, rows, make([]string, len(lines)), 0
 		p.budget.resize(now, columns*rows)
 		out.WriteString("\x1b[2J")
 	}
@@ -92,10 +95,25 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 	return done, err
 }
 
+// urgentLines is the number of lines at the top that never wait for the others: the verdict, the members and the worst problem.
+const urgentLines = 14
+
+// unwrapped returns a line that cannot spill into the next row. Terminals disagree on the width of many scripts and of emoji.
+func unwrapped(l string) string {
+	if !strings.ContainsFunc(l, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
+		return l
+	}
+	return "\x1b[?7l" + l + "\x1b[?7h"
+}
+
 // addChanges hands each line that has changed to add. It reports whether add has accepted all of them.
 func (p *painter) addChanges(lines []string, add func(string) bool) bool {
-	for n := range lines {
-		i := (p.next + n) % len(lines)
+	urgent := min(len(lines)/4, urgentLines)
+	for n := -urgent; n < len(lines); n++ {
+		i := n + urgent
+		if n >= 0 {
+			i = (p.next + n) % len(lines)
+		}
 		end := i + 1
 		for end < len(lines) && lines[end] == continued {
 			end++
@@ -109,12 +127,14 @@ func (p *painter) addChanges(lines []string, add func(string) bool) bool {
 			change += moveTo(row-1) + "\x1b[K"
 		}
 		if end == i+1 {
-			change += skipSpaces(lines[i])
+			change += unwrapped(skipSpaces(lines[i]))
 		} else {
 			change += lines[i]
 		}
 		if !add(change) {
-			p.next = i
+			if n >= 0 {
+				p.next = i
+			}
 			return false
 		}
 		copy(p.shown[i:end], lines[i:end])

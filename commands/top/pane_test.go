@@ -1,6 +1,7 @@
 package top
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode"
@@ -31,5 +32,31 @@ func TestOneCharacterCannotBlockASlowLink(t *testing.T) {
 	t.Parallel()
 	if got := (line{{"a é x" + strings.Repeat("\u0301", 1000) + " b", plain}}).render(Screen{}); got != "a é ? b" {
 		t.Errorf("got %d bytes", len(got))
+	}
+}
+
+func TestLongNamesLeaveRoomForTheProblem(t *testing.T) {
+	t.Parallel()
+	const domain = ".c.my-company-production-4711.eu-central-1.compute.internal"
+	d := cluster()
+	for i := range d.Tick.Members {
+		d.Tick.Members[i].Name += domain
+	}
+	d.Tick.Problems[0].Member += domain
+	lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: 24})
+	for _, want := range []string{"control-2: no answer;", "control-2  no answer: connection refused", "FSYNC P99"} {
+		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, want) {
+			t.Errorf("want %q in\n%s", want, screen)
+		}
+	}
+}
+
+func TestTheVerdictIsSentBeforeTheCharts(t *testing.T) {
+	t.Parallel()
+	p := &painter{shown: make([]string, 40), next: 30}
+	lines, first := slices.Repeat([]string{"chart"}, 40), ""
+	lines[0] = "verdict"
+	if p.addChanges(lines, func(change string) bool { first = change; return false }); !strings.Contains(first, "verdict") {
+		t.Errorf("sent %q first", first)
 	}
 }

@@ -192,7 +192,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 	}
 	for _, i := range d.byName() {
 		m, load := d.Tick.Members[i], d.Tick.Load[i]
-		name, key := textCell(m.Label()), "load "+m.IDHex+m.Endpoint
+		name, key := textCell(d.shortened(m.Label())), "load "+m.IDHex+m.Endpoint
 		switch {
 		case !load.Measured:
 			unread = "; members without metrics are missing"
@@ -259,7 +259,7 @@ func (d Data) peerTrips(m health.Member) (all []trip) {
 	for _, t := range m.Metrics.PeerRoundTrips {
 		for _, peer := range d.Tick.Members {
 			if peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To && p99(t) != nil {
-				all = append(all, trip{peer.Label(), *p99(t)})
+				all = append(all, trip{d.shortened(peer.Label()), *p99(t)})
 			}
 		}
 	}

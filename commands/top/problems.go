@@ -21,13 +21,13 @@ func (d Data) problems(filter string, width int) (all []item) {
 	}))
 	groups, names := groupProblems(now), 0
 	for _, g := range groups {
-		names = max(names, g.subject().width()+gap)
+		names = max(names, d.subject(g).width()+gap)
 	}
 	for i, g := range groups {
-		lead := append(line{severityPiece(g[0].Severity)}, g.subject().pad(names, false)...)
-		lines := []line{slices.Concat(lead, text(g.text())).cut(width)}
+		lead := append(line{severityPiece(g[0].Severity)}, d.subject(g).pad(names, false)...)
+		lines := []line{slices.Concat(lead, text(d.shortened(g.text()))).cut(width)}
 		if g[0].Severity != health.Info {
-			lines = linesBeside(lead, g.text(), width)
+			lines = linesBeside(lead, d.shortened(g.text()), width)
 		}
 		if i == 0 && g[0].Severity != health.Info {
 			lines = append(lines, g.firstStep(width)...)
@@ -39,7 +39,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
 		}
 		first := groupProblems(ended)[0]
-		row := line{severityPiece(health.Info), styled(first.subject().pad(max(names, first.subject().width()+gap), false).plain()+first.text()+" (earlier)", faint)}
+		row := line{severityPiece(health.Info), styled(d.subject(first).pad(max(names, d.subject(first).width()+gap), false).plain()+d.shortened(first.text())+" (earlier)", faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {
@@ -59,7 +59,7 @@ func (d Data) highP99() string {
 		return at >= 0 && series[at] > limit
 	}
 	for _, i := range d.byName() {
-		switch load, name := d.Tick.Load[i], d.Tick.Members[i].Label(); {
+		switch load, name := d.Tick.Load[i], d.shortened(d.Tick.Members[i].Label()); {
 		case above(load.Fsync, fsyncLimit):
 			return "fsync p99 of " + name
 		case above(load.Commit, commitLimit):
@@ -139,11 +139,11 @@ func kindOf(p health.Problem) string {
 }
 
 // subject names the members, or counts them if their names are too long for a row.
-func (g problemGroup) subject() line {
+func (d Data) subject(g problemGroup) line {
 	const longest = 20
 	var names []string
 	for _, p := range g {
-		names = append(names, cmp.Or(p.Member, "cluster"))
+		names = append(names, cmp.Or(d.shortened(p.Member), "cluster"))
 	}
 	names = slices.Compact(names)
 	if all := text(strings.Join(names, ", ")); len(names) == 1 || all.width() <= longest {

@@ -70,9 +70,9 @@ func (d Data) cause() line {
 		return nil
 	}
 	worst := groups[0]
-	words, _, _ := strings.Cut(worst.text(), ": ")
+	words, _, _ := strings.Cut(d.shortened(worst.text()), ": ")
 	if worst[0].Member != "" {
-		words = worst.subject().plain() + ": " + words
+		words = d.subject(worst).plain() + ": " + words
 	}
 	return line{styled(words, lookOfSeverity(worst[0].Severity))}
 }
@@ -111,7 +111,7 @@ func (d Data) leader() line {
 	case slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable }):
 		return line{styled("does not answer", bad)}
 	}
-	return text(name)
+	return text(d.shortened(name))
 }
 
 func lookOf(v health.Verdict) look {

@@ -72,15 +72,17 @@ type session struct {
 
 	measured time.Time // when the last measurement arrived
 
+	changed map[string]bool         // contexts that have got other endpoints since the start
 	source  Source                  // that is shown
 	stop    context.CancelFunc      // ends the feed of the panel
 	listing Listing                 // that this feed reads
 	leave   context.CancelFunc      // ends the feed of the cluster
 	fail    context.CancelCauseFunc // ends the program
 
-	followed  *objects.Rate      // the object whose feed runs
-	described bool               // that feed describes it
-	unfollow  context.CancelFunc // ends that feed
+	followed   *objects.Rate      // the object whose feed runs
+	lastObject *Object            // that a feed has read
+	described  bool               // that feed describes it
+	unfollow   context.CancelFunc // ends that feed
 }
 
 // Run shows the view until the user quits, ctx ends or the cluster can no longer be measured. It returns the
@@ -89,7 +91,7 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{
-		Program: p, changes: make(chan func(*Data)), opened: make(chan func()),
+		Program: p, changes: make(chan func(*Data)), opened: make(chan func()), changed: map[string]bool{},
 		painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
 	defer func() { s.stop() }()

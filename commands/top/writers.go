@@ -176,7 +176,8 @@ func (s *session) followObject(ctx context.Context) {
 		return
 	}
 	s.unfollow()
-	last := s.fresh.Object
+	last := cmp.Or(s.fresh.Object, s.lastObject)
+	s.lastObject = last
 	if s.followed, s.described, s.fresh.Object = s.view.object, described, nil; s.followed == nil {
 		return
 	}
