@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 // reach judges which members answer.
@@ -96,6 +98,9 @@ func (j *judge) quorum() {
 	voting := VotingOf(j.facts.Members)
 	if voting.Voters == 0 {
 		j.gap("", KindReach, "no endpoint returned the member list")
+		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return strings.HasSuffix(m.Error, rpctypes.ErrUserEmpty.Error()) }) {
+			j.find(Warning, "", KindReach, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
+		}
 		return
 	}
 	asked := !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Error == NotAsked })

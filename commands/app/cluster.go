@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/health/maintain"
@@ -31,7 +34,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 	transport := &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DialContext: conn.DialContext}
 	return health.Doors{
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
-			return a.Dial(ctx, conn.At(endpoint))
+			return a.dialMember(ctx, conn, endpoint)
 		},
 		Final: func(err error) bool { return errors.Is(err, cli.ErrGuard) || errors.Is(err, cli.ErrUsage) },
 		Explain: func(ctx context.Context, endpoint string, err error) error {
@@ -41,6 +44,39 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Now:       a.Now,
 	}, conn.Endpoints, nil
+}
+
+// dialMember connects to one endpoint. A learner refuses logins, so it gets a token from the given endpoints.
+func (a *App) dialMember(ctx context.Context, conn etcd.Config, endpoint string) (*clientv3.Client, error) {
+	client, refused := a.Dial(ctx, conn.At(endpoint))
+	if refused == nil || !strings.Contains(refused.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)) {
+		return client, refused
+	}
+	for _, other := range conn.Endpoints {
+		if token, err := a.logIn(ctx, conn.At(other)); err == nil {
+			conn.Auth = etcd.Auth{Token: token}
+			return a.Dial(ctx, conn.At(endpoint))
+		}
+	}
+	return nil, refused
+}
+
+// logIn returns a token of the user.
+func (a *App) logIn(ctx context.Context, conn etcd.Config) (string, error) {
+	user := conn.Auth
+	conn.Auth = etcd.Auth{}
+	client, err := etcd.Dial(ctx, conn)
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	login, err := client.Authenticate(ctx, user.User, user.Password)
+	if err != nil {
+		return "", err
+	}
+	return login.Token, nil
 }
 
 // Tools returns functions that change the selected cluster, and its endpoints. Their

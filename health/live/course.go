@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -41,7 +42,7 @@ func (t *Tick) continueFrom(before *Tick) {
 			now.ReadSeconds = m.Reads.MedianSeconds
 		}
 	}
-	if before == nil {
+	if t.clusterID = t.Cluster.ID; before == nil {
 		t.Course = []Moment{now}
 		t.note(health.Info, "began to watch; "+t.verdictText())
 		return
@@ -51,6 +52,11 @@ func (t *Tick) continueFrom(before *Tick) {
 	}
 	t.Course = append(slices.DeleteFunc(slices.Clone(before.Course), func(m Moment) bool { return t.Time.Sub(m.Time) > Window }), now)
 	t.Events = slices.Clip(before.Events)
+	if t.clusterID = cmp.Or(t.clusterID, before.clusterID); before.clusterID != 0 && t.clusterID != before.clusterID {
+		t.Course = []Moment{now}
+		t.note(health.Critical, "ANOTHER CLUSTER answers now: it was restored, or started with an empty disk")
+		return
+	}
 	t.noteMembers(before)
 	t.noteCluster(before)
 	t.Events = t.Events[max(0, len(t.Events)-maxEvents):]

@@ -42,6 +42,8 @@ type Tick struct {
 	Total  Load     `json:"-"` // the sums of all members
 	Course []Moment `json:"-"` // of the last Window, the newest last
 	Events []Event  `json:"-"` // the last maxEvents, the newest last
+
+	clusterID uint64 // the last one that was known
 }
 
 // Answered reports whether any member answered.

@@ -7,7 +7,7 @@ func ShellLine(args ...string) string {
 	all := make([]string, len(args))
 	for i, a := range args {
 		all[i] = a
-		if a == "" || strings.ContainsAny(a, " \t\n'\"\\$&|;<>()*?[]{}~#!`") {
+		if a == "" || strings.ContainsAny(a, " \t\n'\"\\$&|;<>()*?[]{}~#!`") || a[0] == '=' { // zsh expands =NAME
 			all[i] = strings.ReplaceAll(quote(a), "\n", "\n''") // an indented line would look like a command of its own
 		}
 	}
