@@ -23,14 +23,14 @@ import (
 // shows waits until the screen contains a text, and no longer something older.
 func shows(t *testing.T, term *pty.Terminal, want string) {
 	t.Helper()
-	screen := ""
+	screen, looks := "", regexp.MustCompile(`\x1b\[[\d;]*m`)
 	defer func() {
 		if !strings.Contains(screen, want) {
 			t.Logf("the screen:\n%s", screen)
 		}
 	}()
 	etcdtest.Until(t, want+" on the screen", func(context.Context) bool {
-		screen = strings.Join(term.Screen(), "\n")
+		screen = looks.ReplaceAllString(strings.Join(term.Screen(), "\n"), "")
 		return strings.Contains(screen, want)
 	})
 }
@@ -108,7 +108,6 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		}
 	}
 	cmd := program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry")
-	cmd.Env = append(cmd.Env, "NO_COLOR=1")
 	term := pty.Start(t, 100, cmd)
 	for _, step := range [][2]string{
 		{"", "1 of 1 voter"},

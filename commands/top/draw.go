@@ -63,7 +63,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return s.fill(wrap("Connecting to "+d.Endpoints+". The first rates take a second.", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
 	}
 	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == (Listing{Group: d.List.Group}) && d.List.Filter == "" {
-		v.namespaces = namespacesOf(d.List)
+		v.namespaces, v.moreNamespaces = namespacesOf(d.List), d.List.More
 	}
 	if v.columns != nil && v.listing().Namespace != "" && d.List.Columns[0].Title != "namespace" { // the resource has no namespaces
 		v = v.inNextNamespace(1)
@@ -253,6 +253,9 @@ func (s Screen) fill(lines []line, last line) []string {
 	}
 	if s.Rows > 0 {
 		out[s.Rows-1] = last.cut(s.Columns).render(s)
+	}
+	for i := range out { // only now, because a space between two parts of a command matters
+		out[i] = strings.TrimRight(out[i], " ")
 	}
 	return out
 }

@@ -48,7 +48,7 @@ func TestAFilterIsTyped(t *testing.T) {
 	if v := pressed(t, "/1qé\x7fx"); v.filter != "1qx" || !v.typing || v.Panel != Overview {
 		t.Errorf("got %+v", v)
 	}
-	if v := pressed(t, "/ab\r3"); v.filter != "ab" || v.typing || v.Panel != Writers {
+	if v := pressed(t, "3/ab\r "); v.filter != "ab" || v.typing || !v.Paused {
 		t.Errorf("Enter: got %+v", v)
 	}
 	if v := pressed(t, "/ab\x1b"); v.filter != "" || v.typing {
@@ -100,5 +100,12 @@ func TestEscReturnsFromThePromptToWhereItWasOpened(t *testing.T) {
 	t.Parallel()
 	if v := pressed(t, "3/ev\r:po\x1b"); v.Panel != Writers || v.filter != "ev" || v.typing || v.jumping {
 		t.Errorf("got %+v", v)
+	}
+}
+
+func TestAFilterStaysInItsPanel(t *testing.T) {
+	t.Parallel()
+	if v := pressed(t, "3/ev\r1"); v.filter != "" {
+		t.Errorf("the problems are filtered by %q", v.filter)
 	}
 }

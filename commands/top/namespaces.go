@@ -54,5 +54,9 @@ func (v View) namespaceBar(width int) []line {
 			names = names[1:]
 		}
 	}
-	return []line{slices.Concat(label, names).cut(width)}
+	more := line{}
+	if v.moreNamespaces {
+		more = line{styled(" others with :"+v.scope.name+" NAME", faint)}
+	}
+	return []line{slices.Concat(slices.Concat(label, names).cut(width-more.width()), more)}
 }

@@ -3,6 +3,7 @@ package top
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -41,12 +42,15 @@ func (d Data) listColumns(v View) (all []column) {
 		if c.Title == "name" || c.Title == "object" || i == len(d.List.Columns)-1 && !c.Number {
 			all[i].room = 24
 		}
+		if c.Title == "namespace" && d.List.Namespace != "" { // the title has it, so it is dropped first
+			all[i].rank = math.MaxInt
+		}
 	}
 	return all
 }
 
 // listRows returns the groups, or the objects of the group that the user has entered.
-func listRows(l *browse.List) (note string, rows []row) {
+func listRows(l *browse.List, width int) (note string, rows []row) {
 	keys := 0
 	for _, r := range l.Rows {
 		next := row{key: groupKey + r.Name}
@@ -56,7 +60,11 @@ func listRows(l *browse.List) (note string, rows []row) {
 			keys += int(r.Cells[1].Value)
 		}
 		for i, c := range r.Cells {
-			next.cells = append(next.cells, cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value})
+			shown := cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value}
+			if l.Columns[i].Title == "namespace" { // one long name must not take the room of the other columns
+				shown.line, shown.whole = text(output.Abridge(shown.plain(), max(len("NAMESPACE"), width/5))), shown.plain()
+			}
+			next.cells = append(next.cells, shown)
 		}
 		rows = append(rows, next)
 	}

@@ -12,7 +12,7 @@ import (
 func TestFramesAndChartsNeedNoUnicode(t *testing.T) {
 	t.Parallel()
 	lines, _ := Draw(cluster(), View{}, Screen{Columns: 100, Rows: 50, ASCII: true})
-	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "+- Read time") || strings.ContainsFunc(screen, func(r rune) bool { return r > unicode.MaxLatin1 }) {
+	if screen := strings.Join(lines, "\n"); !strings.Contains(screen, "+- Read time") || strings.ContainsFunc(screen, func(r rune) bool { return r > unicode.MaxASCII }) {
 		t.Error(screen)
 	}
 }

@@ -39,8 +39,9 @@ func numberColumn(title string, rank int) column {
 type cell struct {
 	line
 	value float64
-	short line // replaces the text of the last column if the screen would cut it
-	rest  line // replaces the following cells
+	whole string // the text for the filter, if line is abridged
+	short line   // replaces the text of the last column if the screen would cut it
+	rest  line   // replaces the following cells
 }
 
 type table struct {
@@ -95,7 +96,7 @@ func (t table) matching(filter string) table {
 	}
 	var rows []row
 	for _, r := range t.rows {
-		if slices.ContainsFunc(r.cells, func(c cell) bool { return contains(c.plain(), filter) }) {
+		if slices.ContainsFunc(r.cells, func(c cell) bool { return contains(cmp.Or(c.whole, c.plain()), filter) }) {
 			rows = append(rows, r)
 		}
 	}

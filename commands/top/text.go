@@ -122,7 +122,7 @@ func (l line) render(s Screen) string {
 	var b strings.Builder
 	for _, p := range l {
 		if s.ASCII {
-			p.text = strings.ReplaceAll(p.text, "…", "~")
+			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), "µ", "u")
 		}
 		p.text = withoutPiledMarks(p.text)
 		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {
@@ -131,7 +131,7 @@ func (l line) render(s Screen) string {
 		}
 		b.WriteString("\x1b[" + string(p.look) + "m" + p.text + "\x1b[m")
 	}
-	return strings.TrimRight(b.String(), " ")
+	return b.String()
 }
 
 // withoutPiledMarks replaces a character that consists of very many bytes. It takes one cell, but could block a slow link for minutes.

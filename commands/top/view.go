@@ -88,7 +88,8 @@ type View struct {
 	before  *View         // to which Esc returns while jumping
 	menu    *contextMenu  // nil unless it is open
 
-	namespaces []string // of the resource in scope, as far as they were seen
+	namespaces     []string // of the resource in scope, as far as they were seen
+	moreNamespaces bool     // the list was too long to see all of them
 }
 
 // cursor selects a row. [Draw] moves it, and finds it again after the rows have changed.
@@ -284,7 +285,9 @@ func (v View) typed(key string) View {
 func (v View) jumped() View {
 	words := slices.DeleteFunc(strings.Fields(v.filter), func(word string) bool { return word == "-n" || word == "-A" })
 	name, namespace := strings.TrimSpace(v.filter), ""
-	if len(words) == 1 || len(words) == 2 && words[1] == "all" {
+	if v.cursor.key == groupKey+v.filter { // the name of a folder can contain spaces
+		name = v.filter
+	} else if len(words) == 1 || len(words) == 2 && words[1] == "all" {
 		name = words[0]
 	} else if len(words) == 2 && words[1][0] != '-' {
 		name, namespace = words[0], words[1]
@@ -316,6 +319,9 @@ func (v View) showPanel(panel Panel) View {
 	}
 	if v.scope != nil {
 		v.filter, v.sorted[v.Panel] = "", v.scope.sorted
+	}
+	if panel != v.Panel { // a filter from another panel would hide problems
+		v.filter = ""
 	}
 	v.Panel, v.help, v.scope, v.object, v.menu = panel, false, nil, nil, nil
 	return v
