@@ -135,7 +135,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	}
 	done := f.report(a, &opts)
 	if opts.Source, err = f.source(ctx, a); err == nil {
-		if opts.FollowMembers = f.cluster && !f.Once; opts.FollowMembers { // a stable name may later lead to other members
+		if opts.FollowMembers = f.cluster && !f.Once; f.cluster { // one list of members may be wrong, or become outdated
 			opts.Source.Endpoints = append(opts.Source.Endpoints, conn.Endpoints...)
 		}
 		err = archiver.Run(ctx, opts)

@@ -196,6 +196,12 @@ func (s *S3) explainStatus(what string, req request, resp minio.ErrorResponse) e
 	return err
 }
 
+// IsTransient reports whether a request that has failed may succeed later without any change of the settings.
+func IsTransient(err error) bool {
+	resp, answered := errors.AsType[minio.ErrorResponse](err)
+	return errors.Is(err, ErrUnreachable) || answered && isTransient(resp)
+}
+
 func regionHint(resp minio.ErrorResponse) string {
 	if resp.Region == "" {
 		return ""

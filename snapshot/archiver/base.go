@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
@@ -78,7 +79,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	if errors.Is(err, snapshot.ErrNoMember) {
 		saved, err = snapshot.Save(ctx, all, a.Repository, opts)
 	}
-	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && role == archive.LaterBase { // another base would not be locked either
+	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
 	} else if err != nil {
 		return nil, err
@@ -112,9 +113,24 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 	if err != nil {
 		return err
 	}
+	if a.end != nil && base.Lineage != a.end.Lineage {
+		a.reportRejoinedLog(ctx, base)
+	}
 	a.continueAfter(base)
 	a.begun = true
 	return nil
+}
+
+// reportRejoinedLog reports the gap before a base that belongs to an older log than the one with which the repository ended.
+func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manifest) {
+	_, newest, err := a.findEnd(ctx, base.ClusterID, revisionOf(base))
+	if err != nil || newest == nil || newest.Lineage != base.Lineage {
+		return
+	}
+	if gap := archive.GapBefore(base.AsBase(), newest.Last+1); gap.First <= gap.Last {
+		a.warn("gap in the log: %s", gap)
+		a.state.addGap()
+	}
 }
 
 // catchUp saves a base and continues the log with the changes in it.

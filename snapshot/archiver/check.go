@@ -41,11 +41,16 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	}
 }
 
-// checkProtection makes a new base due if the latest one, which can be nil, could be deleted before new segments. If that base
-// has no lock, it gets a short one. A repository without object locks thereby fails the run before it stores another base.
-func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest) error {
+// checkProtection locks the newest segment, because its run may have ended before that. It makes a new base due if the latest one could be deleted before new segments. If that base
+// has no lock, it gets a short one. A repository without object locks thereby fails the run before it stores another base. Both can be nil.
+func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest, newest *archive.Manifest) error {
 	if base == nil || a.Protect == nil || a.Protect().Until.IsZero() {
 		return nil
+	}
+	if newest != nil {
+		if err := a.out.protect(ctx, newest); err != nil {
+			return err
+		}
 	}
 	const slack = time.Minute // the lock of a base is computed before the base begins
 	key, now := base.ClusterID+"/"+base.Data, a.Save.Now()
@@ -65,7 +70,7 @@ func lockError(ctx context.Context, object string, err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case ctx.Err() != nil, errors.Is(err, store.ErrUnreachable):
+	case ctx.Err() != nil, store.IsTransient(err):
 		return fmt.Errorf("lock %s: %w", object, err)
 	}
 	return fmt.Errorf("%s %w: %w", object, snapshot.ErrNotLocked, err)

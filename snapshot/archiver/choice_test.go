@@ -39,6 +39,7 @@ func TestWhichEndpointsAreUsed(t *testing.T) {
 		"the old one returns, even in a tie":       {[][]answer{empty, append(old("a"), empty...)}, "a"},
 		"the old one returns beside its twin":      {[][]answer{twin, append(twin, old("a")...)}, "a b"},
 		"an old member does not replace a cluster": {[][]answer{answersOf(2, 50, "bc", "bc"), append(answersOf(1, 100, "a", "a"), answersOf(2, 50, "bc", "bc")...)}, "b c"},
+		"a restored cluster outlasts the old one":  {[][]answer{empty, append(old("ab"), empty...), empty}, "c"},
 		"a stranger takes over the members":        {[][]answer{append(old("ab"), empty...), answersOf(2, 5, "bc", "bc")}, "b c"},
 	} {
 		e := newEndpoints([]string{"a", "b", "c"})

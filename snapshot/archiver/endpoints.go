@@ -18,7 +18,7 @@ import (
 const forgetAfter = 24 * time.Hour
 
 // errOtherCluster means that an endpoint belongs to a cluster that has existed beside the archived one.
-var errOtherCluster = errors.New("the endpoint belongs to another cluster; to archive that one, restart this run")
+var errOtherCluster = errors.New("this endpoint belongs to another cluster; to archive that one, restart this run")
 
 // answer is what a member with quorum has said at an endpoint.
 type answer struct {
@@ -82,6 +82,7 @@ type endpoints struct {
 	cluster   uint64            // ID of the archived cluster; 0 until a survey has found one
 	archived  []uint64          // IDs of all clusters that were selected
 	strangers map[identity]bool // members that have answered beside the archived cluster
+	refused   bool              // only strangers have answered in the last survey
 }
 
 func newEndpoints(given []string) *endpoints {
@@ -171,12 +172,18 @@ func (e *endpoints) update(answers []answer) (chosen side, replaced bool, events
 			p.standing = own
 			delete(e.strangers, answers[i].identity)
 		default:
-			if !e.strangers[answers[i].identity] {
+			if p.standing != foreign {
 				events = append(events, Event{Text: e.describeStranger(answers[i]), Warning: true})
 			}
-			p.standing, e.strangers[answers[i].identity] = foreign, true
+			// A cluster that was archived before the present one is selected again if it alone remains.
+			p.standing, e.strangers[answers[i].identity] = foreign, answers[i].cluster == e.cluster || !slices.Contains(e.archived, answers[i].cluster)
 		}
 	}
+	refused := chosen == nil && len(answers) > 0
+	if refused && !e.refused {
+		events = append(events, Event{Text: "only " + answers[0].endpoint + " answers, but " + errOtherCluster.Error(), Warning: true})
+	}
+	e.refused = refused
 	return chosen, replaced, events
 }
 

@@ -133,6 +133,11 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	if err := m.Store(ctx, checkedStore{o.Repository}, bytes.NewReader(data)); err != nil {
 		return err
 	}
+	return o.protect(ctx, m)
+}
+
+// protect locks the objects of a segment in the repository, if requested.
+func (o *outbox) protect(ctx context.Context, m *archive.Manifest) error {
 	if o.Protect == nil {
 		return nil
 	}

@@ -81,3 +81,19 @@ func TestAStandbyFailsOnABucketWithoutLocks(t *testing.T) {
 		t.Errorf("%v and %d bases, want an error about the lock and 1", err, len(r.bases()))
 	}
 }
+
+// A run that is killed between an upload and its lock leaves such a segment.
+func TestTheNextRunLocksTheLastSegment(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	r.once()
+	r.write(2)
+	r.once()
+	all := r.segments()
+	r.Protect = protectFor(time.Hour)
+	r.once()
+	if lock, err := r.Repository.Locked(t.Context(), all[len(all)-1].DataKey()); err != nil || lock.Until.IsZero() {
+		t.Errorf("%+v, %v; want a lock", lock, err)
+	}
+}

@@ -38,7 +38,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	if err != nil && !damaged {
 		return err
 	}
-	if err := a.checkProtection(ctx, base); err != nil {
+	if err := a.checkProtection(ctx, base, newest); err != nil {
 		return err
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}

@@ -109,7 +109,7 @@ func (a *archiver) ask(ctx context.Context, url string, client Client) (_ Client
 	if err == nil {
 		now, err = readRevision(ctx, client)
 	}
-	if err == nil {
+	if err == nil && list.GetHeader().GetClusterId() != 0 { // a gRPC proxy omits the ID
 		return client, &answer{url, identity{list.GetHeader().GetClusterId(), list.GetHeader().GetMemberId()}, now.Header.GetRevision(), list.GetMembers()}
 	}
 	if _ = client.Close(); reused && ctx.Err() == nil { // the member may have restarted
