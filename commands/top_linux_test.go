@@ -346,3 +346,37 @@ func TestTopSwitchesTheContext(t *testing.T) {
 		shows(t, term, step[1])
 	}
 }
+
+func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	pod := func(name, set, node string) string {
+		return fmt.Sprintf(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":%q,"labels":{"pod-template-hash":"h"},`+
+			`"ownerReferences":[{"kind":"ReplicaSet","name":%q}]},"spec":{"nodeName":%q}}`, name, set, node)
+	}
+	for key, value := range map[string]string{
+		"namespaces/shop": `{"kind":"Namespace","apiVersion":"v1"}`, "minions/n1": `{"kind":"Node","apiVersion":"v1"}`,
+		"deployments/shop/web": `{"kind":"Deployment","apiVersion":"apps/v1"}`,
+		"pods/shop/a":          pod("a", "web-h", "n1"), "pods/shop/b": pod("b", "web-api-h", "n2"), "pods/other/c": pod("c", "web-h", "n1"),
+	} {
+		if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/"+key, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	term := pty.Start(t, 100, program(t, "etcdkit", endpoint, "top --interval 500ms --etcd-prefix /registry"))
+	for _, step := range [][2]string{
+		{"", "1 of 1 voter"},
+		{":deploy\r", "Enter pods"},
+		{"\r", "pods in shop of deployment web  1 object"},
+		{"\x1b", "deployments.apps  1 object"},
+		{":podz\r", `unknown resource "podz"; did you mean pods?`},
+		{"", "deployments.apps  1 object"},
+		{":nodes\r", "nodes  1 object"},
+		{"\r", "pods of node n1  2 objects"},
+		{":ns\r", "namespaces  1 object"},
+		{"\r", "pods in shop  2 objects"},
+	} {
+		term.Type(step[0])
+		shows(t, term, step[1])
+	}
+}

@@ -75,7 +75,7 @@ func TestWhatAProblemSays(t *testing.T) {
 		"another answers at a shared URL": {silent(func(m *Member) { m.OtherAnswers = []OtherAnswer{{URL: "http://all", MemberID: 1}} }), "b", "no answer at http://b:2379: connection refused; at http://all", "check the etcd log"},
 		"another cluster answers": {silent(func(m *Member) {
 			m.OtherAnswers = []OtherAnswer{{URL: "http://b:2379", MemberID: 9, MemberIDHex: "09", ClusterIDHex: "0c"}}
-		}), "b", "another member answers: member 09 of cluster 0c", "--advertise-client-urls"},
+		}), "b", "another member answers: member 09 of cluster 0c", "ANOTHER CLUSTER"},
 		"a shared URL beside its own": {func(f *Facts) { f.Members[1].OtherAnswers = []OtherAnswer{{URL: "http://all", MemberID: 1}} }, "b", "at http://all, which this member advertises", "no action is needed"},
 
 		"too few voters seen": {func(f *Facts) { down(&f.Members[1]); down(&f.Members[2]) }, "", "reads succeed, but this host sees only 1 of 3 voters alive", ElsewhereNext},

@@ -25,9 +25,11 @@ func (j *judge) reach() {
 			j.find(Critical, m.Label(), KindReach, m.Next(), "%s; at %s, which this member also advertises, another member answers: %s",
 				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0:
-			o := m.OtherAnswers[0]
-			j.find(Critical, m.Label(), KindReach,
-				"give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints",
+			o, next := m.OtherAnswers[0], "give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints"
+			if o.ClusterIDHex != "" && o.ClusterIDHex != j.facts.Cluster.IDHex {
+				next = "clients of this URL use ANOTHER CLUSTER: if the member was started with an empty disk, stop it and replace it; otherwise, " + next
+			}
+			j.find(Critical, m.Label(), KindReach, next,
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 		case m.Listed && len(m.ClientURLs) == 0:
 			j.neverStarted(m)

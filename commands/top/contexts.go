@@ -27,7 +27,7 @@ func (s Source) name() string { return cmp.Or(s.Context, s.Endpoints) }
 func (s *session) show(ctx context.Context, source Source) {
 	s.leave()
 	s.source, s.fresh = source, Data{Endpoints: source.Endpoints, Context: source.Context}
-	s.view = View{Panel: s.view.Panel}
+	s.view, s.lastObject = View{Panel: s.view.Panel}, nil
 	s.startFeed(ctx)
 	ctx, s.leave = context.WithCancel(ctx)
 	s.start(func() {
@@ -113,7 +113,10 @@ func (s *session) switchTo(ctx context.Context, m *contextMenu) {
 		return func() {
 			m.opening, m.failed, s.stale = false, err, true
 			if err == nil && s.view.menu == m { // otherwise the user has left the menu
-				s.show(ctx, source)
+				if s.show(ctx, source); name == s.Source.name() {
+					s.Source = source
+				}
+				delete(s.changed, name)
 			}
 		}
 	})
@@ -126,7 +129,7 @@ func (m *contextMenu) lines(width, rows int) []line {
 	case m.opening:
 		note = []line{nil, text("Opening the context. Press Esc to cancel.")}
 	case m.failed != nil:
-		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), wrap(hint.Of(m.failed), plain, 0, width))
+		note = slices.Concat([]line{nil}, wrap(m.failed.Error(), bad, 0, width), nextLines(hint.Of(m.failed), width))
 	case len(m.names) == 1:
 		note = []line{nil, text("No other context is configured. To add one, run:"), {{"  etcdkit config set-context NAME --endpoints HOST:PORT", advised}}}
 	}

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,7 +73,8 @@ func (v View) keys() []string {
 	case v.opened:
 		return append(page, "a actions")
 	case v.scope != nil:
-		return slices.Replace(list, 2, 5, "Esc back", "Enter changes", "y YAML", "d describe", "/ filter", "a actions")
+		enter, _, _ := strings.Cut(cmp.Or(v.children, "changes"), ".")
+		return slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")
 	case v.Panel == Writers:
 		return slices.Insert(list, 3, "g group")
 	}
@@ -86,6 +88,8 @@ func (v View) footer(width int) line {
 		l = line{{"PAUSED", chosen}, {text: "   "}}
 	}
 	switch {
+	case v.notice != "":
+		return append(l, styled(v.notice, warning))
 	case v.unused != "":
 		return append(l, styled(fmt.Sprintf("The key %q does nothing here.", v.unused), warning), piece{"  ? lists the keys, a the commands", faint})
 	case v.search.typing || v.search.text != "":
@@ -109,8 +113,8 @@ func helpLines(width int) (all []line) {
 	groups := [][]line{
 		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "move by 10 rows", "Home, End", "first or last row", "Enter", "open the row", "Esc", "go back"),
 		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue"),
-		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "y", "show an object as YAML", "d", "describe an object"),
-		keyGroup("GENERAL", "a", "list commands for the row", "c", "switch the context", "Ctrl-L", "draw the screen again", "q", "quit"),
+		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y", "show an object as YAML", "d", "describe an object"),
+		keyGroup("GENERAL", "a", "list commands for the row", "c", "switch the context", "Ctrl-L", "draw the screen again", "Ctrl-Z", "suspend; fg continues", "q", "quit"),
 	}
 	for pair := range slices.Chunk(groups, 2) {
 		if width < 2*column {

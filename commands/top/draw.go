@@ -47,12 +47,13 @@ func (s Screen) bars() []rune {
 
 // item is a part of a list that can be selected if it has a key.
 type item struct {
-	key    string
-	lines  []line
-	detail detail
-	member string        // the label of the member that the item is about, if any
-	next   string        // the next step of a problem
-	object *objects.Rate // that Enter opens, if any
+	key      string
+	lines    []line
+	detail   detail
+	member   string        // the label of the member that the item is about, if any
+	next     string        // the next step of a problem
+	object   *objects.Rate // that Enter opens, if any
+	children Listing       // that Enter lists instead, if its group is set
 }
 
 // Draw returns the lines of the screen, exactly as many as it has rows. A line that is longer than
@@ -80,6 +81,9 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	v, selected := v.selectAmong(members, list.items)
 	if name, ok := strings.CutPrefix(selected.key, groupKey); ok && v.opened {
 		return Draw(d, v.entered(name), s)
+	}
+	if v.children = selected.children.Group; v.opened && v.children != "" {
+		return Draw(d, v.inChildren(selected.children), s)
 	}
 	all := d.header(v, s)
 	if v.menu != nil || v.showsPage() {
@@ -194,7 +198,7 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 		v.opened, v.acting = false, false
 		return v, item{}
 	}
-	if selected = items[v.cursor.at]; v.opened && selected.object != nil {
+	if selected = items[v.cursor.at]; v.opened && selected.object != nil && (selected.children.Group == "" || v.page != changesPage) {
 		v.opened, v.object = false, selected.object
 	}
 	return v, selected

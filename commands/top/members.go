@@ -105,20 +105,24 @@ func (d Data) shortened(words string) string {
 	const longest = 24
 	var names []string
 	for _, m := range d.Tick.Members {
-		names = append(names, m.Label())
+		if len(m.Name) > longest {
+			names = append(names, m.Name)
+		}
 	}
 	slices.SortFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	var pairs []string
-	for _, name := range names {
-		short, _, _ := strings.Cut(name, ".")
-		if short == "" || slices.ContainsFunc(names, func(other string) bool { return other != name && strings.HasPrefix(other+".", short+".") }) {
-			short = name
+	for labels := 1; labels <= 4; labels++ {
+		var pairs []string
+		seen := map[string]bool{}
+		for _, name := range names {
+			parts := strings.Split(name, ".")
+			short := output.Abridge(strings.Join(parts[:min(labels, len(parts))], "."), longest)
+			pairs, seen[short] = append(pairs, name, short), true
 		}
-		if len(name) > longest {
-			pairs = append(pairs, name, output.Abridge(short, longest))
+		if len(seen) == len(names) && !seen[""] { // each one must still name one member
+			return strings.NewReplacer(pairs...).Replace(words)
 		}
 	}
-	return strings.NewReplacer(pairs...).Replace(words)
+	return words
 }
 
 // byName returns the indexes of the members in the order of their names.

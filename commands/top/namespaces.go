@@ -28,7 +28,7 @@ func (v View) namespaceChoices() []string {
 
 // hasNamespaces reports whether the list can show another namespace.
 func (v View) hasNamespaces() bool {
-	return v.Panel == Objects && v.scope != nil && len(v.namespaceChoices()) > 1
+	return v.Panel == Objects && v.scope != nil && v.scope.parent == "" && len(v.namespaceChoices()) > 1
 }
 
 // inNextNamespace lists the objects of the next namespace, or with step -1 of the previous one.

@@ -2,10 +2,13 @@ package top
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/browse"
@@ -20,13 +23,29 @@ func (v View) listing() Listing {
 	case v.Panel != Objects || v.scope == nil:
 		return Listing{}
 	case v.typing:
-		return Listing{Group: v.scope.name, Namespace: v.scope.namespace}
+		return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent}
 	}
-	return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Filter: v.filter}
+	return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent, Filter: v.filter}
 }
 
-// followListing reads another list if the view needs one.
+// inChildren lists what the selected object contains or controls. Esc returns to the object.
+func (v View) inChildren(children Listing) View {
+	v.opened = false
+	next := v.entered(children.Group)
+	next.scope.namespace, next.scope.parent, next.scope.from = children.Namespace, children.Parent, &v
+	return next
+}
+
+// followListing reads another list if the view needs one. After a typing mistake, it returns to the view before the prompt.
 func (s *session) followListing(ctx context.Context) {
+	unknown, mistyped := errors.AsType[*objects.UnknownResourceError](s.fresh.Failed[Objects])
+	if scope := s.view.scope; mistyped && scope != nil && scope.typedIn != nil && s.view.listing() == s.listing {
+		suggestion := config.Suggestion(scope.name, slices.Concat(unknown.Present, unknown.Known), "press 7 to list the stored ones")
+		paused := s.view.Paused
+		s.view, s.stale = *scope.typedIn, true
+		s.view.Paused, s.view.notice = paused, fmt.Sprintf("unknown resource %q; %s", scope.name, suggestion)
+		s.startFeed(ctx)
+	}
 	if s.view.listing() != s.listing {
 		s.startFeed(ctx)
 	}
@@ -34,13 +53,16 @@ func (s *session) followListing(ctx context.Context) {
 
 // listColumns returns the columns of the list that the panel Objects shows, nil while it is being read.
 func (d Data) listColumns(v View) (all []column) {
-	if d.List == nil || d.List.Group != v.listing().Group || d.List.Namespace != v.listing().Namespace {
+	if d.List == nil || d.List.Group != v.listing().Group || d.List.Namespace != v.listing().Namespace || d.List.Parent != v.listing().Parent {
 		return nil
 	}
 	for i, c := range d.List.Columns {
 		all = append(all, column{title: strings.ToUpper(c.Title), right: c.Number, rank: c.Rank})
 		if c.Title == "name" || c.Title == "object" || i == len(d.List.Columns)-1 && !c.Number {
 			all[i].room = 24
+		}
+		if c.Title == "namespace" {
+			all[i].room = 16
 		}
 		if c.Title == "namespace" && d.List.Namespace != "" { // the title has it, so it is dropped first
 			all[i].rank = math.MaxInt
@@ -50,21 +72,17 @@ func (d Data) listColumns(v View) (all []column) {
 }
 
 // listRows returns the groups, or the objects of the group that the user has entered.
-func listRows(l *browse.List, width int) (note string, rows []row) {
+func listRows(l *browse.List) (note string, rows []row) {
 	keys := 0
 	for _, r := range l.Rows {
 		next := row{key: groupKey + r.Name}
 		if r.Key != "" {
-			next = row{key: "object " + r.Key, object: &objects.Rate{Name: r.Name, Object: &objects.Written{Key: r.Key, Revision: r.Revision}}}
+			next = row{key: "object " + r.Key, object: &objects.Rate{Name: r.Name, Object: &objects.Written{Key: r.Key, Revision: r.Revision}}, children: r.Children}
 		} else {
 			keys += int(r.Cells[1].Value)
 		}
 		for i, c := range r.Cells {
-			shown := cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value}
-			if l.Columns[i].Title == "namespace" { // one long name must not take the room of the other columns
-				shown.line, shown.whole = text(output.Abridge(shown.plain(), max(len("NAMESPACE"), width/5))), shown.plain()
-			}
-			next.cells = append(next.cells, shown)
+			next.cells = append(next.cells, cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value})
 		}
 		rows = append(rows, next)
 	}

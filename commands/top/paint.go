@@ -146,7 +146,7 @@ func (p *painter) addChanges(lines []string, add func(string) bool) bool {
 func moveTo(row int) string { return fmt.Sprintf("\x1b[%d;1H", row+1) }
 
 // manySpaces matches more spaces than it takes bytes to skip them.
-var manySpaces = lazyPattern(` {6,}`)
+var manySpaces = lazyPattern(` {6,}`) //nolint:gochecknoglobals // a constant pattern
 
 // skipSpaces returns a line for an empty row, in which the cursor jumps over long gaps. Highlighted spaces must be written.
 func skipSpaces(l string) string {

@@ -60,3 +60,29 @@ func TestTheVerdictIsSentBeforeTheCharts(t *testing.T) {
 		t.Errorf("sent %q first", first)
 	}
 }
+
+func TestShortNamesStayDistinct(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	for i, region := range []string{"1", "2", "3"} {
+		d.Tick.Members[i].Name = "etcd.eu-west-" + region + ".prod.example.com"
+	}
+	if got := d.shortened("etcd.eu-west-2.prod.example.com is the leader"); got != "etcd.eu-west-2 is the leader" {
+		t.Error(got)
+	}
+}
+
+func TestTheNamesOfFieldsStandOut(t *testing.T) {
+	t.Parallel()
+	var names []string
+	for _, l := range fieldLines("spec:\n  - image: a:1\n  - plain\n", 80) {
+		for _, p := range l {
+			if p.look == advised {
+				names = append(names, p.text)
+			}
+		}
+	}
+	if !slices.Equal(names, []string{"spec:", "image:"}) {
+		t.Error(names)
+	}
+}

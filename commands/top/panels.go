@@ -115,7 +115,7 @@ func (d Data) panel(v View, width int) content {
 		if v.columns == nil {
 			return sentence("Reading keys.", plain, width)
 		}
-		note, t.rows = listRows(d.List, width)
+		note, t.rows = listRows(d.List)
 		if empty = "No keys."; v.scope != nil {
 			title = v.Panel.title() + " > " + d.List.Title
 		}

@@ -117,6 +117,7 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 	return all
 }
 
+//nolint:gochecknoglobals // constant patterns
 var (
 	// asides matches the parts of the evidence that a row omits: remarks, limits, the length of the sample, and the address of a silent member.
 	asides = lazyPattern(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|,? within [\d.]+ m?s$|(answer) at \S*[^:\s]`)

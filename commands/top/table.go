@@ -39,9 +39,8 @@ func numberColumn(title string, rank int) column {
 type cell struct {
 	line
 	value float64
-	whole string // the text for the filter, if line is abridged
-	short line   // replaces the text of the last column if the screen would cut it
-	rest  line   // replaces the following cells
+	short line // replaces the text of the last column if the screen would cut it
+	rest  line // replaces the following cells
 }
 
 type table struct {
@@ -60,11 +59,12 @@ func (t table) gap() int {
 
 // row is a row of a table.
 type row struct {
-	cells  []cell
-	key    string // identifies the row when the table is drawn again
-	detail detail
-	member string // as in item
-	object *objects.Rate
+	cells    []cell
+	key      string // identifies the row when the table is drawn again
+	detail   detail
+	member   string // as in item
+	object   *objects.Rate
+	children Listing
 }
 
 // detail returns what is shown of a row when it is opened.
@@ -96,7 +96,7 @@ func (t table) matching(filter string) table {
 	}
 	var rows []row
 	for _, r := range t.rows {
-		if slices.ContainsFunc(r.cells, func(c cell) bool { return contains(cmp.Or(c.whole, c.plain()), filter) }) {
+		if slices.ContainsFunc(r.cells, func(c cell) bool { return contains(c.plain(), filter) }) {
 			rows = append(rows, r)
 		}
 	}
@@ -156,10 +156,18 @@ func (t table) narrowed(width int) table {
 func (t table) draw(width int) (header line, items []item) {
 	t = t.narrowed(width)
 	widths := t.widths()
-	for i, c := range t.columns[:max(0, len(t.columns)-1)] { // the edge of the screen cuts the last one
+	flexible, wanted := t.columns[:max(0, len(t.columns)-1)], 0 // the edge of the screen cuts the last one
+	for i, c := range flexible {
 		if c.room > 0 {
-			t.tight = t.tight || widths[i] > c.room+max(0, width-t.width()) // whole names matter more than space
-			widths[i] = min(widths[i], c.room+max(0, width-t.width()))
+			wanted += max(0, widths[i]-c.room)
+		}
+	}
+	t.tight = wanted > max(0, width-t.width()) // whole names matter more than space
+	spare := max(0, width-t.width())
+	for i, c := range slices.Backward(flexible) {
+		if c.room > 0 {
+			widths[i] = min(widths[i], c.room+spare)
+			spare -= max(0, widths[i]-c.room)
 		}
 	}
 	titles := make([]cell, len(t.columns))
@@ -167,7 +175,7 @@ func (t table) draw(width int) (header line, items []item) {
 		titles[i].line = line{styled(c.title, strong)}
 	}
 	for _, r := range t.rows {
-		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail, member: r.member, object: r.object})
+		items = append(items, item{key: r.key, lines: []line{t.join(r.cells, widths, width)}, detail: r.detail, member: r.member, object: r.object, children: r.children})
 	}
 	return t.join(titles, widths, width), items
 }

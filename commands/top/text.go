@@ -121,8 +121,8 @@ func (l line) pad(width int, right bool) line {
 func (l line) render(s Screen) string {
 	var b strings.Builder
 	for _, p := range l {
-		if s.ASCII {
-			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), "µ", "u")
+		if s.ASCII && p.look != advised { // a command must stay as it is
+			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), " µs", " us")
 		}
 		p.text = withoutPiledMarks(p.text)
 		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {

@@ -67,26 +67,28 @@ type View struct {
 	// Command is the command with which the user has quit, if any.
 	Command string
 
-	help    bool
-	opened  bool // the details of the selected row are shown
-	acting  bool // the commands for the selected row are shown
-	typing  bool // the filter is being typed
-	jumping bool // what is being typed is the name of a resource
-	filter  string
-	unused  string // the last key, if it has done nothing
-	search  search // on a page
-	page    objectPage
-	sorted  [panels]int // number of the column, 0 for the order of the panel
-	members int         // number of the column by which the members are sorted, 0 for their names
-	group   group
-	offset  int // lines scrolled away
-	cursor  cursor
-	offer   offer         // while acting
-	columns []column      // of the list of objects that was drawn last
-	scope   *scope        // nil unless the objects of one group are listed
-	object  *objects.Rate // nil unless the page of an object is open
-	before  *View         // to which Esc returns while jumping
-	menu    *contextMenu  // nil unless it is open
+	help     bool
+	opened   bool // the details of the selected row are shown
+	acting   bool // the commands for the selected row are shown
+	typing   bool // the filter is being typed
+	jumping  bool // what is being typed is the name of a resource
+	filter   string
+	unused   string // the last key, if it has done nothing
+	notice   string // why the last command has done nothing
+	children string // the group that Enter lists for the selected object, if any
+	search   search // on a page
+	page     objectPage
+	sorted   [panels]int // number of the column, 0 for the order of the panel
+	members  int         // number of the column by which the members are sorted, 0 for their names
+	group    group
+	offset   int // lines scrolled away
+	cursor   cursor
+	offer    offer         // while acting
+	columns  []column      // of the list of objects that was drawn last
+	scope    *scope        // nil unless the objects of one group are listed
+	object   *objects.Rate // nil unless the page of an object is open
+	before   *View         // to which Esc returns while jumping
+	menu     *contextMenu  // nil unless it is open
 
 	namespaces     []string // of the resource in scope, as far as they were seen
 	moreNamespaces bool     // the list was too long to see all of them
@@ -111,7 +113,7 @@ func (v View) chosenAgain() View {
 
 // Press returns the view after a key. quit is true if the key ends the program.
 func (v View) Press(key string) (_ View, quit bool) {
-	v.unused = ""
+	v.unused, v.notice = "", ""
 	switch {
 	case key == "ctrl+c":
 		return v, true
@@ -207,6 +209,11 @@ func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.obje
 func (v View) escaped() View {
 	v = v.chosenAgain()
 	if v.scope != nil && v.filter == "" && v.sorted[v.Panel] == 0 {
+		if v.scope.from != nil {
+			from := *v.scope.from
+			from.Paused = v.Paused
+			return from
+		}
 		v.cursor, v.filter, v.sorted[v.Panel], v.scope = v.scope.cursor, v.scope.filter, v.scope.sorted, nil
 		return v
 	}
@@ -292,9 +299,10 @@ func (v View) jumped() View {
 	} else if len(words) == 2 && words[1][0] != '-' {
 		name, namespace = words[0], words[1]
 	}
+	before := v.before
 	v.typing, v.jumping, v.filter, v.before = false, false, "", nil
 	v = v.entered(name)
-	v.scope.namespace = namespace
+	v.scope.namespace, v.scope.typedIn = namespace, before
 	return v
 }
 

@@ -30,6 +30,9 @@ type Object struct {
 type scope struct {
 	name      string
 	namespace string // of its objects, "" for all
+	parent    string // see browse.Query
+	from      *View  // to which Esc returns, nil for the list of groups
+	typedIn   *View  // in which the user has typed its name, if any
 	cursor    cursor // in the list of groups
 	filter    string // of that list
 	sorted    int    // likewise
@@ -122,7 +125,7 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	}
 	all = append(all, flow(facts, width)...)
 	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[v.page]; body != "" {
-		return slices.Concat(all, []line{nil}, textLines(body, plain, width))
+		return slices.Concat(all, []line{nil}, fieldLines(body, width))
 	}
 	if v.page != changesPage && o.YAML == "" && o.Err == nil {
 		all = append(all, wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)...)
@@ -146,7 +149,23 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	if o.YAML != "" {
 		all = append(all, nil, line{{"object", strong}})
 	}
-	return append(all, textLines(o.YAML, plain, width)...)
+	return append(all, fieldLines(o.YAML, width)...)
+}
+
+// fieldLines is textLines for YAML or a description. The name of each field stands out.
+func fieldLines(body string, width int) []line {
+	all := textLines(body, plain, width)
+	for i, l := range all {
+		if len(l) != 1 { // it continues the line above
+			continue
+		}
+		field := strings.TrimLeft(l[0].text, " -")
+		if name, _, ok := strings.Cut(field+" ", ": "); ok && !strings.ContainsAny(name, `"'{`) && !strings.Contains(name, "  ") {
+			margin := l[0].text[:len(l[0].text)-len(field)]
+			all[i] = line{{margin, plain}, {name + ":", advised}, {field[len(name)+1:], plain}}
+		}
+	}
+	return all
 }
 
 // changeLines returns the table of changes below an empty line.

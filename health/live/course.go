@@ -2,6 +2,7 @@ package live
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -42,7 +43,13 @@ func (t *Tick) continueFrom(before *Tick) {
 			now.ReadSeconds = m.Reads.MedianSeconds
 		}
 	}
-	if t.clusterID = t.Cluster.ID; before == nil {
+	t.clusterID, t.revisions = t.Cluster.ID, map[uint64]int64{}
+	for _, m := range t.Members {
+		if m.Status != nil {
+			t.revisions[m.ID] = m.Status.Revision
+		}
+	}
+	if before == nil {
 		t.Course = []Moment{now}
 		t.note(health.Info, "began to watch; "+t.verdictText())
 		return
@@ -58,6 +65,7 @@ func (t *Tick) continueFrom(before *Tick) {
 		return
 	}
 	t.noteMembers(before)
+	t.noteRevisions(before)
 	t.noteCluster(before)
 	t.Events = t.Events[max(0, len(t.Events)-maxEvents):]
 }
@@ -118,6 +126,18 @@ func (t *Tick) noteMembers(before *Tick) {
 			t.note(health.Warning, m.Label()+" restarted")
 		case old.Status != nil && m.Status != nil && m.Status.SizeBytes < old.Status.SizeBytes:
 			t.note(health.Info, "the database file of "+m.Label()+" shrank")
+		}
+	}
+}
+
+// noteRevisions notes a member whose revision has gone back. A member that starts with an empty disk can get its old IDs again.
+func (t *Tick) noteRevisions(before *Tick) {
+	for _, m := range t.Members {
+		old := before.revisions[m.ID]
+		if now, known := t.revisions[m.ID]; !known || now < old && !m.Life().Alive { // it may still be applying its log
+			t.revisions[m.ID] = old
+		} else if now < old {
+			t.note(health.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))
 		}
 	}
 }

@@ -43,7 +43,9 @@ type Tick struct {
 	Course []Moment `json:"-"` // of the last Window, the newest last
 	Events []Event  `json:"-"` // the last maxEvents, the newest last
 
-	clusterID uint64 // the last one that was known
+	// These are the last known values.
+	clusterID uint64
+	revisions map[uint64]int64 // by member
 }
 
 // Answered reports whether any member answered.

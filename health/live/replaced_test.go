@@ -3,6 +3,8 @@ package live
 import (
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/health"
 )
 
 func TestAnotherClusterIsReportedAfterAnOutage(t *testing.T) {
@@ -16,5 +18,19 @@ func TestAnotherClusterIsReportedAfterAnOutage(t *testing.T) {
 			t.Errorf("cluster %d: %+v", id, tick.Events)
 		}
 		before = tick
+	}
+}
+
+func TestARevisionThatGoesBackIsReported(t *testing.T) {
+	t.Parallel()
+	var before *Tick
+	for _, status := range []*health.Status{{Revision: 31, LeaderID: 1}, nil, {Revision: 1, LeaderID: 1}} {
+		tick := &Tick{Load: make([]Load, 1)}
+		tick.Members = []health.Member{{ID: 1, Name: "a", Reachable: true, Status: status, Reads: &health.Reads{Count: 1}}}
+		tick.continueFrom(before)
+		before = tick
+	}
+	if got := before.Events[len(before.Events)-1].Text; got != "the revision of a went back from 31 to 1" {
+		t.Error(got)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // rescueScript saves the settings of the terminal on descriptor 3, and waits for the first line of a crash
 // report or for the end of the process. It repeats that line, which disappears with the page.
-const rescueScript = `trap '' INT QUIT TERM
+const rescueScript = `trap '' HUP INT QUIT TERM
 settings=$(stty -g <&3)
 echo ready
 read -r cause

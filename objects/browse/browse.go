@@ -30,6 +30,7 @@ const Ungrouped = "(other keys)"
 type Query struct {
 	Group     string // "" for the list of groups
 	Namespace string // of the objects, "" for all
+	Parent    string // their node or owner, such as "deployment web"; "" for any
 	Filter    string // that a cell contains, in any case
 }
 
@@ -55,6 +56,8 @@ type Row struct {
 	Key      string // in etcd, "" for a group; it may contain a token
 	Revision int64  // of the key's last change
 	Cells    []Cell
+	// Children lists what the object contains or controls, such as the pods of a node. Its group is "" if there is no such list.
+	Children Query
 }
 
 // Cell is a text, and the number by which it is sorted.
@@ -148,7 +151,7 @@ func (l *List) addKeys(ctx context.Context, r *objects.Reader) error {
 			return nil
 		}
 		name := kube.ShownKey(rec.Key)
-		return l.add(Row{name, string(rec.Key), rec.ModRevision, []Cell{number(rec.Version), number(rec.ModRevision), {Text: name}}})
+		return l.add(Row{Name: name, Key: string(rec.Key), Revision: rec.ModRevision, Cells: []Cell{number(rec.Version), number(rec.ModRevision), {Text: name}}})
 	})
 	return err
 }
@@ -163,7 +166,10 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if l.Title = resource.GroupResource.String(); resource.Namespaced && l.Namespace != "" {
 		l.Title, selection.Namespace = l.Title+" in "+l.Namespace, l.Namespace
 	}
-	table := columns.NewTable(resource, false)
+	if l.Parent != "" {
+		l.Title += " of " + l.Parent
+	}
+	table, isChild := columns.NewTable(resource, false), childFilter(resource, l.Parent, now)
 	if resource.Namespaced {
 		l.Columns = []Column{{Title: "namespace"}}
 	}
@@ -181,12 +187,15 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	}
 	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
 	_, err = r.Each(ctx, selection, func(i *objects.Item) error {
+		if !isChild(i) {
+			return nil
+		}
 		cells := cellsOf(table, i, now)
 		if resource.Namespaced {
 			cells = slices.Insert(cells, 0, Cell{Text: i.Namespace})
 		}
 		cells = slices.Insert(cells, size, Cell{output.Bytes(int64(i.Stored)), float64(i.Stored)})
-		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells})
+		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells, childrenOf(resource.GroupResource.String(), i.Namespace, i.ShownName())})
 	})
 	if seen := slices.IndexFunc(l.Columns, func(c Column) bool { return c.Title == "last seen" }); seen >= 0 {
 		slices.SortStableFunc(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
