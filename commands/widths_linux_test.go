@@ -37,7 +37,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"snapshot save backups/ --yes", "Saved"},
 		{"snapshot restore backups/ --plan", "each restore prints the command"},
 		{"snapshot restore backups/ --plan", "/*"}, // in place of the long name of the backup
-		{"snapshot restore backups/ --data-dir $COLUMNS", " --data-dir=$COLUMNS\n1. If one member is what you want, start"}, // the warning comes before the steps
+		{"snapshot restore backups/ --data-dir $COLUMNS", " --data-dir=$COLUMNS\n\n1. If one member is what you want, start"}, // the warning comes before the steps
 		{"snapshot list backups/", "CREATED"},
 		{"snapshot show backups/", "SHA-256"},
 		{"snapshot verify backups/ --latest", "OK"},

@@ -262,6 +262,9 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	return t.print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
 		v.facts(w)
 		warnSingle() // before the user starts the member, and late enough to stay on the screen
+		if v.alone {
+			fmt.Fprintln(w)
+		}
 		v.nextSteps(w)
 	}})
 }

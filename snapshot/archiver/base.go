@@ -117,6 +117,7 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 		a.reportRejoinedLog(ctx, base)
 	}
 	a.continueAfter(base)
+	a.state.setBase(base)
 	a.begun = true
 	return nil
 }

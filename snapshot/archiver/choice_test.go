@@ -7,6 +7,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // answersOf returns the answers of a cluster whose members are named by letters. Each one answers at the endpoint with its name.
@@ -80,5 +82,15 @@ func TestABaseDuringAReconnectNeedsTheLockAsProof(t *testing.T) {
 		if got := s.continued(logged); got != want {
 			t.Errorf("the lock belongs to %q: continues %q, want %q", logged, got, want)
 		}
+	}
+}
+
+func TestARegularBaseDoesNotEndAGap(t *testing.T) {
+	t.Parallel()
+	s := &state{lineage: "l"}
+	s.forget()
+	s.lose()
+	if s.setBase(&repository.Manifest{Lineage: "l"}); !s.awaitsBase() {
+		t.Error("the next base would count as the first one of the archive")
 	}
 }

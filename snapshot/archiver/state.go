@@ -134,11 +134,14 @@ func (s *state) begin(end follower.Position) {
 	}
 }
 
-// setBase sets a new base.
+// setBase sets a new base. After a gap, only the base with which the log begins again counts.
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.base, s.why, s.logBytes, s.baseAuth = base, "", 0, cmp.Or(int64(base.AuthRevision), s.auth)
+	if s.lineage != "" || s.why != noBase {
+		s.why = ""
+	}
+	s.base, s.logBytes, s.baseAuth = base, 0, cmp.Or(int64(base.AuthRevision), s.auth)
 }
 
 // notify causes a report of the status.

@@ -73,7 +73,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
 		}
 		if first < len(links) && lostBeginning(ctx, repo, w, all) {
-			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; check who can delete in this repository", w.First)
+			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; unless you have deleted it, check who can delete in this repository", w.First)
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
 			links = append(links, gap(before.Name, "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
