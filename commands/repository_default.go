@@ -86,13 +86,13 @@ func (f *repoFlags) confirmTypedRules(a *app.App) error {
 	var typed []string
 	f.set.Visit(func(flag *pflag.Flag) {
 		if name := flag.Name; strings.HasPrefix(name, "keep-") || name == "max-size" || name == "lineage" || name == "force" || name == "stale-after" {
-			typed = append(typed, "--"+name)
+			typed = append(typed, strings.TrimSuffix("--"+name+" "+flag.Value.String(), " true"))
 		}
 	})
 	if f.byDefault.Location == "" || len(typed) == 0 {
 		return nil
 	}
-	return a.Confirm(fmt.Sprintf("prune the default repository %s with %s?", f.byDefault.Location, strings.Join(typed, ", ")))
+	return a.Confirm(fmt.Sprintf("prune the default repository %s with %s?", f.byDefault.Location, strings.Join(typed, " ")))
 }
 
 // askCluster sets cluster, unless it is set, to the ID of the running cluster that the user has selected.

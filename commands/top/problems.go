@@ -20,7 +20,8 @@ func (d Data) problems(filter string, width int) (all []item) {
 		return !contains(p.Member+": "+p.Evidence+" "+p.Next, filter)
 	}))
 	groups, names := groupProblems(now), 0
-	for _, g := range groups {
+	earlier := groupProblems(ended)
+	for _, g := range slices.Concat(groups, earlier[:min(1, len(earlier))]) {
 		names = max(names, d.subject(g).width()+gap)
 	}
 	for i, g := range groups {
@@ -38,8 +39,8 @@ func (d Data) problems(filter string, width int) (all []item) {
 		if len(now) == 0 && filter == "" && d.Tick.Verdict == health.Healthy {
 			all = append(all, item{lines: []line{{{"No problems now.", good}}}})
 		}
-		first := groupProblems(ended)[0]
-		row := line{severityPiece(health.Info), styled(d.subject(first).pad(max(names, d.subject(first).width()+gap), false).plain()+d.shortened(first.text())+" (earlier)", faint)}
+		first := earlier[0]
+		row := line{severityPiece(health.Info), styled(d.subject(first).pad(names, false).plain()+d.shortened(first.text())+" (earlier)", faint)}
 		all = append(all, item{key: "ended problems", lines: []line{withMore(row, len(ended)-len(first), width)}, detail: problemDetail(ended)})
 	}
 	if len(d.Tick.Problems) == 0 && d.Tick.Verdict != health.Unknown {

@@ -71,7 +71,7 @@ func (d Data) cause() line {
 	}
 	worst := groups[0]
 	words, _, _ := strings.Cut(d.shortened(worst.text()), ": ")
-	if worst[0].Member != "" {
+	if words = strings.TrimPrefix(words, "linearizable "); worst[0].Member != "" { // the time must fit, too
 		words = d.subject(worst).plain() + ": " + words
 	}
 	return line{styled(words, lookOfSeverity(worst[0].Severity))}

@@ -41,8 +41,9 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	}
 }
 
-// checkProtection locks the newest segment, because its run may have ended before that. It makes a new base due if the latest one could be deleted before new segments. If that base
-// has no lock, it gets a short one. A repository without object locks thereby fails the run before it stores another base. Both can be nil.
+// checkProtection locks the newest segment, because its run may have ended before that. It makes a new base due if the
+// latest one could be deleted before new segments. A base without a lock gets a short one, so that a repository without
+// object locks fails the run before it stores another base. base and newest can be nil.
 func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifest, newest *archive.Manifest) error {
 	if base == nil || a.Protect == nil || a.Protect().Until.IsZero() {
 		return nil
