@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -74,6 +75,11 @@ func TestALearnerProvidesNoBase(t *testing.T) {
 	r := newRig(t, 1)
 	r.Source.Endpoints = append(r.Source.Endpoints, r.join(r.client.MemberAddAsLearner).Endpoint)
 	r.once()
+	learner, opts := r.Source, r.Save // a member can also lose its quorum right after the survey
+	learner.Endpoints, opts.RequireQuorum = learner.Endpoints[1:], true
+	if _, err := snapshot.Save(t.Context(), learner, r.Repository, opts); !errors.Is(err, snapshot.ErrNoMember) {
+		t.Errorf("got %v, want that no member has quorum", err)
+	}
 	if all := r.bases(); len(all) != 1 || !all[0].Quorum {
 		t.Errorf("%d backups, want one with quorum", len(all))
 	}
