@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// writeSize is how many bytes of pages are collected before a write.
+// writeSize is how many bytes of pages are collected before a write. Writes end at multiples of it, because
+// the kernel can then cache the file in large blocks of memory, which is faster.
 const writeSize = 64 << 10
 
 // pageWriter numbers new pages, and writes them one after the other.
@@ -20,8 +21,8 @@ type pageWriter struct {
 // next returns the number and the memory of consecutive pages for a number of bytes. The caller
 // fills them before its next call.
 func (w *pageWriter) next(bytes int) (id uint64, pages []byte) {
-	if len(w.pending) >= writeSize {
-		w.err = w.flush()
+	if beyond := int(w.count * uint64(w.size) % writeSize); len(w.pending) > beyond {
+		w.write(len(w.pending) - beyond)
 	}
 	id, count, at := w.count, (bytes+w.size-1)/w.size, len(w.pending)
 	w.count += uint64(count)
@@ -31,9 +32,14 @@ func (w *pageWriter) next(bytes int) (id uint64, pages []byte) {
 
 // flush writes the pending pages, and returns the first error of all writes.
 func (w *pageWriter) flush() error {
-	if w.err == nil && len(w.pending) > 0 {
-		_, w.err = w.out.Write(w.pending)
-	}
-	w.pending = w.pending[:0]
+	w.write(len(w.pending))
 	return w.err
+}
+
+// write writes the first pending bytes.
+func (w *pageWriter) write(bytes int) {
+	if w.err == nil && bytes > 0 {
+		_, w.err = w.out.Write(w.pending[:bytes])
+	}
+	w.pending = w.pending[:copy(w.pending, w.pending[bytes:])]
 }

@@ -33,7 +33,6 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	out.temporary = opts.ToRevision > 0
 	c, damage, err := copyAndCheck(ctx, out, src, opts)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,9 @@ import (
 )
 
 // writeBehind is the number of bytes after which the kernel begins to write the
-// page cache to the disk. The sync at the end then has less to write.
+// page cache to the disk. The sync at the end then has less to write. A copy
+// that is deleted later is written, too. Otherwise the kernel would write it while the
+// final database needs the disk.
 const writeBehind = 32 << 20
 
 // waitingParts limits how many parts of this size the writer may be ahead of a busy disk.
@@ -19,10 +21,9 @@ const waitingParts = 64
 // writes make a restore no faster, and the start of etcd much slower.
 type copyFile struct {
 	*os.File
-	cloned    bool          // the file shares the blocks of the source, so Write writes nothing
-	temporary bool          // the file will be deleted, so it need not reach the disk
-	size      int64         // in bytes
-	waiting   chan struct{} // one for each part of writeBehind bytes that waits for the disk
+	cloned  bool          // the file shares the blocks of the source, so Write writes nothing
+	size    int64         // in bytes
+	waiting chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
 func createCopy(path string) (*copyFile, error) {
@@ -48,13 +49,11 @@ func (f *copyFile) Write(b []byte) (int, error) {
 		return n, err
 	}
 	reserveBlocks(f.File, f.size, writeBehind+copyPiece)
-	if !f.temporary {
-		f.waiting <- struct{}{}
-		go func() {
-			startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
-			<-f.waiting
-		}()
-	}
+	f.waiting <- struct{}{}
+	go func() {
+		startWriting(f.File, at/writeBehind*writeBehind, writeBehind)
+		<-f.waiting
+	}()
 	return n, nil
 }
 

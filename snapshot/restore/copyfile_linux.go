@@ -25,6 +25,11 @@ func releaseBlocks(f *os.File, offset, size int64) {
 	})
 }
 
+// dropFromCache frees the memory of a part of f that is already on the disk.
+func dropFromCache(f *os.File, offset, size int64) {
+	_ = onFD(f, func(fd int) error { return unix.Fadvise(fd, offset, size, unix.FADV_DONTNEED) })
+}
+
 // cloneFile lets dst share the blocks of src.
 func cloneFile(dst, src *os.File) error {
 	return onFD(src, func(from int) error {

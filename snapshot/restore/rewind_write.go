@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -68,9 +69,14 @@ func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
 
 // copyFromDatabase writes the surviving records of db, which is stored in f, and returns the new meta pages.
 func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (meta []byte, err error) {
-	release, pageSize := func(mvccdb.Run) {}, int64(db.PageSize())
-	if mayBecomeFull(w.dir.stage, w.old.Size) { // releasing blocks is slow on many filesystems
-		release = func(r mvccdb.Run) { releaseBlocks(f, int64(r.First)*pageSize, int64(r.Count)*pageSize) }
+	pageSize, cramped := int64(db.PageSize()), mayBecomeFull(w.dir.stage, w.old.Size)
+	release := func(r mvccdb.Run) {
+		switch offset, size := int64(r.First)*pageSize, int64(r.Count)*pageSize; {
+		case cramped: // releasing blocks is slow on many filesystems
+			releaseBlocks(f, offset, size)
+		case size >= copyPiece: // the new database then reuses this memory
+			dropFromCache(f, offset, size)
+		}
 	}
 	next := w.inLog
 	meta, err = w.packed.Finish(ctx, out, db, func() bool {
@@ -109,13 +115,18 @@ func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
 	if guess <= 0 {
 		guess = DefaultLeaseTTL
 	}
+	unchanged := make(map[int64]bool) // leases with a key of the snapshot: they were never revoked
+	for number, id := range s.leases {
+		unchanged[id] = unchanged[id] || number >= s.inLog
+	}
 	w := &boltWriter{tx: tx}
 	// bbolt splits pages only at the commit, so adding keys in another order takes quadratic time.
-	for _, id := range slices.Compact(slices.Sorted(maps.Values(s.leases))) {
-		if leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id))) != nil {
+	for _, id := range slices.Sorted(maps.Keys(unchanged)) {
+		ttl, stored := s.ttls[id], new(leasepb.Lease)
+		raw := leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id)))
+		if raw != nil && (ttl == 0 || unchanged[id] || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) { // else its ID was granted again
 			continue
 		}
-		ttl := s.ttls[id]
 		if ttl == 0 {
 			ttl = max(1, int64(guess/time.Second))
 		}
