@@ -79,19 +79,7 @@ func readChanges(ctx context.Context, from store.Store, key string, latest int64
 	if err != nil {
 		return nil, nil, err
 	}
-	var all []*mvccpb.KeyValue
-	mvccdb.Sample(head, func(r *mvccdb.Record) {
-		if r.ModRevision <= latest {
-			all = append(all, &mvccpb.KeyValue{
-				Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Lease: r.Lease,
-			})
-		}
-	})
-	order := func(a, b *mvccpb.KeyValue) int {
-		return cmp.Or(cmp.Compare(b.ModRevision, a.ModRevision), bytes.Compare(a.Key, b.Key))
-	}
-	slices.SortFunc(all, order)
-	all = slices.CompactFunc(all, func(a, b *mvccpb.KeyValue) bool { return order(a, b) == 0 })
+	all := readableChanges(head, latest)
 	large := 0
 	all = slices.DeleteFunc(all, func(kv *mvccpb.KeyValue) bool {
 		if len(kv.Value) > largeValue {
@@ -101,6 +89,32 @@ func readChanges(ctx context.Context, from store.Store, key string, latest int64
 	})
 	newest = all[:min(len(all), witnessKeys)]
 	return slices.Clone(all[max(len(newest), len(all)-witnessKeys):]), slices.Clone(newest), nil
+}
+
+// readableChanges returns the changes up to a revision in the beginning of a database, the newest first. A transaction can
+// change a key twice, and a read only returns the result. So only the last change counts, unless it is a deletion.
+func readableChanges(head []byte, latest int64) (all []*mvccpb.KeyValue) {
+	var records []mvccdb.Record
+	mvccdb.Sample(head, func(leaf []mvccdb.Record) {
+		for _, r := range leaf {
+			mayContinue := len(head) == witnessBytes && r.Rev.Main == leaf[len(leaf)-1].Rev.Main // in a page that was not read
+			if r.Rev.Main <= latest && !mayContinue {
+				records = append(records, r)
+			}
+		}
+	})
+	order := func(a, b mvccdb.Record) int {
+		return cmp.Or(cmp.Compare(b.Rev.Main, a.Rev.Main), bytes.Compare(a.Key, b.Key))
+	}
+	slices.SortFunc(records, func(a, b mvccdb.Record) int { return cmp.Or(order(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
+	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return order(a, b) == 0 }) {
+		if !r.Tombstone {
+			all = append(all, &mvccpb.KeyValue{
+				Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Lease: r.Lease,
+			})
+		}
+	}
+	return all
 }
 
 // compareNow reads the current state of keys from the member in one transaction, and

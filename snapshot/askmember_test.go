@@ -102,3 +102,36 @@ func TestAskingAMemberComparesTheWholeChange(t *testing.T) {
 		}
 	}
 }
+
+// etcd does not notice that a put overlaps a deletion of all keys from some key on.
+func TestAKeyThatItsTransactionDeletesProvesNoOtherHistory(t *testing.T) {
+	t.Parallel()
+	client, repo := memberWith(t, "a=1"), repositorytest.New()
+	if _, err := client.Txn(t.Context()).Then(clientv3.OpPut("z", "1"), clientv3.OpDelete("y", clientv3.WithFromKey())).Commit(); err != nil {
+		t.Fatal(err)
+	}
+	repo.Objects["db"] = snapshottest.Take(t, client)
+	b := &repository.Backup{Manifest: repository.Manifest{Revision: 3}}
+	if got, why := (&candidate{client: client}).askAbout(t.Context(), repo, "db", b); got != same {
+		t.Errorf("got %v, %q; want the same history", got, why)
+	}
+}
+
+// The deletions at the end of a transaction can be in a page beyond the part of the backup that is read.
+func TestOnlyWholeTransactionsAreCompared(t *testing.T) {
+	t.Parallel()
+	client, repo := memberWith(t), repositorytest.New()
+	for range 50 {
+		var ops []clientv3.Op
+		for i := range 100 {
+			ops = append(ops, clientv3.OpPut(fmt.Sprint("z", i), strings.Repeat("v", 1100)))
+		}
+		if _, err := client.Txn(t.Context()).Then(append(ops, clientv3.OpDelete("y", clientv3.WithFromKey()))...).Commit(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	repo.Objects["db"] = snapshottest.Take(t, client)
+	if oldest, newest, err := readChanges(t.Context(), repo, "db", 51); err != nil || len(oldest)+len(newest) > 0 {
+		t.Errorf("got %d changes, %v; want none, because all keys were deleted", len(oldest)+len(newest), err)
+	}
+}

@@ -204,10 +204,10 @@ func (s *OriginScan) Oldest(revision int64) Origins {
 	return s.table.oldest(revision, func(uint64) bool { return true })
 }
 
-// Sample calls each with the records in the first bytes of a database,
-// including records that were replaced or deleted later. A record is valid only
-// during the call.
-func Sample(b []byte, each func(*Record)) {
+// Sample calls each with the records of every leaf in the first bytes of a
+// database, in their order. They include deletions and records that were
+// replaced later, and point into b.
+func Sample(b []byte, each func(leaf []Record)) {
 	if len(b) < metaEnd {
 		return
 	}
@@ -225,15 +225,17 @@ func Sample(b []byte, each func(*Record)) {
 	}
 }
 
-func sampleLeaf(leaf []byte, each func(*Record)) {
+func sampleLeaf(leaf []byte, each func([]Record)) {
+	var records []Record
 	for key, value := range Salvage(leaf) {
 		if string(key) == KeyBucket && len(value) > bucketHeaderSize && binary.NativeEndian.Uint64(value) == 0 {
 			sampleLeaf(value[bucketHeaderSize:], each) // the entry of a small bucket contains its records
 			continue
 		}
 		rec, err := DecodeRecord(Element{RawKey: key, RawValue: value})
-		if err == nil && !rec.Tombstone && len(rec.Key) > 0 {
-			each(&rec)
+		if err == nil && len(rec.Key) > 0 {
+			records = append(records, rec)
 		}
 	}
+	each(records)
 }

@@ -280,7 +280,13 @@ func (s *pageStream) addOldest(id uint64, b []byte) {
 		}
 		break
 	}
-	sampleLeaf(b, func(rec *Record) { s.origins.add(rec, id) })
+	sampleLeaf(b, func(leaf []Record) {
+		for i := range leaf {
+			if !leaf[i].Tombstone {
+				s.origins.add(&leaf[i], id)
+			}
+		}
+	})
 }
 
 // spanOf returns the summary of a leaf of the key bucket. ok is false if the
