@@ -200,10 +200,64 @@ func TestAPrunedBaseBeforeAGapIsNotALoss(t *testing.T) {
 	dir := t.TempDir()
 	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
 	for _, line := range []string{
-		"put a 1", "snapshot archive DIR/r/ --once", "put a 2", "put a 3", "put a 4", "compaction 7", "snapshot archive DIR/r/ --once",
-		"snapshot prune DIR/r/ --keep-last 1",
+		"put unchanged 1", "snapshot archive DIR/r/ --once", "put a 2", "put a 3", "put a 4", "compaction 7", "snapshot archive DIR/r/ --once",
 	} {
 		do(0, line, "")
 	}
+	do(3, "snapshot verify DIR/r/ --chain", "has 1 gap")
+	do(0, "snapshot prune DIR/r/ --keep-last 1 --keep-log 1ms", "deleted")
 	do(0, "snapshot verify DIR/r/ --chain --quiet", "^$")
+}
+
+func TestALostEndAndADamagedBaseFailTheChain(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for _, flags := range []string{"", "", " --base-every 1ms", "", ""} {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/r/ --once"+flags, "")
+	}
+	for name, tc := range map[string]struct {
+		pattern  string
+		from, to int // of the files that match; negative from their end
+		want     string
+	}{
+		"end":    {"log/0*", -2, 0, "the log is damaged"},
+		"newest": {"2*.db*", -1, 0, `bad +base \w+: `},
+		"oldest": {"2*.db*", 0, 1, `bad +base \w+: `},
+	} {
+		do(0, "snapshot copy DIR/r/ DIR/"+name+"/", "")
+		do(0, "snapshot verify DIR/"+name+"/ --chain --quiet", "^$")
+		files, _ := filepath.Glob(dir + "/" + name + "/*/" + tc.pattern)
+		if tc.from < 0 {
+			tc.from, tc.to = len(files)+tc.from, len(files)
+		}
+		for _, path := range files[tc.from:tc.to] {
+			if err := os.Remove(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if out := do(3, "snapshot verify DIR/"+name+"/ --chain", tc.want); strings.Contains(out, "unless you have deleted") {
+			t.Errorf("%s: the damage is also reported as a deletion:\n%s", name, out)
+		}
+	}
+	manifests, _ := filepath.Glob(dir + "/r/*/2*.json")
+	if err := os.Truncate(manifests[len(manifests)-1], 10); err != nil {
+		t.Fatal(err)
+	}
+	do(3, "snapshot verify DIR/r/ --chain", `bad +base \w+: `)
+	do(0, "snapshot list DIR/end/", "cannot be restored")
+}
+
+func TestTheChainReadsItsOnlyBase(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "snapshot archive DIR/r/ --once", "")
+	bases, _ := filepath.Glob(dir + "/r/*/2*.db*")
+	data, err := os.ReadFile(bases[0])
+	if data[len(data)/2]++; err != nil || os.WriteFile(bases[0], data, 0o600) != nil {
+		t.Fatal("cannot damage the base")
+	}
+	do(3, "snapshot verify DIR/r/ --chain", "the log is damaged")
 }

@@ -77,6 +77,8 @@ func describeLink(l *verify.Link) string {
 		to = repository.ShortID(l.To)
 	}
 	switch {
+	case l.From == l.To:
+		return "base " + from + ": " + l.Detail
 	case l.Result != verify.ResultGap:
 		return fmt.Sprintf("from %s to %s, revision %d: %s%s", from, to, l.Revision, l.Detail, output.Took(l.TookSeconds))
 	case l.To == "":

@@ -47,8 +47,8 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 	}
 	for _, c := range usable {
 		c.awaitDefrag(ctx, opts.StallTimeout)
-		if opts.RequireQuorum && !c.quorum {
-			saved.Failed = append(saved.Failed, &MemberError{c.endpoint, errNoQuorum})
+		if err := c.checkSuits(ctx, opts); err != nil {
+			saved.Failed = append(saved.Failed, &MemberError{c.endpoint, err})
 			continue
 		}
 		if put.skip != nil {
@@ -73,6 +73,17 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		saved.Failed = append(saved.Failed, broken)
 	}
 	return saved, fmt.Errorf("save snapshot: %w: %w", ErrNoMember, saved.failures())
+}
+
+// checkSuits returns an error if the options exclude the member.
+func (c *candidate) checkSuits(ctx context.Context, opts SaveOptions) error {
+	switch {
+	case opts.RequireQuorum && !c.quorum:
+		return errNoQuorum
+	case opts.Confirm != nil:
+		return opts.Confirm(ctx, c.client)
+	}
+	return nil
 }
 
 // failures joins the errors of all failed members.

@@ -2,7 +2,9 @@ package snapshot_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -44,6 +46,34 @@ func TestEachBackupProvesTheLogBeforeIt(t *testing.T) {
 		}
 		if links[0].Result != want || !strings.Contains(links[0].Detail, detail) {
 			t.Errorf("changed %t: %+v, want %s with %q", changed, links[0], want, detail)
+		}
+	}
+}
+
+// denying is a repository that refuses to read the objects of one backup.
+type denying struct {
+	store.Store
+	name string
+}
+
+func (d denying) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.Contains(key, d.name) {
+		return nil, 0, store.ErrDenied
+	}
+	return d.Store.Get(ctx, key)
+}
+
+func TestAChainWithAnUnreadableBaseIsUnknown(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	second := l.save()
+	l.write(3)
+	l.archive()
+	for _, name := range []string{l.first.Name, second.Name} {
+		links, err := verify.Log(t.Context(), denying{l.repo, name}, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+		if err != nil || links[0].From != name || links[0].Result != repository.ResultUnknown {
+			t.Errorf("%s: %+v, %v; want an unknown result for it", name, links, err)
 		}
 	}
 }

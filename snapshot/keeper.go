@@ -168,7 +168,7 @@ func (k *keeper) extendLock(ctx context.Context, m *repository.Manifest) error {
 	if k.opts.Lock == (store.Lock{}) {
 		return nil
 	}
-	for _, key := range k.objects(m) {
+	for _, key := range objectsOf(k.repo, m) {
 		missing := k.opts.Lock
 		have, err := k.repo.Locked(ctx, key)
 		if err == nil {
@@ -225,7 +225,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 		defer cancel()
 		errs := []error{err}
-		for _, key := range slices.Backward(k.objects(m)) {
+		for _, key := range slices.Backward(objectsOf(k.repo, m)) {
 			errs = append(errs, k.repo.Delete(ctx, key))
 		}
 		return fmt.Errorf("save snapshot: %w", errors.Join(errs...))
@@ -233,19 +233,24 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	if k.opts.Lock == (store.Lock{}) {
 		return nil
 	}
-	for _, key := range k.objects(m) {
-		if err := k.repo.SetLock(ctx, key, k.opts.Lock); err != nil {
+	return LockBackup(ctx, k.repo, m, k.opts.Lock)
+}
+
+// LockBackup sets the object lock of all objects of a backup. Its error wraps ErrNotLocked.
+func LockBackup(ctx context.Context, repo store.Store, m *repository.Manifest, lock store.Lock) error {
+	for _, key := range objectsOf(repo, m) {
+		if err := repo.SetLock(ctx, key, lock); err != nil {
 			return fmt.Errorf("backup %s is stored, but %w: %w", m.Name, ErrNotLocked, err)
 		}
 	}
 	return nil
 }
 
-// objects returns the keys of a backup's objects in the order in which they are stored.
-func (k *keeper) objects(m *repository.Manifest) []string {
+// objectsOf returns the keys of a backup's objects in the order in which they are stored.
+func objectsOf(repo store.Store, m *repository.Manifest) []string {
 	manifest := m.ClusterID + "/" + m.Name + repository.ManifestSuffix
 	keys := []string{m.ClusterID + "/" + m.Data, manifest}
-	if repository.IsSigning(k.repo) {
+	if repository.IsSigning(repo) {
 		keys = slices.Insert(keys, 1, manifest+repository.SignatureSuffix)
 	}
 	return keys
@@ -259,7 +264,7 @@ var ErrNotStored = errors.New("the store confirmed the backup but did not keep i
 // removed the data as a leftover in the meantime, and some stores lose objects that they
 // have accepted.
 func (k *keeper) confirmStored(ctx context.Context, m *repository.Manifest) error {
-	err := confirmStored(ctx, k.repo, k.objects(m), m.StoredBytes)
+	err := confirmStored(ctx, k.repo, objectsOf(k.repo, m), m.StoredBytes)
 	if errors.Is(err, store.ErrDenied) { // the credentials may only permit writing
 		k.warn(fmt.Errorf("cannot check whether the backup was stored: %w", err))
 		return nil

@@ -73,6 +73,8 @@ type SaveOptions struct {
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
 	// continue, or "". It gets the lineage that the save has proven in this way. A contradiction overrides this proof.
 	Continues func(logged string) string
+	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
+	Confirm func(context.Context, Client) error
 	// Base is set by an archiver.
 	Base archive.Role
 

@@ -89,12 +89,18 @@ type signer interface {
 	Trusted() store.Store
 }
 
+// trusted returns the repository from which records are read to be stored again. A new signature would make a forged one valid.
+func trusted(repo store.Store) store.Store {
+	if s, ok := repo.(signer); ok {
+		return s.Trusted()
+	}
+	return repo
+}
+
 // RecordPruned stores that the log of some lineages is no longer needed up to a revision. It ignores a failure, because the
 // credentials may only permit deleting. The pruned part then counts as a gap.
 func RecordPruned(ctx context.Context, repo store.Store, clusterID string, revision int64, lineages ...string) {
-	if s, ok := repo.(signer); ok { // the new signature would make a forged record valid
-		repo = s.Trusted()
-	}
+	repo = trusted(repo)
 	upTo, _ := readPruned(ctx, repo, clusterID) // an unusable record is replaced
 	for _, lineage := range lineages {
 		upTo[lineage] = max(upTo[lineage], revision)

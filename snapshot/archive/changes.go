@@ -32,7 +32,7 @@ func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func
 		return nil
 	}, func(int64, int64) error { return nil })
 	if err == nil && dated < len(all) { // the log ends with them, and the cluster has not changed since
-		if idle := readIdle(ctx, l.Repository, l.ClusterID); idle.continues(l.Lineage, upTo) {
+		if idle := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, upTo); idle != nil {
 			marked.mark(idle.Since)
 		}
 	}

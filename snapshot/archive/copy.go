@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -151,20 +152,14 @@ func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest,
 
 // finish copies the time without changes and the record of pruning, and removes segments that were merged since an earlier copy.
 func (c *logCopier) finish(ctx context.Context) error {
-	for _, name := range []string{idleName, prunedName} {
-		objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
-		if err != nil {
-			return err
-		}
-		for _, o := range slices.Backward(objects) { // the signature precedes its record
-			if _, err := store.Copy(ctx, c.From, c.To, o.Key, nil); err != nil && !errors.Is(err, store.ErrNotExist) {
-				return err
-			}
-		}
-	}
 	there, err := c.To.List(ctx, Folder(c.ClusterID))
 	if err != nil {
 		return err
+	}
+	for _, name := range []string{idleName, prunedName} {
+		if err := c.copyRecord(ctx, name, LastListed(c.ClusterID, there)); err != nil {
+			return err
+		}
 	}
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
 	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now); err != nil && !errors.Is(err, store.ErrDenied) {
@@ -203,4 +198,33 @@ func (d *inspected) Read(p []byte) (int, error) {
 		return n, fmt.Errorf("%s: %w: its size does not match its manifest", strings.TrimSuffix(d.name, packSuffix), ErrDamaged)
 	}
 	return n, err
+}
+
+// copyRecord copies a small object and its signature. It skips an Idle if the log has grown beyond the last copied
+// revision, because the copy would seem to have lost its end.
+func (c *logCopier) copyRecord(ctx context.Context, name string, last int64) error {
+	objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
+	if err != nil {
+		return err
+	}
+	records := make([][]byte, len(objects))
+	for i, o := range objects {
+		records[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, o.Key)
+		if errors.Is(err, store.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	if name == idleName {
+		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || LastListed(c.ClusterID, now) > last {
+			return err
+		}
+	}
+	for i, o := range slices.Backward(objects) { // the signature precedes its record
+		if _, err := c.To.Put(ctx, o.Key, bytes.NewReader(records[i]), store.PutOptions{Size: int64(len(records[i]))}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

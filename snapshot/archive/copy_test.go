@@ -1,6 +1,7 @@
 package archive_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"slices"
@@ -96,4 +97,34 @@ func rewrite(t *testing.T, repo store.Store, key string, change func(string) str
 	fail(t, errors.Join(err, body.Close()))
 	_, err = repo.Put(t.Context(), key, strings.NewReader(change(data.String())), store.PutOptions{})
 	fail(t, err)
+}
+
+// growing is a repository that calls grow when its Idle is listed.
+type growing struct {
+	store.Store
+	grow func()
+}
+
+func (g growing) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	if strings.HasSuffix(prefix, "idle.json") {
+		g.grow()
+	}
+	return g.Store.List(ctx, prefix)
+}
+
+// Otherwise the copy would seem to have lost its last segments.
+func TestAnIdleThatIsAheadOfTheCopyIsSkipped(t *testing.T) {
+	t.Parallel()
+	source, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	from := growing{source, func() {
+		stored(t, source, "l")
+		fail(t, archive.Idle{ClusterID: cluster, Lineage: "l"}.Store(t.Context(), source))
+	}}
+	last := stored(t, source, "l")[2]
+	fail(t, errors.Join(source.Delete(t.Context(), last.Key()), source.Delete(t.Context(), last.DataKey())))
+	_, err := (&archive.Log{Repository: source, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+	fail(t, err)
+	if _, err := to.Stat(t.Context(), archive.Folder(cluster)+"idle.json"); !errors.Is(err, store.ErrNotExist) {
+		t.Errorf("the Idle was copied: %v", err)
+	}
 }

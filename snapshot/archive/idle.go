@@ -29,6 +29,38 @@ type Idle struct {
 	Timing          *Timing `json:"timing,omitempty"`       // of the last segment
 	AuthRevision    int64   `json:"authRevision,omitempty"` // at Until, as in a Manifest
 	ContentProof
+	// Earlier are the objects with which earlier windows may have ended, the newest last.
+	Earlier []Idle `json:"earlier,omitempty"`
+}
+
+// maxEarlier limits the size of an Idle.
+const maxEarlier = 30
+
+// EarlierIdles returns Idle.Earlier for the objects that follow a base. Without it, the quiet time before a gap would become
+// a part of that gap.
+func EarlierIdles(ctx context.Context, repo store.Store, clusterID string, base Base) []Idle {
+	i := readIdle(ctx, trusted(repo), clusterID)
+	if i == nil {
+		return nil
+	}
+	all := i.Earlier
+	if i.Lineage != base.Lineage || i.Until.Revision < base.Revision {
+		all = append(all, Idle{Lineage: i.Lineage, Since: i.Since, Until: i.Until, Timing: i.Timing})
+	}
+	return all[max(0, len(all)-maxEarlier):]
+}
+
+// endOf returns the object that says how long a log has ended at a revision, or nil. i can be nil.
+func (i *Idle) endOf(lineage string, last int64) *Idle {
+	if i == nil || i.continues(lineage, last) {
+		return i
+	}
+	for _, earlier := range slices.Backward(i.Earlier) {
+		if earlier.continues(lineage, last) {
+			return &earlier
+		}
+	}
+	return nil
 }
 
 // ResumableIdle returns the Idle of a cluster if it contains the proof that a writer needs to continue there, else nil.

@@ -192,17 +192,28 @@ func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manife
 // eachOf is Each for segments that Segments has returned. It also returns how many of them were passed on completely.
 func (l *Log) eachOf(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) (done int, err error) {
 	for i, m := range segments {
+		var waiting *Lease // it belongs to the next change if that has its ID
+		pass := func(next *mvccdb.Record) error {
+			found := waiting
+			if waiting = nil; found == nil || next != nil && next.Lease == found.ID && next.Rev.Main > upTo { // the ID may have been granted again
+				return nil
+			}
+			return lease(found.ID, found.TTL)
+		}
 		err := l.read(ctx, data, m, func(e Entry) error {
-			switch {
-			case e.Lease != nil:
-				return lease(e.Lease.ID, e.Lease.TTL)
+			err := pass(e.Event)
+			switch waiting = e.Lease; {
+			case err != nil:
 			case e.Mark != nil && l.mark != nil:
 				l.mark(*e.Mark)
 			case e.Event != nil && e.Event.Rev.Main > after && e.Event.Rev.Main <= upTo:
 				return change(e.Event)
 			}
-			return nil
+			return err
 		})
+		if err == nil {
+			err = pass(nil)
+		}
 		if err != nil {
 			return i, err
 		}

@@ -74,8 +74,8 @@ func segmentAt(segments []*Manifest, at time.Time) (in *Manifest, next *Mark) {
 // At is RevisionAt for the history after a backup. base is when this backup was taken, and must not be later than
 // the time.
 func (l *Log) At(ctx context.Context, h *History, base Mark, at time.Time) (found, next *Mark, err error) {
-	i := readIdle(ctx, l.Repository, l.ClusterID)
-	if i.continues(l.Lineage, h.Last) && !at.Before(i.Since.To) && !at.After(i.Until.To) {
+	i := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, h.Last)
+	if i != nil && !at.Before(i.Since.To) && !at.After(i.Until.To) {
 		return &i.Since, nil, nil
 	}
 	in, next := segmentAt(h.Segments, at)
@@ -83,7 +83,7 @@ func (l *Log) At(ctx context.Context, h *History, base Mark, at time.Time) (foun
 		return &base, next, nil
 	}
 	found, next, err = l.RevisionAt(ctx, h.Segments, at)
-	if errors.Is(err, ErrTime) && i.continues(l.Lineage, h.Last) && at.Before(i.Since.To) {
+	if errors.Is(err, ErrTime) && i != nil && at.Before(i.Since.To) {
 		found, next, err = lastMark(h, &base), &i.Since, nil
 	}
 	switch {

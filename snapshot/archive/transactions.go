@@ -53,7 +53,7 @@ func (l *Log) Transactions(ctx context.Context, w Window, f Filter) (all []Trans
 		}
 		return nil
 	}, func(int64, int64) error { return nil })
-	if idle := readIdle(ctx, l.Repository, l.ClusterID); idle.continues(l.Lineage, w.Last) {
+	if idle := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, w.Last); idle != nil {
 		marked.mark(idle.Since)
 	}
 	return all, total, err

@@ -76,17 +76,37 @@ func (w Window) FirstSecond() time.Time {
 // of the repository. Windows reads few manifests: it trusts the names of segments, and restores check the rest. If it
 // finds a gap, it lists the log again.
 func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base) ([]Window, error) {
+	var before *Idle // was read before the listing, so the listing contains its revision
 	for try := 1; ; try++ {
 		f := &windowFinder{repo: repo, clusterID: clusterID, spans: spansOf(clusterID, objects), bases: bases}
-		if hasIdle(clusterID, objects) {
+		if try > 1 || hasIdle(clusterID, objects) { // an outdated one can belong to an earlier window
 			f.idle = readIdle(ctx, repo, clusterID)
 		}
 		all, err := f.find(ctx)
+		if try == 1 {
+			before = f.idle
+		}
+		addLostEnd(all, bases, before)
 		if err == nil && len(all) < 2 && !isBroken(all) || err != nil && !errors.Is(err, store.ErrNotExist) || try == 2 {
 			return all, err
 		}
 		if objects, err = repo.List(ctx, Folder(clusterID)); err != nil {
 			return nil, fmt.Errorf("list the log: %w", err)
+		}
+	}
+}
+
+// addLostEnd sets BrokenUpTo if the log once ended later than its last window and its backups. idle can be nil.
+func addLostEnd(all []Window, bases []Base, idle *Idle) {
+	if idle == nil || slices.ContainsFunc(bases, func(b Base) bool { return b.Lineage == idle.Lineage && b.Revision >= idle.Until.Revision }) {
+		return
+	}
+	for i := range slices.Backward(all) {
+		if w := &all[i]; w.Lineage == idle.Lineage {
+			if idle.Until.Revision > w.Last && w.MissingAfter == 0 {
+				w.BrokenUpTo = max(w.BrokenUpTo, idle.Until.Revision)
+			}
+			return
 		}
 	}
 }
@@ -253,13 +273,13 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if i+1 == len(all) && lineage == f.bases[len(f.bases)-1].Lineage {
 			w.BrokenUpTo = f.endAfter(log, max(w.Last, bases[len(bases)-1].Revision))
 		}
-		switch {
+		switch idle := f.idle.endOf(lineage, w.Last); {
 		case len(used[i]) > 0:
 			if err := f.complete(ctx, &w, used[i]); err != nil {
 				return nil, err
 			}
-		case f.idle.continues(lineage, w.Last):
-			w.To = Later(w.To, f.idle.Until.To)
+		case idle != nil:
+			w.To = Later(w.To, idle.Until.To)
 		case w.BrokenUpTo == 0:
 			continue // a backup without a log
 		}
@@ -307,11 +327,11 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 			}
 		}
 	}
-	if f.idle.continues(w.Lineage, last.last) {
-		if f.idle.Timing != nil {
-			w.timing = new(f.idle.Timing.With(f.idle.Since))
+	if idle := f.idle.endOf(w.Lineage, last.last); idle != nil {
+		if idle.Timing != nil {
+			w.timing = new(idle.Timing.With(idle.Since))
 		}
-		w.To = Later(w.To, f.idle.Until.To)
+		w.To = Later(w.To, idle.Until.To)
 		return nil
 	}
 	segments := []*Manifest{last.manifest}

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // Defaults of Options.
@@ -103,10 +104,14 @@ func (o Options) withDefaults() Options {
 // archiver is one run.
 type archiver struct {
 	Options
-	out    *outbox
-	state  state
-	outage outage
-	saving sync.Mutex // held while a base is saved
+	out      *outbox
+	state    state
+	outage   outage
+	saving   sync.Mutex     // held while a base is saved
+	unlocked []unlockedBase // guarded by saving
+
+	idleBase     *repository.Manifest // the latest base when earlierIdles was read
+	earlierIdles []archive.Idle
 
 	lockOwner string // random; the value of each lock of this run begins with it
 

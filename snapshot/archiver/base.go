@@ -45,14 +45,14 @@ func revisionOf(base *repository.Manifest) int64 {
 }
 
 // save saves a base, if possible from a member other than the watched one. Only the goroutine that follows the
-// cluster may pass a copy.
-func (a *archiver) save(ctx context.Context, reason string, role archive.Role, copied *databaseCopy) (*repository.Manifest, error) {
+// cluster may pass a copy, or a function for SaveOptions.Confirm.
+func (a *archiver) save(ctx context.Context, reason string, role archive.Role, copied *databaseCopy, confirm func(context.Context, snapshot.Client) error) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage(), a.state.continued, role
-	opts.RequireQuorum = true
+	opts.RequireQuorum, opts.Confirm = true, confirm
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()
@@ -81,6 +81,9 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	}
 	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
+		if store.IsTransient(err) {
+			a.unlocked = append(a.unlocked, unlockedBase{saved.Manifest, opts.Lock})
+		}
 	} else if err != nil {
 		return nil, err
 	}
@@ -109,16 +112,35 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 	if a.state.awaitsBase() {
 		role = archive.LaterBase
 	}
-	base, err := a.save(ctx, reason, role, nil)
+	base, err := a.save(ctx, reason, role, nil, a.checkSameCluster)
 	if err != nil {
 		return err
 	}
-	if a.end != nil && base.Lineage != a.end.Lineage {
+	if a.end == nil && role == archive.LaterBase || a.end != nil && base.Lineage != a.end.Lineage {
 		a.reportRejoinedLog(ctx, base)
 	}
 	a.continueAfter(base)
 	a.state.setBase(base)
 	a.begun = true
+	return nil
+}
+
+// checkSameCluster returns an error unless a member and the watched one agree on the lock of this run. Behind a load balancer,
+// the base could otherwise come from a first member that was started with an empty disk, and has the same IDs.
+func (a *archiver) checkSameCluster(ctx context.Context, member snapshot.Client) error {
+	key := a.state.lockKey()
+	if key == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	found, err := member.Get(ctx, key)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the lock: %w", err)
+	case len(found.Kvs) > 0 != (a.secret != nil):
+		return errors.New("only one of this member and the watched one has the lock of this run, so they may belong to different clusters")
+	}
 	return nil
 }
 
@@ -139,7 +161,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	c := &databaseCopy{dir: a.Temp}
 	defer c.close()
 	from := a.Save.Now()
-	base, err := a.save(ctx, reason, archive.LaterBase, c)
+	base, err := a.save(ctx, reason, archive.LaterBase, c, nil)
 	if err != nil && a.baseFirst != "" { // the log continues without it, because the changes could be lost meanwhile
 		a.state.renew(reason)
 	}
@@ -257,13 +279,38 @@ func (a *archiver) keepBases(ctx context.Context) {
 		if time.Since(failed) < wait {
 			continue
 		}
-		if _, err := a.saveIfDue(ctx); err != nil && ctx.Err() == nil {
+		_, err := a.saveIfDue(ctx)
+		if err := cmp.Or(err, a.lockBases(ctx)); err != nil && ctx.Err() == nil {
 			a.warn("%v", err)
 			failed, wait = time.Now(), min(max(2*wait, time.Second), retryBase)
 		} else {
 			wait = 0
 		}
 	}
+}
+
+// unlockedBase is a base whose object lock has failed for a transient cause.
+type unlockedBase struct {
+	*repository.Manifest
+	lock store.Lock
+}
+
+// lockBases retries the object locks that have failed. The locked segments are useless without their base.
+func (a *archiver) lockBases(ctx context.Context) error {
+	a.saving.Lock()
+	defer a.saving.Unlock()
+	for len(a.unlocked) > 0 {
+		base := a.unlocked[0]
+		err := snapshot.LockBackup(ctx, a.Repository, base.Manifest, base.lock)
+		if !store.IsTransient(err) {
+			a.unlocked = a.unlocked[1:]
+		}
+		if err != nil {
+			return err
+		}
+		a.note("locked base %s", repository.ShortID(base.Name))
+	}
+	return nil
 }
 
 // saveIfDue saves a new base if one is due.
@@ -274,7 +321,7 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	if reason == "" {
 		return false, nil
 	}
-	base, err := a.save(ctx, reason, archive.LaterBase, nil)
+	base, err := a.save(ctx, reason, archive.LaterBase, nil, nil)
 	if err == nil {
 		a.state.checkLineage(base)
 	}

@@ -34,6 +34,7 @@ func TestWhichEndpointsAreUsed(t *testing.T) {
 		"a silent member stays":                    {[][]answer{old("ab")}, "a b c"},
 		"another cluster is skipped":               {[][]answer{append(old("a"), empty...)}, "a b"},
 		"so is one with the same ID":               {[][]answer{append(twin, old("a")...)}, "a b"},
+		"a twin with more revisions is skipped":    {[][]answer{append(answersOf(1, 900, "c", "c"), old("a")...)}, "a b"},
 		"a larger one does not take over":          {[][]answer{append(old("a"), answersOf(2, 900, "bc", "bc")...)}, "a"},
 		"a stranger stays one in an outage":        {[][]answer{append(old("ab"), empty...), empty}, "a b"},
 		"so does one with the same ID":             {[][]answer{append(old("ab"), twin...), twin}, "a b"},

@@ -136,8 +136,8 @@ func (e *endpoints) accepts(cluster uint64) bool {
 	return e.cluster == 0 || e.cluster == cluster
 }
 
-// choose returns the side to archive, or nil. A cluster that was archived comes first, then the larger one, and then the one
-// with more revisions. An unknown cluster is selected if it alone answers, because a restore looks like that. A side
+// choose returns the side to archive, or nil. A cluster that was archived comes first, then the one with more answers, with more
+// members, and with more revisions. An unknown cluster is selected if it alone answers, because a restore looks like that. A side
 // that consists of strangers is never selected.
 func (e *endpoints) choose(answers []answer) side {
 	sides := slices.DeleteFunc(sidesOf(answers), func(s side) bool {
@@ -148,7 +148,8 @@ func (e *endpoints) choose(answers []answer) side {
 	}
 	known := func(s side) int { return min(0, slices.Index(e.archived, s[0].cluster)) }
 	return slices.MaxFunc(sides, func(a, b side) int {
-		return cmp.Or(cmp.Compare(known(a), known(b)), cmp.Compare(a.size(), b.size()), cmp.Compare(a[0].revision, b[0].revision))
+		return cmp.Or(cmp.Compare(known(a), known(b)), cmp.Compare(a.size(), b.size()), cmp.Compare(len(a[0].members), len(b[0].members)),
+			cmp.Compare(a[0].revision, b[0].revision))
 	})
 }
 

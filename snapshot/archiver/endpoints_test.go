@@ -3,6 +3,8 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -82,5 +84,16 @@ func TestALearnerProvidesNoBase(t *testing.T) {
 	}
 	if all := r.bases(); len(all) != 1 || !all[0].Quorum {
 		t.Errorf("%d backups, want one with quorum", len(all))
+	}
+}
+
+// A load balancer can send the watch and the base to different clusters.
+func TestTheFirstBaseComesFromTheWatchedCluster(t *testing.T) {
+	t.Parallel()
+	r, other := newRig(t, 1), etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	dial := r.Source.Dial
+	r.Source.Dial = func(ctx context.Context, _ string) (snapshot.Client, error) { return dial(ctx, other.Endpoints()[0]) }
+	if err := archiver.Run(t.Context(), r.Options); !strings.Contains(fmt.Sprint(err), "has the lock of this run") || len(r.bases()) > 0 {
+		t.Errorf("%v and %d bases, want a refusal and no base", err, len(r.bases()))
 	}
 }

@@ -3,6 +3,8 @@ package archiver
 import (
 	"context"
 	"time"
+
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
@@ -11,6 +13,10 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
 	}
+	if base := a.state.latestBase(); base != nil && base != a.idleBase {
+		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
+	}
+	idle.Earlier = a.earlierIdles
 	return idle.Store(ctx, a.Repository)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -95,5 +96,43 @@ func TestTheNextRunLocksTheLastSegment(t *testing.T) {
 	r.once()
 	if lock, err := r.Repository.Locked(t.Context(), all[len(all)-1].DataKey()); err != nil || lock.Until.IsZero() {
 		t.Errorf("%+v, %v; want a lock", lock, err)
+	}
+}
+
+// refusingLocks is a repository whose first requests for a lock fail.
+type refusingLocks struct {
+	store.Store
+	failures atomic.Int64
+}
+
+func (r *refusingLocks) SetLock(ctx context.Context, key string, lock store.Lock) error {
+	if r.failures.Add(-1) >= 0 {
+		return store.ErrUnreachable
+	}
+	return r.Store.SetLock(ctx, key, lock)
+}
+
+func TestALockThatFailsIsSetLater(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	repo, opts := &refusingLocks{Store: r.Repository}, r.Options
+	repo.failures.Store(3)
+	opts.Repository, opts.Protect = repo, protectFor(time.Hour)
+	start(t, opts)
+	r.awaitReport("locked base")
+	r.awaitArchived(r.write(1))
+	keys := []string{r.segments()[0].DataKey()}
+	for _, base := range r.bases() {
+		keys = append(keys, base.Key(base.Data))
+	}
+	for _, key := range keys {
+		etcdtest.Until(t, "the lock of "+key, func(ctx context.Context) bool {
+			lock, err := r.Repository.Locked(ctx, key)
+			return err == nil && !lock.Until.IsZero()
+		})
+	}
+	if len(keys) != 2 {
+		t.Errorf("%d bases, want 1", len(keys)-1)
 	}
 }

@@ -336,3 +336,23 @@ func TestABaseWithoutASegmentIsFollowedByAReportedGap(t *testing.T) {
 		t.Errorf("the gap is not reported: %q", r.events)
 	}
 }
+
+func TestABaseWithoutASegmentIsAGapBesideAnotherLineage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	rollBack := r.copyDisk()
+	for range 2 {
+		r.create("old", 10)
+		r.once()
+	}
+	rollBack()
+	log := r.Repository.URL() + "/" + archive.Folder(r.bases()[0].ClusterID)
+	before := t.TempDir()
+	fail(t, os.CopyFS(before, os.DirFS(log)))
+	r.once()
+	fail(t, errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(before)))) // as if the run was killed after its base
+	r.create("new", 5)
+	if r.once(); !r.reported("no segment follows the base") {
+		t.Errorf("the gap is not reported: %q", r.events)
+	}
+}

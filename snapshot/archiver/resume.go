@@ -72,7 +72,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.state.resume(*a.end, base)
 	if a.unsure {
 		a.state.forget()
-		if newest == nil && base.Writer.Base != "" && now.Header.GetRevision() > a.end.First {
+		if base.Writer.Base != "" && now.Header.GetRevision() > a.end.First {
 			a.warn("gap in the log: no segment follows the base of an earlier run at revision %d; the log continues after a new base", a.end.First-1)
 			a.skipped = true
 			a.state.lose()

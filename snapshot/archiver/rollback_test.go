@@ -173,3 +173,23 @@ func TestARollbackDuringTheUploadOfABase(t *testing.T) {
 		})
 	}
 }
+
+func TestAReturnToAnEarlierHistoryReportsItsGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	toEmpty := r.copyDisk()
+	for range 2 {
+		r.create("real", 10)
+		r.once()
+	}
+	r.create("missed", 5)
+	toReal := r.copyDisk()
+	toEmpty()
+	r.once()
+	r.once()
+	toReal()
+	r.events = nil
+	if r.once(); !r.reported("gap in the log") {
+		t.Errorf("no gap was reported: %q", r.events)
+	}
+}

@@ -343,3 +343,10 @@ func (a *archiver) reportStatus() {
 	}
 	a.Observe(now)
 }
+
+// latestBase returns the latest base of the log, or nil.
+func (s *state) latestBase() *repository.Manifest {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.base
+}

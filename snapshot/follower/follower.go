@@ -122,9 +122,9 @@ type segments struct {
 	open    *archive.SegmentWriter // nil if there was no change since the last segment
 	data    bytes.Buffer
 	times   timeline
-	timing  archive.Timing  // including the open segment
-	pending []archive.Mark  // marks of revisions that were not received yet, and two before the next change
-	leases  map[int64]bool  // leases that the log contains
+	timing  archive.Timing // including the open segment
+	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
+	leases  knownLeases
 	ttls    map[int64]int64 // of leases that were read, but not added yet
 	silent  bool            // the cluster did not answer the last lease request
 	offset  *int64          // highest raft log offset, nil if unknown
@@ -133,7 +133,7 @@ type segments struct {
 
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
-	s := &segments{Follower: f, end: at, leases: make(map[int64]bool), ttls: make(map[int64]int64), offset: at.RaftOffset, auth: at.AuthRevision}
+	s := &segments{Follower: f, end: at, leases: newKnownLeases(), ttls: make(map[int64]int64), offset: at.RaftOffset, auth: at.AuthRevision}
 	if at.unreadLeases == nil {
 		s.end.unreadLeases = make(map[int64]bool)
 	}
@@ -263,6 +263,7 @@ func (s *segments) addChange(r *mvccdb.Record) (err error) {
 	if err := s.addLease(r.Lease); err != nil {
 		return err
 	}
+	s.leases.note(r)
 	return s.open.Event(r)
 }
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zeebo/xxh3"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
@@ -24,8 +25,49 @@ const (
 	leaseLookahead = 1 << 20
 )
 
+// knownLeases are the leases that the log contains. A client can grant the ID of a revoked lease again, with another time
+// to live, and a watch shows neither. But a lease exists as long as one of its keys, so it is known until that key leaves it.
+type knownLeases struct {
+	keys   map[int64]uint64 // by lease: the hash of its last key, 0 if it has none
+	leases map[uint64]int64 // the other way round
+}
+
+func newKnownLeases() knownLeases { return knownLeases{map[int64]uint64{}, map[uint64]int64{}} }
+
+func (k knownLeases) has(id int64) bool {
+	_, known := k.keys[id]
+	return known
+}
+
+func (k knownLeases) add(id int64) {
+	if len(k.keys) >= maxLeases {
+		clear(k.keys)
+		clear(k.leases)
+	}
+	k.setKey(id, 0)
+}
+
+func (k knownLeases) setKey(id int64, key uint64) {
+	delete(k.leases, k.keys[id])
+	if k.keys[id] = key; key != 0 {
+		k.leases[key] = id
+	}
+}
+
+// note applies a change of a key.
+func (k knownLeases) note(r *mvccdb.Record) {
+	key := xxh3.Hash(r.Key)
+	if left, ok := k.leases[key]; ok && left != r.Lease {
+		delete(k.leases, key)
+		delete(k.keys, left)
+	}
+	if k.has(r.Lease) {
+		k.setKey(r.Lease, key)
+	}
+}
+
 // hasNewLease reports whether the log lacks the lease of a change.
-func (s *segments) hasNewLease(r *mvccdb.Record) bool { return r.Lease != 0 && !s.leases[r.Lease] }
+func (s *segments) hasNewLease(r *mvccdb.Record) bool { return r.Lease != 0 && !s.leases.has(r.Lease) }
 
 // readLeases reads the new leases of changes into s.ttls. If the cluster does not answer, no lease is read until the
 // next mark.
@@ -96,17 +138,14 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64) {
 func (s *segments) addLease(id int64) error {
 	ttl, read := s.ttls[id]
 	if !read {
-		if id != 0 && !s.leases[id] && len(s.end.unreadLeases) < maxLeases {
+		if id != 0 && !s.leases.has(id) && len(s.end.unreadLeases) < maxLeases {
 			s.end.unreadLeases[id] = true
 		}
 		return nil
 	}
 	delete(s.end.unreadLeases, id)
 	delete(s.ttls, id)
-	if len(s.leases) == maxLeases {
-		clear(s.leases)
-	}
-	s.leases[id] = true
+	s.leases.add(id)
 	return s.open.Lease(archive.Lease{ID: id, TTL: ttl})
 }
 

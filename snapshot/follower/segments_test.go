@@ -47,7 +47,7 @@ func newSegments(f Follower) *segments {
 // putsOf returns a transaction that creates a key for each lease. Lease 0 means none.
 func putsOf(rev int64, leases ...int64) (events []*mvccpb.Event) {
 	for i, lease := range leases {
-		kv := &mvccpb.KeyValue{Key: []byte{'a' + byte(i)}, CreateRevision: rev, ModRevision: rev, Version: 1, Lease: lease}
+		kv := &mvccpb.KeyValue{Key: fmt.Appendf(nil, "%d-%d", lease, i), CreateRevision: rev, ModRevision: rev, Version: 1, Lease: lease}
 		events = append(events, &mvccpb.Event{Kv: kv})
 	}
 	return events
@@ -168,16 +168,16 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	s := newSegments(Follower{Client: c})
 	s.addPuts(t, 5, 1)
 	s.addPuts(t, 6, 2, 3)
-	if c.asked.Load() != 1 || len(s.leases) != 0 {
-		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases))
+	if c.asked.Load() != 1 || len(s.leases.keys) != 0 {
+		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases.keys))
 	}
 	c.err = nil
 	if err := s.addReading(t.Context(), reading{}); err != nil {
 		t.Fatal(err)
 	}
 	s.addPuts(t, 7, 1, 2, 1)
-	if c.asked.Load() != 3 || len(s.leases) != 2 {
-		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases))
+	if c.asked.Load() != 3 || len(s.leases.keys) != 2 {
+		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases.keys))
 	}
 }
 
@@ -233,9 +233,26 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 			}
 			w.queue.end(ErrSilent)
 			err := s.receive(t.Context(), w, nil)
-			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases) != want || s.open.LastRevision() != 1004 {
-				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases), s.open.LastRevision(), took, err, want)
+			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases.keys) != want || s.open.LastRevision() != 1004 {
+				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases.keys), s.open.LastRevision(), took, err, want)
 			}
 		}
 	})
+}
+
+func TestALeaseIsReadAgainAfterItsKeyHasLeftIt(t *testing.T) {
+	t.Parallel()
+	c := &leaseClient{}
+	s := newSegments(Follower{Client: c})
+	for i, step := range []struct {
+		key          string
+		lease, asked int64
+	}{{"a", 7, 1}, {"b", 7, 1}, {"a", 0, 1}, {"b", 7, 1}, {"b", 0, 1}, {"c", 7, 2}, {"c", 8, 3}, {"d", 7, 4}} {
+		events := putsOf(5+int64(i), step.lease)
+		events[0].Kv.Key = []byte(step.key)
+		changes, err := recordsOf(events)
+		if err := errors.Join(err, s.add(t.Context(), changes)); err != nil || c.asked.Load() != step.asked {
+			t.Fatalf("step %d: asked %d times, %v; want %d", i, c.asked.Load(), err, step.asked)
+		}
+	}
 }

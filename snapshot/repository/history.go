@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -169,26 +170,40 @@ func (f *routeFinder) lostBase(all []*Backup, windows []archive.Window) (lost *B
 // LostBases describes each damaged backup without which a part of the log cannot be restored.
 func (c *Contents) LostBases() (lines []string) {
 	for _, b := range c.Backups {
-		if !b.isDamaged() || slices.ContainsFunc(c.Windows, b.isIn) {
-			continue
-		}
-		own := slices.DeleteFunc(slices.Clone(c.Windows), func(w archive.Window) bool {
-			return w.ClusterID != b.ClusterID || b.Schema != 0 && w.Lineage != b.Lineage
-		})
-		if archive.LastOutside(b.ClusterID, c.logs[b.ClusterID], own) > b.LatestRevision() {
+		if b.isLostBase(c.Windows, c.logs[b.ClusterID]) {
 			lines = append(lines, "a part of the log cannot be restored, because its base is unusable: "+b.fault())
 		}
 	}
 	return lines
 }
 
+// DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.
+func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) []*Backup {
+	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
+		mayBeBase := b.Writer.Base != "" || b.Schema == 0 && len(l.Logs[b.ClusterID]) > 0
+		return (!mayBeBase || !b.isDamaged()) && !b.isLostBase(windows, l.Logs[b.ClusterID])
+	})
+}
+
+// isLostBase reports whether a backup is damaged, and the log continues after it outside all windows.
+func (b *Backup) isLostBase(windows []archive.Window, log []store.Object) bool {
+	if !b.isDamaged() || slices.ContainsFunc(windows, b.isIn) {
+		return false
+	}
+	own := slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool {
+		return w.ClusterID != b.ClusterID || b.Schema != 0 && w.Lineage != b.Lineage
+	})
+	return archive.LastOutside(b.ClusterID, log, own) > b.LatestRevision()
+}
+
 // isDamaged reports whether a backup is unusable for another reason than a missing quorum.
 func (b *Backup) isDamaged() bool { return !b.Good() && (b.Quorum || b.Schema == 0) }
 
 // fault names a damaged backup and its damage.
-func (b *Backup) fault() string {
-	return b.Name + ": " + cmp.Or(b.Problem, "a verification has found damage")
-}
+func (b *Backup) fault() string { return b.Name + ": " + b.Damage() }
+
+// Damage says why a damaged backup is unusable.
+func (b *Backup) Damage() string { return cmp.Or(b.Problem, "a verification has found damage") }
 
 // isOlder reports whether a backup is certainly older than another one. Without a manifest, only its second is known.
 func (b *Backup) isOlder(other *Backup) bool {

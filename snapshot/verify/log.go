@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
-// Link is a part of a log, from one backup to the next, or to the end of the log.
+// Link is a part of a log, from one backup to the next, or to the end of the log. A damaged base is a link to itself.
 type Link struct {
 	From        string            `json:"from"`         // "" for a gap before To
 	To          string            `json:"to,omitempty"` // "" for the end of the log
@@ -33,8 +34,8 @@ type Link struct {
 const ResultGap repository.Result = "gap"
 
 // Log checks the logs of a repository. It replays the log after each backup up to the next one, and compares
-// all changes. Each backup thereby proves the log before it. For the rest of the log, it reads all
-// segments. It returns an error only if the verification was not possible.
+// all changes. Each backup thereby proves the log before it. For the rest of the log, it reads the
+// last backup and all segments. It returns an error only if the verification was not possible.
 func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([]*Link, error) {
 	l, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {
@@ -48,10 +49,18 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 	if err != nil {
 		return nil, err
 	}
-	if len(windows) == 0 {
+	var links []*Link
+	damaged := l.DamagedBases(all, windows)
+	for _, b := range damaged {
+		link := &Link{From: b.Name, To: b.Name, Revision: b.LatestRevision(), Result: repository.ResultBad, Detail: b.Damage()}
+		if b.Unread() != "" {
+			link.Result = repository.ResultUnknown
+		}
+		links = append(links, link)
+	}
+	if len(windows)+len(links) == 0 {
 		return nil, fmt.Errorf("verify the log: %w", repository.ErrNoLog)
 	}
-	var links []*Link
 	for _, w := range windows {
 		if w.MissingBefore > 0 {
 			links = append(links, gap("", w.Bases[0], w.GapBefore()))
@@ -66,13 +75,10 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			}
 			before = b
 		}
-		switch end := max(w.Last, w.BrokenUpTo); {
-		case end > before.LatestRevision():
+		if end := max(w.Last, w.BrokenUpTo); end > before.LatestRevision() || w.First == w.Last {
 			links = append(links, v.verify(ctx, before, nil, end))
-		case w.First == w.Last:
-			links = append(links, &Link{From: before.Name, Revision: w.Last, Result: repository.ResultOK, Detail: "no changes after this backup"})
 		}
-		if first < len(links) && lostBeginning(ctx, repo, w, all) {
+		if first < len(links) && len(damaged) == 0 && lostBeginning(ctx, repo, w, all) {
 			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; unless you have deleted it, check who can delete in this repository", w.First)
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
@@ -116,6 +122,7 @@ type chainVerifier struct {
 	repo store.Store
 	opts Options
 	log  *archive.Log
+	read *repository.Backup // the last one that a comparison has read
 }
 
 // verify replays the log from one backup to another, or reads it if to is nil.
@@ -124,11 +131,9 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	link := &Link{From: from.Name, Revision: revision}
 	var err error
 	if to == nil {
-		changes := 0
-		err = v.log.Each(ctx, from.LatestRevision(), revision, func(*mvccdb.Record) error { changes++; return nil }, func(int64, int64) error { return nil })
-		link.Detail = "read " + output.Count(changes, "change")
+		link.Detail, err = v.readToEnd(ctx, from, revision)
 	} else {
-		link.To = to.Name
+		link.To, v.read = to.Name, to
 		link.Detail, err = v.compare(ctx, from, to, revision)
 	}
 	switch {
@@ -141,6 +146,26 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	}
 	link.TookSeconds = v.opts.Now().Sub(start).Truncate(time.Millisecond).Seconds()
 	return link
+}
+
+// readToEnd reads the log after a backup, and the backup itself if no comparison has read it.
+func (v *chainVerifier) readToEnd(ctx context.Context, from *repository.Backup, revision int64) (detail string, err error) {
+	if from != v.read {
+		o, err := from.Open(ctx, v.repo, repository.OpenOptions{Identities: v.opts.Identities})
+		if err != nil {
+			return "", err
+		}
+		_, err = io.Copy(io.Discard, o)
+		if err := errors.Join(err, o.Close()); err != nil {
+			return "", err
+		}
+	}
+	if revision == from.LatestRevision() {
+		return "no changes after this backup", nil
+	}
+	changes := 0
+	err = v.log.Each(ctx, from.LatestRevision(), revision, func(*mvccdb.Record) error { changes++; return nil }, func(int64, int64) error { return nil })
+	return "read " + output.Count(changes, "change"), err
 }
 
 // errReplayed means that the log leads to other data than the next backup contains.
