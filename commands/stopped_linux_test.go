@@ -35,3 +35,22 @@ func TestKillEndsAStoppedCommand(t *testing.T) {
 		})
 	}
 }
+
+func TestAHalfTypedPasswordNeverReachesTheShell(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for _, line := range []string{"get key --user root", "user add new"} {
+		const script = `sh -c 'echo "pid $$"; exec "$0" $1' "$0" "$1"; echo ended; read rest; echo "the shell got [$rest]"`
+		shell := exec.CommandContext(t.Context(), "sh", "-c", script, installed(t, t.TempDir()), line)
+		shell.Env = append(program(t, "etcdkit", endpoint, "").Env, "PATH=/usr/bin:/bin")
+		term := pty.Start(t, 80, shell)
+		term.Wait("assword")
+		term.Type("hunter")
+		if err := exec.CommandContext(t.Context(), "sh", "-c", "kill "+found(t, term, `pid (\d+)`)).Run(); err != nil {
+			t.Fatal(err)
+		}
+		term.Wait("ended")
+		term.Type("\r")
+		term.Wait("the shell got []")
+	}
+}

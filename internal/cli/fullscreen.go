@@ -17,7 +17,7 @@ import (
 // These sequences open a second page of the terminal without a cursor, and go back to the first.
 const (
 	openPage  = "\x1b[?1049h\x1b[?25l\x1b[H\x1b[2J"
-	closePage = "\x1b[m\x1b[?25h\x1b[?1049l"
+	closePage = "\x1b[m\x1b[?7h\x1b[?25h\x1b[?1049l"
 )
 
 // rawTerminal is a [Terminal] that can send every key at once.

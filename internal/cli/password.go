@@ -49,12 +49,7 @@ func (e *Env) hide(in *os.File) (show func()) {
 		e.stty(in, "-echo")
 		return func() { e.stty(in, "echo") }
 	}
-	before, err := term.GetState(int(in.Fd()))
-	return func() {
-		if err == nil && !inBackground(in) {
-			_ = term.Restore(int(in.Fd()), before)
-		}
-	}
+	return keepSettings(in)
 }
 
 func isTerminal(f *os.File) bool { return f != nil && term.IsTerminal(int(f.Fd())) }

@@ -12,11 +12,10 @@ import (
 	"golang.org/x/term"
 )
 
-// terminal is the controlling terminal of the process, and its state before we
-// asked for anything.
+// terminal is the controlling terminal of the process.
 type terminal struct {
 	*os.File
-	before *term.State
+	restore func() // the settings from before we asked for anything
 }
 
 func openTerminal() (Terminal, error) {
@@ -24,19 +23,31 @@ func openTerminal() (Terminal, error) {
 	if err != nil {
 		return nil, ErrNoTerminal
 	}
-	before, err := term.GetState(int(f.Fd()))
-	if err != nil {
-		before = nil
-	}
-	return terminal{f, before}, nil
+	return terminal{f, keepSettings(f)}, nil
 }
 
-// Close also turns the echo back on if a password prompt is still open.
+// Close also ends a password prompt that is still open.
 func (t terminal) Close() error {
-	if t.before != nil && !t.inBackground() {
-		_ = term.Restore(int(t.Fd()), t.before)
-	}
+	t.restore()
 	return t.File.Close()
+}
+
+// keepSettings returns a function that restores the present settings of a terminal. If a password prompt is still open, it
+// discards what was typed, because the shell would show and run it.
+func keepSettings(f *os.File) (restore func()) {
+	before, err := unix.IoctlGetTermios(int(f.Fd()), getTermios)
+	return func() {
+		withDescriptor(f, func(fd int) {
+			now, nowErr := unix.IoctlGetTermios(fd, getTermios)
+			switch {
+			case err != nil || nowErr != nil || ownedByOtherJob(fd):
+			case before.Lflag&^now.Lflag&unix.ECHO != 0:
+				_ = unix.IoctlSetTermios(fd, flushAndSetTermios, before)
+			default:
+				_ = unix.IoctlSetTermios(fd, setTermios, before)
+			}
+		})
+	}
 }
 
 func (t terminal) Read(p []byte) (int, error) { return foregroundReader{t.File}.Read(p) }
@@ -45,12 +56,24 @@ func (t terminal) inBackground() bool { return inBackground(t.File) }
 
 // inBackground reports whether another job owns the terminal f.
 func inBackground(f *os.File) (background bool) {
-	withDescriptor(f, func(fd int) {
-		group, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
-		own := int64(unix.Getpgrp())
-		background = err == nil && int64(group) != own && int64(group) != own<<32 // on s390x, the kernel fills the upper half
-	})
+	withDescriptor(f, func(fd int) { background = ownedByOtherJob(fd) })
 	return background
+}
+
+func ownedByOtherJob(fd int) bool {
+	group, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+	own := int64(unix.Getpgrp())
+	return err == nil && int64(group) != own && int64(group) != own<<32 // on s390x, the kernel fills the upper half
+}
+
+// setInForeground changes the settings of a terminal, unless it is closed or another job owns it. The settings
+// are then those of the shell, and the kernel would stop this process.
+func setInForeground(f *os.File, settings *unix.Termios) {
+	withDescriptor(f, func(fd int) {
+		if !ownedByOtherJob(fd) {
+			_ = unix.IoctlSetTermios(fd, setTermios, settings)
+		}
+	})
 }
 
 // awaitInput waits until a read from f would not block. It uses select, because poll fails for terminals on macOS.
@@ -119,12 +142,11 @@ func readHidden(f *os.File, out io.Writer, prompt string) (string, error) {
 	if err := unix.IoctlSetTermios(fd, setTermios, &hidden); err != nil {
 		return "", err
 	}
-	defer func() {
-		if !inBackground(f) { // otherwise the settings are those of the shell, and the kernel would stop the process
-			_ = unix.IoctlSetTermios(fd, setTermios, before)
-		}
-	}()
-	defer setAgainAfterStop(f, func() { _ = unix.IoctlSetTermios(fd, setTermios, &hidden) })()
+	defer setInForeground(f, before)
+	defer setAgainAfterStop(f, func() {
+		setInForeground(f, &hidden)
+		_, _ = io.WriteString(out, "\r"+prompt) // the terminal has dropped what was typed
+	})()
 	if _, err := io.WriteString(out, prompt); err != nil {
 		return "", err
 	}

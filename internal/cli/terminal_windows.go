@@ -45,6 +45,16 @@ func (t terminal) makeRaw() (restore func() error, err error) {
 	}, err
 }
 
+// keepSettings returns a function that restores the present settings of a console.
+func keepSettings(f *os.File) (restore func()) {
+	before, err := term.GetState(int(f.Fd()))
+	return func() {
+		if err == nil {
+			_ = term.Restore(int(f.Fd()), before)
+		}
+	}
+}
+
 // startRescue does nothing: Windows has no shell for it.
 func (terminal) startRescue() (stop func()) { return func() {} }
 

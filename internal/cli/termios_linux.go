@@ -3,6 +3,7 @@ package cli
 import "golang.org/x/sys/unix"
 
 const (
-	getTermios = unix.TCGETS
-	setTermios = unix.TCSETS
+	getTermios         = unix.TCGETS
+	setTermios         = unix.TCSETS
+	flushAndSetTermios = unix.TCSETSF
 )
