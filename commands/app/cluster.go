@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -49,7 +48,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 // dialMember connects to one endpoint. A learner refuses logins, so it gets a token from the given endpoints.
 func (a *App) dialMember(ctx context.Context, conn etcd.Config, endpoint string) (*clientv3.Client, error) {
 	client, refused := a.Dial(ctx, conn.At(endpoint))
-	if refused == nil || !strings.Contains(refused.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner)) {
+	if !etcd.RefusedByLearner(refused) {
 		return client, refused
 	}
 	for _, other := range conn.Endpoints {

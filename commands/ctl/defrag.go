@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -94,13 +93,13 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 		if dialed, ok := errors.AsType[*app.CodeError](err); ok && t.upstream() {
 			return dialed
 		}
-		d.Skipped = opts.cluster && !t.upstream() && isLearnerRefusal(err)
+		d.Skipped = opts.cluster && !t.upstream() && etcd.RefusedByLearner(err)
 		all = append(all, t.reportDefrag(d, time.Since(start), err))
 		if d.Skipped {
 			continue
 		}
 		errs[i] = err
-		if err != nil && !t.upstream() && !isLearnerRefusal(err) { // the member may still be blocked: do not block a second one
+		if err != nil && !t.upstream() && !etcd.RefusedByLearner(err) { // the member may still be blocked: do not block a second one
 			break
 		}
 	}
@@ -108,11 +107,6 @@ func runDefrag(ctx context.Context, t *tree, args []string, opts defragOptions) 
 		return err
 	}
 	return t.defragFailed(targets, len(all), errs)
-}
-
-// isLearnerRefusal reports whether a learner refused a request that only voters accept.
-func isLearnerRefusal(err error) bool {
-	return err != nil && strings.Contains(err.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner))
 }
 
 // longestDefrag limits one member's defragmentation, even if the member shows signs

@@ -158,7 +158,7 @@ func (t *tree) judgeHashes(h health.Hashes) error {
 		switch {
 		case m.Error == "":
 			compared++
-		case !isLearnerRefusal(errors.New(m.Error)):
+		case !etcd.RefusedByLearner(errors.New(m.Error)):
 			missing = cmp.Or(missing, strings.TrimPrefix(m.Error, m.Endpoint+": ")+" at "+m.Endpoint)
 		}
 	}

@@ -156,7 +156,7 @@ var errNotJudged = errors.New("its health is unknown")
 // judgeLearners judges the learners among the endpoints, which refuse the read. It uses the same rule
 // as all other native commands.
 func (t *tree) judgeLearners(ctx context.Context, all []endpointHealth) error {
-	if t.upstream() || !slices.ContainsFunc(all, func(h endpointHealth) bool { return isLearnerRefusal(h.err) }) {
+	if t.upstream() || !slices.ContainsFunc(all, func(h endpointHealth) bool { return etcd.RefusedByLearner(h.err) }) {
 		return nil
 	}
 	doors, endpoints, err := t.Doors(ctx, nil)
@@ -172,7 +172,7 @@ func (t *tree) judgeLearners(ctx context.Context, all []endpointHealth) error {
 		return err
 	}
 	for i := range all {
-		if isLearnerRefusal(all[i].err) {
+		if etcd.RefusedByLearner(all[i].err) {
 			all[i].judgeLearner(facts)
 		}
 	}

@@ -74,3 +74,8 @@ func Is(err, want error) bool {
 func RefusesWrites(err error) bool {
 	return Is(err, rpctypes.ErrNoSpace) || Is(err, rpctypes.ErrCorrupt)
 }
+
+// RefusedByLearner reports whether a learner refused a request that only voters accept.
+func RefusedByLearner(err error) bool {
+	return err != nil && strings.Contains(err.Error(), rpctypes.ErrorDesc(rpctypes.ErrGRPCNotSupportedForLearner))
+}
