@@ -109,6 +109,9 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 		if known := config.ContextSettings(); !slices.Contains(known, key) {
 			return cli.Usage(hint.With(fmt.Errorf("--unset: unknown setting %q", key), "%s", config.Known("settings", known, key)))
 		}
+		if exists && len(changes[key].Values) > 0 {
+			return cli.Usagef("--%[1]s cannot be used with --unset %[1]s", key)
+		}
 		changes[key] = config.FileSetting{}
 	}
 	file, changed, err := editConfig(ctx, a, func(e *config.Edit) error {

@@ -26,7 +26,8 @@ import (
 
 const setRepositoryHelp = `Stores a folder or s3://BUCKET/PREFIX/ under a name, with the flags that you
 give. Other commands then accept @NAME. An existing repository keeps its other
-settings. Paths are made absolute. Secret keys and passwords are never stored.
+settings, and its URL if you omit it. Paths are made absolute. Secret keys and
+passwords are never stored.
 With --keep-* rules, each snapshot save to @NAME also deletes old backups.
 
 ` + defaultRepositoryHelp
@@ -36,18 +37,29 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	var unset []string
 	cmd := &cobra.Command{
 		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings),
-		Use:         "set-repository NAME URL",
+		Use:         "set-repository NAME [URL]",
 		Short:       "Add a repository for backups, or change its settings",
 		Long:        setRepositoryHelp + editExitCodes,
 		Example: "  etcdkit config set-repository main /var/backups/etcd/ --keep-daily 14\n" +
 			"  etcdkit config set-repository offsite s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com --encrypt-to age1...",
-		Args: app.Named(cobra.ExactArgs(2)),
+		Args: app.Named(cobra.RangeArgs(1, 2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			changes, err := f.storable(a, args[1], unset)
+			name := strings.TrimPrefix(args[0], "@")
+			if len(args) == 1 && strings.ContainsAny(name, "/:") { // not shown, because a URL can contain credentials
+				return cli.Usage(hint.With(errors.New("missing NAME before the URL"), "choose a name, such as main:%s", configCommand(a, "set-repository", "main", "URL")))
+			}
+			if _, exists := a.Global.File.Repositories[name]; !exists && len(args) == 1 {
+				return cli.Usage(hint.With(fmt.Errorf("missing URL: repository @%s does not exist yet", name), "%s",
+					unknownRepositoryHint(a, slices.Sorted(maps.Keys(a.Global.File.Repositories)), name)))
+			}
+			changes, err := f.storable(a, unset)
+			if err == nil && len(args) == 2 {
+				changes.URL, err = storableURL(a, args[1])
+			}
 			if err != nil {
 				return cli.Usage(err)
 			}
-			return setRepository(ctx, a, strings.TrimPrefix(args[0], "@"), changes)
+			return setRepository(ctx, a, name, changes)
 		}),
 	}
 	f.bindSettings(&cobra.Command{})
@@ -58,16 +70,18 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// storable checks a location and the typed flags, and returns them as a repository.
-func (f *repoFlags) storable(a *app.App, location string, unset []string) (r config.Repository, err error) {
+// storableURL checks the location of a repository, and returns it as the configuration file stores it.
+func storableURL(a *app.App, location string) (_ string, err error) {
 	if store.IsS3(location) {
 		err = checkBucketURL(a, location)
 	} else {
 		location, err = absoluteFolder(location)
 	}
-	if err != nil {
-		return r, err
-	}
+	return store.WithSlash(location), err
+}
+
+// storable checks the typed flags, and returns them as a repository without a URL.
+func (f *repoFlags) storable(a *app.App, unset []string) (r config.Repository, err error) {
 	if _, err := f.recipients(a); err != nil {
 		return r, err
 	}
@@ -85,7 +99,6 @@ func (f *repoFlags) storable(a *app.App, location string, unset []string) (r con
 			return r, err
 		}
 	}
-	r.URL = store.WithSlash(location)
 	r.Settings, err = config.RepositoryChanges(f.set, unset)
 	return r, err
 }
@@ -228,6 +241,9 @@ func unknownRepositoryHint(a *app.App, known []string, name string) string {
 	add := "add @" + name + ", with a folder or s3://BUCKET/PREFIX/ as URL:" + configCommand(a, "set-repository", name, "URL")
 	if len(known) == 0 {
 		return a.Global.File.Searched() + "set --config, or " + add
+	}
+	if config.Nearest(name, known) != "" { // the command would store a typing mistake
+		return config.Known("repositories", known, name)
 	}
 	return config.Known("repositories", known, name) + "\n" + a.Global.File.Searched() + "set --config, or " + add
 }

@@ -44,6 +44,9 @@ func RepositoryChanges(fs *pflag.FlagSet, unset []string) (map[string]FileSettin
 		if !slices.Contains(known, name) {
 			return nil, hint.With(fmt.Errorf("--unset: unknown setting %q", name), "%s", Known("settings", known, name))
 		}
+		if fs.Changed(name) {
+			return nil, fmt.Errorf("--%[1]s cannot be used with --unset %[1]s", name)
+		}
 		changes[name] = FileSetting{}
 	}
 	return changes, nil
@@ -70,16 +73,20 @@ func storableInRepository(flag, text string) (string, error) {
 	return text, nil
 }
 
-// SetRepository adds a repository, or changes its URL and some of its settings. A setting without values is removed.
+// SetRepository adds a repository, or changes some of its settings, and its URL unless the new one is "". A setting
+// without values is removed.
 func (e *Edit) SetRepository(name string, changes Repository) error {
 	if name == "" || strings.ContainsFunc(name, func(r rune) bool { return r == '/' || r <= ' ' }) {
 		return errors.New("the name of a repository cannot be empty, or contain slashes or spaces")
 	}
 	r, exists := e.File.Repositories[name]
+	if !exists && changes.URL == "" {
+		return fmt.Errorf("missing URL for the new repository @%s", name)
+	}
 	if !exists {
 		r.Settings = map[string]FileSetting{}
 	}
-	if r.URL != changes.URL {
+	if changes.URL != "" && r.URL != changes.URL {
 		r.URL = changes.URL
 		e.doc.change(change{value: scalarNode(r.URL)}, "repositories", name, "url")
 	}
@@ -95,7 +102,11 @@ func (e *Edit) SetRepository(name string, changes Repository) error {
 // DeleteRepository removes a repository from the file.
 func (e *Edit) DeleteRepository(name string) error {
 	if _, exists := e.File.Repositories[name]; !exists {
-		return hint.With(fmt.Errorf("unknown repository %q", name), "%s", Known("repositories", slices.Sorted(maps.Keys(e.File.Repositories)), name))
+		err := fmt.Errorf("unknown repository %q", name)
+		if strings.Contains(name, "/") { // not shown, because a URL can contain credentials
+			err = errors.New("want the name of a repository, not its URL")
+		}
+		return hint.With(err, "%s", Known("repositories", slices.Sorted(maps.Keys(e.File.Repositories)), name))
 	}
 	delete(e.File.Repositories, name)
 	e.doc.change(change{withComments: true}, "repositories", name)
