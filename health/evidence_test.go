@@ -87,6 +87,12 @@ func TestWhatAProblemSays(t *testing.T) {
 			m := &f.Members[2]
 			m.Learner, m.Status.Learner, m.Reads, m.Replication = true, true, nil, &Replication{}
 		}, "c", "is a learner and has no vote", "etcdkit member promote 0000000000000003 --wait"},
+		"a certificate without its URL, so that members share a line": {func(f *Facts) {
+			f.Members[1].Certs = []Certificate{{URL: "https://b", Use: "peer", Subject: "etcd", NotAfter: noon}}
+		}, "b", "the peer certificate (etcd) expired", "renew it"},
+		"one of two certificates": {func(f *Facts) {
+			f.Members[1].Certs = []Certificate{{URL: "https://b", Use: "peer", NotAfter: noon}, {URL: "https://c", Use: "peer", NotAfter: noon}}
+		}, "b", "the peer certificate at https://c", "renew it"},
 		"the caller's certificate": {func(f *Facts) { f.Members[1].Certs = []Certificate{{Use: certClient, Subject: "root", NotAfter: noon}} }, "", "your client certificate (root) expired on 2026-05-01", "renew it"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -155,6 +155,8 @@ type Member struct {
 	// identified is true after an answer with a member ID.
 	identified bool
 
+	LoginFailed bool `json:"-"` // etcd has refused the user name or password
+
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 

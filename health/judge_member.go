@@ -108,6 +108,9 @@ func (j *judge) space(m Member) {
 func (j *judge) certs(m Member) {
 	for _, c := range m.Certs {
 		who, what := m.Label(), fmt.Sprintf("the %s certificate at %s", c.Use, c.URL)
+		if !slices.ContainsFunc(m.Certs, func(o Certificate) bool { return o.Use == c.Use && o.URL != c.URL }) {
+			what = "the " + string(c.Use) + " certificate" // members with the same certificate then share a line
+		}
 		if c.Use == certClient { // the caller's own certificate is the same at every URL
 			same := c.Subject + c.NotAfter.String()
 			if slices.Contains(j.ownCerts, same) {

@@ -41,6 +41,8 @@ func (j *judge) reach() {
 		case m.Listed:
 			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it:"+ReplaceCommand(m)),
 				"%s", noAnswer(m))
+		case m.LoginFailed:
+			j.find(Warning, m.Label(), KindReach, m.hint, "%s", noAnswer(m))
 		case j.facts.Cluster.Voters == 0: // no member is known
 			j.find(Warning, m.Label(), KindReach, cmp.Or(m.hint, "check --endpoints"), "no answer: %s", m.Error)
 		default:
@@ -56,6 +58,9 @@ func noAnswer(m Member) string {
 		if rest, ok := strings.CutPrefix(m.Error, subject); ok && strings.HasSuffix(rest, "does not respond") {
 			return m.Endpoint + " " + rest
 		}
+	}
+	if m.LoginFailed {
+		return "login refused at " + m.Endpoint + ": " + m.Error
 	}
 	return "no answer at " + m.Endpoint + ": " + m.Error
 }

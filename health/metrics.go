@@ -187,10 +187,14 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	if doors.Scrape == nil {
 		return nil, errors.New("no access to the metrics is configured")
 	}
+	var end time.Time
 	once := func() (Samples, error) {
 		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 		defer cancel()
-		return doors.Scrape(ctx, p.Endpoint)
+		asked := time.Now()
+		page, err := doors.Scrape(ctx, p.Endpoint)
+		end = asked.Add(time.Since(asked) / 2) // the member wrote the page at some time in between
+		return page, err
 	}
 	first, start := opts.Previous.page(p.ID)
 	again := first != nil || opts.Sample > 0
@@ -199,7 +203,7 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 		if first, err = once(); err != nil {
 			return nil, err
 		}
-		start = time.Now()
+		start = end
 		if err := sleep.For(ctx, opts.Sample); err != nil {
 			return nil, err
 		}
@@ -214,7 +218,6 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	if p.isForeign(second) {
 		return nil, errors.New("the page belongs to another cluster")
 	}
-	end := time.Now()
 	m := measure(first, second, end.Sub(start))
 	m.First, m.Last, m.ReadAt = first, second, end
 	if m.WALFsync == nil {

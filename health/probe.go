@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -92,7 +93,7 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 		err = doors.Explain(ctx, p.Endpoint, err)
 	}
 	p.Error, p.hint = strings.TrimPrefix(err.Error(), p.Endpoint+": "), hint.Of(err)
-	p.refused = errors.Is(err, etcd.ErrConnectionRefused)
+	p.refused, p.LoginFailed = errors.Is(err, etcd.ErrConnectionRefused), etcd.Is(err, rpctypes.ErrAuthFailed)
 }
 
 // identify stores the IDs of the member that answered.

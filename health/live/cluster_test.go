@@ -30,10 +30,10 @@ func TestAnIdleClusterHasNoRequests(t *testing.T) {
 		}
 		return tick
 	}
-	for range 4 {
+	for range 20 {
 		for _, load := range measure().Load {
-			if !load.Measured || load.Requests.Other != 0 {
-				t.Errorf("%s has %+v, want no other requests", load.Member, load.Requests)
+			if !load.Measured || load.Requests != (live.Requests{}) {
+				t.Errorf("%s has %+v, want no requests", load.Member, load.Requests)
 			}
 		}
 	}
@@ -80,6 +80,9 @@ func TestEveryVersionIsMeasured(t *testing.T) {
 			err = m.Run(ctx, 10*time.Millisecond, func(tick *live.Tick) error {
 				last = tick.Load[0]
 				if _, err := client.Put(ctx, "a", "b", clientv3.WithLease(lease.ID)); err != nil {
+					return err
+				}
+				if _, err := client.Get(ctx, "a"); err != nil {
 					return err
 				}
 				if last.Requests.Put > 0 && last.Requests.Range > 0 && last.Watches.Watchers == 1 && tick.RevisionRate > 0 && len(last.Operations) > 0 {

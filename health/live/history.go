@@ -10,10 +10,11 @@ import (
 
 // history is the course of one member during the last Window.
 type history struct {
-	points []point
-	begin  health.Samples // what the counters had when the monitor started
-	grows  time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
-	silent *time.Time     // when the member stopped answering; nil if it answers
+	points   []point
+	begin    health.Samples // what the counters had when the monitor started
+	grows    time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
+	silent   *time.Time     // when the member stopped answering; nil if it answers
+	deducted tally          // requests of the monitor that were removed from the rates
 }
 
 type point struct {

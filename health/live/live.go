@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // Window is the time that the series and the growth cover.
@@ -90,15 +91,14 @@ func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors) (*Tick
 	return m.add(report), nil
 }
 
-// Run measures at every interval until fn returns an error or ctx ends.
+// Run measures at every interval until fn returns an error or ctx ends. After a slow measurement, it waits half an interval.
 func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick) error) error {
-	next := time.NewTicker(interval)
-	defer next.Stop()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	doors := Supervised(ctx, m.doors(), m.Patience, m.Options.Timeout)
 	var known []health.Member
 	for {
+		next := time.Now().Add(interval)
 		tick, err := m.measureThrough(ctx, doors(known))
 		if err != nil {
 			return err
@@ -107,10 +107,8 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 		if err := fn(tick); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-next.C:
+		if err := sleep.For(ctx, max(time.Until(next), interval/2)); err != nil { // a very short period has no meaningful rates
+			return err
 		}
 	}
 }

@@ -71,22 +71,19 @@ type Operation struct {
 // longer than 100 ms; this is the nearest bound in its metrics.
 const SlowSeconds = 0.1024
 
-// ownOf returns how many requests the monitor itself sent to the process of a member between its metrics pages. All
+// ownOf returns how many requests the monitor itself has sent to the process of a member. All
 // members of a playground run in one process, which counts their requests together.
-func (m *Monitor) ownOf(r health.Report, member health.Member) (own Requests) {
+func (m *Monitor) ownOf(r health.Report, member health.Member) ownLimits {
+	var process []string
 	for _, other := range r.Members {
-		if other.Metrics == nil || member.Metrics == nil || restarted(member.Metrics.Last, other.Metrics.Last) {
-			continue
+		if other.Metrics != nil && member.Metrics != nil && !restarted(member.Metrics.Last, other.Metrics.Last) {
+			process = append(process, other.Endpoint)
 		}
-		if other.Reads != nil {
-			own.Range += float64(other.Reads.Count)
-		}
-		own.Other += float64(m.own.between(other.Endpoint))
 	}
-	return own
+	return m.own.limits(member.Endpoint, process)
 }
 
-func loadOf(cluster health.Cluster, m health.Member, h *history, own Requests) Load {
+func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) Load {
 	l := Load{
 		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent,
 		Fsync:  h.series(func(p point) float64 { return p.fsync }),
@@ -98,8 +95,7 @@ func loadOf(cluster health.Cluster, m health.Member, h *history, own Requests) L
 	r := rates{m.Metrics.First, m.Metrics.Last, m.Metrics.SampleSeconds}
 	l.Measured = true
 	l.Requests = r.requests()
-	l.Requests.Range = max(0, l.Requests.Range-own.Range/r.seconds)
-	l.Requests.Other = max(0, l.Requests.Other-own.Other/r.seconds)
+	own.subtract(&l.Requests, r.seconds, &h.deducted)
 	l.Watches = Watches{
 		Streams:  int(r.last.Value("etcd_debugging_mvcc_watch_stream_total")),
 		Watchers: int(r.last.Value("etcd_debugging_mvcc_watcher_total")),

@@ -2,6 +2,8 @@ package live
 
 import (
 	"context"
+	"maps"
+	"math"
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -9,37 +11,85 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 )
 
-// ownRequests counts the requests of the monitor itself, except its reads of keys.
+// tally is a number of requests.
+type tally struct{ reads, others int }
+
+func (t tally) plus(o tally) tally { return tally{t.reads + o.reads, t.others + o.others} }
+
+// ownPage is how many requests of the monitor a metrics page counts, by endpoint. Requests run while the page is read,
+// so only the limits are known.
+type ownPage struct {
+	least map[string]tally // had ended before the page was requested
+	most  map[string]tally // had begun when it arrived
+}
+
+// ownRequests counts the requests of the monitor itself.
 type ownRequests struct {
-	mu    sync.Mutex
-	sent  map[string]int    // by endpoint
-	pages map[string][2]int // how many had been sent before each of the last two metrics pages
+	mu           sync.Mutex
+	begun, ended map[string]tally      // by endpoint
+	pages        map[string][2]ownPage // the last two of each endpoint
 }
 
-func (o *ownRequests) add(endpoint string) {
+// begin counts a request. The caller calls end when it has returned.
+func (o *ownRequests) begin(endpoint string, kind tally) (end func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.sent == nil {
-		o.sent, o.pages = map[string]int{}, map[string][2]int{}
+	if o.begun == nil {
+		o.begun, o.ended, o.pages = map[string]tally{}, map[string]tally{}, map[string][2]ownPage{}
 	}
-	o.sent[health.WithoutScheme(endpoint)]++
-}
-
-// page notes that a metrics page was read.
-func (o *ownRequests) page(endpoint string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if endpoint = health.WithoutScheme(endpoint); o.pages != nil {
-		o.pages[endpoint] = [2]int{o.pages[endpoint][1], o.sent[endpoint]}
+	endpoint = health.WithoutScheme(endpoint)
+	o.begun[endpoint] = o.begun[endpoint].plus(kind)
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.ended[endpoint] = o.ended[endpoint].plus(kind)
 	}
 }
 
-// between returns the number of requests between the last two metrics pages.
-func (o *ownRequests) between(endpoint string) int {
+// beginPage notes that a metrics page is requested. The caller calls arrived if it gets the page.
+func (o *ownRequests) beginPage(endpoint string) (arrived func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	least := maps.Clone(o.ended)
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		if endpoint := health.WithoutScheme(endpoint); o.pages != nil {
+			o.pages[endpoint] = [2]ownPage{o.pages[endpoint][1], {least, maps.Clone(o.begun)}}
+		}
+	}
+}
+
+// ownLimits are the limits of the own requests that a process has counted.
+type ownLimits struct {
+	leastBefore, mostBefore tally // on the last page but one
+	most                    tally // on the last page
+}
+
+// limits returns the limits for the pages of an endpoint. process lists the endpoints whose requests they count.
+func (o *ownRequests) limits(endpoint string, process []string) (l ownLimits) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	pages := o.pages[health.WithoutScheme(endpoint)]
-	return pages[1] - pages[0]
+	for _, e := range process {
+		e = health.WithoutScheme(e)
+		l = ownLimits{l.leastBefore.plus(pages[0].least[e]), l.mostBefore.plus(pages[0].most[e]), l.most.plus(pages[1].most[e])}
+	}
+	return l
+}
+
+// subtract removes the own requests from the rates of a period. deducted is the sum of those that were removed
+// so far. A request that one page has missed is therefore removed from the next period, and only once.
+func (l ownLimits) subtract(r *Requests, seconds float64, deducted *tally) {
+	others := func(rate float64, sum *int, leastBefore, mostBefore, most int) float64 {
+		counted := int(math.Round(rate * seconds))
+		*sum = min(max(*sum, leastBefore), mostBefore)
+		own := min(counted, most-*sum)
+		*sum += own
+		return float64(counted-own) / seconds
+	}
+	r.Range = others(r.Range, &deducted.reads, l.leastBefore.reads, l.mostBefore.reads, l.most.reads)
+	r.Other = others(r.Other, &deducted.others, l.leastBefore.others, l.mostBefore.others, l.most.others)
 }
 
 // doors returns the doors of the monitor, which count its requests.
@@ -50,13 +100,14 @@ func (m *Monitor) doors() health.Doors {
 		if err != nil {
 			return nil, err
 		}
-		return countingClient{client, func() { m.own.add(endpoint) }}, nil
+		return countingClient{client, func(kind tally) func() { return m.own.begin(endpoint, kind) }}, nil
 	}
 	if m.Doors.Scrape != nil {
 		d.Scrape = func(ctx context.Context, endpoint string) (health.Samples, error) {
+			arrived := m.own.beginPage(endpoint)
 			samples, err := m.Doors.Scrape(ctx, endpoint)
 			if err == nil {
-				m.own.page(endpoint)
+				arrived()
 			}
 			return samples, err
 		}
@@ -64,28 +115,33 @@ func (m *Monitor) doors() health.Doors {
 	return d
 }
 
-// countingClient counts the requests that etcd does not count as reads of keys.
+// countingClient counts its requests.
 type countingClient struct {
 	health.Client
-	count func()
+	begin func(kind tally) (end func())
+}
+
+func (c countingClient) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	defer c.begin(tally{reads: 1})()
+	return c.Client.Get(ctx, key, opts...)
 }
 
 func (c countingClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
-	c.count()
+	defer c.begin(tally{others: 1})()
 	return c.Client.MemberList(ctx, opts...)
 }
 
 func (c countingClient) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
-	c.count()
+	defer c.begin(tally{others: 1})()
 	return c.Client.Status(ctx, endpoint)
 }
 
 func (c countingClient) HashKV(ctx context.Context, endpoint string, rev int64) (*clientv3.HashKVResponse, error) {
-	c.count()
+	defer c.begin(tally{others: 1})()
 	return c.Client.HashKV(ctx, endpoint, rev)
 }
 
 func (c countingClient) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
-	c.count()
+	defer c.begin(tally{others: 1})()
 	return c.Client.AlarmList(ctx)
 }
