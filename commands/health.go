@@ -26,6 +26,7 @@ type healthOptions struct {
 	metricsFile string
 	require     []string
 	watch       time.Duration
+	bandwidth   bandwidth
 	minFree     string
 	upgrade     upgradeFlags
 }
@@ -95,6 +96,7 @@ missing, or no endpoint answered.`,
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
+	opts.bandwidth.bind(f, "with --watch: ")
 	f.StringVar(&opts.metricsFile, "metrics-file", "", "write the verdict to this file, for the Prometheus textfile collector")
 	opts.bindLimits(f)
 	config.Env(f, "metrics-urls")

@@ -27,19 +27,20 @@ import (
 // healthWatch repeats a check until the user ends it. The signal sets the exit code, not the last
 // verdict.
 type healthWatch struct {
-	a     *app.App
-	every time.Duration
-	check func(ctx context.Context) (health.Report, error)
+	a         *app.App
+	every     time.Duration
+	bandwidth bandwidth
+	check     func(ctx context.Context) (health.Report, error)
 }
 
 // runHealthOrTop opens top for --watch on a terminal, unless top would ignore one of the settings.
 func runHealthOrTop(ctx context.Context, a *app.App, cmd *cobra.Command, opts healthOptions) error {
 	fits := opts.watch >= minInterval && a.OutTTY && a.Format == output.Simple && !a.Wide()
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		fits = fits && (f.Value.String() == f.DefValue || slices.Contains([]string{"watch", "metrics-urls", "quota-backend-bytes"}, f.Name))
+		fits = fits && (f.Value.String() == f.DefValue || slices.Contains([]string{"watch", "bandwidth", "metrics-urls", "quota-backend-bytes"}, f.Name))
 	})
 	if fits {
-		err := showTop(ctx, a, topOptions{interval: opts.watch, metricsURLs: opts.metricsURLs, quota: opts.Quota})
+		err := showTop(ctx, a, topOptions{interval: opts.watch, bandwidth: opts.bandwidth, metricsURLs: opts.metricsURLs, quota: opts.Quota})
 		if !errors.Is(err, errNoScreen) {
 			return err
 		}
@@ -54,7 +55,7 @@ func watchHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	opts.Shown = "health"
 	supervised := live.Supervised(ctx, doors, live.Patience(opts.Timeout), opts.Timeout)
 	var known []health.Member
-	return healthWatch{a, opts.watch, func(ctx context.Context) (health.Report, error) {
+	return healthWatch{a, opts.watch, opts.bandwidth, func(ctx context.Context) (health.Report, error) {
 		report, err := checkHealth(ctx, a, supervised(known), endpoints, opts)
 		known, opts.Previous = report.Members, membersOf(report)
 		return report, err
@@ -109,7 +110,7 @@ func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error)
 }
 
 func (h healthWatch) onScreen(ctx context.Context, terminal top.Terminal) error {
-	key, err := top.ShowPages(ctx, terminal, func(ctx context.Context, show func(top.Page)) error {
+	key, err := top.ShowPages(ctx, terminal, int(h.bandwidth), func(ctx context.Context, show func(top.Page)) error {
 		show(func(int, int) []string { return []string{"Waiting for the first check.   q quit"} })
 		return h.repeat(ctx, func(r health.Report) error {
 			show(func(columns, rows int) []string { return h.page(r, columns, rows) })
@@ -138,7 +139,7 @@ func (h healthWatch) page(r health.Report, columns, rows int) []string {
 	for line := range strings.Lines(text.String()) {
 		lines = append(lines, continued(strings.TrimSuffix(line, "\n"), columns)...)
 	}
-	head := []string{fmt.Sprintf("%s, every %s   q quit", output.Time(r.Time), output.Duration(h.every)), ""}
+	head := []string{output.Abridge(fmt.Sprintf("%s, every %s   q quit", output.Time(r.Time), output.Duration(h.every)), columns), ""}
 	verdict := len(lines)
 	for verdict > 0 && lines[verdict-1] != "" {
 		verdict--

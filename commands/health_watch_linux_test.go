@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -35,6 +36,8 @@ func TestHealthWatchHasAPageOfItsOwn(t *testing.T) {
 		term := pty.Start(t, 80, cmd)
 		shows(t, term, ", every 100 ms   q quit")
 		shows(t, term, "1 of 1 voters alive")
+		term.Type("\f") // Ctrl-L
+		etcdtest.Until(t, "a new page", func(context.Context) bool { return strings.Count(term.Raw(), "\x1b[2J") > 2 })
 		term.Type(key)
 		term.End()
 		_ = cmd.Wait()

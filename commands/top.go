@@ -3,7 +3,9 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"strings"
 	"sync"
 	"time"
@@ -39,6 +41,7 @@ const minInterval = 500 * time.Millisecond
 type topOptions struct {
 	interval    time.Duration
 	count       int
+	bandwidth   bandwidth
 	metricsURLs []string
 	quota       int64
 	prefixes    []string
@@ -58,8 +61,31 @@ func newTopCmd(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.DurationVar(&opts.interval, "interval", 2*time.Second, "time between two measurements")
 	f.IntVar(&opts.count, "count", 0, "with -o json: number of measurements; 0 to continue until Ctrl-C")
+	opts.bandwidth.bind(f, "")
 	bindTopCluster(f, &opts)
 	return app.Formats(cmd, output.Simple, output.JSON)
+}
+
+// bandwidth is the most that a live view sends to the terminal, in bytes per second.
+type bandwidth int
+
+// bind defines the flag. condition is the beginning of its help.
+func (b *bandwidth) bind(f *pflag.FlagSet, condition string) {
+	*b = top.DefaultBandwidth
+	f.Var(b, "bandwidth", condition+"maximum output per second; on a fast link, 1MB shows large pages sooner")
+	config.Env(f, "bandwidth")
+}
+
+func (b *bandwidth) Type() string   { return "size" }
+func (b *bandwidth) String() string { return fmt.Sprintf("%gKB", float64(*b)/1000) }
+
+func (b *bandwidth) Set(s string) error {
+	var size byteSize
+	if err := size.Set(s); err != nil || size < top.MinBandwidth {
+		return errors.New("want at least 1KB, such as 4KB or 1MB")
+	}
+	*b = bandwidth(min(size, math.MaxInt32))
+	return nil
 }
 
 // bindTopCluster defines the flags that describe one cluster.
@@ -150,11 +176,12 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	defer terminal.Close()
 	env := *a.Env // the end of the view changes the original
 	p := &top.Program{
-		Terminal: terminal,
-		Interval: opts.interval,
-		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
-		Source:   source,
-		Contexts: endpointsByContext(a.Global.File),
+		Terminal:  terminal,
+		Interval:  opts.interval,
+		Bandwidth: int(opts.bandwidth),
+		Screen:    top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
+		Source:    source,
+		Contexts:  endpointsByContext(a.Global.File),
 		ReadContexts: func() map[string]string {
 			file, err := config.Load(a.Global.ConfigFile, &env)
 			if err != nil {

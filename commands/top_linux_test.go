@@ -114,7 +114,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		{"7", "2 keys by resource or folder"},
 		{"\r", "Opaque"},
 		{"\x1b", "2 keys by resource or folder"},
-		{":secret sho\r", "No keys."},
+		{":secret sho\r", "No objects."},
 		{":secret shop\r", "secrets in shop  2 objects"},
 		{":secret\r", "secrets  2 objects"},
 		{"n", "secrets in shop  2 objects"},
@@ -351,13 +351,17 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	pod := func(name, set, node string) string {
-		return fmt.Sprintf(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":%q,"labels":{"pod-template-hash":"h"},`+
+		return fmt.Sprintf(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":%q,`+
 			`"ownerReferences":[{"kind":"ReplicaSet","name":%q}]},"spec":{"nodeName":%q}}`, name, set, node)
+	}
+	set := func(owner string) string {
+		return fmt.Sprintf(`{"kind":"ReplicaSet","apiVersion":"apps/v1","metadata":{"ownerReferences":[{"apiVersion":%q,"kind":"Deployment","name":"web"}]}}`, owner)
 	}
 	for key, value := range map[string]string{
 		"namespaces/shop": `{"kind":"Namespace","apiVersion":"v1"}`, "minions/n1": `{"kind":"Node","apiVersion":"v1"}`,
-		"deployments/shop/web": `{"kind":"Deployment","apiVersion":"apps/v1"}`,
-		"pods/shop/a":          pod("a", "web-h", "n1"), "pods/shop/b": pod("b", "web-api-h", "n2"), "pods/other/c": pod("c", "web-h", "n1"),
+		"deployments/shop/web":   `{"kind":"Deployment","apiVersion":"apps/v1"}`,
+		"replicasets/shop/web-h": set("apps/v1"), "replicasets/shop/web-api-h": set("example.com/v1"),
+		"pods/shop/a": pod("a", "web-h", "n1"), "pods/shop/b": pod("b", "web-api-h", "n2"), "pods/other/c": pod("c", "web-h", "n1"),
 	} {
 		if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/"+key, value); err != nil {
 			t.Fatal(err)
@@ -379,4 +383,11 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 		term.Type(step[0])
 		shows(t, term, step[1])
 	}
+}
+
+func TestTopSaysThatThePasswordIsWrong(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	etcdtest.EnableAuth(t, etcdtest.Client(t, endpoint), "right")
+	shows(t, pty.Start(t, 80, program(t, "etcdkit", endpoint, "top --user root:wrong")), "etcd refuses the user name or password")
 }

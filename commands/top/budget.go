@@ -3,26 +3,23 @@ package top
 import (
 	"slices"
 	"time"
-
-	"golang.org/x/time/rate"
 )
 
 const (
-	// bytesPerSecond is the speed of the slowest link over which the view works.
-	bytesPerSecond = 4000
-	// bytesPerCell is how much a full page needs for each character of the screen, with its colours and bars.
-	bytesPerCell = 2
-	// answerTime is how long after a key the changes of the screen count as its answer. A panel first reads its rows.
-	answerTime = time.Second
+	// DefaultBandwidth is the speed of the slowest link over which the view works, in bytes per second.
+	DefaultBandwidth = 4000
+	// MinBandwidth is the least that still updates the verdict and the members in time, in bytes per second.
+	MinBandwidth = 1000
+	// reservedBytes is left for the sequences with which the terminal opens and closes the page, several times after Ctrl-Z.
+	reservedBytes = 200
+	// budgetPeriod is a little longer than a second, because a link can deliver two writes closer together than they were sent.
+	budgetPeriod = time.Second + frameTime/2
 )
 
-// budget limits what is sent to the terminal. Updates get at most bytesPerSecond within any second. The answer to a
-// key may also use what earlier seconds have left, up to one full page, so that it appears at once. The average never
-// exceeds bytesPerSecond, and a slow link is therefore at most one page behind.
+// budget limits what is sent to the terminal within any second.
 type budget struct {
-	saved   *rate.Limiter
-	recent  []spending // of the last second
-	pressed time.Time  // when the last key arrived
+	limit  int        // in bytes
+	recent []spending // of the last budgetPeriod
 }
 
 type spending struct {
@@ -30,29 +27,14 @@ type spending struct {
 	bytes int
 }
 
-func newBudget() *budget { return &budget{saved: rate.NewLimiter(bytesPerSecond, bytesPerSecond)} }
-
-// resize sets the size of a page, in characters.
-func (b *budget) resize(now time.Time, cells int) {
-	b.saved.SetBurstAt(now, max(bytesPerSecond, bytesPerCell*cells))
-}
-
-func (b *budget) notePress(now time.Time) { b.pressed = now }
-
 // room returns how many bytes may be sent now.
 func (b *budget) room(now time.Time) int {
-	b.recent = slices.DeleteFunc(b.recent, func(s spending) bool { return now.Sub(s.at) > time.Second })
-	saved, left := int(b.saved.TokensAt(now)), bytesPerSecond
-	if now.Sub(b.pressed) < answerTime {
-		return saved
-	}
+	b.recent = slices.DeleteFunc(b.recent, func(s spending) bool { return now.Sub(s.at) > budgetPeriod })
+	left := b.limit
 	for _, s := range b.recent {
 		left -= s.bytes
 	}
-	return min(saved, left)
+	return left
 }
 
-func (b *budget) spend(now time.Time, bytes int) {
-	b.saved.ReserveN(now, min(bytes, b.saved.Burst()))
-	b.recent = append(b.recent, spending{now, bytes})
-}
+func (b *budget) spend(now time.Time, bytes int) { b.recent = append(b.recent, spending{now, bytes}) }

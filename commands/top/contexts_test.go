@@ -32,7 +32,7 @@ func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 		"object": {scope: &scope{}, object: &objects.Rate{}}, "menu": {menu: &contextMenu{names: []string{"a"}}},
 	} {
 		v.Panel = Writers
-		s := &session{Program: &Program{}, painter: newPainter(nil), stop: func() {}, view: v}
+		s := &session{Program: &Program{}, painter: newPainter(nil, DefaultBandwidth), stop: func() {}, view: v}
 		if _, err := s.press(t.Context(), "2", true); err != nil || !reflect.DeepEqual(s.view, View{Panel: Requests}) {
 			t.Errorf("%s: got %+v, %v", name, s.view, err)
 		}

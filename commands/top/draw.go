@@ -29,6 +29,8 @@ type Data struct {
 	Repository string
 	// NextStep adds the connection flags to the commands of a text. It may be nil.
 	NextStep func(string) string
+
+	layout *layout // may be nil
 }
 
 // Screen is what the terminal can show.
@@ -49,6 +51,7 @@ func (s Screen) bars() []rune {
 type item struct {
 	key      string
 	lines    []line
+	brief    []line // replaces the lines if the list has no room for them; may be nil
 	detail   detail
 	member   string        // the label of the member that the item is about, if any
 	next     string        // the next step of a problem
@@ -98,8 +101,13 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	room, inner := s.Rows-1-len(all), list.inner(s)
 	list.rows = slices.Concat(v.namespaceBar(inner), v.choices(), list.rows)
-	rows := v.listed(list.items, inner)
 	visible := max(0, room-borderRows-len(list.rows))
+	for i, item := range list.items {
+		if item.brief != nil && len(item.lines) > visible {
+			list.items[i].lines = item.brief
+		}
+	}
+	rows := v.listed(list.items, inner)
 	v.offset = follow(list.items, v.cursor.key, v.offset, visible)
 	v.offset = list.show(rows, v.offset, visible, inner)
 	below := d.below(v, s, room-borderRows-len(list.rows))

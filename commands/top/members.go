@@ -143,6 +143,9 @@ func (d Data) state(m health.Member, load live.Load) piece {
 	if lost, _ := health.LostQuorum(d.Tick.Facts); (lost != "" || cutOff) && m.Reachable && !m.Learner {
 		return piece{"no leader", bad} // it may still take itself for the leader
 	}
+	if m.LoginFailed {
+		return piece{"refused", bad}
+	}
 	word := strings.Replace(load.State, "defragmenting", "defrag", 1) // fits the column
 	if output.ToneOf(load.State) == output.Bad {                      // as in health
 		return piece{word, bad}

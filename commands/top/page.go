@@ -9,8 +9,8 @@ import (
 type Page func(columns, rows int) []string
 
 // ShowPages runs feed, and shows each page that it hands to show, until the user quits, ctx ends or
-// feed fails. It returns the key with which the user quit: q or ctrl+c.
-func ShowPages(ctx context.Context, t Terminal, feed func(ctx context.Context, show func(Page)) error) (key string, err error) {
+// feed fails. It returns the key with which the user quit: q or ctrl+c. bandwidth is that of [Program].
+func ShowPages(ctx context.Context, t Terminal, bandwidth int, feed func(ctx context.Context, show func(Page)) error) (key string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	program, typed, pages := &Program{Terminal: t}, make(chan string), make(chan Page)
@@ -25,7 +25,7 @@ func ShowPages(ctx context.Context, t Terminal, feed func(ctx context.Context, s
 	})
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
-	screen := &pageScreen{Terminal: t, painter: newPainter(impatient{ctx, t})}
+	screen := &pageScreen{Terminal: t, painter: newPainter(impatient{ctx, t}, bandwidth)}
 	for {
 		select {
 		case <-ctx.Done():
@@ -67,6 +67,8 @@ func (s *pageScreen) press(typed string) (quit string, err error) {
 		switch key {
 		case "q", "ctrl+c":
 			return key, nil
+		case "ctrl+l":
+			s.painter.forget()
 		case "ctrl+z":
 			s.painter.forget()
 			if err := s.Suspend(); err != nil {

@@ -1,27 +1,40 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
+
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // continued stands for a line of the screen that the one above fills, because it is longer than
 // the terminal is wide.
 const continued = "\x00"
 
-// painter writes the lines that have changed.
+// rewriteEvery is the time after which an update writes its lines as a whole. Other output, such as a message of the
+// kernel, may have moved the screen, and single digits would then appear beside the wrong labels.
+const rewriteEvery = 10 * time.Second
+
+// keyShare says which part of the budget updates and large pages leave for the answer to the next key: one in so many bytes.
+const keyShare = 12
+
+// painter writes what has changed, within a budget.
 type painter struct {
 	w             io.Writer
-	shown         []string // what the terminal shows
+	shown         []string // what the terminal shows when unsent has arrived
+	unsent        string   // the rest of a change that exceeds the whole budget
 	columns, rows int
-	next          int    // the line to begin with, so that lines that always change do not hold up the others
-	turned        bool   // a key may have opened another page, or scrolled this one
-	copied        string // waits to be sent to the clipboard
-	budget        *budget
+	next          int       // the line to begin with, so that lines that always change do not hold up the others
+	turned        bool      // a key may have opened another page, or scrolled this one
+	copied        string    // waits to be sent to the clipboard
+	rewritten     time.Time // when an update last wrote its lines as a whole
+	budget        budget
 	now           func() time.Time
 }
 
@@ -50,8 +63,9 @@ func (w impatient) Write(p []byte) (int, error) {
 	}
 }
 
-func newPainter(w io.Writer) *painter {
-	return &painter{w: w, budget: newBudget(), now: time.Now}
+// newPainter returns a painter that sends at most bandwidth bytes within any second. 0 selects DefaultBandwidth.
+func newPainter(w io.Writer, bandwidth int) *painter {
+	return &painter{w: w, budget: budget{limit: cmp.Or(bandwidth, DefaultBandwidth) - reservedBytes}, now: time.Now}
 }
 
 // forget makes the next call of paint write every line.
@@ -59,102 +73,149 @@ func (p *painter) forget() { p.columns, p.rows = 0, 0 }
 
 // paint makes the terminal show the lines. done is false if the rest has to wait for the next call.
 func (p *painter) paint(lines []string, columns, rows int) (done bool, err error) {
-	var out strings.Builder
-	now := p.now()
-	if columns != p.columns || rows != p.rows {
-		if p.shown != nil { // the user waits for the screen, as after a key
-			p.budget.notePress(now)
+	room := p.budget.room(p.now())
+	if p.unsent == "" {
+		p.unsent, done = p.compose(lines, columns, rows, room)
+	}
+	n := min(room, len(p.unsent))
+	for n > 0 && n < len(p.unsent) && !utf8.RuneStart(p.unsent[n]) {
+		n--
+	}
+	if n > 0 {
+		_, err = io.WriteString(p.w, p.unsent[:n])
+		p.unsent = p.unsent[n:]
+		p.budget.spend(p.now(), n)
+	}
+	return done && p.unsent == "", err
+}
+
+// sendCopy waits until the text for the clipboard is sent, if there is one.
+func (p *painter) sendCopy(ctx context.Context) error {
+	if p.copied != "" {
+		p.unsent, p.copied = p.unsent+clipboard(p.copied), ""
+	}
+	for p.unsent != "" {
+		if _, err := p.paint(nil, 0, 0); err != nil || p.unsent == "" {
+			return err
 		}
-		p.columns, p.rows, p.shown, p.next = columns, rows, make([]string, len(lines)), 0
-		p.budget.resize(now, columns*rows)
-		out.WriteString("\x1b[2J")
+		if err := sleep.For(ctx, frameTime); err != nil {
+			return err
+		}
 	}
-	if p.turned {
-		p.budget.notePress(now)
+	return nil
+}
+
+// compose returns the changes for which there is room, and reports whether these are all. While there is little room,
+// the old page stays, because the screen would be nearly empty.
+func (p *painter) compose(lines []string, columns, rows, room int) (changes string, all bool) {
+	var out strings.Builder
+	cramped, spare := room < p.budget.limit/2, p.budget.limit/keyShare
+	if !p.turned {
+		room -= spare
 	}
-	room := p.budget.room(now)
-	add := func(s string) bool { // a text that exceeds every budget is sent alone
-		fits := out.Len()+len(s) <= room || out.Len() == 0 && room >= bytesPerSecond
+	add := func(s string) bool { // a text that exceeds every budget is sent in parts
+		fits := out.Len()+len(s) <= room || len(s) > p.budget.limit/2 && out.Len() < room/2
 		if fits {
 			out.WriteString(s)
 		}
 		return fits
 	}
+	if columns != p.columns || rows != p.rows {
+		if cramped {
+			return "", false
+		}
+		p.columns, p.rows, p.shown, p.next, p.rewritten = columns, rows, make([]string, len(lines)), 0, p.now()
+		out.WriteString("\x1b[2J")
+	}
 	if p.copied != "" && add(clipboard(p.copied)) {
 		p.copied = ""
 	}
+	whole := !p.turned && p.now().Sub(p.rewritten) >= rewriteEvery
 	if p.turned {
-		out.WriteString(p.scroll(lines))
-		out.WriteString(p.eraseOldPage(lines, room))
+		if move, moved := scroll(lines, p.shown); add(move) {
+			p.shown = moved
+		}
+		if out.Len()+p.cost(lines) > room {
+			if cramped {
+				p.addLine(lines, len(lines)-1, false, add) // it shows what the user types
+				return out.String(), false
+			}
+			room -= spare
+			out.WriteString(p.eraseOldPage(lines))
+		}
 	}
-	done, p.turned = p.addChanges(lines, add) && p.copied == "", false
-	if out.Len() > 0 {
-		p.budget.spend(now, out.Len())
-		_, err = io.WriteString(p.w, out.String())
+	if whole {
+		p.rewritten = p.now()
 	}
-	return done, err
+	all, p.turned = p.addChanges(lines, whole, add) && p.copied == "", false
+	return out.String(), all
 }
 
 // urgentLines is the number of lines at the top that never wait for the others: the verdict, the members and the worst problem.
 const urgentLines = 14
 
-// unwrapped returns a line that cannot spill into the next row. Terminals disagree on the width of many scripts and of emoji.
-func unwrapped(l string) string {
-	if !strings.ContainsFunc(l, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
-		return l
+// change returns what makes the terminal show line i, and the first row after that line. With whole, it does not rely
+// on what the row shows.
+func (p *painter) change(lines []string, i int, whole bool) (change string, end int) {
+	end = i + 1
+	for end < len(lines) && lines[end] == continued {
+		end++
 	}
-	return "\x1b[?7l" + l + "\x1b[?7h"
+	switch {
+	case lines[i] == continued || slices.Equal(lines[i:end], p.shown[i:end]):
+		return "", end
+	case end > i+1:
+		for row := end; row > i; row-- {
+			change += moveTo(row-1) + "\x1b[K"
+		}
+		return change + lines[i], end
+	case whole || slices.Contains(p.shown[i:min(i+2, len(lines))], continued):
+		return rewrite(i, lines[i]), end
+	}
+	return amend(i, p.shown[i], lines[i]), end
 }
 
-// addChanges hands each line that has changed to add. It reports whether add has accepted all of them.
-func (p *painter) addChanges(lines []string, add func(string) bool) bool {
+// cost returns the size of all changes, in bytes.
+func (p *painter) cost(lines []string) (size int) {
+	for i := range lines {
+		change, _ := p.change(lines, i, false)
+		size += len(change)
+	}
+	return size
+}
+
+// addChanges hands the change of each line to add. It reports whether add has accepted all of them.
+func (p *painter) addChanges(lines []string, whole bool, add func(string) bool) bool {
 	urgent := min(len(lines)/4, urgentLines)
 	for n := -urgent; n < len(lines); n++ {
 		i := n + urgent
 		if n >= 0 {
 			i = (p.next + n) % len(lines)
 		}
-		end := i + 1
-		for end < len(lines) && lines[end] == continued {
-			end++
-		}
-		if lines[i] == continued || slices.Equal(lines[i:end], p.shown[i:end]) {
-			continue
-		}
-		// Erase first: after a full line, many terminals would erase its last character.
-		change := ""
-		for row := end; row > i; row-- {
-			change += moveTo(row-1) + "\x1b[K"
-		}
-		if end == i+1 {
-			change += unwrapped(skipSpaces(lines[i]))
-		} else {
-			change += lines[i]
-		}
-		if !add(change) {
+		if !p.addLine(lines, i, whole, add) {
 			if n >= 0 {
 				p.next = i
 			}
 			return false
 		}
-		copy(p.shown[i:end], lines[i:end])
 	}
 	return true
 }
 
+// addLine hands the change of one line to add, and reports whether nothing is left to send for it.
+func (p *painter) addLine(lines []string, i int, whole bool, add func(string) bool) bool {
+	change, end := p.change(lines, i, whole)
+	if change == "" || add(change) {
+		if lines[i] != continued {
+			copy(p.shown[i:end], lines[i:end])
+		}
+		return true
+	}
+	return false
+}
+
 // moveTo returns what moves the cursor to the beginning of a row. The first row is 0.
 func moveTo(row int) string { return fmt.Sprintf("\x1b[%d;1H", row+1) }
-
-// manySpaces matches more spaces than it takes bytes to skip them.
-var manySpaces = lazyPattern(` {6,}`) //nolint:gochecknoglobals // a constant pattern
-
-// skipSpaces returns a line for an empty row, in which the cursor jumps over long gaps. Highlighted spaces must be written.
-func skipSpaces(l string) string {
-	if strings.Contains(l, "\x1b["+string(chosen)) {
-		return l
-	}
-	return manySpaces().ReplaceAllStringFunc(l, func(gap string) string { return fmt.Sprintf("\x1b[%dC", len(gap)) })
-}
 
 // missingBytes returns the size of the lines that are not shown yet.
 func missingBytes(lines, shown []string) (size int) {
@@ -166,14 +227,14 @@ func missingBytes(lines, shown []string) (size int) {
 	return size
 }
 
-// scroll returns what moves a part of the screen up or down, if fewer bytes are missing after that.
+// scroll returns what moves a part of the screen up or down, if fewer bytes are missing after that, and the moved lines.
 // It deletes and inserts lines, because a scrolling region would outlast a crash.
-func (p *painter) scroll(lines []string) (move string) {
-	if slices.Contains(p.shown, continued) {
-		return ""
+func scroll(lines, shown []string) (move string, best []string) {
+	if best = shown; slices.Contains(shown, continued) {
+		return "", best
 	}
 	const moveBytes = 30
-	shown, least := p.shown, missingBytes(lines, p.shown)-moveBytes
+	least := missingBytes(lines, shown) - moveBytes
 	for shift := 1 - len(lines); shift < len(lines); shift++ {
 		first, last := -1, -1 // of the lines that the shift puts in their places
 		for i := max(0, -shift); i < min(len(lines), len(lines)-shift); i++ {
@@ -193,22 +254,22 @@ func (p *painter) scroll(lines []string) (move string) {
 		moved := slices.Concat(shown[:deleted], shown[deleted+n:])
 		moved = slices.Insert(moved, inserted, make([]string, n)...)
 		if size := missingBytes(lines, moved); size < least {
-			least, p.shown = size, moved
+			least, best = size, moved
 			move = fmt.Sprintf("%s\x1b[%dM%s\x1b[%[2]dL", moveTo(deleted), n, moveTo(inserted))
 		}
 	}
-	return move
+	return move, best
 }
 
-// eraseOldPage returns what erases the screen from its first changed line, if the new page is large and there is no room
-// for all of it. Otherwise the lines of two pages would be mixed for a moment.
-func (p *painter) eraseOldPage(lines []string, room int) string {
-	if missingBytes(lines, p.shown) <= max(room, bytesPerSecond/2) {
-		return ""
-	}
+// eraseOldPage returns what erases the screen from its first changed line. Otherwise the lines of two pages would be
+// mixed until there is room for the rest.
+func (p *painter) eraseOldPage(lines []string) string {
 	first := 0
-	for lines[first] == p.shown[first] {
+	for first < len(lines) && lines[first] == p.shown[first] {
 		first++
+	}
+	if first == len(lines) {
+		return ""
 	}
 	clear(p.shown[first:])
 	p.next = first

@@ -6,43 +6,31 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestASlowLinkGetsFewBytes(t *testing.T) {
+func TestOnlyChangedCharactersAreWritten(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	p, now := newPainter(&out), time.Unix(0, 0)
+	p, now := newPainter(&out, DefaultBandwidth), time.Unix(0, 0)
 	p.now = func() time.Time { return now }
-	lines := slices.Repeat([]string{strings.Repeat("x", 200)}, 60)
-	const second = int(time.Second / frameTime)
-	written := make([]int, second) // before each frame of the last second
-	for done := false; !done; now = now.Add(frameTime) {
-		var err error
-		if done, err = p.paint(lines, 200, 60); err != nil {
-			t.Fatal(err)
+	for _, step := range []struct {
+		after      time.Duration
+		line, want string
+	}{
+		{0, "revision 10", "\x1b[2J\x1b[1;1Ha\x1b[2;1Hrevision 10"},
+		{time.Second, "revision 11", "\x1b[2;11H1"},
+		{rewriteEvery, "revision 12", "\x1b[2;1H\x1b[Krevision 12"},
+		{time.Second, "revision 13", "\x1b[2;11H3"},
+		{time.Second, "revision 世", "\x1b[2;1H\x1b[K\x1b[?7lrevision 世\x1b[?7h"},
+		{time.Second, "revision 14", "\x1b[2;1H\x1b[Krevision 14"},
+	} {
+		out.Reset()
+		now = now.Add(step.after)
+		if done, err := p.paint([]string{"a", step.line}, 80, 2); !done || err != nil || out.String() != step.want {
+			t.Errorf("done: %v, %v; got %q, want %q", done, err, out.String(), step.want)
 		}
-		if n := out.Len() - written[len(written)-second]; n > 4096 {
-			t.Fatalf("%d bytes within a second", n)
-		}
-		written = append(written, out.Len())
-	}
-	if out.Len() < 60*200 || len(written) < 3*second {
-		t.Errorf("%d bytes in %d frames", out.Len(), len(written)-second)
-	}
-}
-
-func TestOnlyChangedLinesAreWritten(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	p := newPainter(&out)
-	for _, lines := range [][]string{{"a", "b"}, {"a", "c"}} {
-		if done, err := p.paint(lines, 80, 2); !done || err != nil {
-			t.Fatal(done, err)
-		}
-	}
-	if want := "\x1b[2J\x1b[1;1H\x1b[Ka\x1b[2;1H\x1b[Kb\x1b[2;1H\x1b[Kc"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
 
@@ -50,13 +38,13 @@ func TestOnlyChangedLinesAreWritten(t *testing.T) {
 func TestAWrappedLineIsWrittenAtOnce(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	p := newPainter(&out)
+	p := newPainter(&out, DefaultBandwidth)
 	for _, lines := range [][]string{{"aaaab", continued, "x"}, {"aaaac", continued, "x"}, {"aaaac", continued, "x"}, {"d", "e", "x"}} {
 		if done, err := p.paint(lines, 4, 3); !done || err != nil {
 			t.Fatal(done, err)
 		}
 	}
-	want := "\x1b[2J\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaab\x1b[3;1H\x1b[Kx\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaac\x1b[1;1H\x1b[Kd\x1b[2;1H\x1b[Ke"
+	want := "\x1b[2J\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaab\x1b[3;1Hx\x1b[2;1H\x1b[K\x1b[1;1H\x1b[Kaaaac\x1b[1;1H\x1b[Kd\x1b[2;1H\x1b[Ke"
 	if out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
@@ -65,7 +53,7 @@ func TestAWrappedLineIsWrittenAtOnce(t *testing.T) {
 func TestLinesThatAlwaysChangeDoNotHoldUpTheOthers(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	p, now := newPainter(&out), time.Unix(0, 0)
+	p, now := newPainter(&out, DefaultBandwidth), time.Unix(0, 0)
 	p.now = func() time.Time { return now }
 	const rows = 40
 	lines := slices.Repeat([]string{""}, rows)
@@ -87,10 +75,10 @@ func TestLinesThatAlwaysChangeDoNotHoldUpTheOthers(t *testing.T) {
 func TestTwoPagesAreNeverMixed(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	p, now := newPainter(&out), time.Unix(0, 0)
+	p, now := newPainter(&out, DefaultBandwidth), time.Unix(0, 0)
 	p.now = func() time.Time { return now }
 	page := func(letter string) []string { return slices.Repeat([]string{strings.Repeat(letter, 200)}, 60) }
-	for done := false; !done; now = now.Add(time.Second) {
+	for done := false; !done; now = now.Add(2 * time.Second) {
 		done, _ = p.paint(page("a"), 80, 60)
 	}
 	out.Reset()
@@ -100,34 +88,26 @@ func TestTwoPagesAreNeverMixed(t *testing.T) {
 	}
 }
 
-func TestAKeyGetsItsPageAtOnce(t *testing.T) {
+// A screen that is erased without room for its new lines would stay empty for a second.
+func TestTheOldPageStaysUntilThereIsRoom(t *testing.T) {
 	t.Parallel()
-	var out bytes.Buffer
-	p, now := newPainter(&out), time.Unix(0, 0)
-	p.now = func() time.Time { return now }
-	turn := func(n int) bool {
+	for name, columns := range map[string]int{"a key": 80, "a new size": 81} {
+		var out strings.Builder
+		p := newPainter(&out, DefaultBandwidth)
+		p.now = func() time.Time { return time.Unix(0, 0) }
+		_, _ = p.paint(slices.Repeat([]string{strings.Repeat("a", 80)}, 40), 80, 40)
+		out.Reset()
 		p.turned = true
-		done, _ := p.paint(slices.Repeat([]string{fmt.Sprintf("%0200d", n)}, 40), 140, 40)
-		return done
-	}
-	_, _ = p.paint(make([]string, 40), 140, 40)
-	if now = now.Add(5 * time.Second); !turn(0) {
-		t.Error("the page is incomplete")
-	}
-	const seconds = 20
-	for n := range seconds * 10 { // somebody holds the key down
-		now = now.Add(frameTime)
-		turn(n + 1)
-	}
-	if most := seconds*bytesPerSecond + 140*40*bytesPerCell; out.Len() > most+100 {
-		t.Errorf("%d bytes in %d s, want at most %d", out.Len(), seconds, most)
+		if done, _ := p.paint(slices.Repeat([]string{strings.Repeat("b", 80)}, 40), columns, 40); done || strings.Contains(out.String(), "J") || out.Len() > 100 {
+			t.Errorf("after %s: done: %v, wrote %.20q", name, done, out.String())
+		}
 	}
 }
 
 func TestEachCopyIsSent(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	s := &session{Program: &Program{Screen: Screen{Columns: 80, Rows: 24}}, painter: newPainter(&out), shown: cluster()}
+	s := &session{Program: &Program{Screen: Screen{Columns: 80, Rows: 24}}, painter: newPainter(&out, DefaultBandwidth), shown: cluster()}
 	for _, keys := range []string{"ay", "y"} {
 		out.Reset()
 		if _, err := s.press(t.Context(), keys, true); err != nil {
@@ -137,4 +117,30 @@ func TestEachCopyIsSent(t *testing.T) {
 			t.Errorf("after %q: %v, sent %q", keys, err, out.String())
 		}
 	}
+}
+
+func TestATypedCharacterAppearsWhileALargePageArrives(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	p := newPainter(&out, DefaultBandwidth)
+	p.now = func() time.Time { return time.Unix(0, 0) }
+	lines := slices.Repeat([]string{strings.Repeat("a", 20)}, 400)
+	_, _ = p.paint(lines, 80, len(lines))
+	p.turned, lines[len(lines)-1] = true, "/the filter that the user has typed"
+	if _, _ = p.paint(lines, 80, len(lines)); !strings.HasSuffix(out.String(), "typed") {
+		t.Error("the last line was not sent")
+	}
+}
+
+func TestACopyIsSentBeforeTheViewEnds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		p := newPainter(&out, DefaultBandwidth)
+		p.budget.spend(time.Now(), p.budget.limit)
+		p.copied = "etcdkit health"
+		if err := p.sendCopy(t.Context()); err != nil || out.String() != clipboard("etcdkit health") {
+			t.Errorf("sent %q, %v", out.String(), err)
+		}
+	})
 }

@@ -56,7 +56,7 @@ func TestTheVerdictIsSentBeforeTheCharts(t *testing.T) {
 	p := &painter{shown: make([]string, 40), next: 30}
 	lines, first := slices.Repeat([]string{"chart"}, 40), ""
 	lines[0] = "verdict"
-	if p.addChanges(lines, func(change string) bool { first = change; return false }); !strings.Contains(first, "verdict") {
+	if p.addChanges(lines, false, func(change string) bool { first = change; return false }); !strings.Contains(first, "verdict") {
 		t.Errorf("sent %q first", first)
 	}
 }

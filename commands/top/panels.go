@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // content is what a panel shows: a pane whose rows stay, and items that scroll.
@@ -113,11 +114,14 @@ func (d Data) panel(v View, width int) content {
 		empty = "No leases."
 	case Objects:
 		if v.columns == nil {
-			return sentence("Reading keys.", plain, width)
+			return sentence("Reading the list.", plain, width)
 		}
 		note, t.rows = listRows(d.List)
 		if empty = "No keys."; v.scope != nil {
 			title = v.Panel.title() + " > " + d.List.Title
+			if !browse.IsFolder(d.List.Group) {
+				empty = "No objects."
+			}
 		}
 	default:
 		if note, t.rows = d.loads(v.Panel); v.Panel == Slow && d.Tick.Total.Measured {

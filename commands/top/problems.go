@@ -30,10 +30,13 @@ func (d Data) problems(filter string, width int) (all []item) {
 		if g[0].Severity != health.Info {
 			lines = linesBeside(lead, d.shortened(g.text()), width)
 		}
-		if i == 0 && g[0].Severity != health.Info {
-			lines = append(lines, g.firstStep(width)...)
+		var brief []line
+		if next := g[0].Next; i == 0 && g[0].Severity != health.Info {
+			// A command with dots fails if it is pasted, so it cannot reach another cluster.
+			brief = slices.Concat(lines, g.firstStep(connectionFlags().ReplaceAllString(next, "etcdkit ... "), width))
+			lines = append(lines, g.firstStep(next, width)...)
 		}
-		all = append(all, item{key: problemKey + kindOf(g[0]), lines: lines, detail: problemDetail(g), member: g[0].Member, next: g[0].Next})
+		all = append(all, item{key: problemKey + kindOf(g[0]), lines: lines, brief: brief, detail: problemDetail(g), member: g[0].Member, next: g[0].Next})
 	}
 	if len(ended) > 0 {
 		if len(now) == 0 && filter == "" && d.Tick.Verdict == health.Healthy {
@@ -122,13 +125,17 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 var (
 	// asides matches the parts of the evidence that a row omits: remarks, limits, the length of the sample, and the address of a silent member.
 	asides = lazyPattern(`^` + live.Recently + `| \([^)]*\)|, above the limit.*|,? within [\d.]+ m?s$|(answer) at \S*[^:\s]`)
+	// leadingURL matches the address of a member at the beginning of the evidence.
+	leadingURL = lazyPattern(`^https?://\S+`)
+	// connectionFlags matches the name of the program and the flags before the name of its command.
+	connectionFlags = lazyPattern(`\betcdkit (?:'--[^']*' |--[^\s']+(?:'[^']*')? )+`)
 	// measurement matches a word that is a measured number.
 	measurement = lazyPattern(`^\d{1,9}(\.\d+)?%?$`)
 )
 
 // briefWords returns the words of a problem for its row.
 func briefWords(p health.Problem) []string {
-	return strings.Fields(asides().ReplaceAllString(p.Evidence, "$1"))
+	return strings.Fields(asides().ReplaceAllString(leadingURL().ReplaceAllString(p.Evidence, "the endpoint"), "$1"))
 }
 
 // kindOf returns a text that is equal for problems whose rows differ only in the member and in measured numbers.
@@ -174,14 +181,14 @@ func (g problemGroup) text() string {
 	return strings.Join(words, " ")
 }
 
-// firstStep returns the first line of the next step with its commands, and says if there are further steps.
-func (g problemGroup) firstStep(width int) []line {
-	steps, n := strings.Split(g[0].Next, "\n"), 1
+// firstStep returns the first line of a next step with its commands, and says if the details of the problems have more.
+func (g problemGroup) firstStep(next string, width int) []line {
+	steps, n := strings.Split(next, "\n"), 1
 	for n < len(steps) && (strings.HasPrefix(steps[n], " ") || strings.HasSuffix(steps[n-1], ":")) {
 		n++
 	}
 	all := nextLines(strings.Join(steps[:n], "\n"), width)
-	if n == len(steps) && !slices.ContainsFunc(g, func(p health.Problem) bool { return p.Next != g[0].Next }) {
+	if n == len(steps) && !slices.ContainsFunc(g, func(p health.Problem) bool { return p.Next != next }) {
 		return all
 	}
 	const note = "(Enter shows more)"

@@ -55,3 +55,24 @@ func TestAHighP99WithoutAProblemIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallScreenShowsTheNameOfALongCommand(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	flags := strings.Repeat("--cacert=/etc/kubernetes/pki/etcd/ca.crt '--key=/my keys/etcd/client.key' ", 5)
+	d.Tick.Problems[0].Next = "replace the member:\n  etcdkit " + flags + "member replace control-2 --dry-run"
+	for keys, want := range map[string]string{"": "etcdkit ... member replace control-2 --dry-run", "\r": "'--key=/my keys/etcd/client.key'"} {
+		lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 80, Rows: 24})
+		if screen := strings.Join(lines, "\n"); !strings.Contains(screen, want) {
+			t.Errorf("%q: want %q in\n%s", keys, want, screen)
+		}
+	}
+}
+
+func TestMembersThatHangShareARow(t *testing.T) {
+	t.Parallel()
+	all := groupProblems([]health.Problem{{Member: "a", Evidence: "https://a:2379 does not respond"}, {Member: "b", Evidence: "https://b:2379 does not respond"}})
+	if len(all) != 1 || all[0].text() != "the endpoint does not respond" {
+		t.Errorf("got %+v", all)
+	}
+}

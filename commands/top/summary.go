@@ -15,11 +15,12 @@ import (
 // summary returns the state of the cluster. Only the width decides how many lines it has and where its fields are.
 func (d Data) summary(width int) []line {
 	const leastLeft, mostLeft, right = 30, 48, 50
-	leader, revision, database, change := d.fields()
 	if width < leastLeft+right {
+		leader, revision, database, change := d.fields(width)
 		return []line{d.headline(width), leader, revision, database, change}
 	}
 	left := min(mostLeft, width-right)
+	leader, revision, database, change := d.fields(left - gap)
 	beside := func(a, b line) line { return append(a.cut(left-gap).pad(left, false), b...) }
 	return []line{d.headline(width), beside(leader, database), beside(revision, change)}
 }
@@ -33,6 +34,8 @@ func (d Data) headline(width int) line {
 	}
 	lost, _ := health.LostQuorum(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
+	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.LoginFailed }):
+		return append(l, piece{"etcd refuses the user name or password", bad})
 	case d.silent():
 		return append(l, styled("no member answers; last values of "+d.Last.Time.Local().Format(time.TimeOnly), bad))
 	case !t.Answered():
@@ -83,7 +86,8 @@ func (d Data) hasStatus() bool {
 }
 
 // fields returns the labelled values below the headline. A value that is unknown or would mislead is a dash.
-func (d Data) fields() (leader, revision, database, change line) {
+// width is that of the leader's field.
+func (d Data) fields(width int) (leader, revision, database, change line) {
 	t, dash := d.Tick, text("-")
 	leader, revision, database, change = dash, dash, dash, dash
 	switch {
@@ -92,7 +96,7 @@ func (d Data) fields() (leader, revision, database, change line) {
 	case d.hasStatus():
 		revision, database = text(fmt.Sprintf("%d, %s/s", t.Revision, perSecond(t.RevisionRate))), d.database()
 		if lost, _ := health.LostQuorum(t.Facts); lost == "" {
-			leader, change = d.leader(), growth(t)
+			leader, change = d.leader(width-indent), growth(t)
 		}
 	}
 	labelled := func(label string, value line) line { return append(line{{label, faint}}, value...) }
@@ -103,7 +107,7 @@ func (d Data) fields() (leader, revision, database, change line) {
 }
 
 // leader names the leader. The members may still follow one that has died.
-func (d Data) leader() line {
+func (d Data) leader(width int) line {
 	name := d.Tick.Cluster.Leader
 	switch {
 	case name == "":
@@ -111,7 +115,7 @@ func (d Data) leader() line {
 	case slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable }):
 		return line{styled("does not answer", bad)}
 	}
-	return text(d.shortened(name))
+	return text(output.Abridge(d.shortened(name), width)) // names often differ only at their end
 }
 
 func lookOf(v health.Verdict) look {

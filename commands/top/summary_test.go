@@ -77,3 +77,12 @@ func TestTheHeadlineNamesTheWorstProblem(t *testing.T) {
 		}
 	}
 }
+
+func TestALongNameOfTheLeaderKeepsItsEnd(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Cluster.Leader = "prod-control-plane-z-03"
+	if got := d.summary(80)[1].plain(); !strings.Contains(got, "z-03  ") {
+		t.Error(got)
+	}
+}

@@ -41,11 +41,12 @@ type Source struct {
 
 // Program is a running view.
 type Program struct {
-	Terminal Terminal
-	Screen   Screen            // the size is that of the terminal
-	Interval time.Duration     // between two measurements of the cluster
-	Source   Source            // at the start
-	Contexts map[string]string // the endpoints of each context of the configuration file
+	Terminal  Terminal
+	Screen    Screen            // the size is that of the terminal
+	Interval  time.Duration     // between two measurements of the cluster
+	Bandwidth int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth
+	Source    Source            // at the start
+	Contexts  map[string]string // the endpoints of each context of the configuration file
 	// ReadContexts, if set, returns Contexts as they are now, or nil if the file is unreadable. It must not use the terminal.
 	ReadContexts func() map[string]string
 	// Open returns the source of another context. It must not use the terminal.
@@ -64,6 +65,7 @@ type session struct {
 	changes chan func(*Data)
 	opened  chan func() // finishes what the menu of contexts has started
 	painter *painter
+	layout  layout
 	view    View
 	fresh   Data   // the newest data
 	shown   Data   // what the screen shows, which is older during a pause
@@ -92,7 +94,7 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 	defer cancel(nil)
 	s := &session{
 		Program: p, changes: make(chan func(*Data)), opened: make(chan func()), changed: map[string]bool{},
-		painter: newPainter(impatient{ctx, p.Terminal}), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
+		painter: newPainter(impatient{ctx, p.Terminal}, p.Bandwidth), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
 	defer func() { s.stop() }()
 	typed := make(chan string)
@@ -125,6 +127,9 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 			if s.typed != "" { // the Esc key alone
 				quit, err = s.press(ctx, "", true)
 			}
+		}
+		if quit {
+			err = s.painter.sendCopy(ctx)
 		}
 		if quit || err != nil {
 			return s.view.Command, err
@@ -275,6 +280,7 @@ func (s *session) paint() error {
 	if !s.view.Paused {
 		s.shown = s.fresh
 	}
+	s.shown.layout = &s.layout
 	s.Screen.Columns, s.Screen.Rows = s.Terminal.Size()
 	if !s.stale && s.Screen.Columns == s.painter.columns && s.Screen.Rows == s.painter.rows {
 		return nil

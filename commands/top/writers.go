@@ -125,7 +125,7 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	}
 	all = append(all, flow(facts, width)...)
 	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[v.page]; body != "" {
-		return slices.Concat(all, []line{nil}, fieldLines(body, width))
+		return slices.Concat(all, []line{nil}, d.layout.fieldLines(body, width))
 	}
 	if v.page != changesPage && o.YAML == "" && o.Err == nil {
 		all = append(all, wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)...)
@@ -149,7 +149,25 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	if o.YAML != "" {
 		all = append(all, nil, line{{"object", strong}})
 	}
-	return append(all, fieldLines(o.YAML, width)...)
+	return append(all, d.layout.fieldLines(o.YAML, width)...)
+}
+
+// layout keeps the lines of the last text. A large object takes long to lay out, and is drawn after every key.
+type layout struct {
+	body  string
+	width int
+	lines []line
+}
+
+// fieldLines returns lines that the caller must not change. l can be nil.
+func (l *layout) fieldLines(body string, width int) []line {
+	if l == nil {
+		return fieldLines(body, width)
+	}
+	if l.body != body || l.width != width {
+		*l = layout{body, width, fieldLines(body, width)}
+	}
+	return l.lines
 }
 
 // fieldLines is textLines for YAML or a description. The name of each field stands out.

@@ -56,7 +56,7 @@ type Row struct {
 	Key      string // in etcd, "" for a group; it may contain a token
 	Revision int64  // of the key's last change
 	Cells    []Cell
-	// Children lists what the object contains or controls, such as the pods of a node. Its group is "" if there is no such list.
+	// Children lists what the object contains or controls, such as the pods of a node. It is empty for other objects.
 	Children Query
 }
 
@@ -169,7 +169,11 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if l.Parent != "" {
 		l.Title += " of " + l.Parent
 	}
-	table, isChild := columns.NewTable(resource, false), childFilter(resource, l.Parent, now)
+	isChild, err := childFilter(ctx, r, resource, l.Query, now)
+	if err != nil {
+		return err
+	}
+	table := columns.NewTable(resource, false)
 	if resource.Namespaced {
 		l.Columns = []Column{{Title: "namespace"}}
 	}
