@@ -247,6 +247,13 @@ func TestALostEndAndADamagedBaseFailTheChain(t *testing.T) {
 	}
 	do(3, "snapshot verify DIR/r/ --chain", `bad +base \w+: `)
 	do(0, "snapshot list DIR/end/", "cannot be restored")
+	segments, _ := filepath.Glob(dir + "/end/*/log/0*")
+	for _, path := range segments {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	do(0, "snapshot age DIR/end/ --max 1h", "cannot be restored")
 }
 
 func TestTheChainReadsItsOnlyBase(t *testing.T) {

@@ -113,8 +113,8 @@ func (k *keeper) forkedLineage(ctx context.Context, c *candidate, m *repository.
 // contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
 // back can still continue the last backup, but a restore must not apply the old log to the new backup.
 func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) (lineages []string) {
-	if k.opts.Apart != "" {
-		lineages = append(lineages, k.opts.Apart)
+	if k.opts.Apart != nil && k.opts.Apart() != "" {
+		lineages = append(lineages, k.opts.Apart())
 	}
 	if k.earlier.forked != "" {
 		lineages = append(lineages, k.earlier.forked)

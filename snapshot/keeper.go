@@ -208,10 +208,10 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = examine(ctx, m, folder.Path(m.ClusterID+"/"+m.Data))
 	}
 	if err == nil {
-		saved.apart = k.contradictingLogs(ctx, m)
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
 			saved.logged = k.opts.Continues(saved.logged)
 		}
+		saved.apart = k.contradictingLogs(ctx, m)
 		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
 	}

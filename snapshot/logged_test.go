@@ -74,7 +74,7 @@ func TestWhatALogProvesAboutACluster(t *testing.T) {
 		"it does not answer":         {"", 294, true, SaveOptions{}, "", "[]"},
 		"it was rolled back":         {"lock", 293, true, SaveOptions{}, "l", `["l"]`},
 		"it lags without quorum":     {"lock", 293, false, SaveOptions{}, "l", "[]"},
-		"the archiver knows better":  {"lock", 294, true, SaveOptions{Apart: "l", Continues: func(string) string { return "" }}, "l", `["l"]`},
+		"the archiver knows better":  {"lock", 294, true, SaveOptions{Apart: func() string { return "l" }, Continues: func(string) string { return "" }}, "l", `["l"]`},
 	} {
 		k, m := keeperWithLog(t), &repository.Manifest{ClusterID: repositorytest.ClusterID, Revision: tc.revision, Quorum: tc.quorum}
 		k.opts = tc.opts

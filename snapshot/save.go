@@ -68,8 +68,8 @@ type SaveOptions struct {
 
 	// Supersede are earlier lineages that the cluster replaces on purpose, see repository.Manifest.
 	Supersede []string
-	// Apart is a lineage whose log of changes the cluster is known not to continue.
-	Apart string
+	// Apart, if set, is called after Continues. It returns a lineage whose log the cluster is known not to continue, or "".
+	Apart func() string
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
 	// continue, or "". It gets the lineage that the save has proven in this way. A contradiction overrides this proof.
 	Continues func(logged string) string

@@ -280,6 +280,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			}
 		case idle != nil:
 			w.To = Later(w.To, idle.Until.To)
+		case i+1 == len(all) && f.idle != nil && f.idle.Lineage == lineage && f.idle.Until.Revision > w.Last: // its log is lost
 		case w.BrokenUpTo == 0:
 			continue // a backup without a log
 		}

@@ -51,13 +51,16 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
 	opts := a.Save
-	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage(), a.state.continued, role
+	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
 	opts.RequireQuorum, opts.Confirm = true, confirm
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()
 			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
-			a.state.setFollowing(err == nil && (afterOwnBase || a.end.IsIn(ctx, db)) || err != nil && a.watchProvesEnd(ctx))
+			follows := err == nil && (afterOwnBase || a.end.IsIn(ctx, db)) || err != nil && a.watchProvesEnd(ctx)
+			if a.state.setFollowing(follows); !follows && err == nil && a.end.DiffersIn(ctx, db) {
+				a.state.setApart(a.end.Lineage) // the base may still continue an earlier backup
+			}
 			return a.state.continued("")
 		}
 	}

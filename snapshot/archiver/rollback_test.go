@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -191,5 +192,22 @@ func TestAReturnToAnEarlierHistoryReportsItsGap(t *testing.T) {
 	r.events = nil
 	if r.once(); !r.reported("gap in the log") {
 		t.Errorf("no gap was reported: %q", r.events)
+	}
+}
+
+// The base continues the first backup, but not the log after it.
+func TestTheBaseOfABacklogAfterARollbackBeginsANewLineage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.create("first", 5)
+	r.once()
+	rollBack := r.copyDisk()
+	r.onceAfter(func() { r.create("old", 3) })
+	rollBack()
+	r.create("new", 40)
+	r.MaxBacklog = 10
+	r.once()
+	if bases := r.bases(); len(bases) != 2 || !slices.Contains(bases[1].Apart, bases[0].Lineage) {
+		t.Errorf("%d bases, want a second one with another history: %q", len(bases), r.events)
 	}
 }

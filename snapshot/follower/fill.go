@@ -65,9 +65,24 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 
 // IsIn reports whether a snapshot contains the last transaction before the position.
 func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
+	seen, err := p.lastTransactionIn(ctx, db)
+	return err == nil && seen.Events > 0 && p.follows(seen)
+}
+
+// DiffersIn reports whether a database certainly has another transaction at the last revision of the log.
+func (p Position) DiffersIn(ctx context.Context, db *mvccdb.DB) bool {
+	if state, err := db.State(ctx); err != nil || state.CompactRevision() >= p.First-1 { // a part of it may be compacted
+		return false
+	}
+	seen, err := p.lastTransactionIn(ctx, db)
+	return err == nil && seen.Events > 0 && p.compare(seen) != nil
+}
+
+// lastTransactionIn returns the changes that a database has at the last revision of the log.
+func (p Position) lastTransactionIn(ctx context.Context, db *mvccdb.DB) (*archive.Sequence, error) {
 	last := p.First - 1
 	seen := archive.NewSequence(last)
-	err := mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
+	return seen, mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
 		func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, last) },
 		func(some []*mvccdb.Record) error {
 			for _, r := range some {
@@ -77,7 +92,6 @@ func (p Position) IsIn(ctx context.Context, db *mvccdb.DB) bool {
 			}
 			return nil
 		})
-	return err == nil && seen.Events > 0 && p.follows(seen)
 }
 
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
