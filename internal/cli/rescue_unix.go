@@ -15,11 +15,13 @@ import (
 
 // rescueScript saves the settings of the terminal on descriptor 3, and waits for the first line of a crash
 // report or for the end of the process. It repeats that line, which disappears with the page.
-const rescueScript = `trap '' HUP INT QUIT TERM
+// The user's shell may own the terminal again by then. Only settings that are still raw are restored, because those of
+// a line editor must stay.
+const rescueScript = `trap '' HUP INT QUIT TERM TTOU
 settings=$(stty -g <&3)
 echo ready
 read -r cause
-stty "$settings" <&3
+case $(stty -a <&3) in *-opost*) stty "$settings" <&3 ;; esac
 printf '%s%s\n' "$1" "$cause" >&3
 while read -r _; do :; done`
 

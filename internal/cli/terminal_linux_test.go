@@ -127,3 +127,14 @@ func TestACrashLeavesTheTerminalAsItWas(t *testing.T) {
 		}
 	}
 }
+
+// A shell with job control takes the terminal back at once, and dash does not reset it.
+func TestAKillLeavesTheTerminalAsItWasInAShellWithJobs(t *testing.T) {
+	t.Parallel()
+	const script = `set -m; before=$(stty -g); "$0" 9; until [ "$(stty -g)" = "$before" ]; do sleep 0.05; done; echo same settings`
+	for range 5 {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", script, os.Args[0])
+		cmd.Env = append(os.Environ(), asProgram+"=crashes on its page", "TERM=xterm")
+		pty.Start(t, 80, cmd).Wait("same settings")
+	}
+}
