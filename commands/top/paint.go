@@ -137,7 +137,7 @@ func (p *painter) compose(lines []string, columns, rows, room int) (changes stri
 		}
 		if out.Len()+p.cost(lines) > room {
 			if cramped {
-				p.addLine(lines, len(lines)-1, false, add) // it shows what the user types
+				p.addPrompts(lines, add)
 				return out.String(), false
 			}
 			room -= spare
@@ -153,6 +153,9 @@ func (p *painter) compose(lines []string, columns, rows, room int) (changes stri
 
 // urgentLines is the number of lines at the top that never wait for the others: the verdict, the members and the worst problem.
 const urgentLines = 14
+
+// promptLines is the number of lines at the top that can contain the prompt of a list.
+const promptLines = 6
 
 // change returns what makes the terminal show line i, and the first row after that line. With whole, it does not rely
 // on what the row shows.
@@ -200,6 +203,16 @@ func (p *painter) addChanges(lines []string, whole bool, add func(string) bool) 
 		}
 	}
 	return true
+}
+
+// addPrompts hands the small changes to add that may show what the user types: those at the top, and that of the last line.
+func (p *painter) addPrompts(lines []string, add func(string) bool) {
+	const promptBytes = 120
+	for i := range lines {
+		if i < promptLines || i == len(lines)-1 {
+			p.addLine(lines, i, false, func(change string) bool { return len(change) <= promptBytes && add(change) })
+		}
+	}
 }
 
 // addLine hands the change of one line to add, and reports whether nothing is left to send for it.

@@ -98,7 +98,7 @@ func TestTheOldPageStaysUntilThereIsRoom(t *testing.T) {
 		_, _ = p.paint(slices.Repeat([]string{strings.Repeat("a", 80)}, 40), 80, 40)
 		out.Reset()
 		p.turned = true
-		if done, _ := p.paint(slices.Repeat([]string{strings.Repeat("b", 80)}, 40), columns, 40); done || strings.Contains(out.String(), "J") || out.Len() > 100 {
+		if done, _ := p.paint(slices.Repeat([]string{strings.Repeat("b", 80)}, 40), columns, 40); done || strings.Contains(out.String(), "J") || out.Len() > 7*120 {
 			t.Errorf("after %s: done: %v, wrote %.20q", name, done, out.String())
 		}
 	}
@@ -126,9 +126,12 @@ func TestATypedCharacterAppearsWhileALargePageArrives(t *testing.T) {
 	p.now = func() time.Time { return time.Unix(0, 0) }
 	lines := slices.Repeat([]string{strings.Repeat("a", 20)}, 400)
 	_, _ = p.paint(lines, 80, len(lines))
-	p.turned, lines[len(lines)-1] = true, "/the filter that the user has typed"
-	if _, _ = p.paint(lines, 80, len(lines)); !strings.HasSuffix(out.String(), "typed") {
-		t.Error("the last line was not sent")
+	for _, row := range []int{3, len(lines) - 1} {
+		out.Reset()
+		p.turned, lines[row] = true, "filter: what the user has typed"
+		if _, _ = p.paint(lines, 80, len(lines)); !strings.Contains(out.String(), "typed") {
+			t.Errorf("row %d was not sent", row)
+		}
 	}
 }
 

@@ -124,11 +124,35 @@ func (d Data) objectLines(v View, width int) (all []line) {
 		facts = append(facts, line{styled(f[0]+" ", faint), styled(f[1], plain)})
 	}
 	all = append(all, flow(facts, width)...)
-	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[v.page]; body != "" {
-		return slices.Concat(all, []line{nil}, d.layout.fieldLines(body, width))
+	return append(all, d.layout.of(o, v.page, width)...)
+}
+
+// layout keeps the lines of the last object. A large one takes long to lay out, and is drawn after every key.
+type layout struct {
+	object *Object
+	page   objectPage
+	width  int
+	lines  []line
+}
+
+// of returns the lines of a page, which the caller must not change. l can be nil.
+func (l *layout) of(o *Object, page objectPage, width int) []line {
+	if l == nil {
+		return o.pageLines(page, width)
 	}
-	if v.page != changesPage && o.YAML == "" && o.Err == nil {
-		all = append(all, wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)...)
+	if l.object != o || l.page != page || l.width != width {
+		*l = layout{o, page, width, o.pageLines(page, width)}
+	}
+	return l.lines
+}
+
+// pageLines returns what a page shows below the facts.
+func (o *Object) pageLines(page objectPage, width int) (all []line) {
+	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[page]; body != "" {
+		return append([]line{nil}, fieldLines(body, width)...)
+	}
+	if page != changesPage && o.YAML == "" && o.Err == nil {
+		all = wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)
 	}
 	all = append(all, o.changeLines(width)...)
 	if o.Patch != "" {
@@ -149,25 +173,7 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	if o.YAML != "" {
 		all = append(all, nil, line{{"object", strong}})
 	}
-	return append(all, d.layout.fieldLines(o.YAML, width)...)
-}
-
-// layout keeps the lines of the last text. A large object takes long to lay out, and is drawn after every key.
-type layout struct {
-	body  string
-	width int
-	lines []line
-}
-
-// fieldLines returns lines that the caller must not change. l can be nil.
-func (l *layout) fieldLines(body string, width int) []line {
-	if l == nil {
-		return fieldLines(body, width)
-	}
-	if l.body != body || l.width != width {
-		*l = layout{body, width, fieldLines(body, width)}
-	}
-	return l.lines
+	return append(all, fieldLines(o.YAML, width)...)
 }
 
 // fieldLines is textLines for YAML or a description. The name of each field stands out.
