@@ -65,6 +65,9 @@ func newConfigSetContextCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--%s cannot be stored in a context", flag)
 			}
 		}
+		if i := slices.IndexFunc(o.unset, cmd.Flags().Changed); i >= 0 {
+			return cli.Usagef("--%[1]s cannot be used with --unset %[1]s", o.unset[i])
+		}
 		name, err := o.target(a, args)
 		if err != nil {
 			return cli.Usage(err)
@@ -108,9 +111,6 @@ func (o *setContextOptions) run(ctx context.Context, a *app.App, name string) er
 	for _, key := range o.unset {
 		if known := config.ContextSettings(); !slices.Contains(known, key) {
 			return cli.Usage(hint.With(fmt.Errorf("--unset: unknown setting %q", key), "%s", config.Known("settings", known, key)))
-		}
-		if exists && len(changes[key].Values) > 0 {
-			return cli.Usagef("--%[1]s cannot be used with --unset %[1]s", key)
 		}
 		changes[key] = config.FileSetting{}
 	}
