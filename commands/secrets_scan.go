@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -138,7 +139,11 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		return cli.CannotTell(errors.Join(adviseScan(err), metricsErr))
 	}
 	for i := range report.Next {
-		report.Next[i].Command = a.Connected(report.Next[i].Command)
+		command := report.Next[i].Command
+		if f.config != "" && strings.Contains(command, "etcdkit secrets scan") { // without it, the next scan would check less
+			command += " " + hint.ShellLine("--encryption-config="+f.config)
+		}
+		report.Next[i].Command = a.Connected(command)
 	}
 	if source == "" {
 		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:\n  etcdkit secrets scan /var/lib/etcd")
