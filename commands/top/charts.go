@@ -3,6 +3,7 @@ package top
 import (
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/health/live"
@@ -39,7 +40,7 @@ func inUseMeasure() measure {
 // charts returns the first charts for which there is room, side by side. Their size is limited, because each update sends them again.
 // It returns nil if even low ones do not fit.
 func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
-	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 160, 7 + borderRows, 9 + borderRows
+	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 160, 4 + borderRows, 9 + borderRows
 	if room < lowestChart+borderRows {
 		return nil
 	}
@@ -87,6 +88,9 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 			scale = "0"
 		case high > 0 && (row == 0 || height >= 5 && 2*row == height-1):
 			scale = m.format(top * float64(height-1-row) / float64(height-1))
+			if row == 0 && high > top { // the spikes are clipped
+				scale = ">" + strings.Replace(scale, " ", "", 1) // at most as wide as the other labels
+			}
 		}
 		p.rows = append(p.rows, append(line{{scale, faint}}.pad(scaleWidth, true), piece{s.stroke(" ┤"), faint}, piece{s.stroke(curve), advised}))
 	}
@@ -127,7 +131,7 @@ func ceiling(series []float64) float64 {
 	const spike, headroom = 10, 2 // multiples of the 90th percentile
 	values := slices.Sorted(slices.Values(slices.DeleteFunc(slices.Clone(series), math.IsNaN)))
 	if last := len(values) - 1; last > 0 {
-		if usual := values[last*9/10]; usual > 0 && values[last] > spike*usual {
+		if usual := values[last*9/10]; usual > 0 && values[last] > spike*usual && !(series[len(series)-1] > headroom*usual) { // the present value is never clipped
 			return headroom * usual
 		}
 	}

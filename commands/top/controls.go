@@ -69,9 +69,9 @@ func (v View) keys() []string {
 	case v.acting:
 		return []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
 	case v.object != nil:
-		return slices.Insert(page, 2, "y YAML", "d describe", "Enter changes", "a actions")
+		return slices.Insert(page, 2, "y YAML", "d describe", "Enter changes", "? help", "a actions")
 	case v.opened:
-		return append(page, "a actions")
+		return append(page, "? help", "a actions")
 	case v.scope != nil:
 		enter, _, _ := strings.Cut(cmp.Or(v.children, "changes"), ".")
 		return slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")

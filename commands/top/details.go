@@ -1,12 +1,14 @@
 package top
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -28,12 +30,15 @@ func factLines(facts []fact, label, width int) (all []line) {
 	return all
 }
 
-// memberDetail returns everything about the member with this index, and then its problems.
+// memberDetail returns everything about the member with this index, and then its problems and events.
 func (d Data) memberDetail(i int) detail {
 	m, load := d.Tick.Members[i], d.Tick.Load[i]
 	return func(width int) []line {
 		facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(load.State + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
-		if s := m.Status; s != nil {
+		if s := cmp.Or(m.Status, load.LastStatus); s != nil {
+			if m.Status == nil {
+				facts = append(facts, fact{"values", "from its last answer"})
+			}
 			facts = append(facts, fact{"version", s.Version}, fact{"revision", fmt.Sprint(s.Revision)},
 				fact{"raft index", fmt.Sprintf("%d, applied %d", s.Index, s.Applied)},
 				fact{"database", fmt.Sprintf("%s, %s in use, quota %s", output.Bytes(s.SizeBytes), output.Bytes(s.InUseBytes), output.Bytes(s.QuotaBytes))})
@@ -57,6 +62,10 @@ func (d Data) memberDetail(i int) detail {
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)
 		}
+		events := slices.DeleteFunc(slices.Clone(d.Tick.Events), func(e live.Event) bool { return !strings.HasPrefix(e.Text, m.Label()+" ") })
+		if len(events) > 0 {
+			all = slices.Concat(all, []line{nil, {{"events", strong}}}, d.eventLines(events))
+		}
 		return all
 	}
 }
@@ -67,7 +76,7 @@ func courseText(series []float64) string {
 	if len(values) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s; %s to %s in the last 10 minutes", secondsOrDash(&values[len(values)-1]), secondsOrDash(new(slices.Min(values))), secondsOrDash(new(slices.Max(values))))
+	return fmt.Sprintf("%s; %s to %s in the last 10 minutes", diskTime(values[len(values)-1]), diskTime(slices.Min(values)), diskTime(slices.Max(values)))
 }
 
 // lastValueIndex returns the index of the last value of a series, -1 if there is none. An update without events has no

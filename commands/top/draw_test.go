@@ -104,7 +104,7 @@ func silent() Data {
 	for i := range now.Members {
 		m := &now.Members[i]
 		m.Reachable, m.Status, m.Metrics, m.Error = false, nil, nil, "connection refused"
-		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second))}
+		now.Load[i] = live.Load{State: "no answer", SilentSince: new(now.Time.Add(-10 * time.Second)), LastStatus: d.Tick.Members[i].Status}
 		now.Problems = append(now.Problems, health.Problem{Severity: health.Critical, Member: m.Name, Check: health.KindReach, Evidence: "no answer at " + m.Endpoint + ": connection refused", Next: "start etcd there"})
 	}
 	d.Last, d.Tick = d.Tick, &now

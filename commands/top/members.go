@@ -171,7 +171,7 @@ func timingCell(series []float64, measured bool, bars int, limit float64, s Scre
 		now, l = "idle", faint
 	}
 	if at := lastValueIndex(series); at >= 0 {
-		now, l, value = secondsOrDash(&series[at]), plain, series[at]
+		now, l, value = diskTime(series[at]), plain, series[at]
 		switch {
 		case at < len(series)-1:
 			l = faint
@@ -183,14 +183,26 @@ func timingCell(series []float64, measured bool, bars int, limit float64, s Scre
 	return cell{line: append(line{{fmt.Sprintf("%-8s ", now), l}}, trend.pad(bars, false)...), value: value}
 }
 
+// diskTime formats a p99 of fsync or commit. etcd does not distinguish times below 1 ms.
+func diskTime(seconds float64) string {
+	if seconds < 0.001 {
+		return "<1 ms"
+	}
+	return secondsOrDash(&seconds)
+}
+
 // silentSince says when a member stopped answering, "" if it answers.
 func (d Data) silentSince(load live.Load) string {
 	if load.SilentSince == nil {
 		return ""
 	}
-	text := "since " + load.SilentSince.Local().Format(time.TimeOnly)
+	since, over := "since ", ""
+	if load.LastStatus == nil { // it was already silent when top started
+		since, over = "since before ", "over "
+	}
+	text := since + load.SilentSince.Local().Format(time.TimeOnly)
 	if age := d.Tick.Time.Sub(*load.SilentSince).Round(time.Second); age > 0 {
-		text += " (" + output.Duration(age) + ")"
+		text += " (" + over + output.Duration(age) + ")"
 	}
 	return text
 }

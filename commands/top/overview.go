@@ -20,6 +20,8 @@ func (d Data) overview(s Screen, room int) []line {
 	}
 	if room-events < lowest && room >= lowest+1+borderRows {
 		events = room - lowest
+	} else if room-events < lowest && room >= lowest && len(d.Tick.Events) <= 1 { // the only event is the start
+		events = 0
 	}
 	charts := d.charts(s, room-events, revisionsMeasure(), readTimeMeasure(), readsMeasure(), inUseMeasure())
 	if room -= len(charts); room <= borderRows {
@@ -30,14 +32,19 @@ func (d Data) overview(s Screen, room int) []line {
 
 // events returns the last events, the newest first.
 func (d Data) events(most int) pane {
-	p := pane{title: titled("Events", "")}
-	for _, e := range slices.Backward(d.Tick.Events[max(0, len(d.Tick.Events)-most):]) {
-		p.rows = append(p.rows, line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}, styled(d.shortened(e.Text), lookOfSeverity(e.Severity))})
-	}
+	p := pane{title: titled("Events", ""), rows: d.eventLines(d.Tick.Events[max(0, len(d.Tick.Events)-most):])}
 	if p.rows == nil {
 		p.rows = []line{{{"Nothing has happened since top was started.", faint}}}
 	}
 	return p
+}
+
+// eventLines returns a line for each event, the newest first.
+func (d Data) eventLines(events []live.Event) (all []line) {
+	for _, e := range slices.Backward(events) {
+		all = append(all, line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}, styled(d.shortened(e.Text), lookOfSeverity(e.Severity))})
+	}
+	return all
 }
 
 // requestsText lists the kinds of requests that occur.

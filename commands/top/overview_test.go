@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -25,7 +26,7 @@ func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 	}
 	want := `
 ╭─ Revisions/s  2.5  max 274 ──╮
-│     5.0 ┤─────╮              │
+│    >5.0 ┤─────╮              │
 │         ┤     │    ╭──────── │
 │       0 ┤     ╰────╯         │
 ╰─────────────── the last 6 s ─╯`
@@ -119,5 +120,40 @@ func TestAMissingPermissionIsExplained(t *testing.T) {
 	d.Failed[Objects] = fmt.Errorf("read the keys: %w", rpctypes.ErrPermissionDenied)
 	if got := d.outdated(Objects); got != "This panel needs a user who may read all keys." {
 		t.Error(got)
+	}
+}
+
+func TestThePresentValueOfAChartIsNotClipped(t *testing.T) {
+	t.Parallel()
+	if top := ceiling([]float64{1, 1, 1, 40}); top < 40 {
+		t.Errorf("the scale ends at %v", top)
+	}
+}
+
+func TestThePageOfASilentMemberHasItsLastValuesAndEvents(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Load[1].SilentSince = &d.Tick.Time
+	for status, wants := range map[*health.Status][]string{
+		nil:               {"no answer since before 03:04:05", "control-2 stopped answering"},
+		{Revision: 12345}: {"no answer since 03:04:05", "from its last answer", "12345"},
+	} {
+		d.Tick.Load[1].LastStatus = status
+		page := ""
+		for _, l := range d.memberDetail(1)(120) {
+			page += l.plain() + "\n"
+		}
+		for _, want := range wants {
+			if !strings.Contains(page, want) || strings.Contains(page, "is the leader") {
+				t.Errorf("want %q, and no event of another member, in\n%s", want, page)
+			}
+		}
+	}
+}
+
+func TestADiskTimeIsNotMorePreciseThanItsMetric(t *testing.T) {
+	t.Parallel()
+	if fast, slow := diskTime(0.00099), diskTime(0.004); fast != "<1 ms" || slow != "4 ms" {
+		t.Errorf("got %q and %q", fast, slow)
 	}
 }

@@ -14,6 +14,7 @@ type history struct {
 	begin    health.Samples // what the counters had when the monitor started
 	grows    time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
 	silent   *time.Time     // when the member stopped answering; nil if it answers
+	status   *health.Status // the last one; nil if the member has never returned one
 	deducted tally          // requests of the monitor that were removed from the rates
 }
 
@@ -36,6 +37,7 @@ func (h *history) add(at time.Time, m health.Member) {
 		}
 	}
 	if m.Status != nil {
+		h.status = m.Status
 		p.inUse, p.quota, p.size = m.Status.InUseBytes, m.Status.QuotaBytes, m.Status.SizeBytes
 		if p.size < h.size() || refusesWrites(m) {
 			h.grows = at

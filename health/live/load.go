@@ -22,6 +22,8 @@ type Load struct {
 	Operations []Operation `json:"operations"`
 	// SilentSince is the time of the first measurement in a row without an answer; null if the member answers.
 	SilentSince *time.Time `json:"silentSince"`
+	// LastStatus is the last status that the member has returned; nil if there was none.
+	LastStatus *health.Status `json:"-"`
 
 	// Fsync and Commit are the p99 in seconds at each tick of the last Window, NaN without events.
 	Fsync  []float64 `json:"-"`
@@ -85,7 +87,7 @@ func (m *Monitor) ownOf(r health.Report, member health.Member) ownLimits {
 
 func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) Load {
 	l := Load{
-		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent,
+		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent, LastStatus: h.status,
 		Fsync:  h.series(func(p point) float64 { return p.fsync }),
 		Commit: h.series(func(p point) float64 { return p.commit }),
 	}
