@@ -79,10 +79,16 @@ func TestWhatAProblemSays(t *testing.T) {
 		"a shared URL beside its own": {func(f *Facts) { f.Members[1].OtherAnswers = []OtherAnswer{{URL: "http://all", MemberID: 1}} }, "b", "at http://all, which this member advertises", "no action is needed"},
 
 		"too few voters seen": {func(f *Facts) { down(&f.Members[1]); down(&f.Members[2]) }, "", "reads succeed, but this host sees only 1 of 3 voters alive", ElsewhereNext},
-		"no voter to spare":   {silent(func(*Member) {}), "", "the next failure stops the cluster", "start or repair these voters first: b (0000000000000002)"},
-		"one name for two":    {func(f *Facts) { f.Members[1].Name = "a" }, "", `2 members have the name "a": a (0000000000000001), a (0000000000000002)`, "unique --name"},
-		"one URL for two":     {func(f *Facts) { f.Members[1].ClientURLs = []string{"a:2379"} }, "", "2 members advertise http://a:2379 as their only client URL", "its own client URL"},
-		"two minor versions":  {func(f *Facts) { f.Members[2].Status.Version = "3.6.16" }, "", "3.6 on c; 3.7 on a, b", "finish the upgrade"},
+		"no leader, and a silent voter": {func(f *Facts) {
+			down(&f.Members[1])
+			for _, m := range []*Member{&f.Members[0], &f.Members[2]} {
+				m.Status.LeaderID, m.Reads = 0, &Reads{Error: "no leader"}
+			}
+		}, "", "but cannot elect one", "etcd on b; if that does not help, check the network"},
+		"no voter to spare":  {silent(func(*Member) {}), "", "the next failure stops the cluster", "start or repair these voters first: b (0000000000000002)"},
+		"one name for two":   {func(f *Facts) { f.Members[1].Name = "a" }, "", `2 members have the name "a": a (0000000000000001), a (0000000000000002)`, "unique --name"},
+		"one URL for two":    {func(f *Facts) { f.Members[1].ClientURLs = []string{"a:2379"} }, "", "2 members advertise http://a:2379 as their only client URL", "its own client URL"},
+		"two minor versions": {func(f *Facts) { f.Members[2].Status.Version = "3.6.16" }, "", "3.6 on c; 3.7 on a, b", "finish the upgrade"},
 		"a learner": {func(f *Facts) {
 			m := &f.Members[2]
 			m.Learner, m.Status.Learner, m.Reads, m.Replication = true, true, nil, &Replication{}

@@ -126,8 +126,11 @@ func LostQuorum(facts Facts) (why, next string) {
 		return fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum()),
 			action + " etcd on " + neededVoters(silent, v.Quorum()-answering) + restoreNext(facts)
 	case LeaderID(facts.Members) == 0:
-		return fmt.Sprintf("the cluster has no leader: %d of %d voters %s, but cannot elect one", answering, v.Voters, verb),
-			"check the network between the members (peer URLs), and their etcd logs"
+		next := "check the network between the members (peer URLs), and their etcd logs"
+		if len(silent) > 0 { // one more voter may be enough
+			next = action + " etcd on " + neededVoters(silent, 1) + "; if that does not help, " + next
+		}
+		return fmt.Sprintf("the cluster has no leader: %d of %d voters %s, but cannot elect one", answering, v.Voters, verb), next
 	}
 	return "", ""
 }
