@@ -218,3 +218,17 @@ func TestASaveToANewRepositoryAsksNothing(t *testing.T) {
 		t.Errorf("want a warning and a backup:\n%s", text)
 	}
 }
+
+func TestGetNamesTheCommandThatDecodesAnObject(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/pods/a/b", "k8s\x00pod"); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]bool{"etcdkit get /registry/pods/a/b": true, "etcdkit get /registry/pods/a/b --keys-only": false, "etcdctl get /registry/pods/a/b": false} {
+		name, args, _ := strings.Cut(line, " ")
+		if shown := pty.Start(t, 200, program(t, name, endpoint, args)).End(); strings.Contains(shown, "kube get") != want {
+			t.Errorf("%s shows %q", line, shown)
+		}
+	}
+}

@@ -379,6 +379,7 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 		{"\r", "pods of node n1  2 objects"},
 		{":ns\r", "namespaces  1 object"},
 		{"\r", "pods in shop  2 objects"},
+		{"", " n2 "},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

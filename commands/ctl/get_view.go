@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -61,6 +62,9 @@ type getView struct {
 	exitMissing bool
 	pairsShown  int
 	noteMissing func()
+
+	hasObjects  bool // a value is a binary Kubernetes object
+	noteObjects func()
 }
 
 // errNoKey is the error of --exit-missing.
@@ -76,6 +80,11 @@ func newGetView(t *tree, opts getOptions) *getView {
 			t.Note("%v", errNoKey)
 		default:
 			t.Note("%v; --prefix matches the beginning of keys", errNoKey)
+		}
+	}
+	g.noteObjects = func() {
+		if g.hasObjects && t.explainsEmpty() {
+			t.Note("Kubernetes stores its objects in a binary format; to read them, run:\n  etcdkit kube get RESOURCE NAME -n NAMESPACE -o yaml")
 		}
 	}
 	return g
@@ -132,6 +141,7 @@ func (g *getView) pairs(kvs []*mvccpb.KeyValue) error {
 	g.pairsShown += len(kvs)
 	for _, kv := range kvs {
 		g.inUse.pair(kv)
+		g.hasObjects = g.hasObjects || kube.IsProtobuf(kv.GetValue())
 	}
 	// Flush now, because the next pairs may take a while.
 	return g.out.Flush()
@@ -144,6 +154,7 @@ func (g *getView) end(err error) error {
 	}
 	g.inUse.end(g.head)
 	if err := g.out.Flush(); err != nil || g.pairsShown > 0 || g.head.GetCount() > 0 {
+		g.noteObjects()
 		return err
 	}
 	if g.exitMissing {

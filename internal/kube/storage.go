@@ -257,3 +257,6 @@ func isName(b []byte) bool {
 	}
 	return len(b) > 0 && len(b) <= maxName
 }
+
+// IsProtobuf reports whether a value is an unencrypted object in the binary format of the API server.
+func IsProtobuf(value []byte) bool { return bytes.HasPrefix(value, []byte(protobufMagic)) }

@@ -173,7 +173,8 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if err != nil {
 		return err
 	}
-	table := columns.NewTable(resource, false)
+	table := columns.NewTable(resource, resource.GroupResource.String() == "pods")
+	table.Columns = slices.DeleteFunc(table.Columns, func(c columns.Column) bool { return c.Wide && c.Title != "ip" && c.Title != "node" })
 	if resource.Namespaced {
 		l.Columns = []Column{{Title: "namespace"}}
 	}
