@@ -57,7 +57,7 @@ func (f *Finder) Add(key, value []byte) {
 	case !ok:
 	case certain:
 		known := f.certain.at(prefix)
-		known.protobuf = known.protobuf || bytes.HasPrefix(value, []byte(protobufMagic))
+		known.protobuf = known.protobuf || IsProtobuf(value)
 		known.fits = known.fits || fits
 		// A prefix that may be an API group needs a value in protobuf.
 		f.last, f.isLast = prefix, known.protobuf && known.fits && !hasResourceName(prefix)

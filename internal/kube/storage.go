@@ -73,7 +73,7 @@ func Classify(value []byte) Storage { return (*EncryptionConfig)(nil).Classify(v
 // end of the value is missing.
 func (c *EncryptionConfig) Classify(value []byte, complete bool) Storage {
 	switch {
-	case bytes.HasPrefix(value, []byte(protobufMagic)):
+	case IsProtobuf(value):
 		return Storage{Format: Protobuf}
 	case bytes.HasPrefix(value, []byte(encryptedMagic)):
 		s, _ := c.split(value, complete)
@@ -209,7 +209,7 @@ func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 // ProtobufName returns the namespace and the name from the metadata of an object
 // in protobuf. They are "" if they are missing or invalid.
 func ProtobufName(value []byte) (namespace, name string) {
-	if !bytes.HasPrefix(value, []byte(protobufMagic)) {
+	if !IsProtobuf(value) {
 		return "", ""
 	}
 	raw := firstField(value[len(protobufMagic):], 2) // runtime.Unknown.raw
