@@ -192,10 +192,15 @@ func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manife
 // eachOf is Each for segments that Segments has returned. It also returns how many of them were passed on completely.
 func (l *Log) eachOf(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) (done int, err error) {
 	for i, m := range segments {
-		var waiting *Lease // it belongs to the next change if that has its ID
+		var waiting *Lease        // it belongs to the next change if that has its ID
+		later := map[int64]bool{} // IDs that may have been granted again after upTo
 		pass := func(next *mvccdb.Record) error {
 			found := waiting
-			if waiting = nil; found == nil || next != nil && next.Lease == found.ID && next.Rev.Main > upTo { // the ID may have been granted again
+			if waiting = nil; found == nil || later[found.ID] {
+				return nil
+			}
+			if next != nil && next.Lease == found.ID && next.Rev.Main > upTo {
+				later[found.ID] = true
 				return nil
 			}
 			return lease(found.ID, found.TTL)

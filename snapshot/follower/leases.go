@@ -134,18 +134,20 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64) {
 	}
 }
 
-// addLease adds a lease if it was just read. It remembers an unread one for retryLeases.
+// addLease adds a lease if it was just read. It remembers an unread one for retryLeases, and adds it without a time to live.
+// That shows a restore from which change on the later answer applies.
 func (s *segments) addLease(id int64) error {
 	ttl, read := s.ttls[id]
-	if !read {
-		if id != 0 && !s.leases.has(id) && len(s.end.unreadLeases) < maxLeases {
-			s.end.unreadLeases[id] = true
-		}
+	switch {
+	case read:
+		delete(s.end.unreadLeases, id)
+		delete(s.ttls, id)
+		s.leases.add(id)
+	case id == 0 || s.leases.has(id) || s.end.unreadLeases[id] || len(s.end.unreadLeases) >= maxLeases:
 		return nil
+	default:
+		s.end.unreadLeases[id] = true
 	}
-	delete(s.end.unreadLeases, id)
-	delete(s.ttls, id)
-	s.leases.add(id)
 	return s.open.Lease(archive.Lease{ID: id, TTL: ttl})
 }
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -27,6 +28,7 @@ type leaseClient struct {
 	err   error
 	asked atomic.Int64
 	delay time.Duration
+	extra int64 // seconds that are added to each time to live
 	conn  *grpc.ClientConn
 }
 
@@ -35,7 +37,7 @@ func (c *leaseClient) ActiveConnection() *grpc.ClientConn { return c.conn }
 func (c *leaseClient) TimeToLive(context.Context, clientv3.LeaseID, ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
 	c.asked.Add(1)
 	time.Sleep(c.delay)
-	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60}, c.err
+	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60 + c.extra}, c.err
 }
 
 // newSegments returns an empty log that begins at revision 5.
@@ -202,7 +204,7 @@ func TestAnUnansweredLeaseIsReadAgain(t *testing.T) {
 	for rev := range int64(3) {
 		s.addPuts(t, 7+rev, 0)
 	}
-	if want := "{1 60}{2 60}"; stored != want || c.asked.Load() != 3 {
+	if want := "{1 0}{2 0}{1 60}{2 60}"; stored != want || c.asked.Load() != 3 {
 		t.Errorf("stored the leases %s after %d requests, want %s after 3", stored, c.asked.Load(), want)
 	}
 }
@@ -253,6 +255,32 @@ func TestALeaseIsReadAgainAfterItsKeyHasLeftIt(t *testing.T) {
 		changes, err := recordsOf(events)
 		if err := errors.Join(err, s.add(t.Context(), changes)); err != nil || c.asked.Load() != step.asked {
 			t.Fatalf("step %d: asked %d times, %v; want %d", i, c.asked.Load(), err, step.asked)
+		}
+	}
+}
+
+// The key leaves its lease and gets it again in one response, so the new time to live is stored at the end of the segment.
+func TestANewTimeToLiveDoesNotApplyToEarlierRevisions(t *testing.T) {
+	t.Parallel()
+	c, log := &leaseClient{}, &archive.Log{Repository: store.NewFolder(t.TempDir()), ClusterID: "00000000000000aa"}
+	s := newSegments(Follower{Client: c, Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
+		return m.Store(ctx, log.Repository, bytes.NewReader(data))
+	}})
+	s.addPuts(t, 5, 7)
+	events := append(putsOf(6, 7), putsOf(7, 7)...)
+	events[0].Kv.Lease, c.extra = 0, 40
+	changes, err := recordsOf(events)
+	if err := errors.Join(err, s.add(t.Context(), changes), s.seal(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	for upTo, want := range map[int64]int64{5: 60, 7: 100} {
+		var last int64
+		err := log.Each(t.Context(), 4, upTo, func(*mvccdb.Record) error { return nil }, func(_, ttl int64) error {
+			last = ttl
+			return nil
+		})
+		if err != nil || last != want {
+			t.Errorf("at revision %d, the time to live is %d, %v; want %d", upTo, last, err, want)
 		}
 	}
 }
