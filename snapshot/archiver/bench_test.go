@@ -45,7 +45,6 @@ type stage struct {
 	etcd    string // endpoint
 	client  *clientv3.Client
 	repo    string
-	max     int // puts a second
 }
 
 func newStage(b *testing.B) *stage {
@@ -64,10 +63,12 @@ func newStage(b *testing.B) *stage {
 	pin(b, 1)
 	s.client = etcdtest.Client(b, s.etcd)
 	s.load(0, 2*time.Second)
-	s.max = int(s.load(0, 10*time.Second))
-	b.Logf("the load alone reaches %d puts a second", s.max)
 	return s
 }
+
+// usualLoad returns loadShare of the highest throughput, in puts a second. Each round measures it again, because it
+// changes with the size of the database and with the neighbours of a virtual machine.
+func (s *stage) usualLoad() int { return int(loadShare * s.load(0, 8*time.Second)) }
 
 // pin moves this process to a core, and with it everything that it starts from now on.
 func pin(b *testing.B, core int) {
@@ -201,9 +202,9 @@ func (s *stage) measure(perSecond int, archiver *exec.Cmd) (throughput float64, 
 // machine, that says little. The processor time for each put then shows what both cores would reach alone.
 func BenchmarkThroughput(b *testing.B) {
 	s := newStage(b)
-	perSecond := int(loadShare * float64(s.max))
 	var measured, computed, etcd []float64
 	for range 7 {
+		perSecond := s.usualLoad()
 		before, without := s.measure(perSecond, nil)
 		archiver, stop := s.archive(quickly)
 		during, with := s.measure(perSecond, archiver)
@@ -213,7 +214,7 @@ func BenchmarkThroughput(b *testing.B) {
 		highest, left := 1/max(without.etcd, without.load), 1/max(with.etcd, with.load+with.archiver)
 		computed = append(computed, min(1, left/(loadShare*highest)))
 		etcd = append(etcd, with.etcd/without.etcd)
-		b.Logf("%.0f puts a second without, %.0f with, %.0f without; µs for each put without %.0f, with %.0f", before, during, after, without, with)
+		b.Logf("of %d puts a second, %.0f without, %.0f with, %.0f without; µs for each put without %.0f, with %.0f", perSecond, before, during, after, without, with)
 	}
 	b.ReportMetric(median(measured), "throughput-with/without")
 	b.ReportMetric(median(computed), "the-same-on-idle-cores")
@@ -248,10 +249,10 @@ func BenchmarkBacklog(b *testing.B) {
 		revisions, err = strconv.Atoi(text)
 		fail(b, err)
 	}
-	perSecond := int(loadShare * float64(s.max))
 	var ratios, times []float64
 	for range 3 {
 		s.fill(revisions)
+		perSecond := s.usualLoad()
 		before := s.load(perSecond, 10*time.Second)
 		ctx, cancel := context.WithCancel(b.Context())
 		during := make(chan float64, 1)
