@@ -40,7 +40,7 @@ func runHealthOrTop(ctx context.Context, a *app.App, cmd *cobra.Command, opts he
 		fits = fits && (f.Value.String() == f.DefValue || slices.Contains([]string{"watch", "bandwidth", "metrics-urls", "quota-backend-bytes"}, f.Name))
 	})
 	if fits {
-		err := showTop(ctx, a, topOptions{interval: opts.watch, bandwidth: opts.bandwidth, metricsURLs: opts.metricsURLs, quota: opts.Quota})
+		err := showTop(ctx, a, topOptions{interval: opts.watch, readOnly: true, bandwidth: opts.bandwidth, metricsURLs: opts.metricsURLs, quota: opts.Quota})
 		if !errors.Is(err, errNoScreen) {
 			return err
 		}

@@ -28,8 +28,11 @@ type program struct {
 
 // Main runs the program that args[0] names and returns its exit code.
 func Main(ctx context.Context, args []string, env *cli.Env) int {
-	line := args[1:]
-	p := programFor(args[0], env, line)
+	return programFor(args[0], env, args[1:]).run(ctx, env, args[1:])
+}
+
+// run runs a command line and returns its exit code.
+func (p program) run(ctx context.Context, env *cli.Env, line []string) int {
 	if !cobra.EnablePrefixMatching { // a global that concurrent runs read: set it only once
 		cobra.EnablePrefixMatching = true // "mem li" for "member list", as upstream
 	}
@@ -59,10 +62,14 @@ func programFor(argv0 string, env *cli.Env, line []string) program {
 		root, report := utl.New(env)
 		return program{root, ignoreCommandName(report), false}
 	}
-	a := app.New("etcdkit", cli.Native, env)
+	return nativeProgram(app.New("etcdkit", cli.Native, env), line)
+}
+
+// nativeProgram returns etcdkit with the commands that line needs.
+func nativeProgram(a *app.App, line []string) program {
 	a.Line = line
 	a.Rerun = func(ctx context.Context, env *cli.Env, line []string) int {
-		return Main(ctx, append([]string{argv0}, line...), env)
+		return Main(ctx, append([]string{a.Name}, line...), env)
 	}
 	return program{newRoot(a, line), a.Report, false}
 }

@@ -56,14 +56,16 @@ func optionalInSecrets() []string { return []string{"KEY", "PROVIDER"} }
 
 // printFindings names the objects in one state.
 func printFindings(w io.Writer, r *secrets.Report, state secrets.State, limit int) {
-	if state == secrets.Stale {
-		return // counted by key
-	}
 	total := 0
 	for _, c := range r.Summary {
 		if c.State == state {
 			total += c.Count
 		}
+	}
+	if state == secrets.Stale && total > 0 { // they are counted by key
+		fmt.Fprintln(w)
+		output.Text(w, 2, fmt.Sprintf("stale (%d): encrypted, but not with the provider and key for new writes", total))
+		return
 	}
 	var found []secrets.Finding
 	for _, f := range r.Findings {

@@ -27,8 +27,9 @@ import (
 const topHelp = `Shows a cluster live: its verdict, the growth of the database, the lag and disk
 latency of each member, and problems with their next steps. Other panels list
 requests, writers, leases, watchers, slow operations, and the stored objects.
-Press ? for the keys, c to switch to another context, and a to copy a command
-that acts on the selected row. The view itself changes nothing.
+Press ? for the keys, c to switch to another context, and a for the commands
+that fit the selected row, such as a backup or a defragmentation. They run
+inside the view, which asks before each one that changes something.
 
 The view needs only a connection to etcd, and works over slow links. Without a
 terminal, -o json prints one line per interval.
@@ -42,6 +43,7 @@ type topOptions struct {
 	interval    time.Duration
 	count       int
 	bandwidth   bandwidth
+	readOnly    bool
 	metricsURLs []string
 	quota       int64
 	prefixes    []string
@@ -61,23 +63,30 @@ func newTopCmd(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.DurationVar(&opts.interval, "interval", 2*time.Second, "time between two measurements")
 	f.IntVar(&opts.count, "count", 0, "with -o json: number of measurements; 0 to continue until Ctrl-C")
+	f.BoolVar(&opts.readOnly, "read-only", false, "run no command that changes the cluster or a repository")
+	config.Env(f, "read-only")
 	opts.bandwidth.bind(f, "")
 	bindTopCluster(f, &opts)
 	return app.Formats(cmd, output.Simple, output.JSON)
 }
 
-// bandwidth is the most that a live view sends to the terminal, in bytes per second.
+// bandwidth is the most that a live view sends to the terminal, in bytes per second. 0 is the default.
 type bandwidth int
 
 // bind defines the flag. condition is the beginning of its help.
 func (b *bandwidth) bind(f *pflag.FlagSet, condition string) {
-	*b = top.DefaultBandwidth
-	f.Var(b, "bandwidth", condition+"maximum output per second; on a fast link, 1MB shows large pages sooner")
+	f.Var(b, "bandwidth", condition+"maximum output per second (default 4KB, and more for a new page if the link is fast)")
 	config.Env(f, "bandwidth")
 }
 
-func (b *bandwidth) Type() string   { return "size" }
-func (b *bandwidth) String() string { return fmt.Sprintf("%gKB", float64(*b)/1000) }
+func (b *bandwidth) Type() string { return "size" }
+
+func (b *bandwidth) String() string {
+	if *b == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%gKB", float64(*b)/1000)
+}
 
 func (b *bandwidth) Set(s string) error {
 	var size byteSize
@@ -179,6 +188,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Terminal:  terminal,
 		Interval:  opts.interval,
 		Bandwidth: int(opts.bandwidth),
+		ReadOnly:  opts.readOnly,
 		Screen:    top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
 		Source:    source,
 		Contexts:  endpointsByContext(a.Global.File),
@@ -192,11 +202,13 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Open: func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
 	command, err := p.Run(ctx)
+	closeErr := terminal.Close()
+	p.Finish(env.Out)
 	if err != nil || command == "" {
 		return app.Judged(err)
 	}
-	if err := terminal.Close(); err != nil {
-		return err
+	if closeErr != nil {
+		return closeErr
 	}
 	output.Commands(a.Screen(a.Out), command) // in one line, for a triple click
 	return nil
@@ -208,6 +220,10 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 	if err != nil {
 		return top.Source{}, err
 	}
+	run, err := runnerOf(a)
+	if err != nil {
+		return top.Source{}, err
+	}
 	settings.Options.Shown = "top"
 	panels := &panelSource{}
 	repo, _ := a.Global.DefaultRepository(a.Env) // without one, the view suggests a folder
@@ -216,7 +232,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 		Context:   a.Global.ContextInUse(),
 		Cluster: func(ctx context.Context, send func(func(*top.Data))) error {
 			// The history restarts when the user returns to this cluster.
-			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience}
+			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience, Preview: true}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				nextStep := a.AdviseNext(&t.Report, m.Endpoints)
 				panels.tick.Store(t)
@@ -224,6 +240,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 				return nil
 			})
 		},
+		Run:    run,
 		Panels: o.panels(a, panels),
 		List:   func(l top.Listing) top.Feed { return o.list(a, panels, l) },
 		Object: func(w *objects.Written, described bool) top.Feed { return o.object(a, panels, w, described) },

@@ -132,7 +132,7 @@ func TestTopBrowsesObjectsAndHandsOverACommand(t *testing.T) {
 		term.Type(step[0])
 		shows(t, term, step[1])
 	}
-	term.Type("\r")
+	term.Type("p")
 	term.End()
 	const command = "etcdkit kube get /registry/secrets/shop/db -o yaml"
 	_, after, _ := strings.Cut(term.Raw(), "\x1b[?1049l")

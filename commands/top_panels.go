@@ -43,7 +43,8 @@ type panelSource struct {
 	searched time.Time // when the last search for them ended
 }
 
-// connectKeys connects to a member that is alive, and returns the prefixes. The caller closes the keys.
+// connectKeys connects to a member that is alive, or else reads what the most recent one has stored. It also returns the prefixes.
+// The caller closes the keys.
 func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []string) (*openKeys, []string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,14 +52,18 @@ func (s *panelSource) connectKeys(ctx context.Context, a *app.App, given []strin
 	if err != nil {
 		return nil, nil, err
 	}
+	stored := false
 	if t := s.tick.Load(); t != nil && t.FirstServing() != "" {
 		conn = conn.At(t.FirstServing())
+	} else if t != nil && t.MostRecent() != nil {
+		conn, stored = conn.At(t.MostRecent().Endpoint), true
 	}
 	client, err := a.Dial(ctx, conn)
 	if err != nil {
 		return nil, nil, err
 	}
 	keys := liveKeys(a, client)
+	keys.Live.Serializable = stored
 	if err := s.findPrefixes(ctx, keys, given, time.Now); err != nil {
 		return nil, nil, errors.Join(err, keys.Close())
 	}

@@ -71,7 +71,7 @@ func runCompaction(ctx context.Context, t *tree, args []string, physical bool) e
 	})
 }
 
-// withRevision adds the current revision to the error of a compaction beyond it, natively.
+// withRevision adds the current revision to the error of a request beyond it, natively.
 func (t *tree) withRevision(ctx context.Context, client *clientv3.Client, err error) error {
 	if t.upstream() || !etcd.Is(err, rpctypes.ErrFutureRev) {
 		return err

@@ -133,7 +133,7 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 		defer answered()
 		begin := sink.Head
 		sink.Head = func(r *pb.RangeResponse) error { answered(); return begin(r) }
-		return view.end(reader.Read(ctx, req, sink))
+		return t.withRevision(ctx, client, view.end(reader.Read(ctx, req, sink)))
 	}
 	if opts.stream {
 		return view.showWhole(etcd.CollectStream(reqCtx, client, req, maxRecv))
@@ -142,7 +142,7 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 	if found := (*pb.RangeResponse)(resp.Get()); err == nil && opts.countKeys {
 		err = opts.recount(reqCtx, client, op, found, t.Format != output.Simple)
 	}
-	return view.showWhole((*pb.RangeResponse)(resp.Get()), err)
+	return t.withRevision(ctx, client, view.showWhole((*pb.RangeResponse)(resp.Get()), err))
 }
 
 // recount sets the count to the number of keys that pass the filters. Keys beyond the limit cost a second

@@ -163,7 +163,8 @@ func parseCompare(line string, upstream bool) (clientv3.Cmp, error) {
 	var key, op, val string
 	n, err := fmt.Sscanf(rest, "%q) %s %q", &key, &op, &val)
 	if n != 3 {
-		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s; got %s(%q) %s %q", line, target, key, op, val)
+		return clientv3.Cmp{}, reworded(fmt.Errorf("malformed comparison: %s; got %s(%q) %s %q", line, target, key, op, val),
+			`malformed comparison: %s; want double quotes around the key and the value, even a number: mod("a") > "0"`, line)
 	}
 	if err != nil {
 		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s (%w)", line, err)

@@ -113,15 +113,19 @@ func (t *tree) watchResult(resp clientv3.WatchResponse) result {
 			Header: resp.Header, Events: resp.Events, CompactRevision: resp.CompactRevision,
 			Canceled: resp.Canceled, Created: resp.Created,
 		},
-		simple: func(w io.Writer) { v.watchSimple(w, resp.Events) },
+		simple: func(w io.Writer) { v.watchSimple(w, resp.Events, t.OutTTY && !t.upstream()) },
 		exact:  true,
 		fields: func(w io.Writer) { v.watchFields(w, resp) },
 	}
 }
 
-func (v kvView) watchSimple(w io.Writer, events []*clientv3.Event) {
+func (v kvView) watchSimple(w io.Writer, events []*clientv3.Event, withRevision bool) {
 	for _, e := range events {
-		fmt.Fprintln(w, e.Type)
+		if withRevision {
+			fmt.Fprintln(w, e.Type, "at revision", e.Kv.GetModRevision())
+		} else {
+			fmt.Fprintln(w, e.Type)
+		}
 		if e.PrevKv != nil {
 			v.pair(w, e.PrevKv)
 		}

@@ -13,8 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// action is a command that an operator can copy. The view never runs it.
+// action is a command that fits a row.
 type action struct {
+	key     string // its shortcut, if any
 	purpose string
 	command string
 }
@@ -55,7 +56,7 @@ func (d Data) memberIndex(label string) int {
 }
 
 // actionPage returns the next steps of a problem and the commands for a row, and the view with one command selected. A
-// next step has conditions, and can remove a member, so the user must select it.
+// next step has conditions, and can remove a member, so it is selected at first only if it changes nothing.
 func (d Data) actionPage(selected item, v View, width int) (fixed []line, items []item, _ View) {
 	if v.offer.row == nil {
 		v.offer.row = &selected
@@ -71,6 +72,13 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 		}
 	}
 	steps := len(list)
+	first := slices.IndexFunc(list, func(a action) bool {
+		r, ok := runnableOf(a.command)
+		return ok && r.effect == ""
+	})
+	if first < 0 {
+		first = steps
+	}
 	subject, others := d.actionsFor(selected)
 	if selected.next != "" {
 		_, cluster := d.actionsFor(item{})
@@ -86,10 +94,12 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 			list, items = append(list, a), append(items, item{key: a.command, lines: a.lines(beside, width)})
 		}
 	}
-	v.offer = v.offer.selectIn(list, steps)
-	note := line{{"top runs nothing. y copies the command; Enter quits and prints it.", faint}}
-	if v.offer.copied {
-		note = line{{"Copied. If your terminal blocks this, press Enter to print the command.", good}}
+	v.offer = v.offer.selectIn(list, first)
+	note := line{{"Enter runs the selected command here. top asks before any change.", faint}}
+	if _, ok := runnableOf(v.offer.command); v.offer.copied {
+		note = line{{"Copied. If your terminal blocks this, press p to print the command.", good}}
+	} else if !ok {
+		note = line{{"This command is for a shell: y copies it, and p quits and prints it.", faint}}
 	}
 	return []line{note, nil}, items, v
 }
@@ -112,16 +122,43 @@ func (d Data) actionsFor(selected item) (subject string, all []action) {
 	return subject, all
 }
 
+// shortcutKeys are the keys that run a command without the page of commands.
+const shortcutKeys = "DLPBHUR"
+
+// shortcutsFor returns the commands that a key runs for a row: those of its member, and then those of the cluster.
+func (d Data) shortcutsFor(selected item) (all []action) {
+	_, own := d.actionsFor(item{member: selected.member})
+	_, cluster := d.actionsFor(item{})
+	own = append(own, cluster...)
+	for _, key := range shortcutKeys {
+		if i := slices.IndexFunc(own, func(a action) bool { return a.key == string(key) }); i >= 0 {
+			all = append(all, own[i])
+		}
+	}
+	return all
+}
+
+// chose returns the view with the command of the shortcut that was pressed.
+func (v View) chose(shortcuts []action) View {
+	if i := slices.IndexFunc(shortcuts, func(a action) bool { return a.key == v.shortcut }); i >= 0 {
+		v.wanted = shortcuts[i].command
+	} else {
+		v.unused = v.shortcut
+	}
+	v.shortcut = ""
+	return v
+}
+
 // purposeWidth is the width of the column with the purposes of commands.
-const purposeWidth = 19
+const purposeWidth = 22
 
 // lines returns the purpose with the command beside it, or else below it.
 func (a action) lines(beside bool, width int) []line {
-	title := line{{padded(a.purpose, purposeWidth), faint}}
+	title := line{{padded(a.key, len("D  ")), advised}, {a.purpose, faint}}.pad(purposeWidth, false)
 	if beside {
 		return []line{append(title, styled(a.command, advised))}
 	}
-	return append([]line{title}, commandLines(a.command, gap, width)...)
+	return append([]line{title}, commandLines(a.command, len("D  ")+gap, width)...)
 }
 
 // maxCommandKey is the length in bytes of the longest key in a command. It exceeds every key of Kubernetes, and keeps the
@@ -144,12 +181,12 @@ func objectActions(o *objects.Rate, hasQuorum bool) []action {
 	case len(key) > maxCommandKey || kube.ShownKey([]byte(key)) != key || output.Printable(key) != key || strings.HasPrefix(key, "-"):
 		return nil
 	case o.Name == key: // outside Kubernetes
-		return []action{{"print the value", read("get", key)}, {"watch it", hint.Command("etcdkit", "watch", key)}}
+		return []action{{"", "print the value", read("get", key)}, {"", "watch it", hint.Command("etcdkit", "watch", key)}}
 	}
 	return []action{
-		{"describe", read("kube", "describe", key)},
-		{"print as YAML", read("kube", "get", key, "-o", "yaml")},
-		{"show its history", read("kube", "history", key)},
+		{"", "describe", read("kube", "describe", key)},
+		{"", "print as YAML", read("kube", "get", key, "-o", "yaml")},
+		{"", "show its history", read("kube", "history", key)},
 	}
 }
 
@@ -160,23 +197,23 @@ func (d Data) hasQuorum() bool {
 }
 
 func (d Data) clusterActions() []action {
-	all := []action{{"check health", hint.Command("etcdkit", "health")}}
+	all := []action{{"H", "check health", hint.Command("etcdkit", "health")}}
 	if d.Tick.Answered() {
 		all = append(all, d.saveAction())
 	}
 	if d.hasQuorum() {
-		all = append(all, action{"defragment (plan)", hint.Command("etcdkit", "defrag-all", "--dry-run")}, usageAction())
+		all = append(all, action{"D", "defragment (plan)", hint.Command("etcdkit", "defrag-all", "--dry-run")}, usageAction())
 	}
 	return all
 }
 
 // saveAction saves to the default repository, whose settings may encrypt the backup, or else to a local folder.
 func (d Data) saveAction() action {
-	return action{"save a backup", hint.Command("etcdkit", "snapshot", "save", cmp.Or(d.Repository, "backups/"))}
+	return action{"B", "save a backup", hint.Command("etcdkit", "snapshot", "save", cmp.Or(d.Repository, "backups/"))}
 }
 
 // usageAction shows what fills the database. It is not a panel, because it reads all keys.
-func usageAction() action { return action{"show space used", hint.Command("etcdkit", "db", "du")} }
+func usageAction() action { return action{"U", "show space used", hint.Command("etcdkit", "db", "du")} }
 
 // memberActions returns the commands that fit the state of a member. They name it by its ID, which
 // another cluster refuses, because the same names exist in many clusters.
@@ -186,15 +223,15 @@ func (d Data) memberActions(i int) (all []action) {
 		return d.clusterActions()
 	}
 	if m.Learner && m.Reachable {
-		all = append(all, action{"promote", hint.Command("etcdkit", "member", "promote", m.IDHex)})
+		all = append(all, action{"P", "promote", hint.Command("etcdkit", "member", "promote", m.IDHex)})
 	}
 	if !m.Learner && m.Life().Alive {
-		all = append(all, action{"defragment", hint.Command("etcdkit", "defrag-all", "--members", m.IDHex)})
+		all = append(all, action{"D", "defragment", hint.Command("etcdkit", "defrag-all", "--members", m.IDHex)})
 		if m.Label() != d.Tick.Cluster.Leader {
-			all = append(all, action{"make it leader", hint.Command("etcdkit", "move-leader", m.IDHex)})
+			all = append(all, action{"L", "make it leader", hint.Command("etcdkit", "move-leader", m.IDHex)})
 		} else if d.Tick.Cluster.Alive > 1 {
-			all = append(all, action{"move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
+			all = append(all, action{"L", "move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
 		}
 	}
-	return append(all, d.saveAction(), usageAction(), action{"replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
+	return append(all, d.saveAction(), usageAction(), action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
 }

@@ -24,7 +24,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
 		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},
 		"no member is left":   {silent(), "a", "etcdkit --context=prod health", "replace"},
-		"Esc closes the page": {cluster(), "a\x1b", "1 Overview", "top runs nothing"},
+		"Esc closes the page": {cluster(), "a\x1b", "1 Overview", "Enter runs"},
 	} {
 		tc.data.NextStep = func(text string) string { return strings.ReplaceAll(text, "etcdkit ", "etcdkit --context=prod ") }
 		lines, _ := Draw(tc.data, pressed(t, tc.keys), Screen{Columns: 160, Rows: 24})
@@ -66,7 +66,7 @@ func TestTheSelectionFollowsItsCommand(t *testing.T) {
 	_, v := Draw(d, pressed(t, up+"a"+down+down), s)
 	d.Tick.Members[0].Learner = true // one command replaces the first two
 	_, v = Draw(d, v, s)
-	if v, quit := v.Press("enter"); !quit || v.Command != "etcdkit snapshot save backups/" {
+	if v, quit := v.Press("p"); !quit || v.Command != "etcdkit snapshot save backups/" {
 		t.Errorf("quit: %v, with %q", quit, v.Command)
 	}
 	if v, _ := v.Press("q"); v.Command != "" {

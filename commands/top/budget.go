@@ -10,7 +10,7 @@ const (
 	DefaultBandwidth = 4000
 	// MinBandwidth is the least that still updates the verdict and the members in time, in bytes per second.
 	MinBandwidth = 1000
-	// reservedBytes is left for the sequences with which the terminal opens and closes the page, several times after Ctrl-Z.
+	// reservedBytes is left for the sequences with which the terminal opens and closes the page, several times after Ctrl-Z, and for askStatus.
 	reservedBytes = 200
 	// budgetPeriod is a little longer than a second, because a link can deliver two writes closer together than they were sent.
 	budgetPeriod = time.Second + frameTime/2

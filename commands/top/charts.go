@@ -10,8 +10,10 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// lowestChart is the least number of rows in a chart.
-const lowestChart = 3
+const (
+	lowestChart     = 3  // the least number of rows in a chart
+	leastChartWidth = 34 // if more than two are side by side
+)
 
 // measure is what a chart shows.
 type measure struct {
@@ -40,12 +42,12 @@ func inUseMeasure() measure {
 // charts returns the first charts for which there is room, side by side. Their size is limited, because each update sends them again.
 // It returns nil if even low ones do not fit.
 func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
-	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 160, 4 + borderRows, 9 + borderRows
+	const leastWidth, goodHeight, mostHeight = 28, 4 + borderRows, 9 + borderRows
 	if room < lowestChart+borderRows {
 		return nil
 	}
 	beside := min(2, max(1, s.Columns/leastWidth))
-	if s.Columns >= wideScreen {
+	if s.Columns >= len(all)*leastChartWidth {
 		beside = len(all)
 	}
 	rows := slices.Collect(slices.Chunk(all, beside))
@@ -55,27 +57,43 @@ func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
 	}
 	for n, row := range rows {
 		height := (room - len(lines)) / (len(rows) - n)
-		joined := make([]line, height)
-		for at, m := range row {
-			width := (s.Columns - joined[0].width()) / (len(row) - at)
-			for i, l := range m.chart(d.Tick.Course, s, width-borderColumns, height-borderRows).lines(s, width, height) {
-				joined[i] = append(joined[i], l...)
-			}
-		}
-		lines = append(lines, joined...)
+		lines = append(lines, sideBySide(len(row), s.Columns, height, func(at, width int) []line {
+			return row[at].chart(d.Tick.Course, s, width-borderColumns, height-borderRows).lines(s, width, height)
+		})...)
 	}
 	return lines
 }
 
-// chart returns a pane with a curve, its scale and its period. Every scale begins at 0.
-func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
-	const scaleWidth = len("500 MiB")
-	series, now, high := make([]float64, len(course)), "-", 0.0
+// series returns the values of a course, the last one as text, and the highest one.
+func (m measure) series(course []live.Moment) (series []float64, now string, high float64) {
+	series, now = make([]float64, len(course)), "-"
 	for i, moment := range course {
 		if series[i], now = m.value(moment), "-"; !math.IsNaN(series[i]) {
 			now, high = m.format(series[i]), max(high, series[i])
 		}
 	}
+	return series, now, high
+}
+
+// trends returns the charts in one line of bars, for a screen without room for more.
+func (d Data) trends(s Screen, all []measure) line {
+	return sideBySide(len(all), s.Columns, 1, func(at, width int) []line {
+		series, now, high := all[at].series(d.Tick.Course)
+		l := append(text("  "), titled(all[at].title, padded(now, len("100 ms ")))...)
+		var bars []rune
+		for _, v := range peaks(stretched(series, width-l.width()), width-l.width()) {
+			if bars = append(bars, ' '); !math.IsNaN(v) {
+				bars[len(bars)-1] = s.bars()[int(max(0, v)/roundedUp(high, all[at].unit)*float64(len(s.bars())-1))]
+			}
+		}
+		return []line{append(l, piece{string(bars), advised}).shortened(width)}
+	})[0]
+}
+
+// chart returns a pane with a curve, its scale and its period. Every scale begins at 0.
+func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
+	const scaleWidth = len("500 MiB")
+	series, now, high := m.series(course)
 	p, top := pane{title: titled(m.title, now)}, roundedUp(min(high, ceiling(series)), m.unit)
 	if high > top {
 		p.title = append(p.title, piece{"  max " + m.format(high), faint})

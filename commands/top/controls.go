@@ -62,12 +62,14 @@ func (v View) keys() []string {
 	page := []string{"q quit", "Esc back", "/ find", "up/down scroll"}
 	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
 	switch {
+	case v.job != nil:
+		return v.job.keys(v.readOnly)
 	case v.menu != nil:
 		return []string{"q quit", "Esc back", "Enter switch", "up/down select"}
 	case v.help:
 		return page
 	case v.acting:
-		return []string{"q quit", "Esc back", "up/down select", "y copy", "Enter quit and print"}
+		return []string{"q quit", "Esc back", "Enter run", "y copy", "p quit and print", "up/down select"}
 	case v.object != nil:
 		return slices.Insert(page, 2, "y YAML", "d describe", "Enter changes", "? help", "a actions")
 	case v.opened:
@@ -107,27 +109,35 @@ func (v View) footer(width int) line {
 	return l
 }
 
-// helpLines returns the keys in groups, two of them side by side if the screen is wide enough.
+// shortcuts names the keys that run a command, as far as they fit a width.
+func (v View) shortcuts(all []action, width int) (l line) {
+	names := map[string]string{"D": "defrag", "L": "move leader", "P": "promote", "B": "backup", "H": "health", "U": "usage", "R": "plan replacement"}
+	for _, a := range all {
+		next := slices.Concat(l, line{{"  ", plain}}[:min(1, len(l))], line{{a.key, advised}, {" " + names[a.key], faint}})
+		if r, ok := runnableOf(a.command); ok && !(r.changes && v.readOnly) && next.width() <= width {
+			l = next
+		}
+	}
+	return l
+}
+
+// helpLines returns the keys in groups, as many of them side by side as fit.
 func helpLines(width int) (all []line) {
 	const column = 40
 	groups := [][]line{
-		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "move by 10 rows", "Home, End", "first or last row", "Enter", "open the row", "Esc", "go back"),
-		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue"),
+		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c", "switch the context"),
+		keyGroup("RUN A COMMAND", "a", "list those for the row", "D", "defragment the member", "L", "move the leader", "B", "save a backup", "H, U", "check health; space used", "P, R", "promote; plan a replacement"),
+		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
 		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y", "show an object as YAML", "d", "describe an object"),
-		keyGroup("GENERAL", "a", "list commands for the row", "c", "switch the context", "Ctrl-L", "draw the screen again", "Ctrl-Z", "suspend; fg continues", "q", "quit"),
 	}
-	for pair := range slices.Chunk(groups, 2) {
-		if width < 2*column {
-			all = slices.Concat(all, pair[0], []line{nil}, pair[1], []line{nil})
-			continue
-		}
-		for i, left := range pair[0] {
-			if i < len(pair[1]) {
-				left = append(left.pad(column, false), pair[1][i]...)
+	for beside := range slices.Chunk(groups, max(1, width/column)) {
+		rows := make([]line, len(slices.MaxFunc(beside, func(a, b []line) int { return len(a) - len(b) }))+1)
+		for at, group := range beside {
+			for i, l := range group {
+				rows[i] = append(rows[i].pad(at*column, false), l...)
 			}
-			all = append(all, left)
 		}
-		all = append(all, nil)
+		all = append(all, rows...)
 	}
 	return append(all, line{{"VALUES", strong}},
 		text("Rates and p99 values are those since the last update; dimmed ones are older."),

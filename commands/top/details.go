@@ -64,7 +64,7 @@ func (d Data) memberDetail(i int) detail {
 		}
 		events := slices.DeleteFunc(slices.Clone(d.Tick.Events), func(e live.Event) bool { return !strings.HasPrefix(e.Text, m.Label()+" ") })
 		if len(events) > 0 {
-			all = slices.Concat(all, []line{nil, {{"events", strong}}}, d.eventLines(events))
+			all = slices.Concat(all, []line{nil, {{"events", strong}}}, d.eventLines(events, width))
 		}
 		return all
 	}

@@ -64,7 +64,10 @@ type item struct {
 // selected row limited to what there is.
 func Draw(d Data, v View, s Screen) ([]string, View) {
 	if d.Tick == nil && v.menu == nil && !v.help {
-		return s.fill(wrap("Connecting to "+d.Endpoints+". The first rates take a second.", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
+		return s.fill(wrap("Connecting to "+d.Endpoints+".", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
+	}
+	if v.job != nil {
+		return d.jobPage(v, s)
 	}
 	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == (Listing{Group: d.List.Group}) && d.List.Filter == "" {
 		v.namespaces, v.moreNamespaces = namespacesOf(d.List), d.List.More
@@ -77,6 +80,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		top := v
 		top.offset, top.cursor.chosen, top.cursor.moves = 0, false, 0
 		lines, _ := Draw(d, top, s)
+		v.shortcut = ""
 		return lines, v
 	}
 	titles, members := d.members(v, s)
@@ -88,6 +92,9 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if v.children = selected.children.Group; v.opened && v.children != "" {
 		return Draw(d, v.inChildren(selected.children), s)
 	}
+	if v.shortcut != "" {
+		v = v.chose(d.shortcutsFor(selected))
+	}
 	all := d.header(v, s)
 	if v.menu != nil || v.showsPage() {
 		page, v := d.page(selected, v, s, s.Rows-1-len(all))
@@ -96,6 +103,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	all = append(all, v.tabs(s.Columns))
 	if v.Panel == Overview {
 		p := d.memberPane(v)
+		p.keys = v.shortcuts(d.shortcutsFor(selected), s.Columns-borderColumns-p.title.width()-len("  --  "))
 		p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
 		all = append(all, p.lines(s, s.Columns, 0)...)
 	}
@@ -124,7 +132,7 @@ func (d Data) isReading(v View) bool {
 
 // unselected returns the view while there is no row to select.
 func (v View) unselected() View {
-	v.offset, v.cursor, v.opened, v.acting = 0, cursor{}, false, false
+	v.offset, v.cursor, v.opened, v.acting, v.shortcut = 0, cursor{}, false, false, ""
 	return v
 }
 

@@ -12,7 +12,7 @@ func sequences() map[string]string {
 		"\x1b[A": "up", "\x1b[B": "down", "\x1b[C": "right", "\x1b[D": "left", "\x1b[Z": "shift+tab",
 		"\x1bOA": "up", "\x1bOB": "down", "\x1bOC": "right", "\x1bOD": "left",
 		"\x1b[5~": "pgup", "\x1b[6~": "pgdown", "\x1b[H": "home", "\x1bOH": "home", "\x1b[1~": "home",
-		"\x1b[F": "end", "\x1bOF": "end", "\x1b[4~": "end",
+		"\x1b[F": "end", "\x1bOF": "end", "\x1b[4~": "end", "\x1b[0n": statusKey,
 	}
 }
 

@@ -39,7 +39,7 @@ func (v View) inChildren(children Listing) View {
 // followListing reads another list if the view needs one. After a typing mistake, it returns to the view before the prompt.
 func (s *session) followListing(ctx context.Context) {
 	unknown, mistyped := errors.AsType[*objects.UnknownResourceError](s.fresh.Failed[Objects])
-	if scope := s.view.scope; mistyped && scope != nil && scope.typedIn != nil && s.view.listing() == s.listing {
+	if scope := s.view.scope; mistyped && s.view.job == nil && scope != nil && scope.typedIn != nil && s.view.listing() == s.listing {
 		suggestion := config.Suggestion(scope.name, slices.Concat(unknown.Present, unknown.Known), "press 7 to list the stored ones")
 		paused := s.view.Paused
 		s.view, s.stale = *scope.typedIn, true

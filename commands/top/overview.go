@@ -11,38 +11,81 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// overview fills the rows that the members and the problems leave with charts and the last events. The events get room first.
+// overview fills the rows that the members and the problems leave. The events get room first, then the charts, and then the
+// tables of other panels.
 func (d Data) overview(s Screen, room int) []line {
-	const lowest = lowestChart + borderRows
-	events := min(len(d.Tick.Events), max(1, s.Rows/8))
-	if events > 0 {
-		events += borderRows
+	const lowest, usual = lowestChart + borderRows, 6 + borderRows
+	events := d.events(pane{}.inner(s))
+	needed := min(len(events.rows), max(2, s.Rows/8)) + borderRows
+	if room-needed < lowest && room >= lowest+1+borderRows {
+		needed = room - lowest
+	} else if room-needed < lowest && room >= lowest && len(d.Tick.Events) <= 1 { // the only event is the start
+		needed = 0
 	}
-	if room-events < lowest && room >= lowest+1+borderRows {
-		events = room - lowest
-	} else if room-events < lowest && room >= lowest && len(d.Tick.Events) <= 1 { // the only event is the start
-		events = 0
+	tables := d.tables(s, room-needed-usual)
+	measures := []measure{revisionsMeasure(), readTimeMeasure(), inUseMeasure(), readsMeasure()}
+	height := room - needed - len(tables)
+	if len(tables) > 0 && height > usual+borderRows && s.Columns >= len(measures)*leastChartWidth {
+		height = usual
 	}
-	charts := d.charts(s, room-events, revisionsMeasure(), readTimeMeasure(), readsMeasure(), inUseMeasure())
-	if room -= len(charts); room <= borderRows {
-		return charts
+	all := append(d.charts(s, height, measures...), tables...)
+	if len(all) == 0 && room > 0 && room != borderRows+1 {
+		all = []line{d.trends(s, measures[:2])}
 	}
-	return append(charts, d.events(room-borderRows).lines(s, s.Columns, room)...)
+	if room -= len(all); room <= borderRows {
+		return all
+	}
+	events.rows = events.rows[:min(len(events.rows), room-borderRows)]
+	return append(all, events.lines(s, s.Columns, room)...)
 }
 
-// events returns the last events, the newest first.
-func (d Data) events(most int) pane {
-	p := pane{title: titled("Events", ""), rows: d.eventLines(d.Tick.Events[max(0, len(d.Tick.Events)-most):])}
+// tables returns the first rows of the panels that need no requests of their own, as far as there is room.
+func (d Data) tables(s Screen, room int) (all []line) {
+	const leastWidth = 60
+	height := len(d.Tick.Members) + 1 + borderRows
+	beside := []Panel{Watchers, Slow}
+	for _, row := range [][]Panel{{Requests}, beside[:max(1, min(len(beside), s.Columns/leastWidth))]} {
+		if len(all)+height > room {
+			break
+		}
+		all = append(all, sideBySide(len(row), s.Columns, height, func(at, width int) []line {
+			c := d.panel(View{Panel: row[at]}, width-borderColumns)
+			c.title, c.keys = titled(row[at].title(), ""), line{{fmt.Sprint(int(row[at]) + 1), advised}, {" open", faint}}
+			c.rows = slices.Concat(c.rows[max(0, len(c.rows)-1):], View{}.listed(c.items, width)) // only the titles of the columns
+			c.rows = c.rows[:min(len(c.rows), height-borderRows)]
+			return c.lines(s, width, height)
+		})...)
+	}
+	return all
+}
+
+// sideBySide joins n panes of the same height.
+func sideBySide(n, width, height int, draw func(at, width int) []line) []line {
+	joined := make([]line, height)
+	for at := range n {
+		for i, l := range draw(at, (width-joined[0].width())/(n-at)) {
+			joined[i] = append(joined[i], l...)
+		}
+	}
+	return joined
+}
+
+// events returns the events, the newest first.
+func (d Data) events(width int) pane {
+	p := pane{title: titled("Events", ""), rows: d.eventLines(d.Tick.Events, width)}
 	if p.rows == nil {
 		p.rows = []line{{{"Nothing has happened since top was started.", faint}}}
 	}
 	return p
 }
 
-// eventLines returns a line for each event, the newest first.
-func (d Data) eventLines(events []live.Event) (all []line) {
+// eventLines returns the lines of events, the newest first.
+func (d Data) eventLines(events []live.Event, width int) (all []line) {
 	for _, e := range slices.Backward(events) {
-		all = append(all, line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}, styled(d.shortened(e.Text), lookOfSeverity(e.Severity))})
+		lead := line{{e.Time.Local().Format(time.TimeOnly) + "  ", faint}}
+		for _, l := range wrap(d.shortened(e.Text), lookOfSeverity(e.Severity), 0, width-lead.width()) {
+			all, lead = append(all, slices.Concat(lead, l)), line{}.pad(lead.width(), false)
+		}
 	}
 	return all
 }

@@ -35,6 +35,7 @@ type painter struct {
 	copied        string    // waits to be sent to the clipboard
 	rewritten     time.Time // when an update last wrote its lines as a whole
 	budget        budget
+	link          *link // nil if the budget always applies
 	now           func() time.Time
 }
 
@@ -73,7 +74,7 @@ func (p *painter) forget() { p.columns, p.rows = 0, 0 }
 
 // paint makes the terminal show the lines. done is false if the rest has to wait for the next call.
 func (p *painter) paint(lines []string, columns, rows int) (done bool, err error) {
-	room := p.budget.room(p.now())
+	room := p.budget.room(p.now()) + p.link.extra(p.now())
 	if p.unsent == "" {
 		p.unsent, done = p.compose(lines, columns, rows, room)
 	}
@@ -82,9 +83,12 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 		n--
 	}
 	if n > 0 {
-		_, err = io.WriteString(p.w, p.unsent[:n])
-		p.unsent = p.unsent[n:]
-		p.budget.spend(p.now(), n)
+		sent := p.unsent[:n]
+		if p.unsent = p.unsent[n:]; p.unsent == "" { // not inside another sequence
+			sent += p.link.question(p.now(), n)
+		}
+		_, err = io.WriteString(p.w, sent)
+		p.budget.spend(p.now(), len(sent))
 	}
 	return done && p.unsent == "", err
 }

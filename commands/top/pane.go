@@ -13,6 +13,7 @@ const (
 // pane is a framed part of the screen.
 type pane struct {
 	title       line
+	keys        line // in the upper border
 	left, right line // in the lower border
 	rows        []line
 	// open omits the sides, which would take room, or be copied together with a command.
@@ -56,7 +57,7 @@ func (p pane) lines(s Screen, width, height int) []line {
 	if p.open {
 		return slices.Concat([]line{s.border("─", "─", p.title, nil, width)}, rows, []line{s.border("─", "─", p.left, p.right, width)})
 	}
-	all, inner := []line{s.border("╭", "╮", p.title, nil, width)}, width-borderColumns
+	all, inner := []line{s.border("╭", "╮", p.title, p.keys, width)}, width-borderColumns
 	for _, row := range rows {
 		all = append(all, slices.Concat(line{{s.stroke("│"), faint}, {text: " "}}, row.cut(inner).pad(inner+1, false), line{{s.stroke("│"), faint}}))
 	}

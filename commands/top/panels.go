@@ -97,6 +97,9 @@ func (d Data) panel(v View, width int) content {
 	d = d.known()
 	t := table{columns: v.panelColumns()}
 	title, note, empty := v.path(), "", "No member has readable metrics."
+	if d.Tick.Preview {
+		empty = "Measuring."
+	}
 	switch v.Panel {
 	case Writers:
 		if d.Writers == nil {
@@ -133,6 +136,8 @@ func (d Data) panel(v View, width int) content {
 	p := pane{title: titled(title, note)}
 	if outdated != "" {
 		items, p.rows = dimmed(items), wrap(outdated+" These are the last values.", warning, 0, width)
+	} else if v.Panel == Objects && d.Tick.FirstServing() == "" {
+		p.rows = wrap("No quorum: this is what one member has stored. It may be outdated.", warning, 0, width)
 	} else if p.title.width() > width-len("  ") {
 		p.title, p.rows = titled(title, ""), wrap(note, faint, 0, width)
 	}
@@ -152,10 +157,10 @@ func (d Data) panel(v View, width int) content {
 
 // outdated returns why a panel gets no new values, or "" if it does.
 func (d Data) outdated(p Panel) string {
-	switch readsKeys := p == Writers || p == Leases || p == Objects; {
+	switch needsQuorum := p == Writers || p == Leases; {
 	case d.silent():
 		return "No member answers."
-	case readsKeys && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
+	case needsQuorum && d.hasStatus() && d.Tick.Verdict == health.Unhealthy && !d.hasQuorum():
 		return "This panel cannot read keys without quorum."
 	case d.Failed[p] != nil && etcd.Is(d.Failed[p], rpctypes.ErrPermissionDenied):
 		return "This panel needs a user who may read all keys."
@@ -198,6 +203,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 		m, load := d.Tick.Members[i], d.Tick.Load[i]
 		name, key := textCell(d.shortened(m.Label())), "load "+m.IDHex+m.Endpoint
 		switch {
+		case !load.Measured && d.Tick.Preview:
 		case !load.Measured:
 			unread = "; members without metrics are missing"
 		case p == Requests:

@@ -95,6 +95,9 @@ func (d Data) fields(width int) (leader, revision, database, change line) {
 		leader, revision, database = text("unknown"), text(fmt.Sprint(d.Last.Revision)).dimmed(), d.known().database().dimmed()
 	case d.hasStatus():
 		revision, database = text(fmt.Sprintf("%d, %s/s", t.Revision, perSecond(t.RevisionRate))), d.database()
+		if t.Preview {
+			revision = text(fmt.Sprint(t.Revision))
+		}
 		if lost, _ := health.LostQuorum(t.Facts); lost == "" {
 			leader, change = d.leader(width-indent), growth(t)
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/clipperhouse/displaywidth"
 
@@ -90,6 +91,26 @@ func (l line) shortened(width int) line {
 		width -= w
 	}
 	return l
+}
+
+// broken returns the line in parts that fit a width.
+func (l line) broken(width int) (all []line) {
+	var part line
+	for room, rest := width, slices.Clone(l); len(rest) > 0; {
+		p := &rest[0]
+		fits := displaywidth.TruncateString(p.text, max(0, room), "")
+		if fits == "" && room == width { // a single wide character, or nothing
+			_, size := utf8.DecodeRuneInString(p.text)
+			fits = p.text[:size]
+		}
+		part, room, p.text = append(part, piece{fits, p.look}), room-displaywidth.String(fits), p.text[len(fits):]
+		if p.text == "" {
+			rest = rest[1:]
+		} else {
+			all, part, room = append(all, part), nil, width
+		}
+	}
+	return append(all, part)
 }
 
 // highlighted returns the line as that of the selected row.

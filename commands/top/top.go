@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -34,6 +35,7 @@ type Source struct {
 	Endpoints string
 	Context   string                                       // of the configuration file, "" without one
 	Cluster   Feed                                         // its failure ends the program
+	Run       Run                                          // runs the commands that the user chooses
 	Panels    map[Panel]Feed                               // feeds that run only while their panel is shown
 	List      func(Listing) Feed                           // runs while the panel Objects shows this list
 	Object    func(o *objects.Written, describe bool) Feed // runs while the page of this object is open
@@ -44,13 +46,16 @@ type Program struct {
 	Terminal  Terminal
 	Screen    Screen            // the size is that of the terminal
 	Interval  time.Duration     // between two measurements of the cluster
-	Bandwidth int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth
+	Bandwidth int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth, and bursts on a fast link
+	ReadOnly  bool              // no command may change the cluster or a repository
 	Source    Source            // at the start
 	Contexts  map[string]string // the endpoints of each context of the configuration file
 	// ReadContexts, if set, returns Contexts as they are now, or nil if the file is unreadable. It must not use the terminal.
 	ReadContexts func() map[string]string
 	// Open returns the source of another context. It must not use the terminal.
 	Open func(ctx context.Context, name string) (Source, error)
+
+	unfinished *job // that was running when the view ended
 }
 
 const (
@@ -62,6 +67,7 @@ const (
 // session is the state of a running program. Only its own goroutine uses it.
 type session struct {
 	*Program
+	keys    chan string // what the terminal sends
 	changes chan func(*Data)
 	opened  chan func() // finishes what the menu of contexts has started
 	painter *painter
@@ -88,7 +94,7 @@ type session struct {
 }
 
 // Run shows the view until the user quits, ctx ends or the cluster can no longer be measured. It returns the
-// command that the user has chosen to print, if any.
+// command that the user has chosen to print, if any. The caller closes the terminal, and then calls [Program.Finish].
 func (p *Program) Run(ctx context.Context) (command string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -96,9 +102,13 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		Program: p, changes: make(chan func(*Data)), opened: make(chan func()), changed: map[string]bool{},
 		painter: newPainter(impatient{ctx, p.Terminal}, p.Bandwidth), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
-	defer func() { s.stop() }()
-	typed := make(chan string)
-	p.start(func() { readKeys(ctx, p.Terminal, typed) })
+	if s.keys = make(chan string); p.Bandwidth == 0 {
+		s.painter.link = &link{}
+	}
+	reading, endReading := context.WithCancel(context.WithoutCancel(ctx))
+	defer endReading()
+	defer s.end()
+	p.start(func() { readKeys(reading, p.Terminal, s.keys) })
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
 	s.show(ctx, p.Source)
@@ -108,22 +118,20 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		case <-ctx.Done():
 			return "", context.Cause(ctx)
 		case change := <-s.changes:
-			before := s.fresh.Tick
-			s.change(change, time.Now())
-			if before != nil && before.FirstServing() != s.fresh.Tick.FirstServing() {
-				s.startFeed(ctx) // the feed may be waiting for a member that hangs
-			}
+			s.receive(ctx, change)
 		case finish := <-s.opened:
 			finish()
-		case keys := <-typed:
+		case keys := <-s.keys:
 			quit, err = s.press(ctx, keys, false)
 		case <-p.Terminal.Continued():
 			err = p.Terminal.Reopen()
 			s.painter.forget()
 		case <-p.Terminal.Resized():
 			s.painter.forget()
+			s.painter.link.wake(time.Now())
 		case now := <-frame.C:
 			s.noteSilence(now)
+			s.watchJob(now)
 			if s.typed != "" { // the Esc key alone
 				quit, err = s.press(ctx, "", true)
 			}
@@ -139,6 +147,27 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		if err := s.paint(); err != nil {
 			return "", err
 		}
+	}
+}
+
+// end stops what still runs, and leaves no answer of the terminal for the shell.
+func (s *session) end() {
+	if s.stop(); s.view.job.isRunning() {
+		s.unfinished = s.view.job
+		s.unfinished.interrupt(time.Now())
+	}
+	s.awaitAnswer()
+}
+
+// receive applies new data. If other members serve now, the feeds start again, because they may be waiting for one that hangs.
+func (s *session) receive(ctx context.Context, change func(*Data)) {
+	before := s.fresh.Tick
+	if s.change(change, time.Now()); before == nil || before.Preview {
+		s.painter.link.wake(time.Now())
+	}
+	if before != nil && before.FirstServing() != s.fresh.Tick.FirstServing() {
+		s.startFeed(ctx)
+		s.startObjectFeed(ctx)
 	}
 }
 
@@ -208,41 +237,59 @@ func (s *session) noteSilence(now time.Time) {
 	}
 }
 
+// decode returns the keys in typed bytes, and notes the answers of the terminal among them.
+func (s *session) decode(typed string, final bool) (keys []string) {
+	if keys, s.typed = decodeKeys(s.typed+typed, final); slices.Contains(keys, statusKey) {
+		s.painter.link.answered(time.Now())
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return key == statusKey })
+}
+
 // press handles typed bytes.
 func (s *session) press(ctx context.Context, typed string, final bool) (quit bool, err error) {
-	keys, rest := decodeKeys(s.typed+typed, final)
-	s.typed = rest
-	for _, key := range keys {
-		if key == "ctrl+l" {
+	for _, key := range s.decode(typed, final) {
+		switch key {
+		case "ctrl+l":
 			s.painter.forget()
-			continue
-		}
-		if key == "ctrl+z" {
+		case "ctrl+z":
 			s.painter.forget()
-			if err := s.Terminal.Suspend(); err != nil {
-				return false, err
-			}
-			continue
+			s.awaitAnswer()
+			err = s.Terminal.Suspend()
+		default:
+			s.stale, s.painter.turned = true, true
+			quit = (s.view.job == nil || !s.pressInJob(ctx, key)) && s.pressInView(ctx, key)
 		}
-		s.stale, s.painter.turned = true, true
-		panel := s.view.Panel
-		if s.view, key = s.view.resolve(key); !s.pressInMenu(ctx, key) {
-			if s.view, quit = s.view.Press(key); quit {
-				return true, nil
-			}
-		}
-		if (s.view.opened || s.view.acting || s.view.jumping) && s.Screen.Columns > 0 { // the next key applies to what this one has opened or selected
-			_, s.view = Draw(s.shown, s.view, s.Screen)
-		}
-		if key == "y" && s.view.menu == nil && s.view.acting && s.view.offer.copied {
-			s.painter.copied = s.view.offer.command
-		}
-		if s.view.Panel != panel {
-			s.fresh.Writers, s.fresh.Leases = nil, nil
-			s.startFeed(ctx)
+		if s.painter.link.wake(time.Now()); quit || err != nil {
+			break
 		}
 	}
-	return false, nil
+	return quit, err
+}
+
+// pressInView handles a key that does not belong to the page of a command.
+func (s *session) pressInView(ctx context.Context, key string) (quit bool) {
+	panel := s.view.Panel
+	if s.view, key = s.view.resolve(key); !s.pressInMenu(ctx, key) {
+		if s.view, quit = s.view.Press(key); quit {
+			return true
+		}
+	}
+	// The next key applies to what this one has opened or selected.
+	if v := s.view; (v.opened || v.acting || v.jumping || v.shortcut != "") && s.Screen.Columns > 0 {
+		_, s.view = Draw(s.shown, v, s.Screen)
+	}
+	if key == "y" && s.view.menu == nil && s.view.acting && s.view.offer.copied {
+		s.painter.copied = s.view.offer.command
+	}
+	if command := s.view.wanted; command != "" {
+		s.view.wanted = ""
+		s.offerJob(ctx, command)
+	}
+	if s.view.Panel != panel {
+		s.fresh.Writers, s.fresh.Leases = nil, nil
+		s.startFeed(ctx)
+	}
+	return false
 }
 
 // startFeed starts the feed of the chosen panel, and stops the feed of the previous panel.
@@ -288,6 +335,8 @@ func (s *session) paint() error {
 	lines, view := Draw(s.shown, s.view, s.Screen)
 	s.view = view
 	done, err := s.painter.paint(lines, s.Screen.Columns, s.Screen.Rows)
-	s.stale = !done
+	if s.stale = !done; done && view.job != nil {
+		view.job.seen = true
+	}
 	return err
 }

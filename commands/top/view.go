@@ -75,6 +75,8 @@ type View struct {
 	filter   string
 	unused   string // the last key, if it has done nothing
 	notice   string // why the last command has done nothing
+	shortcut string // a key for which [Draw] must find the command
+	wanted   string // the command that the user wants to run
 	children string // the group that Enter lists for the selected object, if any
 	search   search // on a page
 	page     objectPage
@@ -89,6 +91,8 @@ type View struct {
 	object   *objects.Rate // nil unless the page of an object is open
 	before   *View         // to which Esc returns while jumping
 	menu     *contextMenu  // nil unless it is open
+	job      *job          // nil unless the page of a command is open
+	readOnly bool          // no command may change something
 
 	namespaces     []string // of the resource in scope, as far as they were seen
 	moreNamespaces bool     // the list was too long to see all of them
@@ -132,6 +136,9 @@ func (v View) Press(key string) (_ View, quit bool) {
 		return v, false
 	case isPanelKey(key):
 		return v.showPanel(Panel(key[0] - '1')), false
+	case len(key) == 1 && strings.Contains(shortcutKeys, key) && !v.help:
+		v.shortcut = key
+		return v, false
 	case key == "a" && !v.acting && !v.help:
 		v.opened, v.acting, v.offset, v.offer, v.search = false, true, 0, offer{}, search{}
 		return v, false
@@ -190,9 +197,13 @@ func (v View) resolve(key string) (View, string) {
 	return v.typed("esc"), short
 }
 
-// act handles a key on the page of commands. Enter quits with the selected command, and other keys close the page.
+// act handles a key on the page of commands. Enter runs the selected command, p quits with it, and other keys close the page.
 func (v View) act(key string) (_ View, quit bool) {
-	if key == "enter" {
+	switch key {
+	case "enter":
+		v.wanted = v.offer.command
+		return v, false
+	case "p":
 		v.Command = v.offer.command
 		return v, v.Command != ""
 	}

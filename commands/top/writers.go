@@ -218,12 +218,17 @@ func (s *session) followObject(ctx context.Context) {
 	if s.followed == s.view.object && s.described == described {
 		return
 	}
-	s.unfollow()
-	last := cmp.Or(s.fresh.Object, s.lastObject)
-	s.lastObject = last
-	if s.followed, s.described, s.fresh.Object = s.view.object, described, nil; s.followed == nil {
+	s.lastObject = cmp.Or(s.fresh.Object, s.lastObject)
+	s.followed, s.described, s.fresh.Object = s.view.object, described, nil
+	s.startObjectFeed(ctx)
+}
+
+// startObjectFeed starts the feed of the open object, and stops the previous one.
+func (s *session) startObjectFeed(ctx context.Context) {
+	if s.unfollow(); s.followed == nil {
 		return
 	}
+	last := cmp.Or(s.fresh.Object, s.lastObject)
 	ctx, s.unfollow = context.WithCancel(ctx)
 	o := *s.followed.Object
 	if last != nil && last.Key == o.Key { // a deleted object would return to the revision of its row

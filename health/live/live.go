@@ -15,6 +15,9 @@ import (
 // Window is the time that the series and the growth cover.
 const Window = 10 * time.Minute
 
+// previewTime is the pause after a preview.
+const previewTime = 500 * time.Millisecond
+
 // Monitor measures one cluster. Measure must not be called concurrently.
 type Monitor struct {
 	Doors     health.Doors
@@ -22,6 +25,8 @@ type Monitor struct {
 	Options   health.Options
 	// Patience is the minimum time that Run waits for a member that has become silent. With 0, it waits for the whole timeout.
 	Patience time.Duration
+	// Preview makes Run begin with a measurement that does not wait for a sample of the metrics.
+	Preview bool
 
 	last   *Tick
 	newest int64 // the last known revision
@@ -40,9 +45,10 @@ type Tick struct {
 	GrowthKnown  bool    `json:"-"`    // a member has been measured for long enough
 	Load         []Load  `json:"load"` // of each member of Members, in the same order
 
-	Total  Load     `json:"-"` // the sums of all members
-	Course []Moment `json:"-"` // of the last Window, the newest last
-	Events []Event  `json:"-"` // the last maxEvents, the newest last
+	Preview bool     `json:"-"` // it has no rates yet
+	Total   Load     `json:"-"` // the sums of all members
+	Course  []Moment `json:"-"` // of the last Window, the newest last
+	Events  []Event  `json:"-"` // the last maxEvents, the newest last
 
 	// These are the last known values.
 	clusterID uint64
@@ -64,19 +70,32 @@ func (t *Tick) FirstServing() (endpoint string) {
 	return endpoint
 }
 
+// MostRecent returns the voter with the highest revision among those that answer, or nil.
+func (t *Tick) MostRecent() (found *health.Member) {
+	for i, m := range t.Members {
+		if !m.Learner && m.Status != nil && (found == nil || m.Status.Revision > found.Status.Revision) {
+			found = &t.Members[i]
+		}
+	}
+	return found
+}
+
 // RefusesWrites reports whether the quota is used up: an alarm NOSPACE is armed.
 func (t *Tick) RefusesWrites() bool { return slices.ContainsFunc(t.Members, refusesWrites) }
 
 // Measure checks the cluster once. An error means that no further measurement can succeed; a
 // cluster that is unhealthy or does not answer is no error.
 func (m *Monitor) Measure(ctx context.Context) (*Tick, error) {
-	return m.measureThrough(ctx, m.doors())
+	return m.measureThrough(ctx, m.doors(), false)
 }
 
-func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors) (*Tick, error) {
+func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors, preview bool) (*Tick, error) {
 	opts := m.Options
 	if m.last != nil {
 		opts.Previous = &m.last.Facts
+	}
+	if preview {
+		opts.Sample = 0
 	}
 	report, err := health.Check(ctx, doors, m.Endpoints, opts)
 	switch {
@@ -88,7 +107,12 @@ func (m *Monitor) measureThrough(ctx context.Context, doors health.Doors) (*Tick
 	if m.Options.Shown != "" { // a person watches; programs get each measurement as it is
 		m.steady(&report)
 	}
-	return m.add(report), nil
+	if preview { // the next measurement reports what is really missing
+		report.Gaps = nil
+	}
+	tick := m.add(report)
+	tick.Preview = preview
+	return tick, nil
 }
 
 // Run measures at every interval until fn returns an error or ctx ends. After a slow measurement, it waits half an interval.
@@ -97,9 +121,12 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 	defer cancel()
 	doors := Supervised(ctx, m.doors(), m.Patience, m.Options.Timeout)
 	var known []health.Member
-	for {
-		next := time.Now().Add(interval)
-		tick, err := m.measureThrough(ctx, doors(known))
+	for preview := m.Preview; ; preview = false {
+		next, least := time.Now().Add(interval), interval/2 // a very short period has no meaningful rates
+		if preview {
+			next, least = time.Time{}, previewTime
+		}
+		tick, err := m.measureThrough(ctx, doors(known), preview)
 		if err != nil {
 			return err
 		}
@@ -107,7 +134,7 @@ func (m *Monitor) Run(ctx context.Context, interval time.Duration, fn func(*Tick
 		if err := fn(tick); err != nil {
 			return err
 		}
-		if err := sleep.For(ctx, max(time.Until(next), interval/2)); err != nil { // a very short period has no meaningful rates
+		if err := sleep.For(ctx, max(time.Until(next), least)); err != nil {
 			return err
 		}
 	}

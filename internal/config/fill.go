@@ -34,7 +34,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 			return err
 		}
 	}
-	file, err := Load(f.ConfigFile, env)
+	file, err := f.load(env)
 	if f.CreatesFile && errors.Is(err, os.ErrNotExist) {
 		file, err = &File{}, nil
 	}
@@ -64,6 +64,13 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 		return err
 	}
 	return f.refuseMixture(choice)
+}
+
+func (f *Flags) load(env *cli.Env) (*File, error) {
+	if f.Inherited != nil {
+		return f.Inherited.File, nil
+	}
+	return Load(f.ConfigFile, env)
 }
 
 func (f *Flags) fillAll(fs *pflag.FlagSet, env *cli.Env, choice contextChoice) (err error) {

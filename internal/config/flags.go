@@ -45,6 +45,8 @@ type Flags struct {
 	CreatesFile   bool // Fill accepts that the file of --config is missing
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
+	// Inherited is set if the command runs inside another one.
+	Inherited *Inherited
 
 	Root  fs.FS      // the files that discovery looks at, nil means the machine's
 	Found etcd.Found // what discovery found, after Connection
@@ -150,4 +152,10 @@ func Variable(f *pflag.Flag) string {
 		return ""
 	}
 	return nativePrefix + suffix(f.Name)
+}
+
+// Inherited is what a run has read when it started. A command inside it uses the same, even if the files have changed since.
+type Inherited struct {
+	File *File
+	Auth etcd.Auth
 }

@@ -27,6 +27,28 @@ func quote(text string) string {
 	return string(quoted) + "'"
 }
 
+// ShellWords returns the arguments of a command line. ok is false unless ShellLine could have written that line,
+// for example if it has a pipe or a variable.
+func ShellWords(line string) (args []string, ok bool) {
+	var word []byte
+	quoted := false
+	for i := 0; i < len(line); i++ {
+		switch c := line[i]; {
+		case c == '\'':
+			quoted = !quoted
+		case c == ' ' && !quoted:
+			args, word = append(args, string(word)), nil
+		case c == '\\' && !quoted && i+1 < len(line):
+			i++
+			word = append(word, line[i])
+		default:
+			word = append(word, c)
+		}
+	}
+	args = append(args, string(word))
+	return args, ShellLine(args...) == line
+}
+
 // IsQuoted reports whether the first part of a command line ends inside single quotes.
 func IsQuoted(beginning string) (quoted bool) {
 	for i := 0; i < len(beginning); i++ {

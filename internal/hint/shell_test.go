@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -88,5 +89,18 @@ func TestAnArgumentCannotLeaveItsQuotes(t *testing.T) {
 	}
 	if strings.Contains(line, "\n"+hint.Indent) || hint.IsQuoted(line) || !hint.IsQuoted(line[:strings.Index(line, "echo")]) {
 		t.Errorf("%s has an indented line, or its quotes are misread", line)
+	}
+}
+
+func TestShellWordsReadsOnlyWhatShellLineWrites(t *testing.T) {
+	t.Parallel()
+	args := []string{"a b", "", "it's", "$(touch x)", `back\slash\`, `\'`, "--a=b c", "=x"}
+	if got, ok := hint.ShellWords(hint.ShellLine(args...)); !ok || !slices.Equal(got, args) {
+		t.Errorf("got %q, %t", got, ok)
+	}
+	for _, line := range []string{"a && b", "a | b", "a $HOME", "a 'b", `a "b"`, "a  b", "a <file>", `a \`} {
+		if got, ok := hint.ShellWords(line); ok {
+			t.Errorf("%s: got %q", line, got)
+		}
 	}
 }

@@ -136,12 +136,20 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 	}
 }
 
+// ageAbove formats an age that is above a limit, so that rounding does not make them look equal.
+func ageAbove(age time.Duration, limit string) string {
+	if text := output.Elapsed(age); text != limit {
+		return text
+	}
+	return "over " + limit
+}
+
 // blameArchive names the archive in the judgement of a backup that is too old although a log continues it.
 func (f *Freshness) blameArchive(j judged, now time.Time) judged {
 	if f.LogRevision > 0 && errors.Is(j.err, ErrTooOld) {
 		j.err = hint.With(j.err, "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository")
 		j.problem = fmt.Sprintf("the archive ended %s ago, at revision %d; the limit is %s",
-			output.Elapsed(now.Sub(f.LogEnd)), f.LogRevision, output.Seconds(f.MaxSeconds))
+			ageAbove(now.Sub(f.LogEnd), output.Seconds(f.MaxSeconds)), f.LogRevision, output.Seconds(f.MaxSeconds))
 	}
 	return j
 }
@@ -296,7 +304,7 @@ func judgeAge(what string, all []dated, limit time.Duration, now time.Time) (j j
 		if age <= limit {
 			return j
 		}
-		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, ShortID(j.name), output.Elapsed(age), output.Duration(limit))
+		tooOld = fmt.Sprintf("the newest %s, %s, is %s old; the limit is %s", what, ShortID(j.name), ageAbove(age, output.Duration(limit)), output.Duration(limit))
 	}
 	switch {
 	case limit <= 0:

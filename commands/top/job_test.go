@@ -1,0 +1,194 @@
+package top
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+)
+
+// quietTerminal accepts all output.
+type quietTerminal struct{ hangingTerminal }
+
+func (quietTerminal) Write(p []byte) (int, error) { return len(p), nil }
+
+// driver presses keys in a session. It needs the clock of synctest.
+type driver struct {
+	*session
+	t   *testing.T
+	ran []string
+}
+
+func drive(t *testing.T, command func(ctx context.Context, terminal cli.Terminal) int) *driver {
+	d := &driver{t: t, session: &session{Program: &Program{Terminal: quietTerminal{}}, painter: newPainter(io.Discard, 1<<20), stop: func() {}, fresh: cluster()}}
+	d.fresh.Tick.Cluster.ID = 0xc1
+	d.source.Run = func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, _ int) int {
+		d.ran = append(d.ran, clusterID+" "+strings.Join(args, " "))
+		return command(ctx, terminal)
+	}
+	d.send("")
+	return d
+}
+
+// send types keys in one piece, and returns the screen after the command has reacted.
+func (d *driver) send(keys string) (screen string, quit bool) {
+	quit, err := d.press(d.t.Context(), keys, true)
+	synctest.Wait()
+	if d.watchJob(time.Now()); err != nil || d.paint() != nil {
+		d.t.Fatal(err)
+	}
+	lines, _ := Draw(d.shown, d.view, d.Screen)
+	return strings.Join(lines, "\n"), quit
+}
+
+func (d *driver) shows(keys, want string) string {
+	d.t.Helper()
+	screen, quit := d.send(keys)
+	if quit || !strings.Contains(screen, want) {
+		d.t.Fatalf("after %q: quit: %t, want %q in\n%s", keys, quit, want, screen)
+	}
+	return screen
+}
+
+func succeeds(context.Context, cli.Terminal) int { return 0 }
+
+func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.shows(up+"Dy", "Run this command?") // pasted
+		d.shows("\r", "Press y to run the command")
+		d.shows("n", "Cancelled")
+		if d.shows("D", "member control-3 of cluster 00000000000000c1"); d.ran != nil {
+			t.Fatalf("ran %q", d.ran)
+		}
+		d.fresh.Tick.Cluster.ID = 0xc2 // another cluster answers before the user does
+		if d.shows("y", "done in"); fmt.Sprint(d.ran) != "[00000000000000c1 defrag-all --members 00000000000000a3]" {
+			t.Errorf("ran %q", d.ran)
+		}
+		d.shows("\x1b", "1 Overview")
+	})
+}
+
+func TestOnlyASuccessfulPlanCanBeRun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		code := 5
+		d := drive(t, func(context.Context, cli.Terminal) int { return code })
+		d.shows("D", "ended with exit code 5")
+		d.shows("r", "Press Esc to go back")
+		code = 0
+		d.shows("\rR", "done in") // member replace
+		d.shows("r", "Press Esc to go back")
+		d.shows("\rD", "r run this plan")
+		d.shows("r", "Run this command?")
+		if d.shows("y", "done in"); d.ran[len(d.ran)-1] != "00000000000000c1 defrag-all" {
+			t.Errorf("ran %q", d.ran)
+		}
+	})
+}
+
+func TestAReadOnlyViewChangesNothing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.ReadOnly, d.view.readOnly = true, true
+		d.shows("D", "done in")
+		d.shows("r", "Press Esc to go back")
+		for _, keys := range []string{"\rB", up + "D", "L", "a\r"} {
+			d.shows(keys, "top runs with --read-only")
+		}
+		if len(d.ran) != 1 {
+			t.Errorf("ran %q", d.ran)
+		}
+	})
+}
+
+func TestTheViewWaitsForItsCommand(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		step := make(chan struct{})
+		d := drive(t, func(ctx context.Context, terminal cli.Terminal) int {
+			<-ctx.Done()
+			<-step
+			fmt.Fprintln(terminal, context.Cause(ctx))
+			return 130
+		})
+		d.shows("B", "Run this command?")
+		for _, keys := range []string{"y", "q", "\x1b", "2", "c"} {
+			d.shows(keys, "running for")
+		}
+		d.shows("\x03\x03", "stopping")
+		time.Sleep(quitGrace)
+		if _, quit := d.send("\x03"); !quit {
+			t.Fatal("another Ctrl-C does not quit")
+		}
+		var after strings.Builder
+		time.AfterFunc(time.Minute, func() { close(step) })
+		d.end()
+		if d.Finish(&after); !strings.Contains(after.String(), "interrupted by signal") {
+			t.Errorf("got %q", after.String())
+		}
+	})
+}
+
+func TestACommandAsksInTheView(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, func(_ context.Context, terminal cli.Terminal) int {
+			env := &cli.Env{TTY: func() (cli.Terminal, error) { return terminal, nil }}
+			yes, _ := env.Ask("Continue?")
+			password, _ := env.AskPassword("Password: ")
+			fmt.Fprintln(terminal, yes, password == "q/hunter")
+			return 0
+		})
+		d.shows("Hy", "Continue? [y/N] _") // the y is too early
+		d.shows("yes", "Continue? [y/N] yes_")
+		d.shows("\r", "Password: _")
+		for _, step := range [][2]string{{"q/hunter", "Password: _"}, {"\r", "true true"}} {
+			if strings.Contains(d.shows(step[0], step[1]), "hunter") {
+				t.Error("the password is shown")
+			}
+		}
+	})
+}
+
+func TestTheOutputOfACommandCannotControlTheTerminal(t *testing.T) {
+	t.Parallel()
+	c := &console{}
+	fmt.Fprint(c, "a \x1b[2J\x1b[8mb\n\x1b[?7l"+eraseLine+"10%\x1b[?7h", eraseLine+"\x1b[32mok\x1b[0m 0123456789界\n")
+	var got []string
+	for _, l := range c.lines(14) {
+		got = append(got, l.render(Screen{Colour: true}))
+	}
+	if want := `["a \\x1b[2Jb" "\x1b[32mok\x1b[m 0123456789" "界"]`; fmt.Sprintf("%q", got) != want {
+		t.Errorf("got %q, want %s", got, want)
+	}
+	for range 3 {
+		fmt.Fprint(c, strings.Repeat("x\n", maxOutput/3))
+	}
+	if first := c.lines(80)[0].plain(); len(c.written) > maxOutput || !strings.Contains(first, "dropped") {
+		t.Errorf("kept %d bytes; the first line is %q", len(c.written), first)
+	}
+}
+
+func TestWhichCommandsTheViewRuns(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"--context=a health": "reads", "health --watch": "", "top": "", "disk check --gentle": "", "member remove a2": "", "alarm disarm": "",
+		"check consistency && etcdkit alarm disarm": "", "member add NAME --peer-urls URL": "", "'--config=a b' defrag-all --dry-run": "reads",
+		"member replace a2 --name m --peer-urls u": "", "member replace a2 --name m --peer-urls u --dry-run": "reads",
+		"member replace a2 --peer-urls u --name --dry-run": "", "alarm recover": "changes", "snapshot save b/": "changes", "get a": "asks",
+	} {
+		r, ok := runnableOf("etcdkit " + command)
+		got := map[[3]bool]string{{true, false, false}: "reads", {true, true, false}: "asks", {true, true, true}: "changes"}[[3]bool{ok, r.effect != "", r.changes}]
+		if got != want {
+			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package top
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// runnable is a command that the view may run.
+type runnable struct {
+	command string
+	args    []string // without the name of the program
+	effect  string   // what the user must confirm first; "" if the command only reads
+	changes bool     // the cluster or a repository
+}
+
+const dryRun = "--dry-run"
+
+// runnableOf returns a command as the view runs it. ok is false for one that needs a shell, another host or a value of
+// the user, and for one that removes a member.
+func runnableOf(command string) (r runnable, ok bool) {
+	words, ok := hint.ShellWords(command)
+	if !ok || len(words) < 2 || words[0] != "etcdkit" {
+		return r, false
+	}
+	r = runnable{command: command, args: words[1:]}
+	for words = r.args; len(words) > 0 && strings.HasPrefix(words[0], "--") && strings.Contains(words[0], "="); {
+		words = words[1:] // a connection flag
+	}
+	is := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			path := strings.Fields(name)
+			return len(words) >= len(path) && slices.Equal(words[:len(path)], path)
+		})
+	}
+	last := len(words) - 1
+	isPlan := last > 0 && words[last] == dryRun && !strings.HasPrefix(words[last-1], "-") // otherwise it could be the value of a flag
+	switch {
+	case is("health"):
+		return r, last == 0
+	case is("alarm list", "check consistency", "db du", "kube describe", "kube get", "kube history"),
+		is("alarm recover", "defrag-all", "member replace") && isPlan:
+		return r, true
+	case is("get", "watch"):
+		r.effect = "It shows the value on this screen, even if it is a secret."
+		return r, true
+	case is("snapshot save"):
+		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
+	case is("defrag-all"):
+		r.effect = "A member serves no requests while it is defragmented. The command first checks that the others keep the quorum."
+	case is("move-leader"):
+		r.effect = "Another member becomes the leader. Requests may fail for a moment."
+	case is("member promote"):
+		r.effect = "The learner gets a vote, so it counts for the quorum."
+	case is("alarm recover"):
+		r.effect = "It compacts the history, which cannot be undone. It then defragments the members and disarms the alarm."
+	default:
+		return r, false
+	}
+	r.changes = true
+	return r, true
+}
+
+// planned returns the command that carries out a dry run, if the view may run it.
+func (r runnable) planned() (runnable, bool) {
+	command, isPlan := strings.CutSuffix(r.command, " "+dryRun)
+	next, ok := runnableOf(command)
+	return next, isPlan && ok
+}

@@ -1,0 +1,33 @@
+package commands
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/top"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+)
+
+// runnerOf returns what runs a command inside top, with all its guards. It uses the configuration and the login of a, so
+// that it reaches the cluster on the screen.
+func runnerOf(a *app.App) (top.Run, error) {
+	conn, err := a.Connection()
+	if err != nil {
+		return nil, err
+	}
+	inherited, second := &config.Inherited{File: a.Global.File, Auth: conn.Auth}, a.Global.SecondCluster
+	environ, now := a.Environ, a.Now
+	return func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, columns int) int {
+		env := &cli.Env{
+			In: strings.NewReader(""), Out: terminal, Err: terminal, TTY: func() (cli.Terminal, error) { return terminal, nil },
+			Live: true, InTTY: true, OutTTY: true, OneTTY: true, Width: columns, ErrWidth: columns, Environ: environ, Now: now,
+		}
+		inner := app.New("etcdkit", cli.Native, env)
+		inner.Global.Inherited, inner.Global.SecondCluster = inherited, second
+		line := slices.Concat([]string{"--expect-cluster-id=" + clusterID}, args)
+		return nativeProgram(inner, line).run(ctx, env, line)
+	}, nil
+}
