@@ -24,7 +24,7 @@ func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
 		}
 	}
 	selects(endpoint)
-	cmd := program(t, "etcdkit", "", "top --config "+file)
+	cmd := program(t, "etcdkit", "", "top --bandwidth 1MB --config "+file)
 	cmd.Dir = dir
 	term := pty.Start(t, 120, cmd)
 	term.Wait("Password")

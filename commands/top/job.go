@@ -140,6 +140,8 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 		s.view.notice = "Cancelled; the command was not run."
 	case j.seen:
 		s.startJob(ctx, j)
+	default:
+		s.view.notice = "Read the question first. Then press y again."
 	}
 	return true
 }
