@@ -203,7 +203,9 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	}
 	command, err := p.Run(ctx)
 	closeErr := terminal.Close()
-	p.Finish(env.Out)
+	if code := p.Finish(env.Out); code != 0 { // it has printed its error
+		return &cli.ChildExit{Code: code}
+	}
 	if err != nil || command == "" {
 		return app.Judged(err)
 	}

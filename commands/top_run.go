@@ -8,7 +8,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/config"
 )
 
 // runnerOf returns what runs a command inside top, with all its guards. It uses the configuration and the login of a, so
@@ -18,7 +17,6 @@ func runnerOf(a *app.App) (top.Run, error) {
 	if err != nil {
 		return nil, err
 	}
-	inherited, second := &config.Inherited{File: a.Global.File, Auth: conn.Auth}, a.Global.SecondCluster
 	environ, now := a.Environ, a.Now
 	return func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, columns int) int {
 		env := &cli.Env{
@@ -26,7 +24,7 @@ func runnerOf(a *app.App) (top.Run, error) {
 			Live: true, InTTY: true, OutTTY: true, OneTTY: true, Width: columns, ErrWidth: columns, Environ: environ, Now: now,
 		}
 		inner := app.New("etcdkit", cli.Native, env)
-		inner.Global.Inherited, inner.Global.SecondCluster = inherited, second
+		inner.Global.Inherit(&a.Global, conn.Auth)
 		line := slices.Concat([]string{"--expect-cluster-id=" + clusterID}, args)
 		return nativeProgram(inner, line).run(ctx, env, line)
 	}, nil

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -24,25 +25,34 @@ func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
 		}
 	}
 	selects(endpoint)
-	cmd := program(t, "etcdkit", "", "top --bandwidth 1MB --config "+file)
-	cmd.Dir = dir
+	cmd := program(t, "etcdkit", "", "top --bandwidth 1MB --no-journal --config "+file)
+	cmd.Dir, cmd.Env = dir, append(cmd.Env, "XDG_STATE_HOME="+dir)
 	term := pty.Start(t, 120, cmd)
 	term.Wait("Password")
 	term.Type("hunter2\n")
 	shows(t, term, "1 of 1 voter")
 	selects(etcdtest.ReservePort(t))
-	for _, step := range [][2]string{
-		{"B", "y run"}, {"y", "Command  done in"}, {"\r", "1 Overview"},
-		{"\x1b[HD", "y run"}, {"y", "Continue? [y/N] _"}, {"y\r", "Command  done in"}, {"", "ok     defrag"},
-	} {
-		term.Type(step[0])
-		shows(t, term, step[1])
+	confirm := func(key string) {
+		term.Type(key)
+		shows(t, term, "y run")
+		time.Sleep(time.Second) // top ignores an earlier answer
+		term.Type("y")
 	}
+	confirm("B")
+	shows(t, term, "Command  done in")
+	confirm("\r\x1b[HD")
+	shows(t, term, "Continue? [y/N] _")
+	term.Type("y\r")
+	shows(t, term, "ok     defrag")
+	shows(t, term, "Command  done in")
 	term.Type("q")
 	term.End()
 	saved, _ := filepath.Glob(filepath.Join(dir, "backups", "*", "*.json"))
 	if err := cmd.Wait(); err != nil || len(saved) == 0 || strings.Contains(term.Raw(), "hunter2") {
 		t.Errorf("saved %q, %v; or the password was shown", saved, err)
+	}
+	if journals, _ := filepath.Glob(filepath.Join(dir, "etcdkit", "journal*")); len(journals) > 0 {
+		t.Errorf("wrote %q despite --no-journal", journals)
 	}
 }
 
@@ -52,7 +62,7 @@ func TestTopListsObjectsWithoutQuorum(t *testing.T) {
 	if _, err := etcdtest.Client(t, servers.Endpoints()[0]).Put(t.Context(), "/registry/configmaps/shop/a", `{"kind":"ConfigMap","apiVersion":"v1"}`); err != nil {
 		t.Fatal(err)
 	}
-	term := pty.Start(t, 100, program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 2s"))
+	term := pty.Start(t, 100, program(t, "etcdkit", servers.Endpoints()[0], "top --interval 500ms --command-timeout 2s --etcd-prefix /registry"))
 	shows(t, term, "2 of 2 voters alive")
 	servers.Members[1].Kill()
 	for _, step := range [][2]string{{"", "quorum is lost"}, {":cm\r", "configmaps  1 object"}, {"", "It may be outdated"}, {"y", "kind: ConfigMap"}} {

@@ -33,16 +33,18 @@ const (
 	hiddenInput
 )
 
-// eraseLine is what a line of progress writes before its next text.
-const eraseLine = "\r\x1b[K"
+// A line of progress writes these before and after its text.
+const eraseLine, progressEnd = "\r\x1b[K", "\x1b[?7h"
 
 func (c *console) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	kept := p
 	if at := bytes.LastIndex(p, []byte(eraseLine)); at >= 0 {
-		c.written = append(c.written, p[:at]...)
-		c.written, kept = c.written[:bytes.LastIndexByte(c.written, '\n')+1], p[at+len(eraseLine):]
+		c.written, kept = append(c.written, p[:at]...), p[at+len(eraseLine):]
+	}
+	if len(kept) < len(p) || bytes.HasSuffix(c.written, []byte(progressEnd)) { // a note replaces the progress, too
+		c.written = c.written[:bytes.LastIndexByte(c.written, '\n')+1]
 	}
 	if c.written = append(c.written, kept...); len(c.written) > maxOutput {
 		c.written, c.dropped = slices.Clone(c.written[len(c.written)-maxOutput/2:]), true

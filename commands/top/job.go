@@ -22,10 +22,10 @@ type job struct {
 	clusterID string // that was shown when the user chose the command
 	from      View   // to which Esc returns
 
-	seen     bool     // the terminal has shown the question
-	console  *console // nil until the user has confirmed the command
-	typed    string   // the answer to a question of the command
-	follows  bool     // the page shows the end of the output
+	drawn    time.Time // when the question was sent to the terminal completely
+	console  *console  // nil until the user has confirmed the command
+	typed    string    // the answer to a question of the command
+	follows  bool      // the page shows the end of the output
 	began    time.Time
 	took     time.Duration
 	stop     context.CancelCauseFunc
@@ -35,8 +35,12 @@ type job struct {
 	ended    bool // the session has seen the end
 }
 
-// quitGrace is how long another Ctrl-C counts as a repeat of the one that has stopped a command.
-const quitGrace = time.Second
+const (
+	// readingTime is how long a question must have been on the screen. An earlier y belongs to a word that was typed or pasted.
+	readingTime = 400 * time.Millisecond
+	// quitGrace is how long another Ctrl-C counts as a repeat of the one that has stopped a command.
+	quitGrace = time.Second
+)
 
 // offerJob opens the page of a command, and starts it unless it needs a confirmation.
 func (s *session) offerJob(ctx context.Context, command string) {
@@ -127,7 +131,7 @@ func (s *session) pressInJob(ctx context.Context, key string) (handled bool) {
 	return true
 }
 
-// confirm handles the answer to the question of the view. A y that was typed or pasted before the question appeared does not count.
+// confirm handles the answer to the question of the view.
 func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	j := s.view.job
 	switch {
@@ -138,7 +142,7 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	case key != "y":
 		s.view = j.from
 		s.view.notice = "Cancelled; the command was not run."
-	case j.seen:
+	case !j.drawn.IsZero() && time.Since(j.drawn) >= readingTime+s.painter.link.roundTrip():
 		s.startJob(ctx, j)
 	default:
 		s.view.notice = "Read the question first. Then press y again."
@@ -190,18 +194,19 @@ func (j *job) answer(key string) {
 	}
 }
 
-// Finish waits for the command that was running when the view ended, and prints its output. A command such as
-// defrag-all first completes its step. The caller must have closed the terminal, so that a signal can end the wait.
-func (p *Program) Finish(w io.Writer) {
+// Finish waits for the command that was running when the view ended, prints its output and returns its exit code. A
+// command such as defrag-all first completes its step. The caller must have closed the terminal, so that signals can end the wait.
+func (p *Program) Finish(w io.Writer) (code int) {
 	j := p.unfinished
 	if j == nil {
-		return
+		return 0
 	}
-	fmt.Fprintf(w, "waiting for this command to stop:\n  %s\n", j.command)
+	fmt.Fprintf(w, "waiting for this command to finish its step:\n  %s\n", j.command)
 	<-j.finished
 	for _, l := range j.console.lines(maxOutput) {
 		fmt.Fprintln(w, l.plain())
 	}
+	return j.code
 }
 
 // jobPage returns the page of a command below the members, which show its effect.

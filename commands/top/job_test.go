@@ -20,12 +20,13 @@ func (quietTerminal) Write(p []byte) (int, error) { return len(p), nil }
 // driver presses keys in a session. It needs the clock of synctest.
 type driver struct {
 	*session
-	t   *testing.T
-	ran []string
+	t     *testing.T
+	ran   []string
+	pause time.Duration // after each key
 }
 
 func drive(t *testing.T, command func(ctx context.Context, terminal cli.Terminal) int) *driver {
-	d := &driver{t: t, session: &session{Program: &Program{Terminal: quietTerminal{}}, painter: newPainter(io.Discard, 1<<20), stop: func() {}, fresh: cluster()}}
+	d := &driver{t: t, pause: readingTime, session: &session{Program: &Program{Terminal: quietTerminal{}}, painter: newPainter(io.Discard, 1<<20), stop: func() {}, fresh: cluster()}}
 	d.fresh.Tick.Cluster.ID = 0xc1
 	d.source.Run = func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, _ int) int {
 		d.ran = append(d.ran, clusterID+" "+strings.Join(args, " "))
@@ -42,6 +43,7 @@ func (d *driver) send(keys string) (screen string, quit bool) {
 	if d.watchJob(time.Now()); err != nil || d.paint() != nil {
 		d.t.Fatal(err)
 	}
+	time.Sleep(d.pause)
 	lines, _ := Draw(d.shown, d.view, d.Screen)
 	return strings.Join(lines, "\n"), quit
 }
@@ -61,7 +63,10 @@ func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := drive(t, succeeds)
-		d.shows(up+"Dy", "Run this command?") // pasted
+		d.pause = readingTime / 4
+		d.shows(up+"Dy", "Run this command?")   // pasted
+		d.shows("y", "Read the question first") // typed as a word
+		d.pause = readingTime
 		d.shows("\r", "Press y to run the command")
 		d.shows("n", "Cancelled")
 		if d.shows("D", "member control-3 of cluster 00000000000000c1"); d.ran != nil {
@@ -131,7 +136,7 @@ func TestTheViewWaitsForItsCommand(t *testing.T) {
 		var after strings.Builder
 		time.AfterFunc(time.Minute, func() { close(step) })
 		d.end()
-		if d.Finish(&after); !strings.Contains(after.String(), "interrupted by signal") {
+		if code := d.Finish(&after); code != 130 || !strings.Contains(after.String(), "interrupted by signal") {
 			t.Errorf("got %q", after.String())
 		}
 	})
@@ -161,7 +166,8 @@ func TestACommandAsksInTheView(t *testing.T) {
 func TestTheOutputOfACommandCannotControlTheTerminal(t *testing.T) {
 	t.Parallel()
 	c := &console{}
-	fmt.Fprint(c, "a \x1b[2J\x1b[8mb\n\x1b[?7l"+eraseLine+"10%\x1b[?7h", eraseLine+"\x1b[32mok\x1b[0m 0123456789界\n")
+	fmt.Fprint(c, "a \x1b[2J\x1b[8mb\n\x1b[?7l"+eraseLine+"10%\x1b[?7h", eraseLine+"20%\x1b[?7h")
+	fmt.Fprint(c, "\x1b[32mok\x1b[0m 0123456789界\n")
 	var got []string
 	for _, l := range c.lines(14) {
 		got = append(got, l.render(Screen{Colour: true}))

@@ -15,16 +15,28 @@ const (
 	burstBytes = 256 << 10
 	// burstTime is how long after a key its page may take to be read from the cluster.
 	burstTime = 3 * time.Second
-	// answerTime is how long the view waits for an answer before it leaves the terminal to the shell.
-	answerTime = 1500 * time.Millisecond
+	// slowPause is the time without questions after a slow answer.
+	slowPause = 30 * time.Second
+	// Before the shell gets the terminal, the view waits this long for the first answer, which may never come, or for a later one.
+	firstAnswerTime, answerTime = 1500 * time.Millisecond, 10 * time.Second
 )
 
 // link measures the connection to the terminal, so that a fast one gets a new page at once. Updates never get more
 // than the budget: tmux answers at once, even if its client is behind a slow link. A nil link is never fast.
 type link struct {
 	fast       bool
-	asked, due time.Time // of the open question; a fast link answers before due
-	until      time.Time // the end of the burst
+	first      time.Duration // of the answer to the first question, which measures no data; 0 before it
+	asked, due time.Time     // of the open question; a fast link answers before due
+	until      time.Time     // the end of the burst
+	resume     time.Time     // of the questions
+}
+
+// roundTrip returns the time that the terminal needs for an answer, or 0 if it is unknown.
+func (l *link) roundTrip() time.Duration {
+	if l == nil {
+		return 0
+	}
+	return l.first
 }
 
 // wake begins a burst, because the user waits for a new page.
@@ -44,7 +56,7 @@ func (l *link) extra(now time.Time) int {
 
 // question returns what measures the link after a write of this size, or "".
 func (l *link) question(now time.Time, bytes int) string {
-	if l == nil || l.isAsking() || bytes < sampleBytes || now.After(l.until) {
+	if l == nil || l.isAsking() || l.first > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
 		return ""
 	}
 	l.asked, l.due = now, now.Add(time.Duration(bytes)*time.Second/fastBandwidth)
@@ -55,9 +67,17 @@ func (l *link) isAsking() bool { return l != nil && !l.asked.IsZero() }
 
 // answered notes the answer of the terminal.
 func (l *link) answered(now time.Time) {
-	if l.isAsking() {
-		l.fast, l.asked = !now.After(l.due), time.Time{}
+	switch {
+	case !l.isAsking():
+		return
+	case l.first == 0:
+		l.first = max(1, now.Sub(l.asked))
+	case now.After(l.due):
+		l.fast, l.resume = false, now.Add(slowPause)
+	default:
+		l.fast = true
 	}
+	l.asked = time.Time{}
 }
 
 // awaitAnswer reads the answer to an open question, which would otherwise appear at the prompt of the shell.
@@ -66,11 +86,16 @@ func (s *session) awaitAnswer() {
 	if !l.isAsking() {
 		return
 	}
-	late := time.After(time.Until(l.asked.Add(answerTime)))
+	late := time.After(answerTime)
+	if l.first == 0 {
+		late = time.After(time.Until(l.asked.Add(firstAnswerTime)))
+	}
 	for l.isAsking() {
 		select {
 		case typed := <-s.keys:
 			_ = s.decode(typed, false) // the view has ended for these keys
+		case <-s.gone:
+			return
 		case <-late:
 			return
 		}

@@ -21,7 +21,7 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sent strings.Builder
 			p := newPainter(&sent, 0)
-			p.link = &link{}
+			p.link = &link{first: time.Millisecond}
 			p.link.wake(time.Now())
 			if done, _ := p.paint(page("a"), 200, 50); done || !strings.HasSuffix(sent.String(), askStatus) {
 				t.Fatalf("%s: sent %d bytes before the link was measured", name, sent.Len())
@@ -33,7 +33,10 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 			if done, _ := p.paint(page("b"), 200, 50); done != tc.want || !done && sent.Len() > 2*DefaultBandwidth {
 				t.Errorf("%s: done: %t, after %d bytes", name, done, sent.Len())
 			}
-			if time.Sleep(2 * time.Second); tc.want && p.link.extra(time.Now()) > 0 {
+			if time.Sleep(2 * time.Second); name == "slow" && (p.link.isAsking() || p.link.question(time.Now(), sampleBytes) != "") {
+				t.Error("a slow link is asked again at once")
+			}
+			if tc.want && p.link.extra(time.Now()) > 0 {
 				t.Error("the burst continues although the terminal no longer answers")
 			}
 		})
@@ -43,8 +46,8 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 func TestTheAnswerOfTheTerminalDoesNotReachTheShell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &session{painter: &painter{link: &link{asked: time.Now()}}, keys: make(chan string), stop: func() {}}
-		time.AfterFunc(time.Second, func() { s.keys <- "x\x1b["; s.keys <- "0n" })
+		s := &session{painter: &painter{link: &link{first: time.Millisecond, asked: time.Now()}}, keys: make(chan string), stop: func() {}}
+		time.AfterFunc(5*time.Second, func() { s.keys <- "x\x1b["; s.keys <- "0n" })
 		if s.end(); s.painter.link.isAsking() {
 			t.Error("the answer was not read")
 		}

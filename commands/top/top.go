@@ -67,7 +67,8 @@ const (
 // session is the state of a running program. Only its own goroutine uses it.
 type session struct {
 	*Program
-	keys    chan string // what the terminal sends
+	keys    chan string   // what the terminal sends
+	gone    chan struct{} // closed when the terminal sends nothing any more
 	changes chan func(*Data)
 	opened  chan func() // finishes what the menu of contexts has started
 	painter *painter
@@ -102,17 +103,20 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		Program: p, changes: make(chan func(*Data)), opened: make(chan func()), changed: map[string]bool{},
 		painter: newPainter(impatient{ctx, p.Terminal}, p.Bandwidth), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
-	if s.keys = make(chan string); p.Bandwidth == 0 {
+	if s.keys, s.gone = make(chan string), make(chan struct{}); p.Bandwidth == 0 {
 		s.painter.link = &link{}
 	}
 	reading, endReading := context.WithCancel(context.WithoutCancel(ctx))
 	defer endReading()
 	defer s.end()
-	p.start(func() { readKeys(reading, p.Terminal, s.keys) })
+	p.start(func() { readKeys(reading, p.Terminal, s.keys); close(s.gone) })
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
 	s.show(ctx, p.Source)
 	for {
+		if err := s.paint(); err != nil {
+			return "", err
+		}
 		quit, err := false, error(nil)
 		select {
 		case <-ctx.Done():
@@ -144,9 +148,6 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		}
 		s.followListing(ctx)
 		s.followObject(ctx)
-		if err := s.paint(); err != nil {
-			return "", err
-		}
 	}
 }
 
@@ -335,8 +336,8 @@ func (s *session) paint() error {
 	lines, view := Draw(s.shown, s.view, s.Screen)
 	s.view = view
 	done, err := s.painter.paint(lines, s.Screen.Columns, s.Screen.Rows)
-	if s.stale = !done; done && view.job != nil {
-		view.job.seen = true
+	if s.stale = !done; done && view.job != nil && view.job.drawn.IsZero() {
+		view.job.drawn = time.Now()
 	}
 	return err
 }

@@ -82,8 +82,8 @@ func (f *Flags) discoverSRV() ([]string, error) {
 func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 	a := f.Conn.Auth
 	switch {
-	case f.Inherited != nil:
-		return f.Inherited.Auth, nil
+	case f.outer != nil:
+		return f.login, nil
 	case a.Token != "":
 		return etcd.Auth{Token: a.Token}, nil
 	case a.User == "":

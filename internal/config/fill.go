@@ -66,13 +66,6 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	return f.refuseMixture(choice)
 }
 
-func (f *Flags) load(env *cli.Env) (*File, error) {
-	if f.Inherited != nil {
-		return f.Inherited.File, nil
-	}
-	return Load(f.ConfigFile, env)
-}
-
 func (f *Flags) fillAll(fs *pflag.FlagSet, env *cli.Env, choice contextChoice) (err error) {
 	fs.VisitAll(func(flag *pflag.Flag) {
 		if err == nil {
@@ -109,7 +102,12 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	case flag.Changed:
 		f.sources[flag.Name] = sourceFlag
 		return nil
-	case flag.Annotations[envMark] == nil && flag.Annotations[contextMark] == nil:
+	}
+	if value, ok := f.inherited(flag.Name); ok {
+		f.sources[flag.Name] = sourceFlag
+		return setFlag(flag, value)
+	}
+	if flag.Annotations[envMark] == nil && flag.Annotations[contextMark] == nil {
 		return nil
 	}
 	if name, value := variableOf(flag.Name, env); name != "" && flag.Annotations[envMark] != nil && !choice.overrides(flag.Name) {
@@ -123,7 +121,9 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	if !ok {
 		return nil
 	}
-	f.sources[flag.Name] = sourceFile
+	if f.sources[flag.Name] = sourceFile; f.outer != nil && isReferable(flag.Name) { // the login is already known
+		return nil
+	}
 	if err := setFromFile(flag, value, env); err != nil {
 		return fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.File.Path, value.Line, choice.name, flag.Name, err)
 	}

@@ -45,14 +45,14 @@ type Flags struct {
 	CreatesFile   bool // Fill accepts that the file of --config is missing
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
-	// Inherited is set if the command runs inside another one.
-	Inherited *Inherited
 
 	Root  fs.FS      // the files that discovery looks at, nil means the machine's
 	Found etcd.Found // what discovery found, after Connection
 
 	Several []string          // the contexts, if several were selected, after Fill
 	File    *File             // the configuration file, after Fill
+	outer   *Flags            // see Inherit
+	login   etcd.Auth         // of outer
 	filled  *pflag.FlagSet    // the flags, after Fill
 	sources map[string]string // where a flag's value came from, by flag; "" is its default
 }
@@ -152,10 +152,4 @@ func Variable(f *pflag.Flag) string {
 		return ""
 	}
 	return nativePrefix + suffix(f.Name)
-}
-
-// Inherited is what a run has read when it started. A command inside it uses the same, even if the files have changed since.
-type Inherited struct {
-	File *File
-	Auth etcd.Auth
 }
