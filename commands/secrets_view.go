@@ -179,7 +179,9 @@ func printPlaces(w io.Writer, r *secrets.Report) {
 	if len(r.NotLookedAt) > 0 {
 		places := make([]string, len(r.NotLookedAt))
 		for i, place := range r.NotLookedAt {
-			places[i] = string(place)
+			places[i] = string(place) + map[secrets.Place]string{
+				secrets.History: " (older revisions)", secrets.Free: " (unused pages)", secrets.WAL: " (the write-ahead log)", secrets.Other: " (other files)",
+			}[place]
 		}
 		output.Lead(w, 2, output.Warning, "not scanned: ", strings.Join(places, ", "))
 	}

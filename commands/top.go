@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -77,6 +78,20 @@ type bandwidth int
 func (b *bandwidth) bind(f *pflag.FlagSet, condition string) {
 	f.Var(b, "bandwidth", condition+"maximum output per second (default 4KB, and more for a new page if the link is fast)")
 	config.Env(f, "bandwidth")
+}
+
+// of returns the limit for a terminal. A multiplexer on a server answers at once even if its user is behind a slow link, so
+// that link cannot be measured. sudo removes the variables of SSH and of tmux.
+func (b *bandwidth) of(env *cli.Env) int {
+	isSet := func(names ...string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return env.Getenv(name) != "" })
+	}
+	term := env.Getenv("TERM")
+	multiplexed := isSet("TMUX", "STY", "ZELLIJ") || strings.HasPrefix(term, "tmux") || strings.HasPrefix(term, "screen")
+	if *b == 0 && multiplexed && isSet("SSH_CONNECTION", "SSH_TTY", "SUDO_USER") {
+		return top.DefaultBandwidth
+	}
+	return int(*b)
 }
 
 func (b *bandwidth) Type() string { return "size" }
@@ -187,7 +202,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	p := &top.Program{
 		Terminal:  terminal,
 		Interval:  opts.interval,
-		Bandwidth: int(opts.bandwidth),
+		Bandwidth: opts.bandwidth.of(&env),
 		ReadOnly:  opts.readOnly,
 		Screen:    top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
 		Source:    source,
@@ -228,7 +243,10 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 	}
 	settings.Options.Shown = "top"
 	panels := &panelSource{}
-	repo, _ := a.Global.DefaultRepository(a.Env) // without one, the view suggests a folder
+	repo, err := a.Global.DefaultRepository(a.Env) // snapshot save reports another error itself
+	if errors.Is(err, config.ErrNoRepository) {
+		repo.Location = top.LocalRepository
+	}
 	return top.Source{
 		Endpoints: strings.Join(settings.Endpoints, ", "),
 		Context:   a.Global.ContextInUse(),

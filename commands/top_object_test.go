@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/top"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -92,6 +93,17 @@ func TestTopDescribesAnUnchangedObjectAgain(t *testing.T) {
 		page, readErr := f.read(t.Context())
 		if err := errors.Join(err, readErr); err != nil || !strings.Contains(page.Description, step.want) {
 			t.Errorf("%v; want %q in %+v", err, step.want, page)
+		}
+	}
+}
+
+func TestTopKeepsItsLimitInTmuxOnAServer(t *testing.T) {
+	t.Parallel()
+	for environ, want := range map[string]int{
+		"TERM=xterm SSH_TTY=a": 0, "TERM=tmux-256color TMUX=a": 0, "TERM=xterm TMUX=a SSH_CONNECTION=a": 4000, "TERM=screen SUDO_USER=a": 4000,
+	} {
+		if got := new(bandwidth).of(&cli.Env{Environ: strings.Fields(environ)}); got != want {
+			t.Errorf("%s: got %d, want %d", environ, got, want)
 		}
 	}
 }

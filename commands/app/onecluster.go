@@ -28,9 +28,15 @@ type lists struct {
 // endpointList is a list of endpoints that belong to one cluster. It is nil if no check
 // was needed.
 type endpointList struct {
-	cluster  uint64
-	answered []string // empty if all endpoints are unreachable
-	admits   atomic.Bool
+	cluster   uint64
+	answered  []string // empty if all endpoints are unreachable
+	hasLeader bool     // at least one of them
+	admits    atomic.Bool
+}
+
+// serves reports whether an endpoint should get requests. A member that is cut off from the others would let them time out.
+func (l *endpointList) serves(a etcd.Answer) bool {
+	return a.ClusterID == l.cluster && (a.HasLeader || !l.hasLeader)
 }
 
 // OneCluster returns an error if the endpoints of c belong to several clusters, because
@@ -57,13 +63,16 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	if err != nil {
 		return nil, etcd.Diagnose(ctx, c, err)
 	}
-	if err := health.CheckOneCluster(found); err != nil {
+	l, ids := &endpointList{}, map[string]uint64{}
+	for ep, answer := range found {
+		l.cluster, l.hasLeader, ids[ep] = answer.ClusterID, l.hasLeader || answer.HasLeader, answer.ClusterID
+	}
+	if err := health.CheckOneCluster(ids); err != nil {
 		return nil, cli.Usage(err)
 	}
-	l := &endpointList{}
 	for _, ep := range c.Endpoints {
-		if id, ok := found[ep]; ok {
-			l.cluster, l.answered = id, append(l.answered, ep)
+		if answer, ok := found[ep]; ok && l.serves(answer) {
+			l.answered = append(l.answered, ep)
 		}
 	}
 	if a.lists.all == nil {
@@ -82,7 +91,7 @@ func (l *endpointList) answering(c etcd.Config) etcd.Config {
 	return c.At(l.answered...)
 }
 
-// admitLater adds silent endpoints to the client as soon as they respond and belong to
+// admitLater adds the other endpoints to the client as soon as they serve
 // its cluster, for long-running commands. It does so for only one client of a run.
 func (l *endpointList) admitLater(c etcd.Config, client *clientv3.Client) {
 	if l == nil || len(l.answered) == 0 || len(l.answered) == len(c.Endpoints) || l.admits.Swap(true) {
@@ -104,13 +113,16 @@ func (l *endpointList) admit(ctx context.Context, c etcd.Config, client *clientv
 		bounded, cancel := context.WithTimeout(ctx, admitInterval)
 		found, _ := etcd.Clusters(bounded, c.At(missing...)) // silent endpoints are asked again
 		cancel()
-		for ep, id := range found {
-			if id == l.cluster {
+		before := len(admitted)
+		for ep, answer := range found {
+			if l.serves(answer) {
 				admitted = append(admitted, ep)
 			}
-			missing = slices.DeleteFunc(missing, func(m string) bool { return m == ep })
+			if l.serves(answer) || answer.ClusterID != l.cluster {
+				missing = slices.DeleteFunc(missing, func(m string) bool { return m == ep })
+			}
 		}
-		if len(found) > 0 && ctx.Err() == nil {
+		if len(admitted) > before && ctx.Err() == nil {
 			client.SetEndpoints(admitted...)
 		}
 	}

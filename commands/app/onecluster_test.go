@@ -81,3 +81,32 @@ func TestOneEndpointCostsNoRequest(t *testing.T) {
 		t.Error(stderr)
 	}
 }
+
+func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	cutOff, all := cluster.Members[0], cluster.Endpoints()
+	cluster.Isolate(cutOff)
+	asking := etcdtest.Client(t, all...)
+	etcdtest.Until(t, "only the others have a leader", func(ctx context.Context) bool {
+		alone, err := asking.Status(ctx, all[0])
+		_, putErr := etcdtest.Client(t, all[1:]...).Put(ctx, "a", "b")
+		return err == nil && alone.Leader == 0 && putErr == nil
+	})
+	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+		client, err := a.Client(ctx)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		if got := client.Endpoints(); slices.Contains(got, all[0]) {
+			return fmt.Errorf("connected to %q", got)
+		}
+		cluster.Rejoin(cutOff)
+		etcdtest.Until(t, "the member is used again", func(context.Context) bool { return len(client.Endpoints()) == len(all) })
+		return nil
+	}, all...)
+	if code != 0 {
+		t.Error(stderr)
+	}
+}

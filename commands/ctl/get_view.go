@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -63,7 +65,7 @@ type getView struct {
 	pairsShown  int
 	noteMissing func()
 
-	hasObjects  bool // a value is a binary Kubernetes object
+	objectKey   []byte // of the first value that is a binary Kubernetes object
 	noteObjects func()
 }
 
@@ -83,8 +85,9 @@ func newGetView(t *tree, opts getOptions) *getView {
 		}
 	}
 	g.noteObjects = func() {
-		if g.hasObjects && t.explainsEmpty() {
-			t.Note("Kubernetes stores its objects in a binary format; to read them, run:\n  etcdkit kube get RESOURCE NAME -n NAMESPACE -o yaml")
+		if g.objectKey != nil && t.explainsEmpty() {
+			t.Note("Kubernetes stores its objects in a binary format; to read one, run:%s",
+				hint.Command("etcdkit", "kube", "get", output.Printable(kube.ShownKey(g.objectKey)), "-o", "yaml"))
 		}
 	}
 	return g
@@ -141,7 +144,9 @@ func (g *getView) pairs(kvs []*mvccpb.KeyValue) error {
 	g.pairsShown += len(kvs)
 	for _, kv := range kvs {
 		g.inUse.pair(kv)
-		g.hasObjects = g.hasObjects || kube.IsProtobuf(kv.GetValue())
+		if g.objectKey == nil && kube.IsProtobuf(kv.GetValue()) {
+			g.objectKey = bytes.Clone(kv.GetKey())
+		}
 	}
 	// Flush now, because the next pairs may take a while.
 	return g.out.Flush()

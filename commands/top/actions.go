@@ -1,7 +1,6 @@
 package top
 
 import (
-	"cmp"
 	"encoding/base64"
 	"slices"
 	"strings"
@@ -207,9 +206,13 @@ func (d Data) clusterActions() []action {
 	return all
 }
 
-// saveAction saves to the default repository, whose settings may encrypt the backup, or else to a local folder.
+// LocalRepository is where a backup goes if no repository is configured.
+const LocalRepository = "backups/"
+
+// saveAction saves to the repository of the cluster. If that is unclear, the command says why: a folder would lack its encryption.
 func (d Data) saveAction() action {
-	return action{"B", "save a backup", hint.Command("etcdkit", "snapshot", "save", cmp.Or(d.Repository, "backups/"))}
+	words := slices.DeleteFunc([]string{"etcdkit", "snapshot", "save", d.Repository}, func(word string) bool { return word == "" })
+	return action{"B", "save a backup", hint.Command(words...)}
 }
 
 // usageAction shows what fills the database. It is not a panel, because it reads all keys.

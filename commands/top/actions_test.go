@@ -116,3 +116,11 @@ func TestAnObjectCanBeReadWithoutQuorum(t *testing.T) {
 		}
 	}
 }
+
+// A folder would lack the encryption of the configured repositories.
+func TestAnUnclearRepositoryIsNotReplacedByAFolder(t *testing.T) {
+	t.Parallel()
+	if got := strings.TrimSpace(Data{}.saveAction().command); got != "etcdkit snapshot save" {
+		t.Error(got)
+	}
+}

@@ -10,10 +10,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-const (
-	lowestChart     = 3  // the least number of rows in a chart
-	leastChartWidth = 34 // if more than two are side by side
-)
+// lowestChart is the least number of rows in a chart.
+const lowestChart = 3
 
 // measure is what a chart shows.
 type measure struct {
@@ -42,12 +40,12 @@ func inUseMeasure() measure {
 // charts returns the first charts for which there is room, side by side. Their size is limited, because each update sends them again.
 // It returns nil if even low ones do not fit.
 func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
-	const leastWidth, goodHeight, mostHeight = 28, 4 + borderRows, 9 + borderRows
+	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 180, 4 + borderRows, 9 + borderRows
 	if room < lowestChart+borderRows {
 		return nil
 	}
 	beside := min(2, max(1, s.Columns/leastWidth))
-	if s.Columns >= len(all)*leastChartWidth {
+	if s.Columns >= wideScreen {
 		beside = len(all)
 	}
 	rows := slices.Collect(slices.Chunk(all, beside))
@@ -118,9 +116,10 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 	return p
 }
 
-// stretched repeats the values of a short series, so that it fills a width.
+// stretched repeats the values of a short series, so that it fills a width sooner. A few values still look like a few.
 func stretched(series []float64, width int) []float64 {
-	if len(series) == 0 || len(series) >= width {
+	const mostRepeats = 3
+	if width = min(width, mostRepeats*len(series)); len(series) == 0 || len(series) >= width {
 		return series
 	}
 	all := make([]float64, width)

@@ -109,6 +109,12 @@ func (c *console) answer(line string) {
 	}
 }
 
+func (c *console) contains(text string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return bytes.Contains(c.written, []byte(text))
+}
+
 // takeChange reports whether something has changed since the last call.
 func (c *console) takeChange() (changed bool) {
 	c.mu.Lock()

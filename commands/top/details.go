@@ -30,34 +30,43 @@ func factLines(facts []fact, label, width int) (all []line) {
 	return all
 }
 
+// factWidth is the width of the labels of a member's facts.
+const factWidth = 17
+
+// memberFacts returns the values of the member with this index.
+func (d Data) memberFacts(i int) []fact {
+	m, load := d.Tick.Members[i], d.Tick.Load[i]
+	facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(load.State + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
+	if s := cmp.Or(m.Status, load.LastStatus); s != nil {
+		if m.Status == nil {
+			facts = append(facts, fact{"values", "from its last answer"})
+		}
+		facts = append(facts, fact{"version", s.Version}, fact{"revision", fmt.Sprint(s.Revision)},
+			fact{"raft index", fmt.Sprintf("%d, applied %d", s.Index, s.Applied)},
+			fact{"database", fmt.Sprintf("%s, %s in use, quota %s", output.Bytes(s.SizeBytes), output.Bytes(s.InUseBytes), output.Bytes(s.QuotaBytes))})
+	}
+	if load.Measured {
+		facts = append(facts,
+			fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
+			fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
+		if sharesMetrics(m) {
+			facts = append(facts, fact{"metrics", "shared with the other members in this process"})
+		}
+		for _, o := range load.Operations {
+			if o.Slow == 0 && (o.Rate == 0 || o.Name == "apply unknown") { // etcd's name for its own entries
+				continue
+			}
+			facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
+		}
+	}
+	return facts
+}
+
 // memberDetail returns everything about the member with this index, and then its problems and events.
 func (d Data) memberDetail(i int) detail {
-	m, load := d.Tick.Members[i], d.Tick.Load[i]
+	m := d.Tick.Members[i]
 	return func(width int) []line {
-		facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(load.State + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
-		if s := cmp.Or(m.Status, load.LastStatus); s != nil {
-			if m.Status == nil {
-				facts = append(facts, fact{"values", "from its last answer"})
-			}
-			facts = append(facts, fact{"version", s.Version}, fact{"revision", fmt.Sprint(s.Revision)},
-				fact{"raft index", fmt.Sprintf("%d, applied %d", s.Index, s.Applied)},
-				fact{"database", fmt.Sprintf("%s, %s in use, quota %s", output.Bytes(s.SizeBytes), output.Bytes(s.InUseBytes), output.Bytes(s.QuotaBytes))})
-		}
-		if load.Measured {
-			facts = append(facts,
-				fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
-				fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
-			if sharesMetrics(m) {
-				facts = append(facts, fact{"metrics", "shared with the other members in this process"})
-			}
-			for _, o := range load.Operations {
-				if o.Slow == 0 && (o.Rate == 0 || o.Name == "apply unknown") { // etcd's name for its own entries
-					continue
-				}
-				facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
-			}
-		}
-		all := factLines(facts, 16, width)
+		all := factLines(d.memberFacts(i), factWidth, width)
 		others := func(p health.Problem) bool { return p.Member != m.Label() }
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)

@@ -25,7 +25,7 @@ type Data struct {
 	Object    *Object
 	Leases    *live.LeaseList
 	Failed    [panels]error // why a panel has no new data
-	// Repository is the default repository of the cluster, "" without one.
+	// Repository is the default repository of the cluster, LocalRepository without one, and "" if it is unclear.
 	Repository string
 	// NextStep adds the connection flags to the commands of a text. It may be nil.
 	NextStep func(string) string
@@ -118,7 +118,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	rows := v.listed(list.items, inner)
 	v.offset = follow(list.items, v.cursor.key, v.offset, visible)
 	v.offset = list.show(rows, v.offset, visible, inner)
-	below := d.below(v, s, room-borderRows-len(list.rows))
+	below := d.below(v, s, room-borderRows-len(list.rows), selected)
 	return s.fill(slices.Concat(all, list.lines(s, s.Columns, room-len(below)), below), v.footer(s.Columns)), v
 }
 
@@ -148,11 +148,11 @@ func (d Data) header(v View, s Screen) []line {
 }
 
 // below returns what follows a list that leaves this many rows.
-func (d Data) below(v View, s Screen, room int) []line {
+func (d Data) below(v View, s Screen, room int, selected item) []line {
 	switch {
 	case v.filter != "" || v.typing:
 	case v.Panel == Overview:
-		return d.overview(s, room)
+		return d.overview(s, room, selected.member)
 	case v.Panel == Requests:
 		return d.charts(s, room, readsMeasure(), revisionsMeasure())
 	}

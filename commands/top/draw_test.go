@@ -65,6 +65,7 @@ func cluster() Data {
 	leader := load
 	leader.State = "leader"
 	return Data{
+		Repository: LocalRepository,
 		Tick: &live.Tick{
 			Report: report, Revision: 48123, RevisionRate: 31.5,
 			Growth: live.Growth{BytesPerSecond: 20480, QuotaSeconds: ptr(100000)},

@@ -166,10 +166,11 @@ func (s *session) leaveJob(ctx context.Context, key string) (handled bool) {
 	return back
 }
 
-// nextCommand returns the command that carries out the plan of a successful dry run.
+// nextCommand returns the command that carries out the plan of a successful dry run. Unless the plan is empty,
+// the output advises to omit the flag.
 func (j *job) nextCommand(readOnly bool) (runnable, bool) {
 	next, ok := j.planned()
-	return next, ok && !readOnly && j.ended && j.code == 0
+	return next, ok && !readOnly && j.ended && j.code == 0 && j.console.contains(dryRun)
 }
 
 // interrupt stops the command as Ctrl-C does in a shell. It returns false if the user insists, and the view must end.

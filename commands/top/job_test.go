@@ -57,7 +57,10 @@ func (d *driver) shows(keys, want string) string {
 	return screen
 }
 
-func succeeds(context.Context, cli.Terminal) int { return 0 }
+func succeeds(_ context.Context, terminal cli.Terminal) int {
+	fmt.Fprintln(terminal, "omit --dry-run to run this plan")
+	return 0
+}
 
 func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 	t.Parallel()
@@ -83,8 +86,15 @@ func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 func TestOnlyASuccessfulPlanCanBeRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		code := 5
-		d := drive(t, func(context.Context, cli.Terminal) int { return code })
+		code, conclusion := 0, "nothing to do"
+		d := drive(t, func(_ context.Context, terminal cli.Terminal) int {
+			fmt.Fprintln(terminal, conclusion)
+			return code
+		})
+		d.shows("D", "done in")
+		d.shows("r", "Press Esc to go back")
+		d.shows("\r", "1 Overview")
+		code, conclusion = 5, "omit --dry-run to run this plan"
 		d.shows("D", "ended with exit code 5")
 		d.shows("r", "Press Esc to go back")
 		code = 0
@@ -135,7 +145,7 @@ func TestTheViewWaitsForItsCommand(t *testing.T) {
 		}
 		var after strings.Builder
 		time.AfterFunc(time.Minute, func() { close(step) })
-		d.end()
+		d.end(t.Context())
 		if code := d.Finish(&after); code != 130 || !strings.Contains(after.String(), "interrupted by signal") {
 			t.Errorf("got %q", after.String())
 		}

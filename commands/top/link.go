@@ -1,6 +1,10 @@
 package top
 
-import "time"
+import (
+	"context"
+	"slices"
+	"time"
+)
 
 const (
 	// askStatus makes a terminal answer when it has received everything before it (DSR 5 of ECMA-48).
@@ -22,21 +26,21 @@ const (
 )
 
 // link measures the connection to the terminal, so that a fast one gets a new page at once. Updates never get more
-// than the budget: tmux answers at once, even if its client is behind a slow link. A nil link is never fast.
+// than the budget. A nil link is never fast.
 type link struct {
 	fast       bool
-	first      time.Duration // of the answer to the first question, which measures no data; 0 before it
+	quickest   time.Duration // of all answers; 0 before the first one, which measures no data
 	asked, due time.Time     // of the open question; a fast link answers before due
 	until      time.Time     // the end of the burst
 	resume     time.Time     // of the questions
 }
 
-// roundTrip returns the time that the terminal needs for an answer, or 0 if it is unknown.
+// roundTrip returns the time that the terminal needs for an answer, or 0 if it is unknown. A stall does not count.
 func (l *link) roundTrip() time.Duration {
 	if l == nil {
 		return 0
 	}
-	return l.first
+	return min(l.quickest, firstAnswerTime)
 }
 
 // wake begins a burst, because the user waits for a new page.
@@ -56,7 +60,7 @@ func (l *link) extra(now time.Time) int {
 
 // question returns what measures the link after a write of this size, or "".
 func (l *link) question(now time.Time, bytes int) string {
-	if l == nil || l.isAsking() || l.first > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
+	if l == nil || l.isAsking() && (l.quickest == 0 || l.expects(now)) || l.quickest > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
 		return ""
 	}
 	l.asked, l.due = now, now.Add(time.Duration(bytes)*time.Second/fastBandwidth)
@@ -65,39 +69,45 @@ func (l *link) question(now time.Time, bytes int) string {
 
 func (l *link) isAsking() bool { return l != nil && !l.asked.IsZero() }
 
+// expects reports whether the answer to an open question can still come.
+func (l *link) expects(now time.Time) bool {
+	return l.isAsking() && (now.Sub(l.asked) < firstAnswerTime || l.quickest > 0 && now.Sub(l.asked) < answerTime)
+}
+
 // answered notes the answer of the terminal.
 func (l *link) answered(now time.Time) {
 	switch {
 	case !l.isAsking():
 		return
-	case l.first == 0:
-		l.first = max(1, now.Sub(l.asked))
+	case l.quickest == 0:
+		l.quickest = now.Sub(l.asked)
 	case now.After(l.due):
 		l.fast, l.resume = false, now.Add(slowPause)
 	default:
 		l.fast = true
 	}
-	l.asked = time.Time{}
+	l.quickest, l.asked = max(1, min(l.quickest, now.Sub(l.asked))), time.Time{}
 }
 
-// awaitAnswer reads the answer to an open question, which would otherwise appear at the prompt of the shell.
-func (s *session) awaitAnswer() {
-	l := s.painter.link
-	if !l.isAsking() {
-		return
-	}
-	late := time.After(answerTime)
-	if l.first == 0 {
-		late = time.After(time.Until(l.asked.Add(firstAnswerTime)))
-	}
-	for l.isAsking() {
+// awaitAnswer reads the answer to an open question, which would otherwise appear at the prompt of the shell. A signal shortens the
+// wait, and Ctrl-C ends it.
+func (s *session) awaitAnswer(ctx context.Context) {
+	for began := time.Now(); s.painter.link.expects(time.Now()) && (ctx.Err() == nil || time.Since(began) < firstAnswerTime); {
 		select {
 		case typed := <-s.keys:
-			_ = s.decode(typed, false) // the view has ended for these keys
+			if slices.Contains(s.decode(typed, false), "ctrl+c") { // the view has ended for other keys
+				return
+			}
 		case <-s.gone:
 			return
-		case <-late:
-			return
+		case <-time.After(frameTime):
 		}
 	}
+}
+
+// isEscapeKey reports whether the bytes that wait are the key Esc, and not the beginning of an answer or of another key.
+func (s *session) isEscapeKey(now time.Time) bool {
+	const usual, beforeAnswer = 30 * time.Millisecond, 500 * time.Millisecond
+	waited := now.Sub(s.typedAt)
+	return s.typed != "" && (waited >= beforeAnswer || waited >= usual && !s.painter.link.expects(now))
 }

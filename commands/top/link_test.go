@@ -21,7 +21,7 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var sent strings.Builder
 			p := newPainter(&sent, 0)
-			p.link = &link{first: time.Millisecond}
+			p.link = &link{quickest: time.Millisecond}
 			p.link.wake(time.Now())
 			if done, _ := p.paint(page("a"), 200, 50); done || !strings.HasSuffix(sent.String(), askStatus) {
 				t.Fatalf("%s: sent %d bytes before the link was measured", name, sent.Len())
@@ -46,12 +46,34 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 func TestTheAnswerOfTheTerminalDoesNotReachTheShell(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &session{painter: &painter{link: &link{first: time.Millisecond, asked: time.Now()}}, keys: make(chan string), stop: func() {}}
+		s := &session{painter: &painter{link: &link{quickest: time.Millisecond, asked: time.Now()}}, keys: make(chan string), stop: func() {}}
 		time.AfterFunc(5*time.Second, func() { s.keys <- "x\x1b["; s.keys <- "0n" })
-		if s.end(); s.painter.link.isAsking() {
+		if s.end(t.Context()); s.painter.link.isAsking() {
 			t.Error("the answer was not read")
 		}
 		s.painter.link.asked = time.Now()
-		s.end() // must not wait forever
+		s.end(t.Context()) // must not wait forever
 	})
+}
+
+func TestALinkRecoversFromAStallAndFromALostAnswer(t *testing.T) {
+	t.Parallel()
+	l, now := &link{}, time.Unix(1000, 0)
+	l.question(now, 1)
+	if l.answered(now.Add(time.Minute)); l.roundTrip() > firstAnswerTime {
+		t.Errorf("a round trip takes %s", l.roundTrip())
+	}
+	for range 2 { // the first answer is lost
+		now = now.Add(time.Hour)
+		if l.wake(now); l.question(now, sampleBytes) == "" {
+			t.Fatal("the link is not measured")
+		}
+	}
+	s := &session{painter: &painter{link: l}, typed: "\x1b", typedAt: now}
+	if s.isEscapeKey(now.Add(2*frameTime)) || !s.isEscapeKey(now.Add(time.Second)) {
+		t.Error("the beginning of the answer is a key, or Esc is never one")
+	}
+	if l.answered(now.Add(time.Millisecond)); !l.fast || l.roundTrip() != time.Millisecond {
+		t.Errorf("got %+v", l)
+	}
 }

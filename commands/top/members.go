@@ -196,13 +196,12 @@ func (d Data) silentSince(load live.Load) string {
 	if load.SilentSince == nil {
 		return ""
 	}
-	since, over := "since ", ""
+	at := load.SilentSince.Local().Format(time.TimeOnly)
 	if load.LastStatus == nil { // it was already silent when top started
-		since, over = "since before ", "over "
+		return "so far (first asked at " + at + ")"
 	}
-	text := since + load.SilentSince.Local().Format(time.TimeOnly)
 	if age := d.Tick.Time.Sub(*load.SilentSince).Round(time.Second); age > 0 {
-		text += " (" + over + output.Duration(age) + ")"
+		at += " (" + output.Duration(age) + ")"
 	}
-	return text
+	return "since " + at
 }

@@ -11,10 +11,23 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// overview fills the rows that the members and the problems leave. The events get room first, then the charts, and then the
-// tables of other panels.
-func (d Data) overview(s Screen, room int) []line {
-	const lowest, usual = lowestChart + borderRows, 6 + borderRows
+// overview fills the rows that the members and the problems leave. The events get room first, then the charts. A large
+// screen also shows the details of a member.
+func (d Data) overview(s Screen, room int, member string) []line {
+	const lowest, usual, leastDetails, wide = lowestChart + borderRows, 7 + borderRows, 8 + borderRows, 120
+	measures := []measure{revisionsMeasure(), readTimeMeasure(), inUseMeasure(), readsMeasure()}
+	if s.Columns >= wide && room >= usual+leastDetails && len(d.Tick.Members) > 0 {
+		all := d.charts(s, max(usual, room/2-borderRows), measures...)
+		height := room - len(all)
+		return append(all, sideBySide(2, s.Columns, height, func(at, width int) []line {
+			p := d.events(width - borderColumns)
+			if at == 0 {
+				p = d.details(member, width-borderColumns)
+			}
+			p.rows = p.rows[:min(len(p.rows), height-borderRows)]
+			return p.lines(s, width, height)
+		})...)
+	}
 	events := d.events(pane{}.inner(s))
 	needed := min(len(events.rows), max(2, s.Rows/8)) + borderRows
 	if room-needed < lowest && room >= lowest+1+borderRows {
@@ -22,13 +35,7 @@ func (d Data) overview(s Screen, room int) []line {
 	} else if room-needed < lowest && room >= lowest && len(d.Tick.Events) <= 1 { // the only event is the start
 		needed = 0
 	}
-	tables := d.tables(s, room-needed-usual)
-	measures := []measure{revisionsMeasure(), readTimeMeasure(), inUseMeasure(), readsMeasure()}
-	height := room - needed - len(tables)
-	if len(tables) > 0 && height > usual+borderRows && s.Columns >= len(measures)*leastChartWidth {
-		height = usual
-	}
-	all := append(d.charts(s, height, measures...), tables...)
+	all := d.charts(s, room-needed, measures...)
 	if len(all) == 0 && room > 0 && room != borderRows+1 {
 		all = []line{d.trends(s, measures[:2])}
 	}
@@ -39,24 +46,13 @@ func (d Data) overview(s Screen, room int) []line {
 	return append(all, events.lines(s, s.Columns, room)...)
 }
 
-// tables returns the first rows of the panels that need no requests of their own, as far as there is room.
-func (d Data) tables(s Screen, room int) (all []line) {
-	const leastWidth = 60
-	height := len(d.Tick.Members) + 1 + borderRows
-	beside := []Panel{Watchers, Slow}
-	for _, row := range [][]Panel{{Requests}, beside[:max(1, min(len(beside), s.Columns/leastWidth))]} {
-		if len(all)+height > room {
-			break
-		}
-		all = append(all, sideBySide(len(row), s.Columns, height, func(at, width int) []line {
-			c := d.panel(View{Panel: row[at]}, width-borderColumns)
-			c.title, c.keys = titled(row[at].title(), ""), line{{fmt.Sprint(int(row[at]) + 1), advised}, {" open", faint}}
-			c.rows = slices.Concat(c.rows[max(0, len(c.rows)-1):], View{}.listed(c.items, width)) // only the titles of the columns
-			c.rows = c.rows[:min(len(c.rows), height-borderRows)]
-			return c.lines(s, width, height)
-		})...)
+// details returns the values of the member with this label, or else of the leader.
+func (d Data) details(member string, width int) pane {
+	i := d.memberIndex(member)
+	if i < 0 {
+		i = max(0, d.memberIndex(d.Tick.Cluster.Leader))
 	}
-	return all
+	return pane{title: titled("Member", d.shortened(d.Tick.Members[i].Label())), rows: factLines(d.memberFacts(i), factWidth, width)}
 }
 
 // sideBySide joins n panes of the same height.

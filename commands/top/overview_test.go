@@ -26,9 +26,9 @@ func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 	}
 	want := `
 ╭─ Revisions/s  2.5  max 274 ──╮
-│    >5.0 ┤─────╮              │
-│         ┤     │    ╭──────── │
-│       0 ┤     ╰────╯         │
+│    >5.0 ┤       ───╮         │
+│         ┤          │  ╭───── │
+│       0 ┤          ╰──╯      │
 ╰─────────────── the last 6 s ─╯`
 	if got != want {
 		t.Errorf("got%s\nwant%s", got, want)
@@ -135,7 +135,7 @@ func TestThePageOfASilentMemberHasItsLastValuesAndEvents(t *testing.T) {
 	d := cluster()
 	d.Tick.Load[1].SilentSince = &d.Tick.Time
 	for status, wants := range map[*health.Status][]string{
-		nil:               {"no answer since before 03:04:05", "control-2 stopped answering"},
+		nil:               {"no answer so far (first asked at 03:04:05)", "control-2 stopped answering"},
 		{Revision: 12345}: {"no answer since 03:04:05", "from its last answer", "12345"},
 	} {
 		d.Tick.Load[1].LastStatus = status

@@ -77,7 +77,8 @@ type session struct {
 	fresh   Data   // the newest data
 	shown   Data   // what the screen shows, which is older during a pause
 	typed   string // bytes that may be the beginning of a key
-	stale   bool   // the terminal does not show everything yet
+	typedAt time.Time
+	stale   bool // the terminal does not show everything yet
 
 	measured time.Time // when the last measurement arrived
 
@@ -108,7 +109,7 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 	}
 	reading, endReading := context.WithCancel(context.WithoutCancel(ctx))
 	defer endReading()
-	defer s.end()
+	defer s.end(ctx)
 	p.start(func() { readKeys(reading, p.Terminal, s.keys); close(s.gone) })
 	frame := time.NewTicker(frameTime)
 	defer frame.Stop()
@@ -136,7 +137,7 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		case now := <-frame.C:
 			s.noteSilence(now)
 			s.watchJob(now)
-			if s.typed != "" { // the Esc key alone
+			if s.isEscapeKey(now) {
 				quit, err = s.press(ctx, "", true)
 			}
 		}
@@ -152,12 +153,12 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 }
 
 // end stops what still runs, and leaves no answer of the terminal for the shell.
-func (s *session) end() {
+func (s *session) end(ctx context.Context) {
 	if s.stop(); s.view.job.isRunning() {
 		s.unfinished = s.view.job
 		s.unfinished.interrupt(time.Now())
 	}
-	s.awaitAnswer()
+	s.awaitAnswer(ctx)
 }
 
 // receive applies new data. If other members serve now, the feeds start again, because they may be waiting for one that hangs.
@@ -240,6 +241,7 @@ func (s *session) noteSilence(now time.Time) {
 
 // decode returns the keys in typed bytes, and notes the answers of the terminal among them.
 func (s *session) decode(typed string, final bool) (keys []string) {
+	s.typedAt = time.Now()
 	if keys, s.typed = decodeKeys(s.typed+typed, final); slices.Contains(keys, statusKey) {
 		s.painter.link.answered(time.Now())
 	}
@@ -254,7 +256,7 @@ func (s *session) press(ctx context.Context, typed string, final bool) (quit boo
 			s.painter.forget()
 		case "ctrl+z":
 			s.painter.forget()
-			s.awaitAnswer()
+			s.awaitAnswer(ctx)
 			err = s.Terminal.Suspend()
 		default:
 			s.stale, s.painter.turned = true, true
@@ -325,7 +327,7 @@ func (s *session) keepFeeding(ctx context.Context, feed Feed, report func(*Data,
 
 // paint draws the view if something has changed.
 func (s *session) paint() error {
-	if !s.view.Paused {
+	if !s.view.Paused || s.shown.Tick == nil {
 		s.shown = s.fresh
 	}
 	s.shown.layout = &s.layout

@@ -19,20 +19,26 @@ const (
 	answerGrace = time.Second
 )
 
-// Clusters returns the cluster ID of each endpoint. It asks all of them at the
+// Answer is what an endpoint says about itself.
+type Answer struct {
+	ClusterID uint64
+	HasLeader bool // a member without one is cut off, or its cluster has no quorum
+}
+
+// Clusters returns the answer of each endpoint. It asks all of them at the
 // same time and omits an endpoint that does not respond, or responds much later
 // than the first. It returns an error if all reachable endpoints stay silent until
 // ctx ends.
-func Clusters(ctx context.Context, c Config) (map[string]uint64, error) {
+func Clusters(ctx context.Context, c Config) (map[string]Answer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	found := map[string]uint64{}
+	found := map[string]Answer{}
 	var mu sync.Mutex
 	var silent error
 	var wg sync.WaitGroup
 	for _, ep := range c.Endpoints {
 		wg.Go(func() {
-			id, err := ClusterAt(ctx, c.At(ep))
+			answer, err := answerAt(ctx, c.At(ep))
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -40,7 +46,7 @@ func Clusters(ctx context.Context, c Config) (map[string]uint64, error) {
 				time.AfterFunc(answerGrace, cancel)
 				fallthrough
 			case err == nil:
-				found[ep] = id
+				found[ep] = answer
 			case errors.Is(err, context.DeadlineExceeded):
 				silent = err
 			}
@@ -53,36 +59,36 @@ func Clusters(ctx context.Context, c Config) (map[string]uint64, error) {
 	return found, nil
 }
 
-// ClusterAt returns the cluster ID at the only endpoint of c. It sends a password
+// answerAt asks the only endpoint of c. It sends a password
 // only if the server requires one, because each login writes to the cluster's
 // log.
-func ClusterAt(ctx context.Context, c Config) (uint64, error) {
+func answerAt(ctx context.Context, c Config) (Answer, error) {
 	bare := c
 	bare.Auth = Auth{}
-	id, err := clusterAt(ctx, bare)
+	answer, err := askStatus(ctx, bare)
 	if err != nil && ctx.Err() == nil && c.Auth != (Auth{}) {
-		return clusterAt(ctx, c)
+		return askStatus(ctx, c)
 	}
-	return id, err
+	return answer, err
 }
 
-func clusterAt(ctx context.Context, c Config) (uint64, error) {
+func askStatus(ctx context.Context, c Config) (Answer, error) {
 	c.FailFast = false
 	cfg, err := c.Client()
 	if err != nil {
-		return 0, err
+		return Answer{}, err
 	}
 	f := &failFast{patience: refusedAfter}
 	cfg.DialOptions = append(cfg.DialOptions, grpc.WithChainUnaryInterceptor(f.unary))
 	cfg.Context = ctx
 	client, err := clientv3.New(cfg)
 	if err != nil {
-		return 0, err
+		return Answer{}, err
 	}
 	defer client.Close()
 	status, err := client.Status(ctx, c.Endpoints[0])
 	if err != nil {
-		return 0, errors.Join(err, ctx.Err())
+		return Answer{}, errors.Join(err, ctx.Err())
 	}
-	return status.Header.GetClusterId(), nil
+	return Answer{status.Header.GetClusterId(), status.Leader != 0}, nil
 }
