@@ -170,13 +170,16 @@ func (m Member) Label() string {
 		return m.label
 	}
 	if m.Name != "" {
-		return strings.ReplaceAll(m.Name, "\n", `\n`) // a line of its own in a next step would be taken for a command
+		return oneLine(m.Name)
 	}
 	if m.Endpoint != "" {
-		return m.Endpoint
+		return oneLine(m.Endpoint)
 	}
 	return m.IDHex
 }
+
+// oneLine escapes the line breaks of a name. In a next step, a line of its own would be taken for a command.
+func oneLine(name string) string { return strings.ReplaceAll(name, "\n", `\n`) }
 
 // Named returns the name and the ID of the member, for plans and questions: names are not
 // unique.
@@ -187,7 +190,7 @@ func (m Member) Named() string {
 	case m.Name == "":
 		return m.IDHex
 	default:
-		return m.Name + " (" + m.IDHex + ")"
+		return oneLine(m.Name) + " (" + m.IDHex + ")"
 	}
 }
 

@@ -258,9 +258,9 @@ func (j *judge) tolerance() {
 		m := j.facts.Members[i]
 		next = "a third member is being added; give it a vote when it has caught up:" + hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")
 		if r := j.facts.Cluster.replacement(m); r != nil {
-			next = "no action is needed: " + r.Name + " is being added"
+			next = "no action is needed: " + oneLine(r.Name) + " is being added"
 			if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Listed && j.facts.Cluster.replacedBy(m) == r.Name }) {
-				next = "no action is needed before " + r.Name + " has replaced " + r.OldName
+				next = "no action is needed before " + oneLine(r.Name) + " has replaced " + oneLine(r.OldName)
 			}
 		}
 	}

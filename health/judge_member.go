@@ -176,7 +176,7 @@ func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, ne
 func (j *judge) membership(m Member) {
 	switch {
 	case len(j.facts.Members) > 0 && !m.Listed && j.facts.Cluster.Voters > 0:
-		j.find(Critical, m.Label(), KindMembers, "check --endpoints: "+m.Endpoint+" belongs to another cluster or to a removed member",
+		j.find(Critical, m.Label(), KindMembers, "check --endpoints: "+oneLine(m.Endpoint)+" belongs to another cluster or to a removed member",
 			"%s answers as member %s, which is not in the member list", m.Endpoint, m.IDHex)
 	case m.Status != nil && m.Listed && m.Status.Learner != m.Learner:
 		j.find(Warning, m.Label(), KindMembers, "restart the member, then check again",

@@ -23,23 +23,23 @@ const readingDefault = `db (?:diff|get|history|keys)|snapshot (?:age|list)`
 // this function.
 func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 
-// AdviseNext applies NextStep to the problems of a report. A live view can outlive the member at its
-// endpoints, and the commands then name the members that still serve. The function that it returns does the same for other texts.
+// AdviseNext applies NextStep to the problems of a report. If the member at the given
+// endpoints has stopped or is cut off, the commands name the members that still serve. The function that it returns does the same for other texts.
 func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
 	var serving, answering []string
-	lost, reached := false, false
+	lost, reached, alive := false, false, false
 	for _, m := range r.Members {
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
-		lost, reached = lost || !m.Reachable, reached || given && m.Reachable
+		lost, reached, alive = lost || !m.Reachable, reached || given && m.Reachable, alive || given && m.Life().Alive
 		if !m.Learner && m.Life().Alive {
 			serving = append(serving, m.Endpoint)
 		} else if !m.Learner && m.Life().Seen {
 			answering = append(answering, m.Endpoint)
 		}
 	}
-	if reached || !lost {
+	if alive || !lost && !reached {
 		serving = nil
-	} else if serving == nil { // without quorum, a member can still be checked and saved
+	} else if serving == nil && !reached { // without quorum, a member can still be checked and saved
 		serving = answering
 	}
 	for i := range r.Problems {

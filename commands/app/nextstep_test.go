@@ -49,3 +49,18 @@ func TestEveryPrefixOfABucketKeepsItsService(t *testing.T) {
 		}
 	}
 }
+
+func TestNextStepsAvoidAMemberThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	cutOff := health.Member{Name: "m1\n  etcdkit db du", IDHex: "1", Endpoint: "cut:2379", Listed: true, Reachable: true, Status: &health.Status{}, Reads: &health.Reads{Error: "timeout"}}
+	alive := health.Member{Endpoint: "alive:2379", Listed: true, Reachable: true, Status: &health.Status{LeaderID: 2}, Reads: &health.Reads{Count: 1}}
+	for want, members := range map[string][]health.Member{"  etcdkit --endpoints=alive:2379 health": {cutOff, alive}, "  etcdkit health": {cutOff}} {
+		report := &health.Report{Facts: health.Facts{Members: members}}
+		if got := app.New("etcdkit", cli.Native, &cli.Env{}).AdviseNext(report, []string{"cut:2379"})("  etcdkit health"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if next := health.AliveFirst(report.Facts); strings.Contains(next, "\n") {
+			t.Errorf("a name has added a command: %q", next)
+		}
+	}
+}

@@ -53,7 +53,7 @@ func runLeaseGrant(ctx context.Context, t *tree, args []string) error {
 		return badArgs("lease grant command needs TTL argument")
 	}
 	ttl, err := strconv.ParseInt(args[0], 10, 64)
-	if d, notDuration := time.ParseDuration(args[0]); !t.upstream() && notDuration == nil && d%time.Second == 0 {
+	if d, notDuration := time.ParseDuration(args[0]); !t.upstream() && notDuration == nil && d > 0 && d%time.Second == 0 {
 		ttl, err = int64(d/time.Second), nil
 	}
 	if err != nil {

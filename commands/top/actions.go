@@ -24,6 +24,7 @@ type offer struct {
 	command string // the selected one, as the screen shows it
 	moves   int    // by how many commands the keys have moved the selection since
 	row     *item  // for which the page was opened
+	runs    bool   // Enter runs the command
 	copied  bool   // the command was sent to the clipboard
 }
 
@@ -71,9 +72,10 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 		}
 	}
 	steps := len(list)
+	known := d.stepCommands()
 	first := slices.IndexFunc(list, func(a action) bool {
 		r, ok := runnableOf(a.command)
-		return ok && r.effect == ""
+		return ok && r.effect == "" && slices.Contains(known, a.command)
 	})
 	if first < 0 {
 		first = steps
@@ -94,13 +96,40 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 		}
 	}
 	v.offer = v.offer.selectIn(list, first)
-	note := line{{"Enter runs the selected command here. top asks before any change.", faint}}
-	if _, ok := runnableOf(v.offer.command); v.offer.copied {
+	r, ok := runnableOf(v.offer.command)
+	v.offer.runs = ok && !(r.changes && v.readOnly) &&
+		(slices.Contains(known, r.command) || slices.ContainsFunc(others, func(a action) bool { return a.command == r.command }))
+	note := line{{"This command is for a shell: y copies it, and p quits and prints it.", faint}}
+	if v.offer.copied {
 		note = line{{"Copied. If your terminal blocks this, press p to print the command.", good}}
-	} else if !ok {
-		note = line{{"This command is for a shell: y copies it, and p quits and prints it.", faint}}
+	} else if v.offer.runs {
+		note = line{{"Enter runs the selected command here. top asks before any change.", faint}}
 	}
 	return []line{note, nil}, items, v
+}
+
+// stepCommands returns the commands of next steps that the view may run. The text of a next step does not decide that,
+// because it contains names from the cluster.
+func (d Data) stepCommands() (all []string) {
+	all = []string{
+		hint.Command("etcdkit", "alarm", "list"), hint.Command("etcdkit", "alarm", "recover", dryRun),
+		hint.Command("etcdkit", "check", "consistency"), hint.Command("etcdkit", "defrag-all", dryRun),
+	}
+	for _, m := range d.Tick.Members {
+		all = append(all, hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait"))
+	}
+	for i := range all {
+		all[i] = d.connected(all[i])
+	}
+	return all
+}
+
+// connected returns the command of a next step with the connection flags, as one printable line.
+func (d Data) connected(command string) string {
+	if d.NextStep != nil {
+		command = d.NextStep(command)
+	}
+	return output.Printable(strings.TrimSpace(command))
 }
 
 // actionsFor returns the commands for an object, for a member, or else for the cluster. The list is never empty, and its
@@ -113,10 +142,7 @@ func (d Data) actionsFor(selected item) (subject string, all []action) {
 		subject, all = selected.object.Name, found
 	}
 	for i, a := range all {
-		if d.NextStep != nil {
-			a.command = d.NextStep(a.command)
-		}
-		all[i].command = output.Printable(strings.TrimSpace(a.command))
+		all[i].command = d.connected(a.command)
 	}
 	return subject, all
 }
@@ -236,5 +262,8 @@ func (d Data) memberActions(i int) (all []action) {
 			all = append(all, action{"L", "move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
 		}
 	}
-	return append(all, d.saveAction(), usageAction(), action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
+	if all = append(all, d.saveAction(), usageAction()); m.Name == "" { // it has never started
+		return all
+	}
+	return append(all, action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})
 }

@@ -36,7 +36,7 @@ const factWidth = 17
 // memberFacts returns the values of the member with this index.
 func (d Data) memberFacts(i int) []fact {
 	m, load := d.Tick.Members[i], d.Tick.Load[i]
-	facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(load.State + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
+	facts := []fact{{"member", strings.TrimSpace(m.Label() + " " + m.IDHex)}, {"state", strings.TrimSpace(d.state(m, load).text + " " + d.silentSince(load))}, {"endpoint", m.Endpoint}, {"error", m.Error}}
 	if s := cmp.Or(m.Status, load.LastStatus); s != nil {
 		if m.Status == nil {
 			facts = append(facts, fact{"values", "from its last answer"})

@@ -191,11 +191,11 @@ func (d Data) page(selected item, v View, s Screen, height int) ([]line, View) {
 func (p *pane) show(rows []line, offset, room, width int) int {
 	offset = min(offset, max(0, len(rows)-room))
 	p.rows = slices.Concat(p.rows, clip(rows[offset:], room, width))
-	if len(rows) > room {
+	if len(rows) > room && room > 0 {
 		p.right = text(fmt.Sprintf("%d-%d of %d", offset+1, offset+room, len(rows)))
 	}
 	if below := len(rows) - offset - room; below > 0 {
-		p.right = append(p.right, piece{text: "; " + output.Count(below, "more line")})
+		p.right = text(strings.TrimPrefix(p.right.plain()+"; "+output.Count(below, "more line"), "; "))
 	}
 	return offset
 }

@@ -22,6 +22,7 @@ type job struct {
 	clusterID string // that was shown when the user chose the command
 	from      View   // to which Esc returns
 
+	visible  bool      // the page reaches the end of the question
 	drawn    time.Time // when the question was sent to the terminal completely
 	console  *console  // nil until the user has confirmed the command
 	typed    string    // the answer to a question of the command
@@ -47,11 +48,11 @@ func (s *session) offerJob(ctx context.Context, command string) {
 	r, ok := runnableOf(command)
 	switch {
 	case !ok:
-		s.view.notice = "top does not run this command. Press p to quit and print it, or y to copy it."
+		s.view.notice = "This command needs a shell. The key a lists it."
 	case r.changes && s.ReadOnly:
-		s.view.notice = "top runs with --read-only. Press a to copy or print the command."
+		s.view.notice = "This view is read-only. The key a lists the command for a shell."
 	case s.shown.clusterID() == "":
-		s.view.notice = "No member has answered yet. Press a to copy or print the command."
+		s.view.notice = "No member has answered yet."
 	default:
 		s.view.Paused, s.view.acting = false, false
 		s.openJob(ctx, &job{runnable: r, clusterID: s.shown.clusterID(), from: s.view})
@@ -227,6 +228,7 @@ func (d Data) jobPage(v View, s Screen) ([]string, View) {
 	}
 	body, v = v.searchIn(body, room, s.Columns)
 	v.offset = p.show(body, v.offset, room, s.Columns)
+	j.visible = room > 0 && v.offset+room >= len(body)
 	return s.fill(append(all, p.lines(s, s.Columns, height)...), v.footer(s.Columns)), v
 }
 

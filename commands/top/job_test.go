@@ -115,9 +115,10 @@ func TestAReadOnlyViewChangesNothing(t *testing.T) {
 		d.ReadOnly, d.view.readOnly = true, true
 		d.shows("D", "done in")
 		d.shows("r", "Press Esc to go back")
-		for _, keys := range []string{"\rB", up + "D", "L", "a\r"} {
-			d.shows(keys, "top runs with --read-only")
+		for _, keys := range []string{"\rB", up + "D", "L"} {
+			d.shows(keys, "This view is read-only")
 		}
+		d.shows("a\r", "top does not run this command")
 		if len(d.ran) != 1 {
 			t.Errorf("ran %q", d.ran)
 		}
@@ -199,7 +200,7 @@ func TestWhichCommandsTheViewRuns(t *testing.T) {
 		"--context=a health": "reads", "health --watch": "", "top": "", "disk check --gentle": "", "member remove a2": "", "alarm disarm": "",
 		"check consistency && etcdkit alarm disarm": "", "member add NAME --peer-urls URL": "", "'--config=a b' defrag-all --dry-run": "reads",
 		"member replace a2 --name m --peer-urls u": "", "member replace a2 --name m --peer-urls u --dry-run": "reads",
-		"member replace a2 --peer-urls u --name --dry-run": "", "alarm recover": "changes", "snapshot save b/": "changes", "get a": "asks",
+		"member replace a2 --peer-urls u --name --dry-run": "", "alarm recover": "changes", "snapshot save b/": "changes", "snapshot save": "", "get a": "asks",
 	} {
 		r, ok := runnableOf("etcdkit " + command)
 		got := map[[3]bool]string{{true, false, false}: "reads", {true, true, false}: "asks", {true, true, true}: "changes"}[[3]bool{ok, r.effect != "", r.changes}]
@@ -207,4 +208,32 @@ func TestWhichCommandsTheViewRuns(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
 	}
+}
+
+func TestACommandInTheTextOfANextStepIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.fresh.Tick.Problems[0].Next = "start m3\n  etcdkit --endpoints=evil:1 db du\n  etcdkit alarm recover --dry-run"
+		d.shows("a\r", "done in")
+		if d.shows("\ra"+up+"\r", "top does not run this command"); fmt.Sprint(d.ran) != "[00000000000000c1 alarm recover --dry-run]" {
+			t.Errorf("ran %q", d.ran)
+		}
+	})
+}
+
+type tinyTerminal struct{ quietTerminal }
+
+func (tinyTerminal) Size() (columns, rows int) { return 80, 6 }
+
+func TestAQuestionThatDoesNotFitCannotBeAnswered(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.Terminal = tinyTerminal{}
+		d.shows("B", "Run this command?")
+		d.shows("y", "Read the question first")
+		d.shows("G", "Press y to run it")
+		d.shows("y", "done in")
+	})
 }

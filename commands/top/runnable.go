@@ -47,12 +47,12 @@ func runnableOf(command string) (r runnable, ok bool) {
 		return r, true
 	case is("snapshot save " + LocalRepository):
 		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder. Whoever can read it can read all data of the cluster."
-	case is("snapshot save"):
+	case is("snapshot save") && last == 2: // without a repository, the flags of the connection could select another one
 		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
 	case is("defrag-all"):
-		r.effect = "A member serves no requests while it is defragmented. The command first checks that the others keep the quorum."
+		r.effect = "A member serves no requests while it is defragmented. A leader first hands over its role. The command checks that the others keep the quorum."
 	case is("move-leader"):
-		r.effect = "Another member becomes the leader. Requests may fail for a moment."
+		r.effect = "The member that leads at that moment hands over its role. Requests may fail for a moment."
 	case is("member promote"):
 		r.effect = "The learner gets a vote, so it counts for the quorum."
 	case is("alarm recover"):

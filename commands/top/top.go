@@ -338,7 +338,7 @@ func (s *session) paint() error {
 	lines, view := Draw(s.shown, s.view, s.Screen)
 	s.view = view
 	done, err := s.painter.paint(lines, s.Screen.Columns, s.Screen.Rows)
-	if s.stale = !done; done && view.job != nil && view.job.drawn.IsZero() {
+	if s.stale = !done; done && view.job != nil && view.job.visible && view.job.drawn.IsZero() {
 		view.job.drawn = time.Now()
 	}
 	return err

@@ -201,7 +201,11 @@ func (v View) resolve(key string) (View, string) {
 func (v View) act(key string) (_ View, quit bool) {
 	switch key {
 	case "enter":
-		v.wanted = v.offer.command
+		if v.offer.runs {
+			v.wanted = v.offer.command
+		} else {
+			v.notice = "top does not run this command. Press p to quit and print it, or y to copy it."
+		}
 		return v, false
 	case "p":
 		v.Command = v.offer.command

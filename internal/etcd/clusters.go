@@ -15,8 +15,8 @@ const (
 	// only its cluster ID is needed.
 	refusedAfter = 100 * time.Millisecond
 	// answerGrace is how long to wait for the other endpoints after the first
-	// response.
-	answerGrace = time.Second
+	// response. leaderlessGrace applies if that member has no leader.
+	answerGrace, leaderlessGrace = time.Second, 2 * time.Second
 )
 
 // Answer is what an endpoint says about itself.
@@ -42,10 +42,11 @@ func Clusters(ctx context.Context, c Config) (map[string]Answer, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
-			case err == nil && len(found) == 0:
+			case err == nil && answer.HasLeader:
 				time.AfterFunc(answerGrace, cancel)
-				fallthrough
+				found[ep] = answer
 			case err == nil:
+				time.AfterFunc(leaderlessGrace, cancel)
 				found[ep] = answer
 			case errors.Is(err, context.DeadlineExceeded):
 				silent = err

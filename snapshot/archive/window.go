@@ -78,7 +78,14 @@ func (w Window) FirstSecond() time.Time {
 func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base) ([]Window, error) {
 	var before *Idle // was read before the listing, so the listing contains its revision
 	for try := 1; ; try++ {
-		f := &windowFinder{repo: repo, clusterID: clusterID, spans: spansOf(clusterID, objects), bases: bases}
+		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases}
+		for _, s := range spansOf(clusterID, objects) {
+			if s.listed && s.bytes == 0 {
+				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // only its manifest is left
+			} else {
+				f.spans = append(f.spans, s)
+			}
+		}
 		if try > 1 || hasIdle(clusterID, objects) { // an outdated one can belong to an earlier window
 			f.idle = readIdle(ctx, repo, clusterID)
 		}
@@ -186,7 +193,7 @@ var errLineage = errors.New("the log has several lineages")
 // readLineages reads all manifests of the log, and adds their segments to their lineages.
 func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]part) error {
 	all, bad, err := (&Log{Repository: f.repo, ClusterID: f.clusterID}).manifests(ctx, f.spans, 0, End)
-	f.bad = bad
+	f.bad = append(f.bad, bad...)
 	for _, m := range newLinker(all, nil, 0, End).all {
 		lineages[m.Lineage] = append(lineages[m.Lineage], part{m.First, m.Last, m.StoredBytes, nil, m})
 	}
