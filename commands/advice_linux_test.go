@@ -125,7 +125,7 @@ func TestTheCommandsOfTopWorkWhenTheyArePasted(t *testing.T) {
 	term := pty.Start(t, 300, program(t, "etcdkit", "", "top --color never --context lab --config "+file))
 	shows(t, term, "1 of 1 voters alive")
 	term.Type("kkka")
-	shows(t, term, "top runs nothing")
+	shows(t, term, "Enter runs the selected command")
 	shows(t, term, "show space used")
 	shows(t, term, "save a backup")
 	for _, m := range regexp.MustCompile(`(?:save a backup|show space used) +(.*)`).FindAllStringSubmatch(strings.Join(term.Screen(), "\n"), -1) {

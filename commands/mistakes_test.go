@@ -102,7 +102,7 @@ func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 		"put a -5":                                 "write -- before",
 		"get a --order up":                         "want ASCEND or DESCEND",
 		"get a --min-mod-rev 2 --max-mod-rev 1":    "--min-mod-rev 2 is greater than --max-mod-rev 1",
-		"lease grant 5m":                           `invalid TTL "5m": want a number of seconds`,
+		"lease grant 5x":                           `invalid TTL "5x": want whole seconds`,
 		"lease revoke x":                           `invalid lease ID "x"`,
 		"put a b --lease x":                        `invalid --lease "x"`,
 		"user add alice secret":                    "accepts at most 1 argument, got 2\n",

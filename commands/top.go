@@ -217,8 +217,11 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Open: func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
 	command, err := p.Run(ctx)
-	closeErr := terminal.Close()
-	if code := p.Finish(env.Out); code != 0 { // it has printed its error
+	out, closeErr := env.Out, terminal.Close()
+	if closeErr != nil { // a write could block forever
+		out = io.Discard
+	}
+	if code := p.Finish(out); code != 0 { // it has printed its error
 		return &cli.ChildExit{Code: code}
 	}
 	if err != nil || command == "" {

@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,10 @@ import (
 // admitInterval is the pause before asking silent endpoints again.
 const admitInterval = time.Second
 
-// lists caches the results for lists of endpoints, so that a run asks only once.
+// listLife is how long new clients use the result for a list of endpoints. A command that runs for months outlives its members.
+const listLife = 5 * time.Second
+
+// lists caches the results for lists of endpoints, so that a short run asks only once.
 type lists struct {
 	mu  sync.Mutex
 	all map[string]*endpointList
@@ -31,6 +35,7 @@ type endpointList struct {
 	cluster   uint64
 	answered  []string // empty if all endpoints are unreachable
 	hasLeader bool     // at least one of them
+	asked     time.Time
 	admits    atomic.Bool
 }
 
@@ -54,16 +59,22 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	a.lists.mu.Lock()
 	defer a.lists.mu.Unlock()
 	key := strings.Join(c.Endpoints, "\n")
-	if known := a.lists.all[key]; known != nil {
+	known := a.lists.all[key]
+	if known != nil && time.Since(known.asked) < listLife {
 		return known, nil
 	}
 	bounded, cancel := a.Timeout(ctx)
 	defer cancel()
 	found, err := etcd.Clusters(bounded, c)
+	if known != nil && len(known.answered) > 0 { // the run stays with its cluster
+		if maps.DeleteFunc(found, func(_ string, answer etcd.Answer) bool { return answer.ClusterID != known.cluster }); len(found) == 0 {
+			return known, nil
+		}
+	}
 	if err != nil {
 		return nil, etcd.Diagnose(ctx, c, err)
 	}
-	l, ids := &endpointList{}, map[string]uint64{}
+	l, ids := &endpointList{asked: time.Now()}, map[string]uint64{}
 	for ep, answer := range found {
 		l.cluster, l.hasLeader, ids[ep] = answer.ClusterID, l.hasLeader || answer.HasLeader, answer.ClusterID
 	}

@@ -110,3 +110,29 @@ func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
 		t.Error(stderr)
 	}
 }
+
+// The archiver connects again for each attempt to get its lock.
+func TestALaterClientUsesTheEndpointsThatAnswerThen(t *testing.T) {
+	t.Parallel()
+	member := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	first, second, other := faultproxy.NewTCP(t, member), faultproxy.NewTCP(t, member), faultproxy.NewTCP(t, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+		for _, open := range []*faultproxy.TCP{first, second} {
+			first.Set(faultproxy.Faults{Refuse: open != first})
+			second.Set(faultproxy.Faults{Refuse: open != second})
+			other.Set(faultproxy.Faults{Refuse: open == first})
+			etcdtest.Until(t, "a client of "+open.Addr(), func(context.Context) bool {
+				client, err := a.Client(ctx)
+				if err != nil {
+					return false
+				}
+				defer client.Close()
+				return slices.Equal(client.Endpoints(), []string{open.Addr()})
+			})
+		}
+		return nil
+	}, first.Addr(), second.Addr(), other.Addr())
+	if code != 0 {
+		t.Error(stderr)
+	}
+}

@@ -86,7 +86,7 @@ func checkAges(t *testing.T, cases map[string]ageCase) {
 func TestTheAgeOfTheNewestBackup(t *testing.T) {
 	checkAges(t, map[string]ageCase{
 		"new enough":     {nil, day, 0, 1, 0, nil, "", ""},
-		"a second older": {nil, day - time.Second, 0, 1, 0, repository.ErrTooOld, "is 24 h old", ""},
+		"a second older": {nil, day - time.Second, 0, 1, 0, repository.ErrTooOld, "is over 24 h old", ""},
 		"the listing fails": {func(_ *testing.T, s *repositorytest.Memory, _ []*repository.Manifest) {
 			s.Errs["List"] = errStore
 		}, day, 0, 0, 0, errStore, "", ""},
