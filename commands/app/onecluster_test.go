@@ -18,10 +18,10 @@ import (
 
 // connected runs fn in a command with these endpoints, and returns its exit
 // code and what it wrote to standard error.
-func connected(t *testing.T, dialect cli.Dialect, fn func(ctx context.Context, a *app.App) error, endpoints ...string) (int, string) {
+func connected(t *testing.T, fn func(ctx context.Context, a *app.App) error, endpoints ...string) (int, string) {
 	t.Helper()
 	var stderr strings.Builder
-	a := app.New("etcdkit", dialect, &cli.Env{Out: &strings.Builder{}, Err: &stderr})
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: &strings.Builder{}, Err: &stderr})
 	root := &cobra.Command{Use: "etcdkit", SilenceErrors: true, SilenceUsage: true, PersistentPreRunE: a.Prepare}
 	root.RunE = a.Run(func(ctx context.Context, _ []string) error { return fn(ctx, a) })
 	a.Global.Bind(root.PersistentFlags(), a.Dialect)
@@ -38,7 +38,7 @@ func TestASilentEndpointIsLeftOutUntilItBelongs(t *testing.T) {
 	same, other := faultproxy.NewTCP(t, one), faultproxy.NewTCP(t, two)
 	same.Set(faultproxy.Faults{Refuse: true})
 	other.Set(faultproxy.Faults{Swallow: true})
-	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+	code, stderr := connected(t, func(ctx context.Context, a *app.App) error {
 		client, err := a.Client(ctx)
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ func TestASilentEndpointIsLeftOutUntilItBelongs(t *testing.T) {
 func TestOneEndpointCostsNoRequest(t *testing.T) {
 	t.Parallel()
 	proxy := faultproxy.NewTCP(t, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
-	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+	code, stderr := connected(t, func(ctx context.Context, a *app.App) error {
 		client, err := a.Client(ctx)
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func TestAMemberThatIsCutOffGetsNoRequests(t *testing.T) {
 		_, putErr := etcdtest.Client(t, all[1:]...).Put(ctx, "a", "b")
 		return err == nil && alone.Leader == 0 && putErr == nil
 	})
-	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+	code, stderr := connected(t, func(ctx context.Context, a *app.App) error {
 		client, err := a.Client(ctx)
 		if err != nil {
 			return err
@@ -116,7 +116,7 @@ func TestALaterClientUsesTheEndpointsThatAnswerThen(t *testing.T) {
 	t.Parallel()
 	member := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	first, second, other := faultproxy.NewTCP(t, member), faultproxy.NewTCP(t, member), faultproxy.NewTCP(t, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
-	code, stderr := connected(t, cli.Native, func(ctx context.Context, a *app.App) error {
+	code, stderr := connected(t, func(ctx context.Context, a *app.App) error {
 		for _, open := range []*faultproxy.TCP{first, second} {
 			first.Set(faultproxy.Faults{Refuse: open != first})
 			second.Set(faultproxy.Faults{Refuse: open != second})
