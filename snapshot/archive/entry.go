@@ -25,7 +25,7 @@ type Entry struct {
 // Lease is a lease that keys of the log have.
 type Lease struct {
 	ID  int64
-	TTL int64 // in seconds, 0 if the lease had ended before its TTL was read, or if a later entry has it
+	TTL int64 // in seconds; 0 means that it is unknown from here on, whatever earlier entries or the base say
 }
 
 // Kinds of frames in a segment.

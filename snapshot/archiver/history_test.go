@@ -8,11 +8,6 @@ import (
 	"testing"
 	"time"
 
-	bolt "go.etcd.io/bbolt"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/server/v3/lease/leasepb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -20,7 +15,6 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
-	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -126,35 +120,6 @@ func TestAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 	}
 	if len(r.bases()) != 2 {
 		t.Errorf("want one base after the gap: %q", r.events)
-	}
-}
-
-func TestALeaseThatIsGrantedAgainGetsItsNewTimeToLive(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 1)
-	grant := func(ttl int64) int64 {
-		_, _ = r.client.Revoke(t.Context(), 7) // it does not exist at first
-		_, err := pb.NewLeaseClient(r.client.ActiveConnection()).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: ttl})
-		fail(t, err)
-		put, err := r.client.Put(t.Context(), "leased", "", clientv3.WithLease(7))
-		fail(t, err)
-		return put.Header.Revision
-	}
-	grant(1000) // in the base
-	start(t, r.Options)
-	r.awaitLog()
-	for _, ttl := range []int64{2000, 3000} {
-		revision := grant(ttl)
-		r.awaitArchived(revision)
-		db, err := bolt.Open(dbfile.PathIn(r.restoreAs(revision, snapshottest.Single(t.TempDir())).DataDir), 0o600, &bolt.Options{ReadOnly: true})
-		fail(t, err)
-		var lease leasepb.Lease
-		fail(t, db.View(func(tx *bolt.Tx) error {
-			return proto.Unmarshal(tx.Bucket([]byte("lease")).Get([]byte{7: 7}), &lease)
-		}))
-		if fail(t, db.Close()); lease.TTL != ttl {
-			t.Errorf("the time to live is %d, want %d", lease.TTL, ttl)
-		}
 	}
 }
 

@@ -125,7 +125,8 @@ type segments struct {
 	timing  archive.Timing // including the open segment
 	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
 	leases  knownLeases
-	ttls    map[int64]int64 // of leases that were read, but not added yet
+	members members
+	ttls    map[int64]grant // of the leases that were read for the open segment
 	silent  bool            // the cluster did not answer the last lease request
 	offset  *int64          // highest raft log offset, nil if unknown
 	auth    int64           // revision of users and roles, 0 if it is unknown
@@ -133,7 +134,7 @@ type segments struct {
 
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
-	s := &segments{Follower: f, end: at, leases: newKnownLeases(), ttls: make(map[int64]int64), offset: at.RaftOffset, auth: at.AuthRevision}
+	s := &segments{Follower: f, end: at, leases: newKnownLeases(), ttls: make(map[int64]grant), offset: at.RaftOffset, auth: at.AuthRevision}
 	if at.unreadLeases == nil {
 		s.end.unreadLeases = make(map[int64]bool)
 	}
@@ -260,7 +261,7 @@ func (s *segments) addChange(r *mvccdb.Record) (err error) {
 			return err
 		}
 	}
-	if err := s.addLease(r.Lease); err != nil {
+	if err := s.addLease(r); err != nil {
 		return err
 	}
 	s.leases.note(r)

@@ -4,21 +4,16 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 const (
-	leaseTimeout = 5 * time.Second
-	maxLeases    = 100_000 // leases cached to avoid repeated reads
-	leaseReaders = 64      // concurrent requests
+	maxLeases = 100_000 // leases cached to avoid repeated reads
 	// leaseRetryTimeout is how long unread leases may delay a segment.
 	leaseRetryTimeout = 2 * time.Second
 	// leaseLookahead is the size of the waiting changes whose leases are read together, in bytes.
@@ -78,75 +73,52 @@ func (s *segments) readLeases(ctx context.Context, changes []*mvccdb.Record) {
 			ids = append(ids, r.Lease)
 		}
 	}
-	s.readTTLs(ctx, ids)
+	if len(ids) > 0 {
+		s.readTTLs(ctx, ids, changes[len(changes)-1].Rev.Main)
+	}
 }
 
 // retryLeases adds the leases that could not be read earlier, because their keys may never change again.
 func (s *segments) retryLeases(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaseRetryTimeout)
 	defer cancel()
-	ids := slices.Sorted(maps.Keys(s.end.unreadLeases))
-	s.readTTLs(ctx, ids)
+	ids, last := slices.Sorted(maps.Keys(s.end.unreadLeases)), s.open.LastRevision()
+	s.readTTLs(ctx, ids, last)
 	for _, id := range ids {
-		if err := s.addLease(id); err != nil {
-			return err
+		if found := s.ttls[id]; found.appliesTo(last) {
+			delete(s.end.unreadLeases, id)
+			if err := s.writeLease(id, found.ttl); err != nil {
+				return err
+			}
 		}
 	}
+	maps.DeleteFunc(s.ttls, func(_ int64, found grant) bool { return found.until <= last })
 	return nil
 }
 
-// readTTLs reads several leases at the same time. Otherwise, clients could grant leases faster than a distant archiver reads them.
-func (s *segments) readTTLs(ctx context.Context, ids []int64) {
-	var leases []archive.Lease
-	for _, id := range ids {
-		if _, read := s.ttls[id]; !read && !s.silent {
-			s.ttls[id] = 0
-			leases = append(leases, archive.Lease{ID: id, TTL: -1})
+// addLease adds the lease of a change if the log lacks it. Without an answer that applies to this change, the time to
+// live is unknown from here on, until retryLeases or a later change adds it.
+func (s *segments) addLease(r *mvccdb.Record) error {
+	if !s.hasNewLease(r) {
+		return nil
+	}
+	found := s.ttls[r.Lease]
+	if !found.appliesTo(r.Rev.Main) {
+		if len(s.end.unreadLeases) < maxLeases {
+			s.end.unreadLeases[r.Lease] = true
 		}
+		return s.writeLease(r.Lease, 0)
 	}
-	if len(leases) == 0 {
-		return
-	}
-	var readers errgroup.Group
-	var failed atomic.Bool
-	readers.SetLimit(leaseReaders)
-	for i := range leases {
-		readers.Go(func() error {
-			if failed.Load() {
-				return nil
-			}
-			ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
-			defer cancel()
-			found, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(leases[i].ID))
-			if err != nil {
-				failed.Store(true)
-				return err
-			}
-			leases[i].TTL = max(0, found.GrantedTTL) // 0 if the lease is gone
-			return nil
-		})
-	}
-	s.silent = readers.Wait() != nil
-	for _, l := range leases {
-		if s.ttls[l.ID] = l.TTL; l.TTL < 0 {
-			delete(s.ttls, l.ID)
-		}
-	}
+	delete(s.end.unreadLeases, r.Lease)
+	s.leases.add(r.Lease)
+	return s.writeLease(r.Lease, found.ttl)
 }
 
-// addLease adds a lease if it was just read. It remembers an unread one for retryLeases, and adds it without a time to live.
-// That shows a restore from which change on the later answer applies.
-func (s *segments) addLease(id int64) error {
-	ttl, read := s.ttls[id]
-	switch {
-	case read:
-		delete(s.end.unreadLeases, id)
-		delete(s.ttls, id)
-		s.leases.add(id)
-	case id == 0 || s.leases.has(id) || s.end.unreadLeases[id] || len(s.end.unreadLeases) >= maxLeases:
+// writeLease writes a time to live, or 0 for an unknown one. That replaces all earlier ones, so it is omitted for an ID
+// that etcd has chosen.
+func (s *segments) writeLease(id, ttl int64) error {
+	if ttl == 0 && s.members.haveChosen(id) {
 		return nil
-	default:
-		s.end.unreadLeases[id] = true
 	}
 	return s.open.Lease(archive.Lease{ID: id, TTL: ttl})
 }

@@ -29,6 +29,7 @@ type leaseClient struct {
 	asked atomic.Int64
 	delay time.Duration
 	extra int64 // seconds that are added to each time to live
+	since int64 // when the key of lease 7 was written
 	conn  *grpc.ClientConn
 }
 
@@ -37,8 +38,19 @@ func (c *leaseClient) ActiveConnection() *grpc.ClientConn { return c.conn }
 func (c *leaseClient) TimeToLive(context.Context, clientv3.LeaseID, ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
 	c.asked.Add(1)
 	time.Sleep(c.delay)
-	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60 + c.extra}, c.err
+	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60 + c.extra, Keys: [][]byte{[]byte("key")}}, c.err
 }
+
+func (c *leaseClient) MemberList(context.Context, ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	return &clientv3.MemberListResponse{Members: []*etcdserverpb.Member{{ID: 1}}}, nil
+}
+
+func (c *leaseClient) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	return &clientv3.GetResponse{Kvs: []*mvccpb.KeyValue{{Lease: 7, ModRevision: c.since}}}, nil
+}
+
+// fromEtcd is added to the ID of a lease that the member of leaseClient has chosen.
+const fromEtcd = 1 << 48
 
 // newSegments returns an empty log that begins at revision 5.
 func newSegments(f Follower) *segments {
@@ -168,8 +180,8 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	t.Parallel()
 	c := &leaseClient{err: context.DeadlineExceeded}
 	s := newSegments(Follower{Client: c})
-	s.addPuts(t, 5, 1)
-	s.addPuts(t, 6, 2, 3)
+	s.addPuts(t, 5, fromEtcd+1)
+	s.addPuts(t, 6, fromEtcd+2, fromEtcd+3)
 	if c.asked.Load() != 1 || len(s.leases.keys) != 0 {
 		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases.keys))
 	}
@@ -177,7 +189,7 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	if err := s.addReading(t.Context(), reading{}); err != nil {
 		t.Fatal(err)
 	}
-	s.addPuts(t, 7, 1, 2, 1)
+	s.addPuts(t, 7, fromEtcd+1, fromEtcd+2, fromEtcd+1)
 	if c.asked.Load() != 3 || len(s.leases.keys) != 2 {
 		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases.keys))
 	}
@@ -190,13 +202,13 @@ func TestAnUnansweredLeaseIsReadAgain(t *testing.T) {
 	s := newSegments(Follower{Client: c, MaxBytes: 1, Store: func(_ context.Context, m *archive.Manifest, data []byte) error {
 		return m.Read(bytes.NewReader(data), nil, func(e archive.Entry) error {
 			if e.Lease != nil {
-				stored += fmt.Sprint(*e.Lease)
+				stored += fmt.Sprintf("{%d %d}", e.Lease.ID%fromEtcd, e.Lease.TTL)
 			}
 			return nil
 		})
 	}})
-	s.addPuts(t, 5, 1)
-	s.addPuts(t, 6, 2)
+	s.addPuts(t, 5, 7)
+	s.addPuts(t, 6, fromEtcd+2)
 	if err := s.seal(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +216,7 @@ func TestAnUnansweredLeaseIsReadAgain(t *testing.T) {
 	for rev := range int64(3) {
 		s.addPuts(t, 7+rev, 0)
 	}
-	if want := "{1 0}{2 0}{1 60}{2 60}"; stored != want || c.asked.Load() != 3 {
+	if want := "{7 0}{7 60}{2 60}"; stored != want || c.asked.Load() != 3 {
 		t.Errorf("stored the leases %s after %d requests, want %s after 3", stored, c.asked.Load(), want)
 	}
 }
@@ -231,7 +243,7 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 		for want, c := range map[int]*leaseClient{1000: {delay: 50 * time.Millisecond}, 0: {delay: leaseTimeout, err: context.DeadlineExceeded}} {
 			s, w, started := newSegments(Follower{Client: c, Interval: time.Hour}), &Watch{queue: newQueue("", 0)}, time.Now()
 			for i := range int64(1000) {
-				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, 1+i)})
+				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, fromEtcd+i)})
 			}
 			w.queue.end(ErrSilent)
 			err := s.receive(t.Context(), w, nil)
@@ -249,7 +261,7 @@ func TestALeaseIsReadAgainAfterItsKeyHasLeftIt(t *testing.T) {
 	for i, step := range []struct {
 		key          string
 		lease, asked int64
-	}{{"a", 7, 1}, {"b", 7, 1}, {"a", 0, 1}, {"b", 7, 1}, {"b", 0, 1}, {"c", 7, 2}, {"c", 8, 3}, {"d", 7, 4}} {
+	}{{"a", 7, 1}, {"b", 7, 1}, {"a", 0, 1}, {"b", 7, 1}, {"b", 0, 1}, {"c", 7, 2}, {"c", fromEtcd, 3}, {"d", 7, 4}} {
 		events := putsOf(5+int64(i), step.lease)
 		events[0].Kv.Key = []byte(step.key)
 		changes, err := recordsOf(events)
@@ -268,7 +280,7 @@ func TestANewTimeToLiveDoesNotApplyToEarlierRevisions(t *testing.T) {
 	}})
 	s.addPuts(t, 5, 7)
 	events := append(putsOf(6, 7), putsOf(7, 7)...)
-	events[0].Kv.Lease, c.extra = 0, 40
+	events[0].Kv.Lease, c.extra, c.since = 0, 40, 7
 	changes, err := recordsOf(events)
 	if err := errors.Join(err, s.add(t.Context(), changes), s.seal(t.Context())); err != nil {
 		t.Fatal(err)
@@ -282,5 +294,19 @@ func TestANewTimeToLiveDoesNotApplyToEarlierRevisions(t *testing.T) {
 		if err != nil || last != want {
 			t.Errorf("at revision %d, the time to live is %d, %v; want %d", upTo, last, err, want)
 		}
+	}
+}
+
+// The lease is granted again after the changes were received, and before it is read.
+func TestAnAnswerDoesNotApplyToChangesThatAreReceivedLater(t *testing.T) {
+	t.Parallel()
+	c := &leaseClient{since: 6}
+	s := newSegments(Follower{Client: c})
+	s.addPuts(t, 5, 7)
+	if s.leases.has(7) {
+		t.Error("the answer was applied to a revision before the oldest key of the lease")
+	}
+	if s.addPuts(t, 6, 7); !s.leases.has(7) || c.asked.Load() != 2 {
+		t.Errorf("asked %d times, want 2, and the lease in the log", c.asked.Load())
 	}
 }

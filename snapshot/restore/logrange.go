@@ -16,8 +16,8 @@ import (
 type ChangeLog interface {
 	// Backward calls change for each change after one revision up to another. It divides them into parts that fit
 	// into memory, begins with the newest part, and calls partEnd after each. The changes within a part are in order.
-	// It calls lease for the leases of their keys, with a time to live in seconds, or 0 if that is unknown. It returns an
-	// error unless all changes are there.
+	// It calls lease for the leases of their keys, with a time to live in seconds, or 0 if that is unknown. The newest
+	// one counts. It returns an error unless all changes are there.
 	Backward(ctx context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error, partEnd func() error) error
 }
 
@@ -74,7 +74,7 @@ func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, writ
 		}
 		return nil
 	}, func(id, ttl int64) error {
-		if _, newer := s.ttls[id]; ttl > 0 && !newer {
+		if _, newer := s.ttls[id]; !newer {
 			p.ttls[id] = ttl
 		}
 		return nil

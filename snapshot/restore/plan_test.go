@@ -139,7 +139,7 @@ type changesOf struct {
 func (c changesOf) Backward(_ context.Context, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error, partEnd func() error) (err error) {
 	all := snapshottest.Changes(c.t, c.db, after)
 	for ttl := int64(90); upTo > after; upTo, ttl = upTo-3, ttl+1 {
-		err = errors.Join(err, lease(2, ttl), lease(2, 0)) // it has expired meanwhile
+		err = errors.Join(err, lease(2, 0), lease(2, ttl)) // the first read has failed
 		for _, r := range all {
 			if upTo-3 < r.Rev.Main && r.Rev.Main <= upTo {
 				err = errors.Join(err, change(r))

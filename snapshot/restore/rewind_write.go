@@ -115,16 +115,13 @@ func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
 	if guess <= 0 {
 		guess = DefaultLeaseTTL
 	}
-	unchanged := make(map[int64]bool) // leases with a key of the snapshot: they were never revoked
-	for number, id := range s.leases {
-		unchanged[id] = unchanged[id] || number >= s.inLog
-	}
+	uses := s.leaseUses()
 	w := &boltWriter{tx: tx}
 	// bbolt splits pages only at the commit, so adding keys in another order takes quadratic time.
-	for _, id := range slices.Sorted(maps.Keys(unchanged)) {
+	for _, id := range slices.Sorted(maps.Keys(uses)) {
 		ttl, stored := s.ttls[id], new(leasepb.Lease)
 		raw := leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id)))
-		if raw != nil && (ttl == 0 || unchanged[id] || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) { // else its ID was granted again
+		if raw != nil && (uses[id].fromSnapshot || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) {
 			continue
 		}
 		if ttl == 0 {

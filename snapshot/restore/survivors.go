@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"math"
 	"math/bits"
 
@@ -122,14 +123,28 @@ func (s *survivors) removedCount() (count int) {
 	return count
 }
 
+// leaseUse describes a lease of surviving keys.
+type leaseUse struct {
+	keys int
+	// fromSnapshot means that the lease in the snapshot applies, if there is one: the log says nothing about it, or a key
+	// of the snapshot still has it. Otherwise, its ID may have been granted again.
+	fromSnapshot bool
+}
+
+// leaseUses returns the leases of the surviving keys.
+func (s *survivors) leaseUses() map[int64]leaseUse {
+	uses := make(map[int64]leaseUse)
+	for number, id := range s.leases {
+		_, inLog := s.ttls[id]
+		uses[id] = leaseUse{uses[id].keys + 1, uses[id].fromSnapshot || !inLog || number >= s.inLog}
+	}
+	return uses
+}
+
 // unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
 func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs, error) {
-	keys := make(map[int64]int) // by lease
-	for _, id := range s.leases {
-		if s.ttls[id] == 0 {
-			keys[id]++
-		}
-	}
+	uses := s.leaseUses()
+	maps.DeleteFunc(uses, func(id int64, _ leaseUse) bool { return s.ttls[id] > 0 })
 	opts := mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) (ids []int64, _ error) {
 		for _, e := range b.Elements {
@@ -140,13 +155,15 @@ func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs
 		return ids, nil
 	}, func(ids []int64) error {
 		for _, id := range ids {
-			delete(keys, id)
+			if uses[id].fromSnapshot {
+				delete(uses, id)
+			}
 		}
 		return nil
 	})
-	unknown := UnknownTTLs{UnknownLeases: len(keys)}
-	for _, count := range keys {
-		unknown.UnknownLeaseKeys += count
+	unknown := UnknownTTLs{UnknownLeases: len(uses)}
+	for _, use := range uses {
+		unknown.UnknownLeaseKeys += use.keys
 	}
 	return unknown, err
 }

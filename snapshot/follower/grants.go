@@ -1,0 +1,112 @@
+package follower
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	leaseTimeout = 5 * time.Second
+	leaseReaders = 64 // concurrent requests
+	proofKeys    = 8  // keys of a lease that are read to find out since when it exists
+)
+
+// grant is what the cluster has answered about a lease. The answer describes the present, and a client can grant the ID
+// of a revoked lease again. So it applies only to the changes in a range of revisions. The zero value applies to none.
+type grant struct {
+	ttl          int64 // in seconds, 0 if the lease is gone
+	since, until int64
+}
+
+func (g grant) appliesTo(revision int64) bool { return g.since <= revision && revision <= g.until }
+
+// members are the members of a cluster. It is empty until they have been read.
+type members []*etcdserverpb.Member
+
+// haveChosen reports whether a member has chosen the ID of a lease. etcd never repeats such an ID. It begins with the
+// last 15 bits of the member's ID (source: etcd's package idutil, and EtcdServer.LeaseGrant).
+func (all members) haveChosen(lease int64) bool {
+	return slices.ContainsFunc(all, func(m *etcdserverpb.Member) bool {
+		prefix := int64(m.GetID() & math.MaxInt16)
+		return prefix != 0 && lease>>48 == prefix
+	})
+}
+
+// readTTLs reads leases into s.ttls for the changes up to a revision, which were already received. It reads several at the
+// same time. Otherwise, clients could grant leases faster than a distant archiver reads them.
+func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return s.ttls[id].until >= received })
+	if len(ids) == 0 || s.silent {
+		return
+	}
+	if s.silent = s.readMembers(ctx) != nil; s.silent {
+		return
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	found := make([]grant, len(ids))
+	readers, reading := errgroup.WithContext(ctx)
+	readers.SetLimit(leaseReaders)
+	for i, id := range ids {
+		readers.Go(func() (err error) {
+			if err = reading.Err(); err == nil {
+				found[i], err = s.readGrant(ctx, id, received)
+			}
+			return err
+		})
+	}
+	s.silent = readers.Wait() != nil
+	for i, id := range ids {
+		s.ttls[id] = found[i]
+	}
+}
+
+// readMembers reads s.members once. The leases of a member that is added later only take more requests.
+func (s *segments) readMembers(ctx context.Context) error {
+	if len(s.members) > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
+	defer cancel()
+	list, err := s.Client.MemberList(ctx, clientv3.WithSerializable())
+	if err == nil {
+		s.members = list.Members
+	}
+	return err
+}
+
+// readGrant reads a lease. If a client has chosen its ID, it also reads some of its keys: a revocation deletes all
+// keys, so the lease has existed since the oldest of them was written.
+func (s *segments) readGrant(ctx context.Context, id, received int64) (grant, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
+	defer cancel()
+	unique, opts := s.members.haveChosen(id), []clientv3.LeaseOption(nil)
+	if !unique {
+		opts = append(opts, clientv3.WithAttachedKeys())
+	}
+	lease, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(id), opts...)
+	if err != nil {
+		return grant{}, err
+	}
+	found := grant{ttl: max(0, lease.GrantedTTL), until: received}
+	if unique || found.ttl == 0 {
+		return found, nil
+	}
+	found.since = math.MaxInt64
+	for _, key := range lease.Keys[:min(len(lease.Keys), proofKeys)] {
+		now, err := s.Client.Get(ctx, string(key))
+		if err != nil {
+			return grant{}, err
+		}
+		if len(now.Kvs) == 1 && now.Kvs[0].GetLease() == id {
+			found.since = min(found.since, now.Kvs[0].GetModRevision())
+		}
+	}
+	return found, nil
+}
