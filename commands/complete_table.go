@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -106,6 +107,8 @@ func valuesOf(flag string) string {
 		return "auto crc32c sha256 md5 none"
 	case "s3-sse":
 		return "s3 kms: c:"
+	case "upgrade-to":
+		return strings.Join(upgrade.Targets(), " ")
 	case "types":
 		return "Normal Warning"
 	case "target-version":

@@ -232,6 +232,11 @@ func (f *repoFlags) existing(ctx context.Context, a *app.App, location string) (
 	if err != nil || store.IsS3(location) {
 		return repo, err
 	}
+	if name, slash := strings.CutSuffix(location, "/"); slash {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() {
+			return nil, hint.With(fmt.Errorf("%s is a file, not a repository", name), "if the command accepts a file, omit the slash")
+		}
+	}
 	info, err := os.Stat(location)
 	switch {
 	case err != nil && missingAtSign(a, location) != "":

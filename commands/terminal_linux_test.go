@@ -232,3 +232,18 @@ func TestGetNamesTheCommandThatDecodesAnObject(t *testing.T) {
 		}
 	}
 }
+
+func TestATerminalGetsNamesAndRevisions(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/pods/shop/web", "k8s\x00\x0a"); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"move-leader m1":           "m1 is already the leader",
+		"watch --prefix / --rev 1": "PUT at revision 2",
+		"get --prefix /":           "etcdkit kube get /registry/pods/shop/web -o yaml",
+	} {
+		pty.Start(t, 100, program(t, "etcdkit", endpoint, line)).Wait(want)
+	}
+}

@@ -80,18 +80,19 @@ func (b *bandwidth) bind(f *pflag.FlagSet, condition string) {
 	config.Env(f, "bandwidth")
 }
 
-// of returns the limit for a terminal. A multiplexer on a server answers at once even if its user is behind a slow link, so
-// that link cannot be measured. sudo removes the variables of SSH and of tmux.
-func (b *bandwidth) of(env *cli.Env) int {
+// of returns the limit for a terminal, and whether that is a multiplexer on this machine. A multiplexer answers at once even if
+// its user is behind a slow link, so that link cannot be measured. sudo and su remove the variables of SSH and of tmux, but not TERM.
+func (b *bandwidth) of(env *cli.Env) (limit int, multiplexed bool) {
 	isSet := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return env.Getenv(name) != "" })
 	}
-	term := env.Getenv("TERM")
-	multiplexed := isSet("TMUX", "STY", "ZELLIJ") || strings.HasPrefix(term, "tmux") || strings.HasPrefix(term, "screen")
-	if *b == 0 && multiplexed && isSet("SSH_CONNECTION", "SSH_TTY", "SUDO_USER") {
-		return top.DefaultBandwidth
+	term, ssh, sudo := env.Getenv("TERM"), isSet("SSH_CONNECTION", "SSH_TTY"), isSet("SUDO_USER")
+	multiplexed = isSet("TMUX", "STY", "ZELLIJ")
+	hidden := !multiplexed && (sudo || !ssh) && (strings.HasPrefix(term, "tmux") || strings.HasPrefix(term, "screen"))
+	if *b == 0 && (hidden || multiplexed && (ssh || sudo)) {
+		return top.DefaultBandwidth, true
 	}
-	return int(*b)
+	return int(*b), multiplexed
 }
 
 func (b *bandwidth) Type() string { return "size" }
@@ -200,13 +201,12 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 	defer terminal.Close()
 	env := *a.Env // the end of the view changes the original
 	p := &top.Program{
-		Terminal:  terminal,
-		Interval:  opts.interval,
-		Bandwidth: opts.bandwidth.of(&env),
-		ReadOnly:  opts.readOnly,
-		Screen:    top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
-		Source:    source,
-		Contexts:  endpointsByContext(a.Global.File),
+		Terminal: terminal,
+		Interval: opts.interval,
+		ReadOnly: opts.readOnly,
+		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
+		Source:   source,
+		Contexts: endpointsByContext(a.Global.File),
 		ReadContexts: func() map[string]string {
 			file, err := config.Load(a.Global.ConfigFile, &env)
 			if err != nil {
@@ -216,6 +216,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		},
 		Open: func(ctx context.Context, name string) (top.Source, error) { return opts.sourceIn(ctx, a, name) },
 	}
+	p.Bandwidth, p.Multiplexed = opts.bandwidth.of(&env)
 	command, err := p.Run(ctx)
 	out, closeErr := env.Out, terminal.Close()
 	if closeErr != nil { // a write could block forever

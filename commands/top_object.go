@@ -147,7 +147,7 @@ func recentRevisions(ctx context.Context, c *keyspace.Cluster, key string, revis
 
 func recordFacts(r *keyspace.Record) [][2]string {
 	facts := [][2]string{
-		{"size", output.Bytes(int64(len(r.Value)))}, {"written", output.Count(int(r.Version), "time")}, {"created at revision", fmt.Sprint(r.CreateRevision)},
+		{"size", output.Bytes(int64(len(r.Value)))}, {"written", output.Times(int(r.Version))}, {"created at revision", fmt.Sprint(r.CreateRevision)},
 	}
 	if r.Lease != 0 {
 		facts = append(facts, [2]string{"lease", output.ID(uint64(r.Lease))})

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -99,11 +100,16 @@ func TestTopDescribesAnUnchangedObjectAgain(t *testing.T) {
 
 func TestTopKeepsItsLimitInTmuxOnAServer(t *testing.T) {
 	t.Parallel()
-	for environ, want := range map[string]int{
-		"TERM=xterm SSH_TTY=a": 0, "TERM=tmux-256color TMUX=a": 0, "TERM=xterm TMUX=a SSH_CONNECTION=a": 4000, "TERM=screen SUDO_USER=a": 4000,
+	for environ, want := range map[string]string{
+		"TERM=xterm SSH_TTY=a":               "0 false",
+		"TERM=tmux-256color SSH_TTY=a":       "0 false", // tmux runs at the other end of the link
+		"TERM=tmux-256color TMUX=a":          "0 true",
+		"TERM=xterm TMUX=a SSH_CONNECTION=a": "4000 true",
+		"TERM=screen SUDO_USER=a SSH_TTY=a":  "4000 true",
+		"TERM=screen":                        "4000 true", // after su -
 	} {
-		if got := new(bandwidth).of(&cli.Env{Environ: strings.Fields(environ)}); got != want {
-			t.Errorf("%s: got %d, want %d", environ, got, want)
+		if got := fmt.Sprint(new(bandwidth).of(&cli.Env{Environ: strings.Fields(environ)})); got != want {
+			t.Errorf("%s: got %s, want %s", environ, got, want)
 		}
 	}
 }

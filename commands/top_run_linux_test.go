@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,10 +9,21 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
+
+// confirm types keys that open the question of a command, and answers it.
+func confirm(t *testing.T, term *pty.Terminal, keys string) {
+	t.Helper()
+	term.Type(keys)
+	shows(t, term, "y run")
+	time.Sleep(time.Second) // top ignores an earlier answer
+	term.Type("y")
+}
 
 // The commands use the context and the password with which top has started, although the file now selects another cluster.
 func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
@@ -32,15 +44,9 @@ func TestTopRunsCommandsOnTheClusterThatItShows(t *testing.T) {
 	term.Type("hunter2\n")
 	shows(t, term, "1 of 1 voter")
 	selects(etcdtest.ReservePort(t))
-	confirm := func(key string) {
-		term.Type(key)
-		shows(t, term, "y run")
-		time.Sleep(time.Second) // top ignores an earlier answer
-		term.Type("y")
-	}
-	confirm("B")
+	confirm(t, term, "B")
 	shows(t, term, "Command  done in")
-	confirm("\r\x1b[HD")
+	confirm(t, term, "\r\x1b[HD")
 	shows(t, term, "Continue? [y/N] _")
 	term.Type("y\r")
 	shows(t, term, "ok     defrag")
@@ -68,5 +74,28 @@ func TestTopListsObjectsWithoutQuorum(t *testing.T) {
 	for _, step := range [][2]string{{"", "quorum is lost"}, {":cm\r", "configmaps  1 object"}, {"", "It may be outdated"}, {"y", "kind: ConfigMap"}} {
 		term.Type(step[0])
 		shows(t, term, step[1])
+	}
+}
+
+// Behind a connection that hangs, the terminal accepts no output.
+func TestASignalEndsTopAndItsCommandOnATerminalThatHangs(t *testing.T) {
+	t.Parallel()
+	cmd := program(t, "etcdkit", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "top --bandwidth 1MB --interval 500ms")
+	term := pty.Start(t, 120, cmd)
+	shows(t, term, "1 of 1 voter")
+	confirm(t, term, "\x1b[HD")
+	shows(t, term, "Continue? [y/N] _")
+	tty, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/1", cmd.Process.Pid), os.O_WRONLY|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer tty.Close()
+	if err := errors.Join(unix.IoctlSetInt(int(tty.Fd()), unix.TCXONC, unix.TCOOFF), cmd.Process.Signal(unix.SIGTERM)); err != nil {
+		t.Fatal(err)
+	}
+	killer := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
+	defer killer.Stop()
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 143 {
+		t.Errorf("%v, want exit code 143", err)
 	}
 }

@@ -147,7 +147,7 @@ func (j *judge) metrics(m Member) {
 	j.timing(m, "backend commit", m.Metrics.BackendCommit, j.limits.Commit, diskNext)
 	if n := m.Metrics.LeaderChanges.Sample; n > 0 {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
-			"the leader changed %s within %s", output.Count(int(n), "time"), output.Seconds(m.Metrics.SampleSeconds))
+			"the leader changed %s within %s", output.Times(int(n)), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	// A voter that is not alive has its own problem, which explains the failed proposals of the others.
 	isDown := func(other Member) bool { return other.Listed && !other.Learner && !other.Life().Alive }

@@ -111,6 +111,9 @@ func (a *App) readSettings(cmd *cobra.Command) error {
 	}
 	format, err := output.Parse(a.Global.WriteOut, formats(cmd))
 	if err != nil {
+		if variable := a.Global.Variable("write-out"); variable != "" {
+			return cli.Usage(hint.With(err, "the variable %s sets this format: unset it, or add -o simple", variable))
+		}
 		return cli.Usage(adviseFormat(err, cmd, a.Global.WriteOut))
 	}
 	if err := a.setFormat(cmd, format); err != nil {

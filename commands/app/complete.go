@@ -2,7 +2,8 @@ package app
 
 import "github.com/spf13/cobra"
 
-// Complete makes shells complete a flag with the result of fn.
+// Complete makes shells complete a flag with the result of fn. cobra never releases the flag, nor anything that its value
+// refers to, and top builds the commands again for each one that it runs.
 func Complete(cmd *cobra.Command, flag string, fn cobra.CompletionFunc) {
 	Must(cmd.RegisterFlagCompletionFunc(flag, fn))
 }

@@ -35,7 +35,7 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 	if t, err := ParseTime(s); err == nil && !t.IsZero() { // the zero time would select the newest backup
 		return t, nil
 	}
-	if d, ok := parseAgo(s); ok {
+	if d, ok := ParseSpan(s); ok {
 		return now.Add(-d), nil
 	}
 	if t, ok := parseWithoutZone(s, now); ok { // a guess could restore a state from after the mistake
@@ -58,8 +58,8 @@ func ParseMoment(s string, now time.Time) (time.Time, error) {
 // ErrNoZone means that a time is ambiguous.
 var ErrNoZone = errors.New("the time zone is missing")
 
-// parseAgo parses how long ago something was: 5m, 1d12h, or "5 minutes ago".
-func parseAgo(s string) (d time.Duration, ok bool) {
+// ParseSpan parses a length of time: 5m, 1d12h, or "5 minutes ago".
+func ParseSpan(s string) (d time.Duration, ok bool) {
 	s = strings.NewReplacer(
 		"seconds", "s", "second", "s", "minutes", "m", "minute", "m", "min", "m", "hours", "h", "hour", "h", "days", "d", "day", "d",
 	).Replace(strings.TrimSuffix(s, " ago"))

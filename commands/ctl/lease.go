@@ -53,11 +53,11 @@ func runLeaseGrant(ctx context.Context, t *tree, args []string) error {
 		return badArgs("lease grant command needs TTL argument")
 	}
 	ttl, err := strconv.ParseInt(args[0], 10, 64)
-	if d, notDuration := time.ParseDuration(args[0]); !t.upstream() && notDuration == nil && d > 0 && d%time.Second == 0 {
+	if d, ok := app.ParseSpan(args[0]); !t.upstream() && ok && d > 0 && d%time.Second == 0 {
 		ttl, err = int64(d/time.Second), nil
 	}
 	if err != nil {
-		return reworded(badArgs("bad TTL (%w)", err), "invalid TTL %q: want whole seconds, such as 60 or 10m", args[0])
+		return reworded(badArgs("bad TTL (%w)", err), "invalid TTL %q: want whole seconds, such as 60, 10m or 1d", args[0])
 	}
 	return t.request(ctx, func(ctx context.Context, client *clientv3.Client) error {
 		resp, err := client.Grant(ctx, ttl)

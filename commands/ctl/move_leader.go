@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -70,26 +71,34 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	if t.upstream() {
 		return t.upstreamMoveLeader(ctx, c, target)
 	}
-	target, endpoints, err := t.transferee(ctx, c, args[0])
+	list, err := t.ListMembers(ctx, c)
 	if err != nil {
 		return err
 	}
-	client, leader, err := t.findLeader(ctx, c, endpoints)
+	members, endpoints := health.Listed(list), slices.Clone(c.Endpoints)
+	next, err := health.Resolve(members, args[0])
+	if err != nil {
+		return app.Judged(err)
+	}
+	for _, v := range t.Visits(ctx, c, list) {
+		endpoints = append(endpoints, v.Endpoint)
+	}
+	client, leader, err := t.findLeader(ctx, c, unique(endpoints))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	return t.moveLeader(ctx, client, leader, target)
+	return t.moveLeader(ctx, client, leader, next.ID, members...)
 }
 
-func (t *tree) moveLeader(ctx context.Context, client *clientv3.Client, leader, target uint64) error {
+func (t *tree) moveLeader(ctx context.Context, client *clientv3.Client, leader, target uint64, members ...health.Member) error {
 	ctx, cancel := t.Timeout(ctx)
 	defer cancel()
 	resp, err := client.MoveLeader(ctx, target)
 	if err != nil {
 		return err
 	}
-	return t.print(t.moveLeaderResult(leader, target, (*pb.MoveLeaderResponse)(resp)))
+	return t.print(t.moveLeaderResult(leader, target, (*pb.MoveLeaderResponse)(resp), members...))
 }
 
 // upstreamMoveLeader has one deadline for all endpoints, and fails at the first one
@@ -126,25 +135,7 @@ func (t *tree) moveToAny(ctx context.Context, args []string) error {
 	if err != nil {
 		return app.Judged(err)
 	}
-	return t.print(t.moveLeaderResult(from.ID, to.ID, &pb.MoveLeaderResponse{}))
-}
-
-// transferee returns the ID of the member that arg selects, and the endpoints of all
-// members.
-func (t *tree) transferee(ctx context.Context, c etcd.Config, arg string) (uint64, []string, error) {
-	members, err := t.ListMembers(ctx, c)
-	if err != nil {
-		return 0, nil, err
-	}
-	m, err := health.Resolve(health.Listed(members), arg)
-	if err != nil {
-		return 0, nil, app.Judged(err)
-	}
-	endpoints := unique(c.Endpoints)
-	for _, v := range t.Visits(ctx, c, members) {
-		endpoints = append(endpoints, v.Endpoint)
-	}
-	return m.ID, unique(endpoints), nil
+	return t.print(t.moveLeaderResult(from.ID, to.ID, &pb.MoveLeaderResponse{}, from, to))
 }
 
 // leaderGrace is how long findLeader waits for other endpoints after the first one
@@ -196,8 +187,19 @@ var errNoLeader = errors.New("no endpoint that answered is the leader")
 
 func leads(s *clientv3.StatusResponse) bool { return s.Header.GetMemberId() == s.Leader }
 
-func (t *tree) moveLeaderResult(leader, target uint64, r *pb.MoveLeaderResponse) result {
-	res := result{json: r, proto: r, routine: true, simple: lines(fmt.Sprintf("Leadership transferred from %s to %s", t.shownID("%x", leader), t.shownID("%x", target)))}
+// moveLeaderResult describes a move. A terminal gets the names of the members, and a script their IDs.
+func (t *tree) moveLeaderResult(leader, target uint64, r *pb.MoveLeaderResponse, members ...health.Member) result {
+	shown := func(id uint64) string {
+		if i := slices.IndexFunc(members, func(m health.Member) bool { return m.ID == id }); i >= 0 && t.OutTTY {
+			return members[i].Label()
+		}
+		return t.shownID("%x", id)
+	}
+	text := fmt.Sprintf("Leadership transferred from %s to %s", shown(leader), shown(target))
+	if leader == target && t.OutTTY && !t.upstream() {
+		text = shown(leader) + " is already the leader"
+	}
+	res := result{json: r, proto: r, routine: true, simple: lines(text)}
 	res.native = struct {
 		From string `json:"from"`
 		To   string `json:"to"`

@@ -97,7 +97,7 @@ func (d Data) actionPage(selected item, v View, width int) (fixed []line, items 
 	}
 	v.offer = v.offer.selectIn(list, first)
 	r, ok := runnableOf(v.offer.command)
-	v.offer.runs = ok && !(r.changes && v.readOnly) &&
+	v.offer.runs = ok && v.allows(r) &&
 		(slices.Contains(known, r.command) || slices.ContainsFunc(others, func(a action) bool { return a.command == r.command }))
 	note := line{{"This command is for a shell: y copies it, and p quits and prints it.", faint}}
 	if v.offer.copied {
@@ -235,7 +235,8 @@ func (d Data) clusterActions() []action {
 // LocalRepository is where a backup goes if no repository is configured.
 const LocalRepository = "backups/"
 
-// saveAction saves to the repository of the cluster. If that is unclear, the command says why: a folder would lack its encryption.
+// saveAction saves to the repository of the cluster. If that is unclear, the command names none, and is only for a shell:
+// a folder would lack the encryption of the repository.
 func (d Data) saveAction() action {
 	words := slices.DeleteFunc([]string{"etcdkit", "snapshot", "save", d.Repository}, func(word string) bool { return word == "" })
 	return action{"B", "save a backup", hint.Command(words...)}

@@ -3,6 +3,7 @@ package top
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,11 +38,30 @@ func inUseMeasure() measure {
 	return measure{"Database in use", func(m live.Moment) float64 { return m.InUseBytes }, func(v float64) string { return output.Bytes(int64(v)) }, 1024}
 }
 
+// measuresOf returns the charts below the list of a panel.
+func measuresOf(p Panel) []measure {
+	count := func(v float64) string { return strconv.Itoa(int(v)) }
+	switch p {
+	case Requests:
+		return []measure{readsMeasure(), revisionsMeasure()}
+	case Writers:
+		return []measure{revisionsMeasure(), inUseMeasure()}
+	case Watchers:
+		return []measure{
+			{"Watchers", func(m live.Moment) float64 { return m.Watchers }, count, 1000},
+			{"Events/s", func(m live.Moment) float64 { return m.Events }, perSecond, 1000},
+		}
+	case Slow:
+		return []measure{{"Highest p99", func(m live.Moment) float64 { return m.SlowestSeconds }, output.Seconds, 1000}, readTimeMeasure()}
+	}
+	return nil
+}
+
 // charts returns the first charts for which there is room, side by side. Their size is limited, because each update sends them again.
 // It returns nil if even low ones do not fit.
 func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
 	const leastWidth, wideScreen, goodHeight, mostHeight = 28, 180, 4 + borderRows, 9 + borderRows
-	if room < lowestChart+borderRows {
+	if room < lowestChart+borderRows || len(all) == 0 {
 		return nil
 	}
 	beside := min(2, max(1, s.Columns/leastWidth))
@@ -77,7 +97,7 @@ func (m measure) series(course []live.Moment) (series []float64, now string, hig
 func (d Data) trends(s Screen, all []measure) line {
 	return sideBySide(len(all), s.Columns, 1, func(at, width int) []line {
 		series, now, high := all[at].series(d.Tick.Course)
-		l := append(text("  "), titled(all[at].title, padded(now, len("100 ms ")))...)
+		l := append(text("  "), titled(all[at].title, padded(now, len("10.0 ms ")))...)
 		var bars []rune
 		for _, v := range peaks(stretched(series, width-l.width()), width-l.width()) {
 			if bars = append(bars, ' '); !math.IsNaN(v) {
@@ -119,7 +139,7 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 // stretched repeats the values of a short series, so that it fills a width sooner. A few values still look like a few.
 func stretched(series []float64, width int) []float64 {
 	const mostRepeats = 3
-	if width = min(width, mostRepeats*len(series)); len(series) == 0 || len(series) >= width {
+	if width = min(width, mostRepeats*len(series)); len(series) >= width {
 		return series
 	}
 	all := make([]float64, width)

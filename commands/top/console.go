@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 // maxOutput is how much of the output of a command is kept, in bytes.
@@ -22,6 +24,8 @@ type console struct {
 	dropped bool // the beginning of the output
 	changed bool // since the last call of takeChange
 	wants   input
+	laidOut []line // the output, broken at width; nil after a write
+	width   int
 }
 
 // input is what a command waits for.
@@ -33,23 +37,20 @@ const (
 	hiddenInput
 )
 
-// A line of progress writes these before and after its text.
-const eraseLine, progressEnd = "\r\x1b[K", "\x1b[?7h"
-
 func (c *console) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	kept := p
-	if at := bytes.LastIndex(p, []byte(eraseLine)); at >= 0 {
-		c.written, kept = append(c.written, p[:at]...), p[at+len(eraseLine):]
+	if at := bytes.LastIndex(p, []byte(progress.EraseLine)); at >= 0 {
+		c.written, kept = append(c.written, p[:at]...), p[at+len(progress.EraseLine):]
 	}
-	if len(kept) < len(p) || bytes.HasSuffix(c.written, []byte(progressEnd)) { // a note replaces the progress, too
+	if len(kept) < len(p) || bytes.HasSuffix(c.written, []byte(progress.WrapOn)) { // a note replaces the progress, too
 		c.written = c.written[:bytes.LastIndexByte(c.written, '\n')+1]
 	}
 	if c.written = append(c.written, kept...); len(c.written) > maxOutput {
 		c.written, c.dropped = slices.Clone(c.written[len(c.written)-maxOutput/2:]), true
 	}
-	c.changed = true
+	c.changed, c.laidOut = true, nil
 	return len(p), nil
 }
 
@@ -123,17 +124,20 @@ func (c *console) takeChange() (changed bool) {
 	return changed
 }
 
-// lines returns the output, broken at a width. Only its colours are interpreted.
+// lines returns the output, broken at a width. Only its colours are interpreted. The caller must not change the lines.
 func (c *console) lines(width int) (all []line) {
 	c.mu.Lock()
-	written, dropped := string(c.written), c.dropped
-	c.mu.Unlock()
-	if dropped {
+	defer c.mu.Unlock()
+	if c.laidOut != nil && c.width == width {
+		return c.laidOut
+	}
+	if c.dropped {
 		all = []line{{{"The beginning was dropped. To see everything, run the command in a shell.", warning}}}
 	}
-	for l := range strings.Lines(written) {
+	for l := range strings.Lines(string(c.written)) {
 		all = append(all, coloured(strings.TrimSuffix(l, "\n")).broken(width)...)
 	}
+	c.laidOut, c.width = all, width
 	return all
 }
 

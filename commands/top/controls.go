@@ -42,7 +42,7 @@ func (v View) choices() []line {
 		return []line{{styled("resource: "+v.filter+"_", strong), piece{"   such as pods, deploy or cm shop; Tab completes it", faint}}}
 	}
 	if v.typing {
-		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   Enter keeps it, Esc clears it", faint}}}
+		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   a text, a|b or !text; Enter keeps it, Esc clears it", faint}}}
 	}
 	var parts []string
 	if by := v.sorted[v.Panel]; by > 0 && by <= len(v.panelColumns()) {
@@ -63,7 +63,7 @@ func (v View) keys() []string {
 	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
 	switch {
 	case v.job != nil:
-		return v.job.keys(v.readOnly)
+		return v.job.keys()
 	case v.menu != nil:
 		return []string{"q quit", "Esc back", "Enter switch", "up/down select"}
 	case v.help:
@@ -76,11 +76,22 @@ func (v View) keys() []string {
 		return append(page, "? help", "a actions")
 	case v.scope != nil:
 		enter, _, _ := strings.Cut(cmp.Or(v.children, "changes"), ".")
-		return slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")
+		list = slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")
 	case v.Panel == Writers:
-		return slices.Insert(list, 3, "g group")
+		list = slices.Insert(list, 3, "g group")
 	}
-	return list
+	return slices.DeleteFunc(list, v.isUseless)
+}
+
+// isUseless reports whether a key of a list would do nothing.
+func (v View) isUseless(key string) bool {
+	switch key, _, _ = strings.Cut(key, " "); key {
+	case "c":
+		return !v.hasContexts
+	case "Enter", "a", "y", "d", "s", "up/down":
+		return v.cursor.key == ""
+	}
+	return false
 }
 
 // footer shows the keys for which there is room.
@@ -114,7 +125,7 @@ func (v View) shortcuts(all []action, width int) (l line) {
 	names := map[string]string{"D": "defrag", "L": "move leader", "P": "promote", "B": "backup", "H": "health", "U": "usage", "R": "plan replacement"}
 	for _, a := range all {
 		next := slices.Concat(l, line{{"  ", plain}}[:min(1, len(l))], line{{a.key, advised}, {" " + names[a.key], faint}})
-		if r, ok := runnableOf(a.command); ok && !(r.changes && v.readOnly) && next.width() <= width {
+		if r, ok := runnableOf(a.command); ok && v.allows(r) && next.width() <= width {
 			l = next
 		}
 	}
@@ -125,9 +136,9 @@ func (v View) shortcuts(all []action, width int) (l line) {
 func helpLines(width int) (all []line) {
 	const column = 40
 	groups := [][]line{
-		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c", "switch the context"),
-		keyGroup("RUN A COMMAND", "a", "list those for the row", "D", "defragment the member", "L", "move the leader", "B", "save a backup", "H, U", "check health; space used", "P, R", "promote; plan a replacement"),
-		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
+		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c", "switch the context", "q", "quit"),
+		keyGroup("RUN A COMMAND", "a", "list those for the row", "D", "defragment the member", "L", "move the leader", "B", "save a backup", "H, U", "check health; space used", "P, R", "promote; plan to replace"),
+		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "/!text", "hide the rows with a text", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
 		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y", "show an object as YAML", "d", "describe an object"),
 	}
 	for beside := range slices.Chunk(groups, max(1, width/column)) {

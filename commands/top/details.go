@@ -47,7 +47,7 @@ func (d Data) memberFacts(i int) []fact {
 	}
 	if load.Measured {
 		facts = append(facts,
-			fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(m), ", ")},
+			fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(i), ", ")},
 			fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
 		if sharesMetrics(m) {
 			facts = append(facts, fact{"metrics", "shared with the other members in this process"})

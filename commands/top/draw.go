@@ -151,12 +151,13 @@ func (d Data) header(v View, s Screen) []line {
 func (d Data) below(v View, s Screen, room int, selected item) []line {
 	switch {
 	case v.filter != "" || v.typing:
+		return nil
 	case v.Panel == Overview:
 		return d.overview(s, room, selected.member)
-	case v.Panel == Requests:
-		return d.charts(s, room, readsMeasure(), revisionsMeasure())
+	case v.Panel == Writers || v.Panel == Slow: // the number of their rows changes, and the charts should not jump
+		room = min(room, s.Rows/3)
 	}
-	return nil
+	return d.charts(s, room, measuresOf(v.Panel)...)
 }
 
 // page returns the menu, the help, the commands or the details that replace the lists. Their text may be copied, so they have no sides.

@@ -323,7 +323,7 @@ func TestAnEmptyPanelSaysWhy(t *testing.T) {
 		data Data
 		want string
 	}{
-		"3g": {other, "Only keys outside Kubernetes were written."}, "3": {idle, "Nothing was written."}, "3/nope\r": {cluster(), `No row contains "nope".`},
+		"3g": {other, "Only keys outside Kubernetes were written."}, "3": {idle, "Nothing was written."}, "3/nope\r": {cluster(), `No row matches "nope".`},
 	} {
 		lines, _ := Draw(tc.data, pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		if !strings.Contains(strings.Join(lines, "\n"), tc.want) {

@@ -39,8 +39,8 @@ type job struct {
 const (
 	// readingTime is how long a question must have been on the screen. An earlier y belongs to a word that was typed or pasted.
 	readingTime = 400 * time.Millisecond
-	// quitGrace is how long another Ctrl-C counts as a repeat of the one that has stopped a command.
-	quitGrace = time.Second
+	// slowRoundTrip is assumed for a slow link that is not measured.
+	slowRoundTrip = 600 * time.Millisecond
 )
 
 // offerJob opens the page of a command, and starts it unless it needs a confirmation.
@@ -49,7 +49,7 @@ func (s *session) offerJob(ctx context.Context, command string) {
 	switch {
 	case !ok:
 		s.view.notice = "This command needs a shell. The key a lists it."
-	case r.changes && s.ReadOnly:
+	case !s.view.allows(r):
 		s.view.notice = "This view is read-only. The key a lists the command for a shell."
 	case s.shown.clusterID() == "":
 		s.view.notice = "No member has answered yet."
@@ -143,7 +143,7 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	case key != "y":
 		s.view = j.from
 		s.view.notice = "Cancelled; the command was not run."
-	case !j.drawn.IsZero() && time.Since(j.drawn) >= readingTime+s.painter.link.roundTrip():
+	case !j.drawn.IsZero() && time.Since(j.drawn) >= readingTime+s.roundTrip():
 		s.startJob(ctx, j)
 	default:
 		s.view.notice = "Read the question first. Then press y again."
@@ -151,10 +151,18 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	return true
 }
 
+// roundTrip returns how long a screen and the answer to it are on their way.
+func (s *session) roundTrip() time.Duration {
+	if s.Bandwidth > 0 && s.Bandwidth <= DefaultBandwidth {
+		return slowRoundTrip
+	}
+	return s.painter.link.roundTrip()
+}
+
 // leaveJob handles a key after the end of a command.
 func (s *session) leaveJob(ctx context.Context, key string) (handled bool) {
 	j := s.view.job
-	if next, ok := j.nextCommand(s.ReadOnly); ok && key == "r" {
+	if next, ok := j.nextCommand(); ok && key == "r" {
 		s.openJob(ctx, &job{runnable: next, clusterID: j.clusterID, from: j.from})
 		return true
 	}
@@ -169,9 +177,9 @@ func (s *session) leaveJob(ctx context.Context, key string) (handled bool) {
 
 // nextCommand returns the command that carries out the plan of a successful dry run. Unless the plan is empty,
 // the output advises to omit the flag.
-func (j *job) nextCommand(readOnly bool) (runnable, bool) {
+func (j *job) nextCommand() (runnable, bool) {
 	next, ok := j.planned()
-	return next, ok && !readOnly && j.ended && j.code == 0 && j.console.contains(dryRun)
+	return next, ok && j.from.allows(next) && j.ended && j.code == 0 && j.console.contains(dryRun)
 }
 
 // interrupt stops the command as Ctrl-C does in a shell. It returns false if the user insists, and the view must end.
@@ -180,7 +188,7 @@ func (j *job) interrupt(now time.Time) bool {
 		j.stopped = now
 		j.stop(&cli.SignalError{Signal: syscall.SIGINT})
 	}
-	return now.Sub(j.stopped) < quitGrace
+	return now.Sub(j.stopped) < cli.RepeatGrace
 }
 
 // answer handles a key while the command waits for a line.
@@ -276,8 +284,8 @@ func (j *job) lines(d Data, width int) []line {
 }
 
 // keys returns the keys of the page.
-func (j *job) keys(readOnly bool) []string {
-	_, hasPlan := j.nextCommand(readOnly)
+func (j *job) keys() []string {
+	_, hasPlan := j.nextCommand()
 	switch {
 	case j.console == nil:
 		return []string{"y run", "Esc cancel"}

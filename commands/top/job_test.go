@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 // quietTerminal accepts all output.
@@ -112,7 +113,7 @@ func TestAReadOnlyViewChangesNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := drive(t, succeeds)
-		d.ReadOnly, d.view.readOnly = true, true
+		d.view.readOnly = true
 		d.shows("D", "done in")
 		d.shows("r", "Press Esc to go back")
 		for _, keys := range []string{"\rB", up + "D", "L"} {
@@ -140,7 +141,7 @@ func TestTheViewWaitsForItsCommand(t *testing.T) {
 			d.shows(keys, "running for")
 		}
 		d.shows("\x03\x03", "stopping")
-		time.Sleep(quitGrace)
+		time.Sleep(cli.RepeatGrace)
 		if _, quit := d.send("\x03"); !quit {
 			t.Fatal("another Ctrl-C does not quit")
 		}
@@ -177,7 +178,7 @@ func TestACommandAsksInTheView(t *testing.T) {
 func TestTheOutputOfACommandCannotControlTheTerminal(t *testing.T) {
 	t.Parallel()
 	c := &console{}
-	fmt.Fprint(c, "a \x1b[2J\x1b[8mb\n\x1b[?7l"+eraseLine+"10%\x1b[?7h", eraseLine+"20%\x1b[?7h")
+	fmt.Fprint(c, "a \x1b[2J\x1b[8mb\n\x1b[?7l"+progress.EraseLine+"10%\x1b[?7h", progress.EraseLine+"20%\x1b[?7h")
 	fmt.Fprint(c, "\x1b[32mok\x1b[0m 0123456789界\n")
 	var got []string
 	for _, l := range c.lines(14) {
@@ -235,5 +236,16 @@ func TestAQuestionThatDoesNotFitCannotBeAnswered(t *testing.T) {
 		d.shows("y", "Read the question first")
 		d.shows("G", "Press y to run it")
 		d.shows("y", "done in")
+	})
+}
+
+func TestOverASlowLinkAYMustComeLater(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.Bandwidth, d.view.job = DefaultBandwidth, &job{drawn: time.Now().Add(-readingTime)}
+		if d.confirm(t.Context(), "y"); d.view.job.isRunning() {
+			t.Error("the command runs before the user can have seen its question")
+		}
 	})
 }

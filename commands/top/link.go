@@ -17,6 +17,8 @@ const (
 	fastBandwidth = 2 * DefaultBandwidth
 	// burstBytes is what a fast link gets in addition within a second.
 	burstBytes = 256 << 10
+	// unmeasuredBytes is the most that may wait for a link behind a multiplexer, if it is as slow as DefaultBandwidth.
+	unmeasuredBytes = 4 * DefaultBandwidth
 	// burstTime is how long after a key its page may take to be read from the cluster.
 	burstTime = 3 * time.Second
 	// slowPause is the time without questions after a slow answer.
@@ -33,6 +35,10 @@ type link struct {
 	asked, due time.Time     // of the open question; a fast link answers before due
 	until      time.Time     // the end of the burst
 	resume     time.Time     // of the questions
+
+	// multiplexed means that a program such as tmux would answer in place of the user's terminal, so the link is not measured.
+	multiplexed bool
+	drained     time.Time // when a link of DefaultBandwidth has delivered everything
 }
 
 // roundTrip returns the time that the terminal needs for an answer, or 0 if it is unknown. A stall does not count.
@@ -50,17 +56,29 @@ func (l *link) wake(now time.Time) {
 	}
 }
 
-// extra returns how many bytes may be sent in addition to the budget.
-func (l *link) extra(now time.Time) int {
-	if l == nil || !l.fast || now.After(l.until) || l.isAsking() && now.After(l.due) {
-		return 0
+// room returns how many bytes may be sent now, if the budget allows these.
+func (l *link) room(now time.Time, budgeted int) int {
+	switch {
+	case l == nil || now.After(l.until):
+		return budgeted
+	case l.multiplexed:
+		return max(budgeted, unmeasuredBytes-int(max(0, l.drained.Sub(now).Seconds())*DefaultBandwidth))
+	case !l.fast || l.isAsking() && now.After(l.due):
+		return budgeted
 	}
-	return burstBytes
+	return budgeted + burstBytes
+}
+
+// sent notes a write of this size.
+func (l *link) sent(now time.Time, bytes int) {
+	if l != nil {
+		l.drained = now.Add(max(0, l.drained.Sub(now)) + time.Duration(bytes)*time.Second/DefaultBandwidth)
+	}
 }
 
 // question returns what measures the link after a write of this size, or "".
 func (l *link) question(now time.Time, bytes int) string {
-	if l == nil || l.isAsking() && (l.quickest == 0 || l.expects(now)) || l.quickest > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
+	if l == nil || l.multiplexed || l.isAsking() && (l.quickest == 0 || l.expects(now)) || l.quickest > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
 		return ""
 	}
 	l.asked, l.due = now, now.Add(time.Duration(bytes)*time.Second/fastBandwidth)

@@ -36,7 +36,7 @@ func TestOnlyAFastLinkGetsAPageAtOnce(t *testing.T) {
 			if time.Sleep(2 * time.Second); name == "slow" && (p.link.isAsking() || p.link.question(time.Now(), sampleBytes) != "") {
 				t.Error("a slow link is asked again at once")
 			}
-			if tc.want && p.link.extra(time.Now()) > 0 {
+			if tc.want && p.link.room(time.Now(), 0) > 0 {
 				t.Error("the burst continues although the terminal no longer answers")
 			}
 		})
@@ -76,4 +76,28 @@ func TestALinkRecoversFromAStallAndFromALostAnswer(t *testing.T) {
 	if l.answered(now.Add(time.Millisecond)); !l.fast || l.roundTrip() != time.Millisecond {
 		t.Errorf("got %+v", l)
 	}
+}
+
+func TestAMultiplexerGetsOnlyAFewPagesAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var sent strings.Builder
+		p, began := newPainter(&sent, 0), time.Now()
+		p.link = &link{multiplexed: true}
+		for i := range 100 { // a key opens another page five times a second
+			p.link.wake(time.Now())
+			p.turned = true
+			page := strings.Fields(strings.Repeat(strings.Repeat(string(rune('a'+i%26)), 199)+" ", 50))
+			if done, _ := p.paint(page, 200, 50); i == 0 && !done {
+				t.Error("the first page has to wait")
+			}
+			if waiting := sent.Len() - int(time.Since(began).Seconds()*DefaultBandwidth); waiting > unmeasuredBytes+DefaultBandwidth {
+				t.Fatalf("after %s, %d bytes wait for a slow link", time.Since(began), waiting)
+			}
+			time.Sleep(2 * frameTime)
+		}
+		if strings.Contains(sent.String(), askStatus) {
+			t.Error("the multiplexer was asked for its status")
+		}
+	})
 }

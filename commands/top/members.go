@@ -14,6 +14,8 @@ import (
 const (
 	minSpark = 4
 	maxSpark = 24
+	// longestName is the width of a member's name in a row.
+	longestName = 24
 	// Durations above which health warns, and a bar is high.
 	fsyncLimit, commitLimit = 0.010, 0.025
 )
@@ -76,8 +78,8 @@ func (d Data) memberTable(s Screen, bars int) table {
 		if load.Measured {
 			r := load.Requests
 			reads, writes = numberCell(perSecond(r.Range), r.Range), numberCell(perSecond(r.Writes()), r.Writes())
-			if trips := d.peerTrips(m); len(trips) > 0 {
-				longest = numberCell(output.Seconds(trips[0].p99), trips[0].p99)
+			if trips := d.peerTrips(i); len(trips) > 0 {
+				longest = cell{line: line{{output.Seconds(trips[0].p99), trips[0].look}}, value: trips[0].p99}
 			}
 		}
 		state := cell{line: line{d.state(m, load)}}
@@ -102,10 +104,9 @@ func (d Data) memberRow(i int, key string, cells []cell) row {
 
 // shortened returns a text in which long names of members lack their domain, or else their middle. Details have the whole names.
 func (d Data) shortened(words string) string {
-	const longest = 24
 	var names []string
 	for _, m := range d.Tick.Members {
-		if len(m.Name) > longest {
+		if len(m.Name) > longestName {
 			names = append(names, m.Name)
 		}
 	}
@@ -115,7 +116,7 @@ func (d Data) shortened(words string) string {
 		seen := map[string]bool{}
 		for _, name := range names {
 			parts := strings.Split(name, ".")
-			short := output.Abridge(strings.Join(parts[:min(labels, len(parts))], "."), longest)
+			short := output.Abridge(strings.Join(parts[:min(labels, len(parts))], "."), longestName)
 			pairs, seen[short] = append(pairs, name, short), true
 		}
 		if len(seen) == len(names) && !seen[""] { // each one must still name one member

@@ -20,9 +20,11 @@ func (d Data) overview(s Screen, room int, member string) []line {
 		all := d.charts(s, max(usual, room/2-borderRows), measures...)
 		height := room - len(all)
 		return append(all, sideBySide(2, s.Columns, height, func(at, width int) []line {
-			p := d.events(width - borderColumns)
+			var p pane
 			if at == 0 {
 				p = d.details(member, width-borderColumns)
+			} else {
+				p = d.events(width - borderColumns)
 			}
 			p.rows = p.rows[:min(len(p.rows), height-borderRows)]
 			return p.lines(s, width, height)
@@ -52,7 +54,9 @@ func (d Data) details(member string, width int) pane {
 	if i < 0 {
 		i = max(0, d.memberIndex(d.Tick.Cluster.Leader))
 	}
-	return pane{title: titled("Member", d.shortened(d.Tick.Members[i].Label())), rows: factLines(d.memberFacts(i), factWidth, width)}
+	m, facts := d.Tick.Members[i], d.memberFacts(i)
+	facts[0] = fact{"ID", m.IDHex} // the title has the name
+	return pane{title: titled("Member", d.shortened(m.Label())), rows: factLines(facts, factWidth, width)}
 }
 
 // sideBySide joins n panes of the same height.

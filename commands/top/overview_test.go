@@ -59,7 +59,7 @@ func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 func TestADeadPeerHasNoRoundTrip(t *testing.T) {
 	t.Parallel()
 	d := cluster()
-	if got := strings.Join(d.trips(d.Tick.Members[0]), ", "); got != "control-1 800 µs" {
+	if got := strings.Join(d.trips(0), ", "); got != "control-1 800 µs" {
 		t.Error(got)
 	}
 }
@@ -96,7 +96,7 @@ func TestALongNameLeavesRoomForTheOtherColumns(t *testing.T) {
 func TestAListDoesNotDenyAMatchWhileItIsSearched(t *testing.T) {
 	t.Parallel()
 	d, v := cluster(), View{Panel: Objects, scope: &scope{name: "pods"}, filter: "late"}
-	for filter, want := range map[string]string{"": "Searching.", "late": "No row contains"} {
+	for filter, want := range map[string]string{"": "Searching.", "late": "No row matches"} {
 		d.List = &browse.List{Query: Listing{Group: "pods", Filter: filter}, Columns: d.List.Columns}
 		if lines, _ := Draw(d, v, Screen{Columns: 80, Rows: 24}); !strings.Contains(strings.Join(lines, "\n"), want) {
 			t.Errorf("want %q in\n%s", want, strings.Join(lines, "\n"))

@@ -74,7 +74,7 @@ func (p *painter) forget() { p.columns, p.rows = 0, 0 }
 
 // paint makes the terminal show the lines. done is false if the rest has to wait for the next call.
 func (p *painter) paint(lines []string, columns, rows int) (done bool, err error) {
-	room := p.budget.room(p.now()) + p.link.extra(p.now())
+	room := p.link.room(p.now(), p.budget.room(p.now()))
 	if p.unsent == "" {
 		p.unsent, done = p.compose(lines, columns, rows, room)
 	}
@@ -89,6 +89,7 @@ func (p *painter) paint(lines []string, columns, rows int) (done bool, err error
 		}
 		_, err = io.WriteString(p.w, sent)
 		p.budget.spend(p.now(), len(sent))
+		p.link.sent(p.now(), len(sent))
 	}
 	return done && p.unsent == "", err
 }

@@ -150,7 +150,7 @@ func (d Data) panel(v View, width int) content {
 	case v.Panel == Objects && d.List.Filter != v.listing().Filter:
 		empty = "Searching."
 	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
-		empty = fmt.Sprintf("No row contains %q.", v.filter)
+		empty = fmt.Sprintf("No row matches %q.", v.filter)
 	}
 	return content{p, sentence(empty, plain, width).items}
 }
@@ -212,7 +212,7 @@ func (d Data) loads(p Panel) (note string, rows []row) {
 			for _, rate := range []float64{r.Range, r.Txn, r.Put, r.Delete, r.Watch, r.Lease, r.Other} {
 				cells = append(cells, numberCell(perSecond(rate), rate))
 			}
-			trips := d.trips(m)
+			trips := d.trips(i)
 			last := textCell(strings.Join(trips, ", "))
 			if len(trips) > 1 {
 				last.short = text(trips[0])
@@ -249,9 +249,9 @@ func operation(member cell, o live.Operation) []cell {
 	}
 }
 
-// trips lists the round trip times to the peers of a member, the longest first.
-func (d Data) trips(m health.Member) (all []string) {
-	for _, t := range d.peerTrips(m) {
+// trips lists the round trip times from the member with this index to its peers, the longest first.
+func (d Data) trips(i int) (all []string) {
+	for _, t := range d.peerTrips(i) {
 		all = append(all, t.peer+" "+output.Seconds(t.p99))
 	}
 	return all
@@ -261,16 +261,23 @@ func (d Data) trips(m health.Member) (all []string) {
 type trip struct {
 	peer string
 	p99  float64 // in seconds
+	look look    // faint for the p99 since the start of etcd, which stands in until etcd measures again
 }
 
 // peerTrips returns the round trips to the other members that answer, the longest first. The metrics keep the last
 // values of a peer that has stopped. In a playground, they also contain those to the member itself.
-func (d Data) peerTrips(m health.Member) (all []trip) {
+func (d Data) peerTrips(i int) (all []trip) {
+	m := d.Tick.Members[i]
 	for _, t := range m.Metrics.PeerRoundTrips {
-		for _, peer := range d.Tick.Members {
-			if peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To && p99(t) != nil {
-				all = append(all, trip{d.shortened(peer.Label()), *p99(t)})
-			}
+		at := slices.IndexFunc(d.Tick.Members, func(peer health.Member) bool { return peer.Reachable && peer.ID != m.ID && peerID(peer) == t.To })
+		if at < 0 {
+			continue
+		}
+		peer := d.shortened(d.Tick.Members[at].Label())
+		if last, ok := d.Tick.Load[i].RoundTrips[t.To]; ok {
+			all = append(all, trip{peer, last, plain})
+		} else if t.TotalP99Seconds != nil {
+			all = append(all, trip{peer, *t.TotalP99Seconds, faint})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
@@ -279,10 +286,6 @@ func (d Data) peerTrips(m health.Member) (all []trip) {
 
 // peerID returns the ID of a member as the metrics have it.
 func peerID(m health.Member) string { return strconv.FormatUint(m.ID, 16) }
-
-// p99 returns the 99th percentile of a round trip. etcd measures it every few seconds, so that a short
-// sample may have none.
-func p99(t health.Trip) *float64 { return cmp.Or(t.SampleP99Seconds, t.TotalP99Seconds) }
 
 func orZero(p *float64) float64 {
 	if p == nil {

@@ -11,13 +11,15 @@ import (
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // problems lists the problems, then one row for those that have ended, and then the missing evidence. An info takes
 // one row. The worst problem also shows its first step, unless it is an info.
 func (d Data) problems(filter string, width int) (all []item) {
+	f := browse.NewFilter(filter)
 	now, ended := live.Ended(slices.DeleteFunc(slices.Clone(d.Tick.Problems), func(p health.Problem) bool {
-		return !contains(p.Member+": "+p.Evidence+" "+p.Next, filter)
+		return !f.Selects(p.Member + ": " + p.Evidence + " " + p.Next)
 	}))
 	groups, names := groupProblems(now), 0
 	earlier := groupProblems(ended)
@@ -53,7 +55,7 @@ func (d Data) problems(filter string, width int) (all []item) {
 		}
 		all = append(all, item{lines: []line{row}})
 	}
-	return append(all, d.gaps(filter, width)...)
+	return append(all, d.gaps(f, width)...)
 }
 
 // highP99 names the first p99 of the members that is above its limit, or returns "".
@@ -74,10 +76,10 @@ func (d Data) highP99() string {
 }
 
 // gaps lists what could not be checked. Below problems, it takes one row.
-func (d Data) gaps(filter string, width int) []item {
+func (d Data) gaps(f browse.Filter, width int) []item {
 	var texts []string
 	for _, g := range health.JoinGaps(d.Tick.Gaps) {
-		if words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason; contains(words, filter) {
+		if words := strings.TrimPrefix(g.Member+": "+string(g.Check), ": ") + ": " + g.Reason; f.Selects(words) {
 			texts = append(texts, "not checked: "+words)
 		}
 	}
@@ -156,7 +158,7 @@ func (d Data) subject(g problemGroup) line {
 	}
 	names = slices.Compact(names)
 	if all := text(strings.Join(names, ", ")); len(names) == 1 || all.width() <= longest {
-		return all
+		return all.shortened(longestName)
 	}
 	return text(output.Count(len(names), "member"))
 }

@@ -64,6 +64,9 @@ func runnableOf(command string) (r runnable, ok bool) {
 	return r, true
 }
 
+// allows reports whether the user may run a command in this view.
+func (v View) allows(r runnable) bool { return !r.changes || !v.readOnly }
+
 // planned returns the command that carries out a dry run, if the view may run it.
 func (r runnable) planned() (runnable, bool) {
 	command, isPlan := strings.CutSuffix(r.command, " "+dryRun)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // gap is the space between columns.
@@ -94,18 +95,15 @@ func (t table) matching(filter string) table {
 	if filter == "" {
 		return t
 	}
-	var rows []row
-	for _, r := range t.rows {
-		if slices.ContainsFunc(r.cells, func(c cell) bool { return contains(c.plain(), filter) }) {
-			rows = append(rows, r)
+	f := browse.NewFilter(filter)
+	t.rows = slices.DeleteFunc(slices.Clone(t.rows), func(r row) bool {
+		texts := make([]string, len(r.cells))
+		for i, c := range r.cells {
+			texts[i] = c.plain()
 		}
-	}
-	t.rows = rows
+		return !f.Selects(texts...)
+	})
 	return t
-}
-
-func contains(s, filter string) bool {
-	return strings.Contains(strings.ToLower(s), strings.ToLower(filter))
 }
 
 func (t table) widths() []int {

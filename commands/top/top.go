@@ -43,13 +43,14 @@ type Source struct {
 
 // Program is a running view.
 type Program struct {
-	Terminal  Terminal
-	Screen    Screen            // the size is that of the terminal
-	Interval  time.Duration     // between two measurements of the cluster
-	Bandwidth int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth, and bursts on a fast link
-	ReadOnly  bool              // no command may change the cluster or a repository
-	Source    Source            // at the start
-	Contexts  map[string]string // the endpoints of each context of the configuration file
+	Terminal    Terminal
+	Screen      Screen            // the size is that of the terminal
+	Interval    time.Duration     // between two measurements of the cluster
+	Bandwidth   int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth, and bursts on a fast link
+	Multiplexed bool              // the terminal is a program such as tmux, so only a few pages are sent at once
+	ReadOnly    bool              // no command may change the cluster or a repository
+	Source      Source            // at the start
+	Contexts    map[string]string // the endpoints of each context of the configuration file
 	// ReadContexts, if set, returns Contexts as they are now, or nil if the file is unreadable. It must not use the terminal.
 	ReadContexts func() map[string]string
 	// Open returns the source of another context. It must not use the terminal.
@@ -105,7 +106,7 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 		painter: newPainter(impatient{ctx, p.Terminal}, p.Bandwidth), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
 	}
 	if s.keys, s.gone = make(chan string), make(chan struct{}); p.Bandwidth == 0 {
-		s.painter.link = &link{}
+		s.painter.link = &link{multiplexed: p.Multiplexed}
 	}
 	reading, endReading := context.WithCancel(context.WithoutCancel(ctx))
 	defer endReading()

@@ -67,32 +67,33 @@ type View struct {
 	// Command is the command with which the user has quit, if any.
 	Command string
 
-	help     bool
-	opened   bool // the details of the selected row are shown
-	acting   bool // the commands for the selected row are shown
-	typing   bool // the filter is being typed
-	jumping  bool // what is being typed is the name of a resource
-	filter   string
-	unused   string // the last key, if it has done nothing
-	notice   string // why the last command has done nothing
-	shortcut string // a key for which [Draw] must find the command
-	wanted   string // the command that the user wants to run
-	children string // the group that Enter lists for the selected object, if any
-	search   search // on a page
-	page     objectPage
-	sorted   [panels]int // number of the column, 0 for the order of the panel
-	members  int         // number of the column by which the members are sorted, 0 for their names
-	group    group
-	offset   int // lines scrolled away
-	cursor   cursor
-	offer    offer         // while acting
-	columns  []column      // of the list of objects that was drawn last
-	scope    *scope        // nil unless the objects of one group are listed
-	object   *objects.Rate // nil unless the page of an object is open
-	before   *View         // to which Esc returns while jumping
-	menu     *contextMenu  // nil unless it is open
-	job      *job          // nil unless the page of a command is open
-	readOnly bool          // no command may change something
+	help        bool
+	opened      bool // the details of the selected row are shown
+	acting      bool // the commands for the selected row are shown
+	typing      bool // the filter is being typed
+	jumping     bool // what is being typed is the name of a resource
+	filter      string
+	unused      string // the last key, if it has done nothing
+	notice      string // why the last command has done nothing
+	shortcut    string // a key for which [Draw] must find the command
+	wanted      string // the command that the user wants to run
+	children    string // the group that Enter lists for the selected object, if any
+	search      search // on a page
+	page        objectPage
+	sorted      [panels]int // number of the column, 0 for the order of the panel
+	members     int         // number of the column by which the members are sorted, 0 for their names
+	group       group
+	offset      int // lines scrolled away
+	cursor      cursor
+	offer       offer         // while acting
+	columns     []column      // of the list of objects that was drawn last
+	scope       *scope        // nil unless the objects of one group are listed
+	object      *objects.Rate // nil unless the page of an object is open
+	before      *View         // to which Esc returns while jumping
+	menu        *contextMenu  // nil unless it is open
+	job         *job          // nil unless the page of a command is open
+	readOnly    bool          // no command may change something
+	hasContexts bool          // the configuration file had some at the start
 
 	namespaces     []string // of the resource in scope, as far as they were seen
 	moreNamespaces bool     // the list was too long to see all of them

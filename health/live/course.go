@@ -17,6 +17,8 @@ type Moment struct {
 	Revisions, Reads float64 // per second
 	ReadSeconds      float64 // of linearizable reads at the slowest member
 	InUseBytes       float64 // of the largest database
+	Watchers, Events float64 // of all members; the events per second
+	SlowestSeconds   float64 // the highest p99 of all operations
 }
 
 // Event is a change that the monitor has seen.
@@ -31,9 +33,15 @@ const maxEvents = 50
 // continueFrom sets the sums, the course and the events. before is nil for the first tick.
 func (t *Tick) continueFrom(before *Tick) {
 	t.Total = t.total()
-	now := Moment{t.Time, math.NaN(), math.NaN(), math.NaN(), math.NaN()}
+	none := math.NaN()
+	now := Moment{t.Time, none, none, none, none, none, none, none}
 	if t.Total.Measured {
-		now.Reads = t.Total.Requests.Range
+		now.Reads, now.Watchers, now.Events = t.Total.Requests.Range, float64(t.Total.Watches.Watchers), t.Total.Watches.Events
+	}
+	for _, o := range t.Total.Operations {
+		if o.P99 != nil && !(now.SlowestSeconds > *o.P99) {
+			now.SlowestSeconds = *o.P99
+		}
 	}
 	for _, m := range t.Members {
 		if m.Status != nil && !(now.InUseBytes > float64(m.Status.InUseBytes)) {

@@ -11,11 +11,12 @@ import (
 // history is the course of one member during the last Window.
 type history struct {
 	points   []point
-	begin    health.Samples // what the counters had when the monitor started
-	grows    time.Time      // since when the growth is measured: the last time that the file shrank or refused writes
-	silent   *time.Time     // when the member stopped answering; nil if it answers
-	status   *health.Status // the last one; nil if the member has never returned one
-	deducted tally          // requests of the monitor that were removed from the rates
+	begin    health.Samples     // what the counters had when the monitor started
+	grows    time.Time          // since when the growth is measured: the last time that the file shrank or refused writes
+	silent   *time.Time         // when the member stopped answering; nil if it answers
+	status   *health.Status     // the last one; nil if the member has never returned one
+	trips    map[string]float64 // the last p99 of the round trip to each peer, in seconds
+	deducted tally              // requests of the monitor that were removed from the rates
 }
 
 type point struct {
@@ -29,6 +30,7 @@ func (h *history) add(at time.Time, m health.Member) {
 	p := point{at: at, fsync: math.NaN(), commit: math.NaN()}
 	if m.Metrics != nil {
 		p.fsync, p.commit = p99(m.Metrics.WALFsync), p99(m.Metrics.BackendCommit)
+		h.addTrips(m.Metrics.PeerRoundTrips)
 		switch {
 		case h.begin == nil:
 			h.begin = m.Metrics.First
@@ -53,6 +55,19 @@ func (h *history) add(at time.Time, m health.Member) {
 		old++
 	}
 	h.points = append(h.points[old:], p)
+}
+
+// addTrips replaces h.trips, which earlier ticks still use. etcd measures a round trip only every 30 seconds.
+func (h *history) addTrips(all []health.Trip) {
+	last := map[string]float64{}
+	for _, t := range all {
+		if t.SampleP99Seconds != nil {
+			last[t.To] = *t.SampleP99Seconds
+		} else if before, ok := h.trips[t.To]; ok {
+			last[t.To] = before
+		}
+	}
+	h.trips = last
 }
 
 // size returns the last known size of the file, 0 if there is none.

@@ -28,6 +28,8 @@ type Load struct {
 	// Fsync and Commit are the p99 in seconds at each tick of the last Window, NaN without events.
 	Fsync  []float64 `json:"-"`
 	Commit []float64 `json:"-"`
+	// RoundTrips has the last p99 in seconds for each peer whose round trip etcd has measured since the monitor started.
+	RoundTrips map[string]float64 `json:"-"`
 }
 
 // Requests are the requests of clients per second, by kind. Watches and leases count messages. Those
@@ -88,8 +90,9 @@ func (m *Monitor) ownOf(r health.Report, member health.Member) ownLimits {
 func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) Load {
 	l := Load{
 		Member: m.Label(), MemberIDHex: m.IDHex, State: state(cluster, m), Operations: []Operation{}, SilentSince: h.silent, LastStatus: h.status,
-		Fsync:  h.series(func(p point) float64 { return p.fsync }),
-		Commit: h.series(func(p point) float64 { return p.commit }),
+		Fsync:      h.series(func(p point) float64 { return p.fsync }),
+		Commit:     h.series(func(p point) float64 { return p.commit }),
+		RoundTrips: h.trips,
 	}
 	if m.Metrics == nil || m.Metrics.SampleSeconds <= 0 {
 		return l

@@ -14,9 +14,9 @@ type SignalError struct{ Signal syscall.Signal }
 
 func (e *SignalError) Error() string { return "interrupted by signal: " + e.Signal.String() }
 
-// repeatGrace is how long further signals count as repeats of the first one:
+// RepeatGrace is how long further signals count as repeats of the first one:
 // timeout(1) sends its signal twice, to the process and to its group.
-const repeatGrace = time.Second
+const RepeatGrace = time.Second
 
 // Endings returns the signals that end a program: an interrupt, a quit, a
 // termination and a dropped session, unless nohup(1) wants us to survive that.
@@ -31,7 +31,7 @@ func Endings() []os.Signal {
 }
 
 // NotifyContext returns a context that ends when one of the signals arrives, with a
-// *SignalError as its cause. After repeatGrace, or after stop, a signal kills the
+// *SignalError as its cause. After RepeatGrace, or after stop, a signal kills the
 // process as usual.
 func NotifyContext(parent context.Context, endings ...os.Signal) (ctx context.Context, stop context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(parent)
@@ -42,7 +42,7 @@ func NotifyContext(parent context.Context, endings ...os.Signal) (ctx context.Co
 		case s := <-signals:
 			number, _ := s.(syscall.Signal)
 			cancel(&SignalError{Signal: number})
-			time.AfterFunc(repeatGrace, func() { signal.Stop(signals) })
+			time.AfterFunc(RepeatGrace, func() { signal.Stop(signals) })
 		case <-ctx.Done():
 		}
 	}()

@@ -58,7 +58,12 @@ func (f *Flags) EndpointSource() string {
 	if name := f.ContextInUse(); name != "" {
 		return "the endpoint of context " + name
 	}
-	if variable, ok := strings.CutPrefix(f.sources["endpoints"], sourcePrefix); ok {
+	return f.Variable("endpoints")
+}
+
+// Variable returns the name of the variable that has set a flag, or "".
+func (f *Flags) Variable(flag string) string {
+	if variable, ok := strings.CutPrefix(f.sources[flag], sourcePrefix); ok {
 		return variable
 	}
 	return ""

@@ -39,6 +39,6 @@ func (l *Line) Write(p []byte) (int, error) {
 
 func (l *Line) erase() {
 	if l.text != "" {
-		output.Raw(l.w, eraseLine)
+		output.Raw(l.w, EraseLine)
 	}
 }

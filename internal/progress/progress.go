@@ -24,9 +24,10 @@ const (
 	logLine = 30 * time.Second       // short enough to see life, long enough for a short cron mail
 	// settle is how long a rate must have been observed before it is shown.
 	settle = time.Second
-	// eraseLine clears the current line of a terminal.
-	eraseLine = "\r\x1b[K"
 )
+
+// A live line begins with EraseLine, which clears the current line of a terminal, and ends with WrapOn.
+const EraseLine, WrapOn = "\r\x1b[K", "\x1b[?7h"
 
 // A Meter prints the progress of one job.
 type Meter struct {
@@ -83,9 +84,9 @@ func (m *Meter) Show(text string) {
 
 // draw replaces the live line. The terminal must not wrap it, because only its last row could be erased.
 func (m *Meter) draw(line string) {
-	const wrapOff, wrapOn = "\x1b[?7l", "\x1b[?7h"
+	const wrapOff = "\x1b[?7l"
 	m.drawn = true
-	output.Raw(m.w, wrapOff+eraseLine+output.Printable(line)+wrapOn)
+	output.Raw(m.w, wrapOff+EraseLine+output.Printable(line)+WrapOn)
 }
 
 // Done clears the live line.
@@ -93,7 +94,7 @@ func (m *Meter) Done() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.drawn {
-		output.Raw(m.w, eraseLine)
+		output.Raw(m.w, EraseLine)
 		m.drawn = false
 	}
 }

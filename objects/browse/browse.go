@@ -31,7 +31,7 @@ type Query struct {
 	Group     string // "" for the list of groups
 	Namespace string // of the objects, "" for all
 	Parent    string // their node or owner, such as "deployment web"; "" for any
-	Filter    string // that a cell contains, in any case
+	Filter    string // see NewFilter
 }
 
 // List is a table of groups, objects or keys.
@@ -41,6 +41,8 @@ type List struct {
 	Columns []Column
 	Rows    []Row
 	More    bool // there are more rows than the limit allows
+
+	filter Filter
 }
 
 // Column is a column of a list.
@@ -115,7 +117,7 @@ var errFull = errors.New("the list is full")
 
 // Members lists the objects or keys of a group. Ages end at now.
 func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*List, error) {
-	list, group := &List{Query: q, Title: q.Group}, q.Group
+	list, group := &List{Query: q, Title: q.Group, filter: NewFilter(q.Filter)}, q.Group
 	var err error
 	if IsFolder(group) {
 		err = list.addKeys(ctx, r)
@@ -129,9 +131,12 @@ func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*L
 }
 
 func (l *List) add(row Row) error {
-	filter := strings.ToLower(l.Filter)
+	texts := make([]string, len(row.Cells))
+	for i, c := range row.Cells {
+		texts[i] = c.Text
+	}
 	switch {
-	case !slices.ContainsFunc(row.Cells, func(c Cell) bool { return strings.Contains(strings.ToLower(c.Text), filter) }):
+	case !l.filter.Selects(texts...):
 	case len(l.Rows) == MaxRows:
 		return errFull
 	default:

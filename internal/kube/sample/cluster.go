@@ -93,14 +93,46 @@ func (c *Cluster) encrypt() (err error) {
 // EncryptionConfig returns the EncryptionConfiguration that decrypts the Secrets.
 func (c *Cluster) EncryptionConfig() []byte { return EncryptionConfig(Keys(keySeed)) }
 
+// Client is the part of *clientv3.Client that fills a cluster.
+type Client interface {
+	Put(ctx context.Context, key, value string, opts ...clientv3.OpOption) (*clientv3.PutResponse, error)
+	Grant(ctx context.Context, ttl int64) (*clientv3.LeaseGrantResponse, error)
+}
+
 // Fill writes the objects, each with its own revision, as an API server does.
-func (c *Cluster) Fill(ctx context.Context, kv clientv3.KV) error {
+func (c *Cluster) Fill(ctx context.Context, client Client) error {
+	leases := map[int64]clientv3.LeaseID{}
 	for _, o := range c.Objects() {
-		if _, err := kv.Put(ctx, o.Key, string(o.Value)); err != nil {
+		if err := put(ctx, client, o, leases); err != nil {
 			return fmt.Errorf("write the sample cluster: %w", err)
 		}
 	}
 	return nil
+}
+
+// ttlOf returns after how many seconds a key expires, or 0. These are the defaults of an API server.
+func ttlOf(key string) int64 {
+	return map[string]int64{"events": 3600, "masterleases": 15}[folderOf(key)]
+}
+
+// folderOf returns the first part of a key after the prefix.
+func folderOf(key string) string {
+	folder, _, _ := strings.Cut(strings.TrimPrefix(key, Prefix+"/"), "/")
+	return folder
+}
+
+// put writes an object. If it expires, it uses or adds the lease for its time to live.
+func put(ctx context.Context, client Client, o Object, leases map[int64]clientv3.LeaseID) error {
+	ttl := ttlOf(o.Key)
+	if ttl > 0 && leases[ttl] == clientv3.NoLease {
+		granted, err := client.Grant(ctx, ttl)
+		if err != nil {
+			return err
+		}
+		leases[ttl] = granted.ID
+	}
+	_, err := client.Put(ctx, o.Key, string(o.Value), clientv3.WithLease(leases[ttl]))
+	return err
 }
 
 // Objects returns the objects that Fill writes.
@@ -112,19 +144,31 @@ func (c *Cluster) Objects() []Object {
 	return all
 }
 
-// Run repeats what a cluster writes all the time, such as leases, until ctx is done. It
+// Run repeats what a cluster writes all the time, such as leases, and watches each resource, until ctx is done. It
 // ignores writes that fail, because the next ones may succeed.
-func (c *Cluster) Run(ctx context.Context, kv clientv3.KV) {
+func (c *Cluster) Run(ctx context.Context, client *clientv3.Client) {
 	var g sync.WaitGroup
+	watched := map[string]bool{}
 	for i := range c.writes {
-		if w := &c.writes[i]; w.every > 0 {
-			g.Go(func() { c.repeat(ctx, kv, w) })
+		w := &c.writes[i]
+		if w.every > 0 {
+			g.Go(func() { c.repeat(ctx, client, w) })
+		}
+		if folder := folderOf(w.key); !watched[folder] {
+			watched[folder] = true
+			g.Go(func() { watch(ctx, client, Prefix+"/"+folder+"/") })
 		}
 	}
 	g.Wait()
 }
 
-func (c *Cluster) repeat(ctx context.Context, kv clientv3.KV, w *write) {
+func watch(ctx context.Context, client *clientv3.Client, prefix string) {
+	for changes, open := client.Watch(ctx, prefix, clientv3.WithPrefix()), true; open; {
+		_, open = <-changes
+	}
+}
+
+func (c *Cluster) repeat(ctx context.Context, client Client, w *write) {
 	tick := time.NewTicker(w.every)
 	defer tick.Stop()
 	for {
@@ -132,7 +176,9 @@ func (c *Cluster) repeat(ctx context.Context, kv clientv3.KV, w *write) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			_, _ = kv.Put(ctx, w.key, string(c.value(w, now)))
+			bounded, cancel := context.WithTimeout(ctx, time.Second) // a write is lost if the leader stops
+			_ = put(bounded, client, Object{Key: w.key, Value: c.value(w, now)}, map[int64]clientv3.LeaseID{})
+			cancel()
 		}
 	}
 }

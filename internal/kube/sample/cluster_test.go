@@ -14,13 +14,16 @@ import (
 
 // store keeps the last value of each key.
 type store struct {
-	clientv3.KV
 	values map[string]string
 }
 
 func (s store) Put(_ context.Context, key, value string, _ ...clientv3.OpOption) (*clientv3.PutResponse, error) {
 	s.values[key] = value
 	return &clientv3.PutResponse{}, nil
+}
+
+func (store) Grant(context.Context, int64) (*clientv3.LeaseGrantResponse, error) {
+	return &clientv3.LeaseGrantResponse{ID: 1}, nil
 }
 
 func TestCluster(t *testing.T) {

@@ -1,0 +1,31 @@
+package commands_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestWhatNewUsersType(t *testing.T) {
+	t.Parallel()
+	s, file := newSession(t), filepath.Join(t.TempDir(), "bk")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.put("a", "1")
+	for _, tc := range []struct{ line, variable, input, want string }{
+		{line: "lease grant 10m", want: "TTL(600s)"},
+		{line: "lease grant 1d", want: "TTL(86400s)"},
+		{line: "lease grant -- -5m", want: "invalid TTL"},
+		{line: "get a --rev 99", want: "revision 2"},
+		{line: "txn", input: "mod(\"a\") > 0\n\n\n\n", want: "want double quotes"},
+		{line: "get a", variable: "ETCDCTL_WRITE_OUT=table", want: "the variable ETCDCTL_WRITE_OUT sets this format"},
+		{line: "snapshot verify " + file + "/", want: "omit the slash"},
+	} {
+		s.environ, s.stdin = strings.Fields(tc.variable), strings.NewReader(tc.input)
+		if got := s.run(strings.Fields(tc.line)...); !strings.Contains(got.out+got.err, tc.want) {
+			t.Errorf("%s: got %+v, want %q", tc.line, got, tc.want)
+		}
+	}
+}

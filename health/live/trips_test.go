@@ -1,0 +1,22 @@
+package live
+
+import (
+	"testing"
+
+	"github.com/etcdkit/etcdkit/health"
+)
+
+// The p99 since the start of etcd can be that of an outage long ago.
+func TestARoundTripStaysUntilEtcdMeasuresItAgain(t *testing.T) {
+	t.Parallel()
+	var h history
+	for i, step := range []struct {
+		sample *float64
+		want   float64
+	}{{nil, 0}, {new(0.002), 0.002}, {nil, 0.002}, {new(0.004), 0.004}} {
+		h.addTrips([]health.Trip{{To: "a", Timing: health.Timing{SampleP99Seconds: step.sample, TotalP99Seconds: new(3.2)}}})
+		if h.trips["a"] != step.want {
+			t.Errorf("step %d: got %v, want %v", i, h.trips["a"], step.want)
+		}
+	}
+}
