@@ -123,7 +123,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return a.Dial(ctx, conn.At(endpoint))
 	}
 	opts.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
-		return a.Dial(context.WithoutCancel(ctx), conn.At(endpoints...))
+		return a.DialChosen(context.WithoutCancel(ctx), conn.At(endpoints...))
 	}
 	opts.MaxBytes, opts.MaxSpool, opts.BaseEvery, opts.Temp = int64(f.maxSize), int64(f.spoolSize), time.Duration(f.baseEvery), f.Spool
 	opts.Protect = func() store.Lock {

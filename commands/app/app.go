@@ -275,17 +275,25 @@ func (a *App) Dial(ctx context.Context, c etcd.Config) (*clientv3.Client, error)
 	if err != nil {
 		return nil, err
 	}
+	client, err := a.DialChosen(ctx, list.answering(c))
+	if err == nil {
+		list.admitLater(c, client)
+	}
+	return client, err
+}
+
+// DialChosen is Dial for a caller that finds out itself which endpoints belong to its cluster, and may follow it through a restore.
+func (a *App) DialChosen(ctx context.Context, c etcd.Config) (*clientv3.Client, error) {
 	if a.Live { // later than the notes of commands, which say more
 		c.Waiting = func() func() { return a.Waiting(longWait*3/2, "the cluster to answer") }
 	}
 	loggedIn := a.Waiting(longWait, "the cluster to answer")
-	client, err := etcd.Dial(ctx, list.answering(c))
+	client, err := etcd.Dial(ctx, c)
 	loggedIn()
 	if err != nil {
 		return nil, err
 	}
 	a.explainSlowConnection(client)
-	list.admitLater(c, client)
 	if err := a.checkClusterID(ctx, client); err != nil {
 		return nil, errors.Join(err, client.Close())
 	}

@@ -273,3 +273,10 @@ func (s *State) readRole(e Element) error {
 
 // errOtherName means that the record of a user or role contains another name.
 var errOtherName = errors.New("the record has a different name")
+
+// ChoseLease reports whether a member has chosen the ID of a lease. etcd never repeats such an ID, but a client can grant its
+// own ID again. The ID begins with the last 15 bits of the member's ID (source: etcd's package idutil, and EtcdServer.LeaseGrant).
+func ChoseLease(member uint64, lease int64) bool {
+	prefix := int64(member & (1<<15 - 1))
+	return prefix != 0 && lease>>48 == prefix
+}

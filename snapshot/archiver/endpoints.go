@@ -129,6 +129,9 @@ func (e *endpoints) own() []string { return e.matching(isOwn, isUsable) }
 // serving is own without the silent endpoints, unless all of them are silent.
 func (e *endpoints) serving() []string { return e.matching(isServing, isUsable) }
 
+// forLock is own without the silent endpoints, at which a member without quorum would let requests time out.
+func (e *endpoints) forLock() []string { return e.matching(isServing, isOwn, isUsable) }
+
 // accepts reports whether a cluster is the archived one, as far as that is known.
 func (e *endpoints) accepts(cluster uint64) bool {
 	e.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -35,6 +36,28 @@ func TestAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	if now, err := etcdtest.Client(t, other.Endpoints()...).Get(t.Context(), "a"); err != nil || now.Header.Revision != 1 {
 		t.Errorf("the other cluster was changed: %v, %v", now, err)
 	}
+}
+
+func TestTheLockUsesOnlyMembersThatServe(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3)
+	var locking atomic.Pointer[clientv3.Client]
+	connect := r.Connect
+	r.Connect = func(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
+		client, err := connect(ctx, endpoints...)
+		locking.Store(client)
+		return client, err
+	}
+	start(t, r.Options)
+	r.awaitLog()
+	uses := func(members int) func(context.Context) bool {
+		return func(context.Context) bool { return len(locking.Load().Endpoints()) == members }
+	}
+	etcdtest.Until(t, "all members", uses(3))
+	r.servers.Members[2].Kill()
+	etcdtest.Until(t, "the two members that serve", uses(2))
+	r.servers.Members[2].Start()
+	etcdtest.Until(t, "all members again", uses(3))
 }
 
 // join adds a member to the cluster and starts it.

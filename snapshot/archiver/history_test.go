@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"

@@ -64,11 +64,11 @@ func (a *archiver) survey(ctx context.Context) {
 			a.endpoints.addMembers(chosen, s.ended)
 		}
 	}
-	now, watched := a.endpoints.own(), a.state.watched()
+	now, watched := a.endpoints.forLock(), a.state.watched()
 	switch {
 	case replaced, slices.Contains(before, watched) && !slices.Contains(a.endpoints.matching(isUsable), watched):
 		s.restart(errReplaced)
-	case s.locking != nil && s.locking.Ctx().Err() == nil && len(now) > 0 && !slices.Equal(now, before):
+	case s.locking != nil && s.locking.Ctx().Err() == nil && len(now) > 0 && !slices.Equal(now, s.locking.Endpoints()):
 		s.locking.SetEndpoints(now...)
 	}
 }
@@ -138,7 +138,7 @@ func (a *archiver) connectLock(ctx context.Context) (client *clientv3.Client, er
 	a.survey(ctx)
 	a.surveyor.mu.Lock()
 	defer a.surveyor.mu.Unlock()
-	own := a.endpoints.own()
+	own := a.endpoints.forLock()
 	if len(own) == 0 {
 		return nil, a.noEndpoint()
 	}

@@ -9,6 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 const (
@@ -29,13 +31,9 @@ func (g grant) appliesTo(revision int64) bool { return g.since <= revision && re
 // members are the members of a cluster. It is empty until they have been read.
 type members []*etcdserverpb.Member
 
-// haveChosen reports whether a member has chosen the ID of a lease. etcd never repeats such an ID. It begins with the
-// last 15 bits of the member's ID (source: etcd's package idutil, and EtcdServer.LeaseGrant).
+// haveChosen reports whether a member has chosen the ID of a lease, so that it is never repeated.
 func (all members) haveChosen(lease int64) bool {
-	return slices.ContainsFunc(all, func(m *etcdserverpb.Member) bool {
-		prefix := int64(m.GetID() & math.MaxInt16)
-		return prefix != 0 && lease>>48 == prefix
-	})
+	return slices.ContainsFunc(all, func(m *etcdserverpb.Member) bool { return mvccdb.ChoseLease(m.GetID(), lease) })
 }
 
 // readTTLs reads leases into s.ttls for the changes up to a revision, which were already received. It reads several at the

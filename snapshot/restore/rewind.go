@@ -196,6 +196,6 @@ func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) err
 		return err
 	}
 	c.changes, c.oldUsers = s.digest, src.oldUsers(report)
-	c.unknownTTLs, err = s.unknownTTLs(ctx, db)
+	c.unknownTTLs, err = s.unknownTTLs(ctx, db, &report.State)
 	return err
 }

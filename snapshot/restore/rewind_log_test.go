@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
@@ -103,6 +104,33 @@ func TestWhichTimeToLiveALeaseGets(t *testing.T) {
 	}
 	if want := (restore.UnknownTTLs{UnknownLeases: 1, UnknownLeaseKeys: 2}); r.Rewound.UnknownTTLs != want {
 		t.Errorf("got %+v, want %+v", r.Rewound.UnknownTTLs, want)
+	}
+}
+
+// A snapshot has only the last grant of an ID, but also the keys of the earlier ones.
+func TestASnapshotDoesNotGiveItsTimeToLiveToAnEarlierGrant(t *testing.T) {
+	t.Parallel()
+	ctx, c := t.Context(), etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
+	want := map[int64][2]int64{} // by revision: the lease, and its time to live
+	for _, step := range []struct{ id, ttl, restored int64 }{{0, 500, 500}, {7, 1000, 60}, {7, 2000, 2000}} {
+		_, _ = c.Revoke(ctx, 7) // it does not exist at first
+		lease, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: step.id, TTL: step.ttl})
+		fail(t, err)
+		for range 2 {
+			put, err := c.Put(ctx, "key", "", clientv3.WithLease(clientv3.LeaseID(lease.GetID())))
+			fail(t, err)
+			want[put.Header.GetRevision()] = [2]int64{lease.GetID(), step.restored}
+		}
+	}
+	snapshot := snapshottest.Take(t, c)
+	for revision, lease := range want {
+		opts := snapshottest.Single(t.TempDir())
+		opts.ToRevision = revision
+		r, err := restore.Run(ctx, snapshottest.Source(snapshot), opts)
+		fail(t, err)
+		if ttl := leasesIn(t, opts.DataDir)[lease[0]]; ttl != lease[1] || (r.Rewound.UnknownLeases == 1) != (ttl == 60) {
+			t.Errorf("revision %d: the time to live is %d, and %d are reported as unknown; want %d", revision, ttl, r.Rewound.UnknownLeases, lease[1])
+		}
 	}
 }
 

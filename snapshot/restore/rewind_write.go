@@ -52,7 +52,7 @@ func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
 		return nil, err
 	}
 	err = withDatabase(out.Name(), func(f *os.File, db *mvccdb.DB) (err error) {
-		r.UnknownTTLs, err = w.unknownTTLs(ctx, db)
+		r.UnknownTTLs, err = w.unknownTTLs(ctx, db, &w.old.State)
 		return errors.Join(err, addEmptyFreelist(f, db))
 	})
 	if err != nil {
@@ -64,7 +64,7 @@ func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	db.NoSync, db.NoGrowSync = true, true
-	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx, w.opts) })
+	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx) })
 }
 
 // copyFromDatabase writes the surviving records of db, which is stored in f, and returns the new meta pages.
@@ -106,20 +106,20 @@ func addEmptyFreelist(f *os.File, db *mvccdb.DB) error {
 
 // writeState marks the revision as compacted, and creates the leases that keys need and that
 // the database lacks. Without its lease, a key would never expire.
-func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
+func (w *rewinder) writeState(tx *bolt.Tx) error {
 	leases, err := tx.CreateBucketIfNotExists(schema.Lease.Name())
 	if err != nil {
 		return err
 	}
-	guess := opts.UnknownLeaseTTL
+	guess := w.opts.UnknownLeaseTTL
 	if guess <= 0 {
 		guess = DefaultLeaseTTL
 	}
-	uses := s.leaseUses()
-	w := &boltWriter{tx: tx}
+	uses := w.leaseUses(&w.old.State)
+	out := &boltWriter{tx: tx}
 	// bbolt splits pages only at the commit, so adding keys in another order takes quadratic time.
 	for _, id := range slices.Sorted(maps.Keys(uses)) {
-		ttl, stored := s.ttls[id], new(leasepb.Lease)
+		ttl, stored := w.ttls[id], new(leasepb.Lease)
 		raw := leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id)))
 		if raw != nil && (uses[id].fromSnapshot || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) {
 			continue
@@ -127,11 +127,11 @@ func (s *survivors) writeState(tx *bolt.Tx, opts Options) error {
 		if ttl == 0 {
 			ttl = max(1, int64(guess/time.Second))
 		}
-		schema.MustUnsafePutLease(w, &leasepb.Lease{ID: id, TTL: ttl})
+		schema.MustUnsafePutLease(out, &leasepb.Lease{ID: id, TTL: ttl})
 	}
-	if !s.whole {
-		mvcc.UnsafeSetScheduledCompact(w, s.at)
-		mvcc.UnsafeSetFinishedCompact(w, s.at)
+	if !w.whole {
+		mvcc.UnsafeSetScheduledCompact(out, w.at)
+		mvcc.UnsafeSetFinishedCompact(out, w.at)
 	}
-	return w.err
+	return out.err
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -24,6 +25,7 @@ type survivors struct {
 	keys    *mvccdb.Keys     // number of the last record of each key
 	removed []uint64         // one bit for each record that does not survive
 	leases  map[uint32]int64 // leases of the surviving records
+	left    map[uint32]bool  // surviving records whose key has lost its lease in a later revision of the database
 	count   uint32
 
 	inLog  uint32          // number of records in the log; the highest number while the log is read
@@ -33,7 +35,7 @@ type survivors struct {
 
 func newSurvivors(opts Options) *survivors {
 	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
-	s.keys.GrowFast, s.ttls = true, make(map[int64]int64)
+	s.keys.GrowFast, s.ttls, s.left = true, make(map[int64]int64), make(map[uint32]bool)
 	return s
 }
 
@@ -87,6 +89,9 @@ func (s *survivors) add(m recordMark) {
 		s.removed = append(s.removed, 0)
 	}
 	if m.rev > s.at {
+		if older, known := s.keys.Get(m.key); known && s.leases[older] != 0 && s.leases[older] != m.lease {
+			s.left[older] = true
+		}
 		s.remove(number)
 		return
 	}
@@ -126,24 +131,33 @@ func (s *survivors) removedCount() (count int) {
 // leaseUse describes a lease of surviving keys.
 type leaseUse struct {
 	keys int
-	// fromSnapshot means that the lease in the snapshot applies, if there is one: the log says nothing about it, or a key
-	// of the snapshot still has it. Otherwise, its ID may have been granted again.
+	// fromSnapshot means that the lease in the snapshot applies, if there is one. Otherwise, its ID may have been granted
+	// again between the snapshot and the restored revision.
 	fromSnapshot bool
 }
 
-// leaseUses returns the leases of the surviving keys.
-func (s *survivors) leaseUses() map[int64]leaseUse {
+// leaseUses returns the leases of the surviving keys. A lease is the same in two revisions if a key has had it all the time, or
+// if a member in the state of the snapshot has chosen its ID. The log has an entry for every other lease.
+func (s *survivors) leaseUses(state *mvccdb.State) map[int64]leaseUse {
+	members := slices.Clone(state.RemovedMembers)
+	for _, m := range state.Members {
+		members = append(members, m.ID)
+	}
 	uses := make(map[int64]leaseUse)
 	for number, id := range s.leases {
 		_, inLog := s.ttls[id]
-		uses[id] = leaseUse{uses[id].keys + 1, uses[id].fromSnapshot || !inLog || number >= s.inLog}
+		same := number >= s.inLog || !inLog
+		if s.left[number] {
+			same = slices.ContainsFunc(members, func(member uint64) bool { return mvccdb.ChoseLease(member, id) })
+		}
+		uses[id] = leaseUse{uses[id].keys + 1, uses[id].fromSnapshot || same}
 	}
 	return uses
 }
 
 // unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
-func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB) (UnknownTTLs, error) {
-	uses := s.leaseUses()
+func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB, state *mvccdb.State) (UnknownTTLs, error) {
+	uses := s.leaseUses(state)
 	maps.DeleteFunc(uses, func(id int64, _ leaseUse) bool { return s.ttls[id] > 0 })
 	opts := mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}, Damage: mvccdb.IgnoreMetaDamage}
 	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) (ids []int64, _ error) {
