@@ -175,6 +175,21 @@ func TestMaintenanceWaitsForAnAbandonedLock(t *testing.T) {
 	}
 }
 
+// A cluster that is restored from the base would be open to everybody.
+func TestEnablingAuthenticationIsAChangeOfUsers(t *testing.T) {
+	t.Parallel()
+	s, repo := newSession(t), t.TempDir()+"/"
+	once := "snapshot archive " + repo + " --once --user root:secret"
+	for _, line := range []string{"user add root:secret", "user grant-role root root", "put a 1", once, "auth enable", "put a 2 --user root:secret", once} {
+		if got := s.run(strings.Fields(line)...); got.code != 0 {
+			t.Fatalf("%s: %+v", line, got)
+		}
+	}
+	if got := s.run("snapshot", "restore", repo+"@end", "--data-dir", t.TempDir()+"/new"); !strings.Contains(got.err, "authentication was turned on") {
+		t.Errorf("no warning: %+v", got)
+	}
+}
+
 // What the log lacks is said, and a copied archive restores the same.
 func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,7 +11,8 @@ import (
 func TestWhatNewUsersType(t *testing.T) {
 	t.Parallel()
 	s, file := newSession(t), filepath.Join(t.TempDir(), "bk")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
+	contexts := filepath.Join(t.TempDir(), "config.yaml")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.WriteFile(contexts, []byte("contexts: {a: {}, b: {}}"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	s.put("a", "1")
@@ -21,6 +23,9 @@ func TestWhatNewUsersType(t *testing.T) {
 		{line: "get a --rev 99", want: "revision 2"},
 		{line: "txn", input: "mod(\"a\") > 0\n\n\n\n", want: "want double quotes"},
 		{line: "get a", variable: "ETCDCTL_WRITE_OUT=table", want: "the variable ETCDCTL_WRITE_OUT sets this format"},
+		{line: "del a --context a --context b --config " + contexts, want: "one context"},
+		{line: "txn", input: "valu(a) = 1\n\n\n\n", want: "unknown target valu"},
+		{line: "get a -o yaml", want: "kvs:\n- key: \"YQ==\"\n  create_revision: 2\n"},
 		{line: "snapshot verify " + file + "/", want: "omit the slash"},
 	} {
 		s.environ, s.stdin = strings.Fields(tc.variable), strings.NewReader(tc.input)

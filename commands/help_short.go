@@ -133,7 +133,7 @@ func commonFlags(path string) string {
 		"snapshot copy":         "cluster-id to-s3-endpoint to-s3-profile",
 		"snapshot prune":        "dry-run keep-last keep-within keep-daily keep-weekly",
 		"snapshot restore":      "data-dir plan name initial-cluster identity move-aside",
-		"snapshot save":         "compress encrypt-to keep-last keep-hourly keep-daily require-quorum metrics-file",
+		"snapshot save":         "compress encrypt-to keep-last keep-daily require-quorum keep-hourly metrics-file",
 		"snapshot verify":       "drill latest all identity level",
 	}[path]
 }

@@ -48,7 +48,7 @@ func TestFieldsOfTheJSONPageAreThere(t *testing.T) {
 		"snapshot delete":      {"snapshot delete --dry-run --force " + repo + " latest", nil},
 		"snapshot copy":        {"snapshot copy " + repo + " " + repo + "copy/", []string{"clusterID", "revision", "segments"}},
 		"snapshot check-store": {"snapshot check-store " + repo, nil},
-		"snapshot restore":     {"snapshot restore --data-dir " + dir + "/new " + file, []string{"earliest", "latest", "plan", "member", "restore", "start", "files", "unknownLeases", "unknownLeaseKeys"}},
+		"snapshot restore":     {"snapshot restore --data-dir " + dir + "/new " + file, []string{"earliest", "latest", "plan", "member", "restore", "start", "files"}},
 		"snapshot status":      {"snapshot status " + file, nil},
 		"db info":              {"db info " + file, nil},
 		"db keys":              {"db keys " + file, nil},

@@ -173,11 +173,11 @@ func (e *historyEvent) when() string {
 	case e.Time != nil:
 		return output.Time(*e.Time)
 	case e.Earliest != nil && e.Latest != nil:
-		return "between " + output.Time(*e.Earliest) + " and " + output.Time(*e.Latest)
+		return "between " + output.Time(*e.Earliest) + " and " + output.Time(archive.RoundUp(*e.Latest))
 	case e.Earliest != nil:
 		return "after " + output.Time(*e.Earliest)
 	case e.Latest != nil:
-		return "before " + output.Time(*e.Latest)
+		return "before " + output.Time(archive.RoundUp(*e.Latest))
 	}
 	return "unknown"
 }

@@ -113,9 +113,7 @@ func countWrites(ctx context.Context, keys *openKeys, w *objects.Writes) error {
 
 // showWriters prints the rates after each period, until the watch fails.
 func showWriters(ctx context.Context, a *app.App, f writersFlags, w *objects.Writes, failed <-chan error) error {
-	if f.watch {
-		a.Endless()
-	}
+	a.Endless() // Ctrl-C also shortens a single period
 	tick := time.NewTicker(f.period)
 	defer tick.Stop()
 	for {

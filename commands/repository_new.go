@@ -74,10 +74,23 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 	return "a NEW REPOSITORY"
 }
 
+func destinationFile(a *app.App, cluster string) string {
+	return filepath.Join(a.StateDir(), "destinations", cluster)
+}
+
+// otherDestination returns where this user has saved a cluster last, unless that is this folder. It is "" if that is unknown.
+func otherDestination(a *app.App, cluster, folder string) string {
+	previous, _ := regular.ReadFile(destinationFile(a, cluster), 4096)
+	if string(previous) == repository.PlaceOf(store.NewFolder(folder)) {
+		return ""
+	}
+	return string(previous)
+}
+
 // swapPrevious records where this user saves or archives a cluster, and returns the previous place, or "".
 // It ignores errors, because the record only improves a warning.
 func (d destination) swapPrevious(a *app.App, cluster string) string {
-	file := filepath.Join(a.StateDir(), "destinations", cluster)
+	file := destinationFile(a, cluster)
 	if d.archive {
 		file += ".archive"
 	}

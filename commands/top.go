@@ -80,16 +80,15 @@ func (b *bandwidth) bind(f *pflag.FlagSet, condition string) {
 	config.Env(f, "bandwidth")
 }
 
-// of returns the limit for a terminal, and whether that is a multiplexer on this machine. A multiplexer answers at once even if
-// its user is behind a slow link, so that link cannot be measured. sudo and su remove the variables of SSH and of tmux, but not TERM.
+// of returns the limit for a terminal, and whether that is a multiplexer. A multiplexer answers at once even if its user is
+// behind a slow link, so that link cannot be measured. su, sudo and ssh from a jump host remove its variables, but not TERM.
 func (b *bandwidth) of(env *cli.Env) (limit int, multiplexed bool) {
 	isSet := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool { return env.Getenv(name) != "" })
 	}
-	term, ssh, sudo := env.Getenv("TERM"), isSet("SSH_CONNECTION", "SSH_TTY"), isSet("SUDO_USER")
-	multiplexed = isSet("TMUX", "STY", "ZELLIJ")
-	hidden := !multiplexed && (sudo || !ssh) && (strings.HasPrefix(term, "tmux") || strings.HasPrefix(term, "screen"))
-	if *b == 0 && (hidden || multiplexed && (ssh || sudo)) {
+	term, here := env.Getenv("TERM"), isSet("TMUX", "STY", "ZELLIJ")
+	multiplexed = here || strings.HasPrefix(term, "tmux") || strings.HasPrefix(term, "screen")
+	if *b == 0 && multiplexed && (!here || isSet("SSH_CONNECTION", "SSH_TTY", "SUDO_USER")) {
 		return top.DefaultBandwidth, true
 	}
 	return int(*b), multiplexed
@@ -259,8 +258,17 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience, Preview: true}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				nextStep := a.AdviseNext(&t.Report, m.Endpoints)
+				if tried := a.DefaultEndpoint(); tried != "" && !t.Answered() && len(t.Problems) > 0 {
+					t.Problems[0].Next = "no endpoint given; tried " + tried + "\n" + t.Problems[0].Next
+				}
 				panels.tick.Store(t)
-				send(func(d *top.Data) { d.Tick, d.NextStep, d.Repository = t, nextStep, repo.Location })
+				previous := ""
+				if repo.Location == top.LocalRepository {
+					previous = otherDestination(a, output.ID(t.Cluster.ID), repo.Location)
+				}
+				send(func(d *top.Data) {
+					d.Tick, d.NextStep, d.Repository, d.PreviousBackup = t, nextStep, repo.Location, previous
+				})
 				return nil
 			})
 		},

@@ -102,7 +102,7 @@ func TestTopKeepsItsLimitInTmuxOnAServer(t *testing.T) {
 	t.Parallel()
 	for environ, want := range map[string]string{
 		"TERM=xterm SSH_TTY=a":               "0 false",
-		"TERM=tmux-256color SSH_TTY=a":       "0 false", // tmux runs at the other end of the link
+		"TERM=tmux-256color SSH_TTY=a":       "4000 true", // tmux may run on a jump host
 		"TERM=tmux-256color TMUX=a":          "0 true",
 		"TERM=xterm TMUX=a SSH_CONNECTION=a": "4000 true",
 		"TERM=screen SUDO_USER=a SSH_TTY=a":  "4000 true",

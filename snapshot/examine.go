@@ -78,7 +78,7 @@ func (e *examination) record(m *repository.Manifest) (unexamined string) {
 // the member had applied before the snapshot may be higher.
 func recordHistory(m *repository.Manifest, oldest mvccdb.Origins, state *mvccdb.State) {
 	m.AppliedIndex = max(m.AppliedIndex, state.ConsistentIndex)
-	m.AuthRevision = state.AuthRevision
+	m.Auth = state.Auth()
 	m.Fingerprint = fingerprintOf(m.ClusterID, oldest, state)
 }
 

@@ -65,8 +65,8 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	last := k.listing.LastOfEach(ctx)
 	for _, old := range last {
 		if m.MaySucceed(&old.Manifest, endpoints) {
-			k.warnings = append(k.warnings, fmt.Sprintf("the cluster was probably restored: %s has the new cluster ID %s. Earlier backups stay in %s.\n"+
-				"Without a context that answers, snapshot age and snapshot verify now exit 4 unless they name a cluster. For the new cluster, add:\n  --cluster-id %[2]s",
+			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
+				"The repository now has several clusters. To check the new one, add this flag to snapshot age and snapshot verify:\n  --cluster-id %[2]s",
 				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID)))
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -74,10 +75,20 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 // flags and rejects invalid ones before anything is sent.
 func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
 	err := a.readSettings(cmd)
+	a.noteAbbreviation(cmd)
 	if report := a.monitors[cmd]; err != nil && report != nil {
 		return report(err)
 	}
 	return err
+}
+
+// noteAbbreviation tells a person which command runs, because its abbreviation may have been a typing mistake.
+func (a *App) noteAbbreviation(cmd *cobra.Command) {
+	name := cmd.CalledAs()
+	i := slices.IndexFunc(a.Line, func(word string) bool { return word != "" && strings.HasPrefix(name, word) })
+	if a.Live && cmd.HasParent() && i >= 0 && !slices.Contains(a.Line, name) {
+		a.Note("%q is short for %q", a.Line[i], PathOf(cmd))
+	}
 }
 
 // OnBadSettings declares how cmd informs a monitoring system when its settings are invalid.

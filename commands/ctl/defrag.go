@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,7 +125,7 @@ func (t *tree) defragOne(ctx context.Context, c etcd.Config, d *defragged, stall
 	}
 	client, err := t.dial(running, c)
 	if err == nil {
-		err = errors.Join(t.defragment(running, client, d, stall), client.Close())
+		err = errors.Join(t.defragment(ctx, running, client, d, stall), client.Close())
 	}
 	if err != nil && !t.upstream() {
 		err = etcd.Diagnose(ctx, c, err)
@@ -133,8 +134,8 @@ func (t *tree) defragOne(ctx context.Context, c etcd.Config, d *defragged, stall
 }
 
 // defragment sends the request. Natively, it waits while the member shows signs of
-// life.
-func (t *tree) defragment(ctx context.Context, client *clientv3.Client, d *defragged, stall time.Duration) error {
+// life. ctx ends the wait before the request, and running the rest.
+func (t *tree) defragment(ctx, running context.Context, client *clientv3.Client, d *defragged, stall time.Duration) error {
 	ask := func(ctx context.Context) error {
 		_, err := client.Defragment(ctx, d.Endpoint)
 		return err
@@ -143,25 +144,29 @@ func (t *tree) defragment(ctx context.Context, client *clientv3.Client, d *defra
 		return t.bounded(ctx, ask)
 	}
 	before, err := t.sizeOf(ctx, client, d.Endpoint)
-	if err != nil {
+	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return err
 	}
-	if err := maintain.Attended(ctx, client, stall, ask); err != nil {
+	if err := maintain.Attended(running, client, stall, ask); err != nil {
 		return err
 	}
-	after, err := t.sizeOf(ctx, client, d.Endpoint)
-	d.SizeBefore, d.SizeAfter = before, after
+	after, err := t.sizeOf(running, client, d.Endpoint)
+	if d.SizeBefore, d.SizeAfter = before, after; errors.Is(err, context.DeadlineExceeded) { // the member is defragmented anyway
+		return nil
+	}
 	return err
 }
 
 // sizeOf returns the size of a member's database, or 0 if it is unknown. It returns an
-// error if another member answers at the endpoint.
+// error if the member is silent, or if another member answers at the endpoint.
 func (t *tree) sizeOf(ctx context.Context, client *clientv3.Client, endpoint string) (int64, error) {
 	ctx, cancel := t.Timeout(ctx)
 	defer cancel()
 	status, err := client.Status(ctx, endpoint)
-	if err != nil {
-		return 0, nil //nolint:nilerr // the request itself reports a member that does not answer
+	if errors.Is(err, context.DeadlineExceeded) {
+		return 0, err
+	} else if err != nil {
+		return 0, nil //nolint:nilerr // the request itself reports other failures
 	}
 	return status.DbSize, t.rightMember(endpoint, status.Header)
 }

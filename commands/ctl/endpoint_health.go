@@ -98,7 +98,12 @@ func runEndpointHealth(ctx context.Context, t *tree, args []string, cluster *boo
 	if err := t.print(t.healthResult(all)); err != nil {
 		return err
 	}
-	return t.judgeHealth(all)
+	if err = t.judgeHealth(all); !t.upstream() && len(all) == 1 {
+		if _, unreachable := errors.AsType[*etcd.UnreachableError](all[0].err); unreachable {
+			return t.NameDefault(err)
+		}
+	}
+	return err
 }
 
 // askHealth checks one endpoint.

@@ -152,9 +152,13 @@ func (j *jsonRange) end(head *pb.RangeResponse) {
 // in base64. Natively the lease's id is there in hexadecimal too, and text where
 // it is asked for.
 func appendKV(b []byte, kv *mvccpb.KeyValue, hexLease, text bool) []byte {
-	b = append(b, '{')
+	return append(appendFields(append(b, '{'), kv, hexLease, text, appendJSONName), '}')
+}
+
+// appendFields appends the fields of a pair with their values in JSON. appendName appends what comes before a value.
+func appendFields(b []byte, kv *mvccpb.KeyValue, hexLease, text bool, appendName func(b []byte, name string) []byte) []byte {
 	if len(kv.GetKey()) > 0 {
-		b = appendBytes(b, "key", kv.GetKey(), text)
+		b = appendBytes(b, "key", kv.GetKey(), text, appendName)
 	}
 	for _, n := range []struct {
 		name  string
@@ -165,7 +169,7 @@ func appendKV(b []byte, kv *mvccpb.KeyValue, hexLease, text bool) []byte {
 		}
 	}
 	if len(kv.GetValue()) > 0 {
-		b = appendBytes(b, "value", kv.GetValue(), text)
+		b = appendBytes(b, "value", kv.GetValue(), text, appendName)
 	}
 	if kv.GetLease() != 0 {
 		b = strconv.AppendInt(appendName(b, "lease"), kv.GetLease(), 10)
@@ -174,10 +178,10 @@ func appendKV(b []byte, kv *mvccpb.KeyValue, hexLease, text bool) []byte {
 			b = append(append(b, output.ID(uint64(kv.GetLease()))...), '"')
 		}
 	}
-	return append(b, '}')
+	return b
 }
 
-func appendName(b []byte, name string) []byte {
+func appendJSONName(b []byte, name string) []byte {
 	if b[len(b)-1] != '{' {
 		b = append(b, ',')
 	}
@@ -185,7 +189,14 @@ func appendName(b []byte, name string) []byte {
 	return append(b, `":`...)
 }
 
-func appendBytes(b []byte, name string, value []byte, text bool) []byte {
+func appendYAMLName(b []byte, name string) []byte {
+	if b[len(b)-1] != ' ' { // the first field follows the dash
+		b = append(b, "\n  "...)
+	}
+	return append(append(b, name...), ": "...)
+}
+
+func appendBytes(b []byte, name string, value []byte, text bool, appendName func([]byte, string) []byte) []byte {
 	b = append(appendName(b, name), '"')
 	b = append(base64.StdEncoding.AppendEncode(b, value), '"')
 	if !text || !utf8.Valid(value) {
@@ -257,7 +268,7 @@ func (y *yamlRange) begin(head *pb.RangeResponse) {
 
 func (y *yamlRange) pair(kv *mvccpb.KeyValue) {
 	y.pairs++
-	y.buf = appendKV(append(y.buf[:0], "\n- "...), kv, true, y.text) // JSON is YAML, apart from some characters
+	y.buf = appendFields(append(y.buf[:0], "\n- "...), kv, true, y.text, appendYAMLName) // a value in JSON is YAML, apart from some characters
 	if y.text {
 		y.buf = output.EscapeForYAML(y.buf)
 	}

@@ -80,6 +80,9 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	if err != nil {
 		return app.Judged(err)
 	}
+	if next.Learner {
+		return hint.With(fmt.Errorf("%s is a learner, so it cannot lead", next.Label()), "promote it first:%s", hint.Command("etcdkit", "member", "promote", next.IDHex))
+	}
 	for _, v := range t.Visits(ctx, c, list) {
 		endpoints = append(endpoints, v.Endpoint)
 	}
@@ -88,7 +91,11 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 		return err
 	}
 	defer client.Close()
-	return t.moveLeader(ctx, client, leader, next.ID, members...)
+	if err = t.moveLeader(ctx, client, leader, next.ID, members...); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return hint.With(fmt.Errorf("%s has not taken over within %s; it may still become the leader", next.Label(), output.Duration(t.Global.CommandTimeout)),
+			"check whether it answers, and who leads:\n  etcdkit health")
+	}
+	return err
 }
 
 func (t *tree) moveLeader(ctx context.Context, client *clientv3.Client, leader, target uint64, members ...health.Member) error {

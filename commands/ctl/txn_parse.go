@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // txnParser reads a transaction line by line.
@@ -26,7 +27,7 @@ type txnParser struct {
 // forgive reports whether a mistake was shown to the person who can correct it.
 func (p *txnParser) forgive(err error) bool {
 	if p.typed && err != nil {
-		fmt.Fprintf(p.t.Err, "%v; type the line again\n", p.t.inDialect(err))
+		output.Text(p.t.Screen(p.t.Err), 0, fmt.Sprintf("%v; type the line again", p.t.inDialect(err)))
 	}
 	return p.typed && err != nil
 }
@@ -159,6 +160,9 @@ func parseCompare(line string, upstream bool) (clientv3.Cmp, error) {
 	}
 	if !upstream {
 		rest = escapeNewlines(rest)
+	}
+	if _, _, err := compareTarget(target, "", "0"); errors.Is(err, errTarget) && !upstream {
+		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s (unknown target %s: want value, version, create, mod or lease)", line, target)
 	}
 	var key, op, val string
 	n, err := fmt.Sscanf(rest, "%q) %s %q", &key, &op, &val)

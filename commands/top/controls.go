@@ -37,12 +37,20 @@ func (v View) tabs(width int) (l line) {
 }
 
 // choices shows what the user has chosen for the list below, if anything.
-func (v View) choices() []line {
+func (v View) choices(width int) []line {
+	prompt := func(name, examples string) []line {
+		typed := []rune(v.filter) // the end of a long text stays visible
+		typed = typed[max(0, len(typed)-width):]
+		for len(typed) > 0 && text(name+string(typed)+"_").width() > width {
+			typed = typed[1:]
+		}
+		return []line{{styled(name+string(typed)+"_", strong), piece{"   such as " + examples, faint}}}
+	}
 	if v.jumping {
-		return []line{{styled("resource: "+v.filter+"_", strong), piece{"   such as pods, deploy or cm shop; Tab completes it", faint}}}
+		return prompt("resource: ", "pods, deploy or cm shop")
 	}
 	if v.typing {
-		return []line{{styled("filter: "+v.filter+"_", strong), piece{"   a text, a|b or !text; Enter keeps it, Esc clears it", faint}}}
+		return prompt("filter: ", "shop web, web|cart or !running")
 	}
 	var parts []string
 	if by := v.sorted[v.Panel]; by > 0 && by <= len(v.panelColumns()) {
@@ -60,12 +68,16 @@ func (v View) choices() []line {
 // keys returns the keys of the page, the most important first.
 func (v View) keys() []string {
 	page := []string{"q quit", "Esc back", "/ find", "up/down scroll"}
-	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "s sort", "space pause", "c context", "up/down select"}
+	list := []string{"q quit", "? help", "Enter open", "a actions", "/ filter", ": resource", "c context", "s sort", "space pause", "up/down select"}
 	switch {
 	case v.job != nil:
 		return v.job.keys()
 	case v.menu != nil:
 		return []string{"q quit", "Esc back", "Enter switch", "up/down select"}
+	case v.jumping:
+		return []string{"Enter go", "Esc cancel", "Tab complete", "Ctrl-U clear"}
+	case v.typing:
+		return []string{"Enter keep", "Esc cancel", "Ctrl-U clear"}
 	case v.help:
 		return page
 	case v.acting:

@@ -49,13 +49,17 @@ func (d Data) memberFacts(i int) []fact {
 		facts = append(facts,
 			fact{"fsync p99", courseText(load.Fsync)}, fact{"commit p99", courseText(load.Commit)}, fact{"round trips p99", strings.Join(d.trips(i), ", ")},
 			fact{"requests/s", requestsText(load.Requests)}, fact{"watchers", watchesText(load.Watches)})
-		if sharesMetrics(m) {
-			facts = append(facts, fact{"metrics", "shared with the other members in this process"})
-		}
-		for _, o := range load.Operations {
-			if o.Slow == 0 && (o.Rate == 0 || o.Name == "apply unknown") { // etcd's name for its own entries
-				continue
-			}
+	}
+	return facts
+}
+
+// operationFacts returns what the member with this index has done since the last update.
+func (d Data) operationFacts(i int) (facts []fact) {
+	if sharesMetrics(d.Tick.Members[i]) {
+		facts = []fact{{"metrics", "shared with the other members in this process"}}
+	}
+	for _, o := range d.Tick.Load[i].Operations {
+		if o.Slow > 0 || o.Rate > 0 && o.Name != "apply unknown" { // etcd's name for its own entries
 			facts = append(facts, fact{o.Name, fmt.Sprintf("%s/s, p99 %s, %d slow", perSecond(o.Rate), secondsOrDash(o.P99), o.Slow)})
 		}
 	}
@@ -66,7 +70,7 @@ func (d Data) memberFacts(i int) []fact {
 func (d Data) memberDetail(i int) detail {
 	m := d.Tick.Members[i]
 	return func(width int) []line {
-		all := factLines(d.memberFacts(i), factWidth, width)
+		all := factLines(append(d.memberFacts(i), d.operationFacts(i)...), factWidth, width)
 		others := func(p health.Problem) bool { return p.Member != m.Label() }
 		for _, f := range health.Findings(slices.DeleteFunc(slices.Clone(d.Tick.Problems), others)) {
 			all = append(append(all, nil), findingLines(f, width)...)

@@ -27,6 +27,8 @@ type Data struct {
 	Failed    [panels]error // why a panel has no new data
 	// Repository is the default repository of the cluster, LocalRepository without one, and "" if it is unclear.
 	Repository string
+	// PreviousBackup is where this user has saved the cluster last, if Repository is LocalRepository.
+	PreviousBackup string
 	// NextStep adds the connection flags to the commands of a text. It may be nil.
 	NextStep func(string) string
 
@@ -47,6 +49,9 @@ func (s Screen) bars() []rune {
 	return []rune("▁▂▃▄▅▆▇█")
 }
 
+// usualRows is the height of a small terminal.
+const usualRows = 24
+
 // item is a part of a list that can be selected if it has a key.
 type item struct {
 	key      string
@@ -55,6 +60,7 @@ type item struct {
 	detail   detail
 	member   string        // the label of the member that the item is about, if any
 	next     string        // the next step of a problem
+	urgent   bool          // a warning or worse
 	object   *objects.Rate // that Enter opens, if any
 	children Listing       // that Enter lists instead, if its group is set
 }
@@ -63,7 +69,8 @@ type item struct {
 // the screen is wide also fills the next ones. The view comes back with its scrolling and its
 // selected row limited to what there is.
 func Draw(d Data, v View, s Screen) ([]string, View) {
-	if d.Tick == nil && v.menu == nil && !v.help {
+	previewed := v.preview
+	if v.preview = nil; d.Tick == nil && v.menu == nil && !v.help {
 		return s.fill(wrap("Connecting to "+d.Endpoints+".", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
 	}
 	if v.job != nil {
@@ -76,7 +83,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		v = v.inNextNamespace(1)
 		v.columns = nil
 	}
-	if d.isReading(v) && (v.offset > 0 || v.cursor.chosen) { // the view keeps its place until its rows are read
+	if d.isReading(v) && (v.offset > 0 || v.cursor.chosen || v.cursor.moves != 0) { // the view keeps its place until its rows are read
 		top := v
 		top.offset, top.cursor.chosen, top.cursor.moves = 0, false, 0
 		lines, _ := Draw(d, top, s)
@@ -97,18 +104,21 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	all := d.header(v, s)
 	if v.menu != nil || v.showsPage() {
+		if s.Rows > usualRows {
+			all = append(all, v.tabs(s.Columns))
+		}
 		page, v := d.page(selected, v, s, s.Rows-1-len(all))
 		return s.fill(append(all, page...), v.footer(s.Columns)), v
 	}
 	all = append(all, v.tabs(s.Columns))
 	if v.Panel == Overview {
-		p := d.memberPane(v)
+		p := d.memberPane(v, s)
 		p.keys = v.shortcuts(d.shortcutsFor(selected), s.Columns-borderColumns-p.title.width()-len("  --  "))
 		p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
 		all = append(all, p.lines(s, s.Columns, 0)...)
 	}
 	room, inner := s.Rows-1-len(all), list.inner(s)
-	list.rows = slices.Concat(v.namespaceBar(inner), v.choices(), list.rows)
+	list.rows = slices.Concat(v.namespaceBar(inner), v.choices(inner), list.rows)
 	visible := max(0, room-borderRows-len(list.rows))
 	for i, item := range list.items {
 		if item.brief != nil && len(item.lines) > visible {
@@ -118,7 +128,9 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	rows := v.listed(list.items, inner)
 	v.offset = follow(list.items, v.cursor.key, v.offset, visible)
 	v.offset = list.show(rows, v.offset, visible, inner)
-	below := d.below(v, s, room-borderRows-len(list.rows), selected)
+	left := room - borderRows - len(list.rows)
+	v.preview = v.previewOf(selected, previewed, left)
+	below := d.below(v, s, left, selected)
 	return s.fill(slices.Concat(all, list.lines(s, s.Columns, room-len(below)), below), v.footer(s.Columns)), v
 }
 
@@ -150,7 +162,11 @@ func (d Data) header(v View, s Screen) []line {
 // below returns what follows a list that leaves this many rows.
 func (d Data) below(v View, s Screen, room int, selected item) []line {
 	switch {
-	case v.filter != "" || v.typing:
+	case v.typing:
+		return nil
+	case v.Panel == Objects || v.Panel == Leases:
+		return d.besideList(v, s, room)
+	case v.filter != "":
 		return nil
 	case v.Panel == Overview:
 		return d.overview(s, room, selected.member)
@@ -211,7 +227,7 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 	for i := range items {
 		keys[i] = items[i].key
 	}
-	if v = v.selectIn(keys, len(members)); v.cursor.key == "" {
+	if v = v.selectIn(keys, len(members), slices.ContainsFunc(rows, func(i item) bool { return i.urgent })); v.cursor.key == "" {
 		v.opened, v.acting = false, false
 		return v, item{}
 	}

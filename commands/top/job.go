@@ -223,10 +223,7 @@ func (p *Program) Finish(w io.Writer) (code int) {
 func (d Data) jobPage(v View, s Screen) ([]string, View) {
 	const leastRows = 9 // of the page
 	j, all := v.job, d.summary(s.Columns)
-	members := d.memberPane(v)
-	titles, rows := d.members(View{members: v.members}, s)
-	members.rows = append([]line{titles}, View{}.listed(rows, members.inner(s))...)
-	if all = append(all, members.lines(s, s.Columns, 0)...); !j.changes && s.Rows < 3*len(all) || s.Rows-len(all) <= leastRows {
+	if all = append(all, d.memberLines(v, s)...); !j.changes && s.Rows < 3*len(all) || s.Rows-len(all) <= leastRows {
 		all = all[:1]
 	}
 	p, height := pane{open: true, title: j.title()}, s.Rows-1-len(all)
@@ -273,7 +270,11 @@ func (j *job) lines(d Data, width int) []line {
 				cluster = "member " + m.Label() + " of " + cluster
 			}
 		}
-		return slices.Concat(all, wrap(j.effect, plain, 0, width), []line{nil}, wrap("Press y to run it for "+cluster+".", warning, 0, width))
+		effect := j.effect
+		if d.PreviousBackup != "" && slices.Contains(j.args, LocalRepository) {
+			effect += " The previous backup went to " + d.PreviousBackup + "; to save there, configure it as a repository."
+		}
+		return slices.Concat(all, wrap(effect, plain, 0, width), []line{nil}, wrap("Press y to run it for "+cluster+".", warning, 0, width))
 	}
 	all = append(all, j.console.lines(width)...)
 	if wanted, last := j.console.wanted(), len(all)-1; j.isRunning() && wanted != noInput {

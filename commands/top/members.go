@@ -21,19 +21,22 @@ const (
 )
 
 // memberPane returns the frame of the members, which says how to read their values.
-func (d Data) memberPane(v View) pane {
+func (d Data) memberPane(v View, s Screen) pane {
 	p := pane{title: titled("Members", "")}
 	if v.members > 0 {
 		p.title = titled("Members", "sorted by "+memberColumns()[v.members-1].title)
 	}
+	legend := line{{"bars: 10 minutes; half height is the limit: fsync 10 ms, commit 25 ms", faint}}
 	switch {
 	case !d.hasStatus():
 	case !d.hasQuorum():
 		p.left = line{{"without quorum, the rates count requests that fail", warning}}
 	case slices.ContainsFunc(d.Tick.Members, sharesMetrics):
-		p.left = line{{"these members run in one process, so they share their metrics", faint}}
+		if p.left = (line{{"the members share one process and its metrics", faint}}); p.left.width()+legend.width()+2*borderColumns <= s.Columns {
+			p.left, p.right = legend, p.left
+		}
 	default:
-		p.left = line{{"bars: the last 10 minutes; above half height is too slow", faint}}
+		p.left = legend
 	}
 	return p
 }
@@ -199,7 +202,7 @@ func (d Data) silentSince(load live.Load) string {
 	}
 	at := load.SilentSince.Local().Format(time.TimeOnly)
 	if load.LastStatus == nil { // it was already silent when top started
-		return "so far (first asked at " + at + ")"
+		return "since top first asked at " + at
 	}
 	if age := d.Tick.Time.Sub(*load.SilentSince).Round(time.Second); age > 0 {
 		at += " (" + output.Duration(age) + ")"

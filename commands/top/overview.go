@@ -22,7 +22,7 @@ func (d Data) overview(s Screen, room int, member string) []line {
 		return append(all, sideBySide(2, s.Columns, height, func(at, width int) []line {
 			var p pane
 			if at == 0 {
-				p = d.details(member, width-borderColumns)
+				p = d.details(member)
 			} else {
 				p = d.events(width - borderColumns)
 			}
@@ -49,14 +49,24 @@ func (d Data) overview(s Screen, room int, member string) []line {
 }
 
 // details returns the values of the member with this label, or else of the leader.
-func (d Data) details(member string, width int) pane {
+func (d Data) details(member string) pane {
 	i := d.memberIndex(member)
 	if i < 0 {
 		i = max(0, d.memberIndex(d.Tick.Cluster.Leader))
 	}
 	m, facts := d.Tick.Members[i], d.memberFacts(i)
 	facts[0] = fact{"ID", m.IDHex} // the title has the name
-	return pane{title: titled("Member", d.shortened(m.Label())), rows: factLines(facts, factWidth, width)}
+	return pane{title: titled("Member", d.shortened(m.Label())), rows: factRows(facts)}
+}
+
+// factRows returns one row for each fact, so that the rows of a pane keep their places.
+func factRows(facts []fact) (all []line) {
+	for _, f := range facts {
+		if f.value != "" {
+			all = append(all, line{{padded(f.name, factWidth), faint}, styled(f.value, plain)})
+		}
+	}
+	return all
 }
 
 // sideBySide joins n panes of the same height.

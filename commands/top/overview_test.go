@@ -135,7 +135,7 @@ func TestThePageOfASilentMemberHasItsLastValuesAndEvents(t *testing.T) {
 	d := cluster()
 	d.Tick.Load[1].SilentSince = &d.Tick.Time
 	for status, wants := range map[*health.Status][]string{
-		nil:               {"no answer so far (first asked at 03:04:05)", "control-2 stopped answering"},
+		nil:               {"no answer since top first asked at 03:04:05", "control-2 stopped answering"},
 		{Revision: 12345}: {"no answer since 03:04:05", "from its last answer", "12345"},
 	} {
 		d.Tick.Load[1].LastStatus = status
@@ -155,5 +155,39 @@ func TestADiskTimeIsNotMorePreciseThanItsMetric(t *testing.T) {
 	t.Parallel()
 	if fast, slow := diskTime(0.00099), diskTime(0.004); fast != "<1 ms" || slow != "4 ms" {
 		t.Errorf("got %q and %q", fast, slow)
+	}
+}
+
+func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
+	t.Parallel()
+	d, large := cluster(), Screen{Columns: 120, Rows: 40}
+	d.List = &browse.List{Query: Listing{Group: "configmaps"}, Columns: []browse.Column{{Title: "name"}}, Rows: []browse.Row{
+		{Name: "a", Key: "/a", Cells: []browse.Cell{{Text: "a"}}}, {Name: "b", Key: "/b", Cells: []browse.Cell{{Text: "b"}}},
+	}}
+	d.Object = &Object{Key: "/a", Facts: [][2]string{{"size", "7 B"}}, YAML: "data: hidden", Patch: "+hidden"}
+	lines, v := Draw(d, View{Panel: Objects}.entered("configmaps"), large)
+	if got := strings.Join(lines, "\n"); !strings.Contains(got, "size 7 B") || !strings.Contains(got, "control-1") || strings.Contains(got, "hidden") {
+		t.Errorf("want the facts and the members, and no value:\n%s", got)
+	}
+	if _, again := Draw(d, v, large); v.preview == nil || again.preview != v.preview {
+		t.Error("the object is read again for each screen")
+	}
+	v, _ = v.Press("down")
+	if lines, _ = Draw(d, v, large); strings.Contains(strings.Join(lines, "\n"), "size 7 B") {
+		t.Error("the facts of another object are shown")
+	}
+	if _, v = Draw(d, v, Screen{Columns: 120, Rows: 10}); v.preview != nil {
+		t.Error("an object is read although there is no room for it")
+	}
+}
+
+func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
+	t.Parallel()
+	for severity, want := range map[health.Severity]string{health.Info: memberKey, health.Warning: problemKey} {
+		d := cluster()
+		d.Tick.Problems = []health.Problem{{Severity: severity, Member: "control-3", Evidence: "slow"}}
+		if _, v := Draw(d, View{}, Screen{Columns: 80, Rows: 24}); !strings.HasPrefix(v.cursor.key, want) {
+			t.Errorf("%s: selected %q", severity, v.cursor.key)
+		}
 	}
 }

@@ -21,8 +21,8 @@ func TestTheMembersSayHowToReadTheirRates(t *testing.T) {
 	t.Parallel()
 	shared := cluster()
 	shared.Tick.Members[0].Metrics.PeerRoundTrips = []health.Trip{{To: "a3"}}
-	for want, d := range map[string]Data{"bars: ": cluster(), "share their metrics": shared, "requests that fail": lost()} {
-		if got := d.memberPane(View{}).left.plain(); !strings.Contains(got, want) {
+	for want, d := range map[string]Data{"bars: ": cluster(), "share one process": shared, "requests that fail": lost()} {
+		if got := d.memberPane(View{}, Screen{Columns: 80}).left.plain(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

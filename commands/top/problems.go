@@ -19,7 +19,7 @@ import (
 func (d Data) problems(filter string, width int) (all []item) {
 	f := browse.NewFilter(filter)
 	now, ended := live.Ended(slices.DeleteFunc(slices.Clone(d.Tick.Problems), func(p health.Problem) bool {
-		return !f.Selects(p.Member + ": " + p.Evidence + " " + p.Next)
+		return !f.Selects(append(briefWords(p), string(p.Severity), cmp.Or(p.Member, "cluster"))...)
 	}))
 	groups, names := groupProblems(now), 0
 	earlier := groupProblems(ended)
@@ -38,7 +38,10 @@ func (d Data) problems(filter string, width int) (all []item) {
 			brief = slices.Concat(lines, g.firstStep(connectionFlags().ReplaceAllString(next, "etcdkit ... "), width))
 			lines = append(lines, g.firstStep(next, width)...)
 		}
-		all = append(all, item{key: problemKey + kindOf(g[0]), lines: lines, brief: brief, detail: problemDetail(g), member: g[0].Member, next: g[0].Next})
+		all = append(all, item{
+			key: problemKey + kindOf(g[0]), lines: lines, brief: brief, detail: problemDetail(g), member: g[0].Member, next: g[0].Next,
+			urgent: g[0].Severity != health.Info,
+		})
 	}
 	if len(ended) > 0 {
 		if len(now) == 0 && filter == "" && d.Tick.Verdict == health.Healthy {
@@ -54,6 +57,9 @@ func (d Data) problems(filter string, width int) (all []item) {
 			row = append(row, styled(" Too few writes to judge the high "+high+".", faint))
 		}
 		all = append(all, item{lines: []line{row}})
+	}
+	if len(d.Tick.Problems) > 0 && len(all) == 0 {
+		all = sentence(fmt.Sprintf("No problem matches %q.", filter), plain, width).items
 	}
 	return append(all, d.gaps(f, width)...)
 }

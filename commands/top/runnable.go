@@ -46,7 +46,7 @@ func runnableOf(command string) (r runnable, ok bool) {
 		r.effect = "It shows the value on this screen, even if it is a secret."
 		return r, true
 	case is("snapshot save " + LocalRepository):
-		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder. It contains all data of the cluster."
+		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder. It contains all data of the cluster, and is not encrypted."
 	case is("snapshot save") && last == 2: // without a repository, the flags of the connection could select another one
 		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
 	case is("defrag-all"):

@@ -89,6 +89,7 @@ type View struct {
 	columns     []column      // of the list of objects that was drawn last
 	scope       *scope        // nil unless the objects of one group are listed
 	object      *objects.Rate // nil unless the page of an object is open
+	preview     *objects.Rate // the selected object, if its changes are shown below the list
 	before      *View         // to which Esc returns while jumping
 	menu        *contextMenu  // nil unless it is open
 	job         *job          // nil unless the page of a command is open
@@ -328,6 +329,12 @@ func edited(text, key string) string {
 		_, size := utf8.DecodeLastRuneInString(text)
 		return text[:len(text)-size]
 	}
+	if key == "ctrl+u" {
+		return ""
+	}
+	if key == "ctrl+w" {
+		return text[:strings.LastIndexByte(strings.TrimRight(text, " "), ' ')+1]
+	}
 	if utf8.RuneCountInString(key) == 1 {
 		return text + key
 	}
@@ -352,8 +359,8 @@ func (v View) showPanel(panel Panel) View {
 }
 
 // selectIn moves the cursor in rows with these keys, of which the first ones are members. Until the user selects a
-// row, it is the first one of the panel. Without problems, it is the first member; another empty panel selects nothing.
-func (v View) selectIn(keys []string, members int) View {
+// row, it is the first one of the panel. Without an urgent problem, it is the first member; another empty panel selects nothing.
+func (v View) selectIn(keys []string, members int, urgent bool) View {
 	c := v.cursor
 	if len(keys) == 0 || len(keys) == members && v.Panel != Overview && !c.chosen && c.moves == 0 {
 		v.cursor = cursor{}
@@ -362,7 +369,7 @@ func (v View) selectIn(keys []string, members int) View {
 	at := slices.Index(keys, c.key)
 	switch {
 	case c.key == "", !c.chosen && !v.opened && !v.acting:
-		if at = members; at == len(keys) {
+		if at = members; at == len(keys) || v.Panel == Overview && !urgent && v.filter == "" {
 			at = 0
 		}
 	case at < 0: // the row is gone

@@ -119,12 +119,15 @@ func (d Data) objectLines(v View, width int) (all []line) {
 	case o.Err != nil:
 		all = append(all, wrap(cmp.Or(d.outdated(Objects), o.Err.Error()), warning, 0, width)...)
 	}
+	return slices.Concat(all, o.factLines(width), d.layout.of(o, v.page, width))
+}
+
+func (o *Object) factLines(width int) []line {
 	var facts []line
 	for _, f := range o.Facts {
 		facts = append(facts, line{styled(f[0]+" ", faint), styled(f[1], plain)})
 	}
-	all = append(all, flow(facts, width)...)
-	return append(all, d.layout.of(o, v.page, width)...)
+	return flow(facts, width)
 }
 
 // layout keeps the lines of the last object. A large one takes long to lay out, and is drawn after every key.
@@ -212,14 +215,14 @@ func (o *Object) changeLines(width int) []line {
 	return append([]line{nil, titles}, View{}.listed(items, width)...)
 }
 
-// followObject reads the opened object, and stops when its page is closed.
+// followObject reads the object that is open or previewed, and stops when it is no longer shown.
 func (s *session) followObject(ctx context.Context) {
-	described := s.view.page == descriptionPage
-	if s.followed == s.view.object && s.described == described {
+	shown, described := cmp.Or(s.view.object, s.view.preview), s.view.object != nil && s.view.page == descriptionPage
+	if s.followed == shown && s.described == described {
 		return
 	}
 	s.lastObject = cmp.Or(s.fresh.Object, s.lastObject)
-	s.followed, s.described, s.fresh.Object = s.view.object, described, nil
+	s.followed, s.described, s.fresh.Object = shown, described, nil
 	s.startObjectFeed(ctx)
 }
 
@@ -234,7 +237,11 @@ func (s *session) startObjectFeed(ctx context.Context) {
 	if last != nil && last.Key == o.Key { // a deleted object would return to the revision of its row
 		o.Revision = max(o.Revision, last.Revision)
 	}
-	s.keepFeeding(ctx, s.source.Object(&o, s.described), func(d *Data, err error) {
+	feed := s.source.Object(&o, s.described)
+	if s.view.object == nil {
+		feed = afterPause(feed)
+	}
+	s.keepFeeding(ctx, feed, func(d *Data, err error) {
 		if err != nil {
 			last := *cmp.Or(d.Object, &Object{Key: o.Key}) // its values stay on the page
 			last.Err, d.Object = err, &last

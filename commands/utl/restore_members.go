@@ -48,7 +48,8 @@ func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source str
 		return
 	}
 	flags := slices.DeleteFunc(slices.Clone(o.given), func(flag string) bool { // the plan has all members, and the resolved revision
-		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=") || strings.HasPrefix(flag, "--to-")
+		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=") || strings.HasPrefix(flag, "--to-") ||
+			strings.HasPrefix(flag, "--"+leaseTTLFlag+"=")
 	})
 	t.Remind("the source had %d members, but the restored cluster has only ONE member, because --initial-cluster is missing. "+
 		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",

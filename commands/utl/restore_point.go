@@ -144,7 +144,7 @@ func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUse
 			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
 	}
 	if oldUsers > 0 {
-		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed since", oldUsers))
+		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed since, or authentication was turned on or off", oldUsers))
 	}
 	return all
 }

@@ -53,6 +53,9 @@ type restoredView struct {
 	BootsIn        []string `json:"bootsIn"`        // minor versions of etcd
 	NewestRevision int64    `json:"newestRevision"` // that of the source, which --to-revision does not change
 
+	UnknownLeases    int `json:"unknownLeases"` // whose time to live was guessed
+	UnknownLeaseKeys int `json:"unknownLeaseKeys"`
+
 	DataTime *dataTime `json:"dataTime"` // nil if unknown
 
 	replayed *restore.Replayed
@@ -84,7 +87,7 @@ func restoredViewOf(r *restore.Restored) restoredView {
 		v.Owner = fmt.Sprintf("%d:%d", r.Owner.UID, r.Owner.GID)
 	}
 	if v.NewestRevision = r.SourceRevision; r.Rewound != nil {
-		v.NewestRevision = r.Rewound.Newest
+		v.NewestRevision, v.UnknownLeases, v.UnknownLeaseKeys = r.Rewound.Newest, r.Rewound.UnknownLeases, r.Rewound.UnknownLeaseKeys
 	}
 	v.BootsIn = list(dbfile.BootsIn(s))
 	if v.replayed = r.Replayed; v.replayed != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // LockKey is the prefix of the maintenance lock in etcd. It is outside the prefix of Kubernetes.
-const LockKey = "etcdkit/lock/maintenance"
+const LockKey = etcdlock.Prefix + "maintenance"
 
 // ErrLocked means that another process holds the maintenance lock.
 var ErrLocked = errors.New("another maintenance command holds the lock")

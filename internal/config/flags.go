@@ -107,7 +107,7 @@ func (f *Flags) bindUpstream(fs *pflag.FlagSet) {
 func (f *Flags) bindNative(fs *pflag.FlagSet) {
 	fs.VarP(sameAs{fs.Lookup("write-out")}, "output", "o", "output format: simple, json, yaml or jsonpath=TEMPLATE; some commands also support others, such as table, wide or name")
 	fs.StringVar(&f.ConfigFile, "config", "", "configuration file; \"none\" ignores the default files (default ~/.config/etcdkit/config.yaml, then /etc/etcdkit/config.yaml)")
-	fs.StringVar(&f.Context, "context", "", "use this context of the configuration file; health, endpoint status and snapshot age accept a list")
+	fs.Var(contextList{&f.Context}, "context", "use this context of the configuration file; health, endpoint status and snapshot age accept a list")
 	fs.BoolVar(&f.AllContexts, "all-contexts", false, "run health, endpoint status or snapshot age for every context")
 	fs.StringVar(&f.PasswordFile, "password-file", "", "read the password from this file (- reads a line from standard input); unlike --password, it is not visible in the process list")
 	fs.StringVar(&f.ExpectClusterID, "expect-cluster-id", "", "fail unless the cluster has this ID (hexadecimal)")

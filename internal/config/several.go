@@ -44,3 +44,18 @@ func (f *Flags) ContextInUse() string {
 	}
 	return f.SelectedContext()
 }
+
+// contextList is the value of --context. A repeated flag adds to the list, because the last one alone could hide a cluster.
+type contextList struct{ names *string }
+
+func (l contextList) Type() string   { return "string" }
+func (l contextList) String() string { return *l.names }
+
+func (l contextList) Set(name string) error {
+	if *l.names == "" || *l.names == name { // completion parses a line twice
+		*l.names = name
+	} else {
+		*l.names += "," + name
+	}
+	return nil
+}

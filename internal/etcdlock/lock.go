@@ -18,6 +18,9 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
+// Prefix is the beginning of the keys of all locks of etcdkit.
+const Prefix = "etcdkit/lock/"
+
 var (
 	// ErrHeld means that another process holds the lock.
 	ErrHeld = errors.New("another process holds the lock")

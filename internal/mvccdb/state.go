@@ -44,6 +44,30 @@ type State struct {
 // is being compacted, or NeverCompacted.
 func (s *State) CompactRevision() int64 { return max(s.ScheduledCompact, s.FinishedCompact) }
 
+// Auth identifies a state of users and roles. The zero value means that it is unknown.
+type Auth struct {
+	AuthRevision uint64 `json:"authRevision,omitempty"`
+	AuthEnabled  bool   `json:"authEnabled,omitempty"`
+}
+
+// ChangedSince reports whether a is a later state. etcd raises the revision for every change, except when
+// authentication is enabled (source: authStore.AuthEnable).
+func (a Auth) ChangedSince(before Auth) bool {
+	return a.AuthRevision > before.AuthRevision || a.AuthRevision == before.AuthRevision && a.AuthEnabled && !before.AuthEnabled
+}
+
+// MemberIDs returns the IDs of the present and the removed members.
+func (s *State) MemberIDs() []uint64 {
+	all := slices.Clone(s.RemovedMembers)
+	for _, m := range s.Members {
+		all = append(all, m.ID)
+	}
+	return all
+}
+
+// Auth returns the state of the users and roles.
+func (s *State) Auth() Auth { return Auth{s.AuthRevision, s.AuthEnabled} }
+
 // Member is a member of the cluster, as stored in the file.
 type Member struct {
 	ID         uint64
@@ -273,10 +297,3 @@ func (s *State) readRole(e Element) error {
 
 // errOtherName means that the record of a user or role contains another name.
 var errOtherName = errors.New("the record has a different name")
-
-// ChoseLease reports whether a member has chosen the ID of a lease. etcd never repeats such an ID, but a client can grant its
-// own ID again. The ID begins with the last 15 bits of the member's ID (source: etcd's package idutil, and EtcdServer.LeaseGrant).
-func ChoseLease(member uint64, lease int64) bool {
-	prefix := int64(member & (1<<15 - 1))
-	return prefix != 0 && lease>>48 == prefix
-}

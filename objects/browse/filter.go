@@ -1,29 +1,34 @@
 package browse
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 )
 
-// Filter selects rows by their texts, in any case.
+// Filter selects rows by their texts, in any case. It is no regular expression, because keys contain their special characters.
 type Filter struct {
-	text    string
-	pattern *regexp.Regexp // nil if the text is no regular expression
+	choices [][]string // a row must contain all words of one of them
 	inverse bool
 }
 
-// NewFilter returns a filter for the rows that contain a text, or match it as a regular expression. After "!", it selects
-// the other rows. An empty text selects all.
-func NewFilter(text string) Filter {
-	text, inverse := strings.CutPrefix(text, "!")
-	pattern, _ := regexp.Compile("(?i)" + text) // the user may still be typing it
-	return Filter{strings.ToLower(text), pattern, inverse && text != ""}
+// NewFilter returns a filter for the rows that contain all words of a text. ".*" also separates words, "|" separates
+// alternatives, and a leading "!" selects the other rows. A text without words selects all.
+func NewFilter(text string) (f Filter) {
+	text, f.inverse = strings.CutPrefix(strings.ToLower(text), "!")
+	for choice := range strings.SplitSeq(text, "|") {
+		if words := strings.Fields(strings.ReplaceAll(choice, ".*", " ")); len(words) > 0 {
+			f.choices = append(f.choices, words)
+		}
+	}
+	return f
 }
 
-// Selects reports whether the filter selects a row with these cells.
+// Selects reports whether the filter selects a row with these cells, as a terminal shows them.
 func (f Filter) Selects(cells ...string) bool {
-	return f.text == "" || f.inverse != slices.ContainsFunc(cells, func(cell string) bool {
-		return strings.Contains(strings.ToLower(cell), f.text) || f.pattern != nil && f.pattern.MatchString(cell)
-	})
+	if len(f.choices) == 0 {
+		return true
+	}
+	row := strings.ToLower(strings.Join(cells, " "))
+	lacks := func(word string) bool { return !strings.Contains(row, word) }
+	return f.inverse != slices.ContainsFunc(f.choices, func(words []string) bool { return !slices.ContainsFunc(words, lacks) })
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -22,14 +23,14 @@ type History struct {
 	Broken error
 }
 
-// AuthRevision returns the revision of users and roles at the end of the history, or 0 if it is unknown.
-func (h *History) AuthRevision() int64 {
+// Auth returns the state of users and roles at the end of the history, if it is known.
+func (h *History) Auth() mvccdb.Auth {
 	for _, m := range slices.Backward(h.Segments) {
 		if m.AuthRevision > 0 {
-			return m.AuthRevision
+			return m.Auth
 		}
 	}
-	return 0
+	return mvccdb.Auth{}
 }
 
 // unreadable is a segment or a pack without a valid manifest.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -25,9 +26,9 @@ type Idle struct {
 	Until     Mark   `json:"until"` // the newest mark of the same revision
 	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
 	LastTransaction string  `json:"lastTransaction,omitempty"`
-	Lock            string  `json:"lock,omitempty"`         // as in a Manifest
-	Timing          *Timing `json:"timing,omitempty"`       // of the last segment
-	AuthRevision    int64   `json:"authRevision,omitempty"` // at Until, as in a Manifest
+	Lock            string  `json:"lock,omitempty"`   // as in a Manifest
+	Timing          *Timing `json:"timing,omitempty"` // of the last segment
+	mvccdb.Auth             // at Until, as in a Manifest
 	ContentProof
 	// Earlier are the objects with which earlier windows may have ended, the newest last.
 	Earlier []Idle `json:"earlier,omitempty"`
@@ -79,12 +80,12 @@ func (l *Log) LastIdle(ctx context.Context) *Mark {
 	return nil
 }
 
-// IdleAuthRevision returns the newest known revision of users and roles if the log ends at a revision, else 0.
-func (l *Log) IdleAuthRevision(ctx context.Context, last int64) int64 {
+// IdleAuth returns the newest known state of users and roles if the log ends at a revision.
+func (l *Log) IdleAuth(ctx context.Context, last int64) mvccdb.Auth {
 	if i := readIdle(ctx, l.Repository, l.ClusterID); i.continues(l.Lineage, last) {
-		return i.AuthRevision
+		return i.Auth
 	}
-	return 0
+	return mvccdb.Auth{}
 }
 
 const (

@@ -7,6 +7,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
 // Schema is the version of the format that this program writes. Segments with a higher
@@ -90,9 +92,8 @@ type Manifest struct {
 	// RaftOffset is at most the index of raft's log minus the revision, at the end of the
 	// segment. It never decreases in one history: a restored cluster begins a new log.
 	RaftOffset *int64 `json:"raftOffset,omitempty"`
-	// AuthRevision is the revision of users and roles, which are only in backups. It is 0 if it
-	// is unknown.
-	AuthRevision int64 `json:"authRevision,omitempty"`
+	// Auth is the state of users and roles, which are only in backups.
+	mvccdb.Auth
 	// Lock is the key with which the writer held its lock in etcd. It is "" if the writer had no lock, or no proof
 	// that the cluster belongs to the lineage.
 	Lock string `json:"lock,omitempty"`

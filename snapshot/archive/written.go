@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"time"
 )
@@ -33,7 +34,8 @@ func (l *Log) Written(ctx context.Context, h *History, base Mark) Period {
 		}
 	}
 	if p.To.IsZero() {
-		if i := readIdle(ctx, l.Repository, l.ClusterID); i != nil && i.continues(l.Lineage, i.Since.Revision) {
+		i := readIdle(ctx, l.Repository, l.ClusterID)
+		if i = cmp.Or(i.endOf(l.Lineage, last.Last), i); i != nil && i.continues(l.Lineage, i.Since.Revision) {
 			add(&i.Since)
 		}
 	}

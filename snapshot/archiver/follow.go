@@ -14,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -248,7 +249,7 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 	if a.fresh = false; a.Once {
 		f.UpTo = present.Revision
 		if a.end.LastMark == nil || present.To.After(a.end.LastMark.To) { // else the clock is behind
-			a.state.seen(present, 0)
+			a.state.seen(present, mvccdb.Auth{})
 		}
 	}
 	running, cancel := context.WithCancel(ctx)
@@ -317,7 +318,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
 func (a *archiver) seen(s follower.Seen) {
 	a.state.setFollowing(true)
-	a.state.seen(s.Mark, s.AuthRevision)
+	a.state.seen(s.Mark, s.Auth)
 	a.reportRecovery(false)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:

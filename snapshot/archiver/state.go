@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
@@ -67,8 +68,8 @@ type state struct {
 	base     *repository.Manifest // nil if there is none from which the log can be applied
 	why      string               // why a new one is needed, "" if it is not
 	logBytes int64                // of the log after it
-	baseAuth int64                // revision of users and roles in it, 0 if it is unknown
-	auth     int64
+	baseAuth mvccdb.Auth          // the users and roles in it
+	auth     mvccdb.Auth
 }
 
 // due returns why a new base is needed, or "".
@@ -86,7 +87,7 @@ func (s *state) due(now time.Time, every time.Duration) string {
 		return "the last base is older than " + output.Duration(every)
 	case s.logBytes > max(leastLog, s.base.StoredBytes):
 		return "the log since the last base is larger than that base"
-	case s.auth > s.baseAuth && now.Sub(s.base.CreatedAt) >= authPause:
+	case s.auth.ChangedSince(s.baseAuth) && now.Sub(s.base.CreatedAt) >= authPause:
 		return "users or roles have changed"
 	}
 	return ""
@@ -97,14 +98,14 @@ func (s *state) resume(end follower.Position, base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cluster = end.ClusterID
-	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.AuthRevision, end.AuthRevision, 0
+	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.Auth, end.Auth, 0
 	s.status.Revision, s.lastTxn, s.proof, s.timing = end.First-1, end.LastTransaction, end.Proof, end.Timing
 	s.base = base
 	if base != nil && base.Lineage != end.Lineage {
 		s.base = nil
 	}
 	if s.base != nil && s.base.AuthRevision > 0 {
-		s.baseAuth = int64(s.base.AuthRevision)
+		s.baseAuth = s.base.Auth
 	}
 	if end.LastMark != nil {
 		s.status.CompleteUntil = end.LastMark.To
@@ -124,7 +125,7 @@ func (s *state) begin(end follower.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.lineage != end.Lineage {
-		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, 0
+		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, mvccdb.Auth{}
 	}
 	s.lastTxn, s.proof, s.timing = end.LastTransaction, end.Proof, end.Timing
 	s.notify()
@@ -141,7 +142,7 @@ func (s *state) setBase(base *repository.Manifest) {
 	if s.lineage != "" || s.why != noBase {
 		s.why = ""
 	}
-	s.base, s.logBytes, s.baseAuth = base, 0, cmp.Or(int64(base.AuthRevision), s.auth)
+	s.base, s.logBytes, s.baseAuth = base, 0, cmp.Or(base.Auth, s.auth)
 }
 
 // notify causes a report of the status.
@@ -174,16 +175,16 @@ func (s *state) stored(m *archive.Manifest) {
 }
 
 // seen adds a moment at which the revision was read.
-func (s *state) seen(m archive.Mark, authRevision int64) {
+func (s *state) seen(m archive.Mark, auth mvccdb.Auth) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.live = m; m.Revision != s.since.Revision || m.To.Before(s.since.To) {
 		s.since = m
 	}
-	if authRevision != 0 { // else it is unknown
-		s.auth = authRevision
+	if auth.AuthRevision != 0 { // else it is unknown
+		s.auth = auth
 	}
-	if s.baseAuth == 0 {
+	if s.baseAuth.AuthRevision == 0 {
 		s.baseAuth = s.auth
 	}
 	if m.Revision <= s.status.Revision {
@@ -200,7 +201,7 @@ func (s *state) idle() *archive.Idle {
 	}
 	return &archive.Idle{
 		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.lock, Timing: s.timing,
-		ContentProof: s.proof, AuthRevision: s.auth,
+		ContentProof: s.proof, Auth: s.auth,
 	}
 }
 

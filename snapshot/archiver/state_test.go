@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -13,7 +14,7 @@ import (
 func TestWhenABaseIsDue(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 2, 3, 0, 0, 0, time.UTC)
-	end := follower.Position{Origin: archive.Origin{Lineage: "l", First: 100}, AuthRevision: 5}
+	end := follower.Position{Origin: archive.Origin{Lineage: "l", First: 100}, Auth: mvccdb.Auth{AuthRevision: 5}}
 	for name, tc := range map[string]struct {
 		age     time.Duration
 		lineage string // of the base
@@ -27,8 +28,9 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
 		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog}) }, ""},
 		"a large log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog + 1}) }, "larger"},
-		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, 6) }, "users"},
-		"changed users, a young base": {time.Minute, "l", func(s *state) { s.seen(archive.Mark{}, 6) }, ""},
+		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, "users"},
+		"changed users, a young base": {time.Minute, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, ""},
+		"authentication turned on":    {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}) }, "users"},
 		"another log begins":          {48 * time.Hour, "l", (*state).forget, ""},
 	} {
 		var s state

@@ -29,6 +29,10 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	storing, cancel := withGrace(ctx)
 	defer cancel()
 	s := f.begin(at)
+	s.members = state.MemberIDs()
+	if s.stored, err = db.LeaseTTLs(ctx); err != nil {
+		return at, err
+	}
 	seen := archive.NewSequence(last)
 	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
 	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, archive.End) },
@@ -43,7 +47,6 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 			if err := at.compare(seen); err != nil {
 				return err
 			}
-			s.silent = false
 			return s.add(storing, some)
 		})
 	if err == nil {

@@ -58,7 +58,7 @@ type Follower struct {
 // Seen is what a Follower has read from a cluster at one moment.
 type Seen struct {
 	archive.Mark // with the times that the log gets
-	AuthRevision int64
+	mvccdb.Auth
 	// Behind is how much the clock is behind the last time in the log, 0 if that is little.
 	Behind time.Duration
 	// Corrected means that the last times in the log were wrong, and that Mark has the right one again.
@@ -96,6 +96,7 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	storing, cancel := withGrace(ctx)
 	defer cancel()
 	s := f.begin(at)
+	s.watch = w
 	s.raise(w.member.offset)
 	marks := f.marks(running, w)
 	if err = s.add(storing, changes); err == nil {
@@ -125,16 +126,18 @@ type segments struct {
 	timing  archive.Timing // including the open segment
 	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
 	leases  knownLeases
-	members members
+	members []uint64        // their IDs; empty until they have been read
+	stored  map[int64]int64 // the leases of the snapshot from which the changes come, else nil
+	watch   *Watch          // nil if the changes come from a snapshot
 	ttls    map[int64]grant // of the leases that were read for the open segment
 	silent  bool            // the cluster did not answer the last lease request
 	offset  *int64          // highest raft log offset, nil if unknown
-	auth    int64           // revision of users and roles, 0 if it is unknown
+	auth    mvccdb.Auth
 }
 
 // begin returns an empty log that continues at a position.
 func (f *Follower) begin(at Position) *segments {
-	s := &segments{Follower: f, end: at, leases: newKnownLeases(), ttls: make(map[int64]grant), offset: at.RaftOffset, auth: at.AuthRevision}
+	s := &segments{Follower: f, end: at, leases: newKnownLeases(), ttls: make(map[int64]grant), offset: at.RaftOffset, auth: at.Auth}
 	if at.unreadLeases == nil {
 		s.end.unreadLeases = make(map[int64]bool)
 	}
@@ -207,13 +210,13 @@ func (s *segments) addNext(ctx context.Context, w *Watch, marks <-chan reading) 
 func (s *segments) addReading(ctx context.Context, m reading) error {
 	s.silent = false
 	s.raise(m.offset)
-	if m.auth != 0 {
+	if m.auth.AuthRevision != 0 {
 		s.auth = m.auth
 	}
 	mark, behind, corrected := s.times.add(m.Mark, m.readAt)
 	s.end.BehindSince, s.end.times = s.times.behind, s.times
 	if s.Seen != nil {
-		s.Seen(Seen{Mark: mark, AuthRevision: s.auth, Behind: behind, Corrected: corrected})
+		s.Seen(Seen{Mark: mark, Auth: s.auth, Behind: behind, Corrected: corrected})
 	}
 	if corrected { // the times in one segment never decrease
 		if err := s.seal(ctx); err != nil {
@@ -264,7 +267,7 @@ func (s *segments) addChange(r *mvccdb.Record) (err error) {
 	if err := s.addLease(r); err != nil {
 		return err
 	}
-	s.leases.note(r)
+	s.leases.note(r.Key, r.Lease)
 	return s.open.Event(r)
 }
 
@@ -326,7 +329,7 @@ func (s *segments) seal(ctx context.Context) error {
 	}
 	content := s.open.ContentHash()
 	m.ContentProof = s.ProofOf(content)
-	s.open, m.RaftOffset, m.AuthRevision, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
+	s.open, m.RaftOffset, m.Auth, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
 	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {
 		if ctx.Err() != nil { // its error would look like a normal end of the run

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 const (
@@ -24,21 +24,22 @@ const (
 type grant struct {
 	ttl          int64 // in seconds, 0 if the lease is gone
 	since, until int64
+	key          []byte // that has had the lease since then; nil if the lease is gone, or needs no proof
 }
 
 func (g grant) appliesTo(revision int64) bool { return g.since <= revision && revision <= g.until }
 
-// members are the members of a cluster. It is empty until they have been read.
-type members []*etcdserverpb.Member
-
-// haveChosen reports whether a member has chosen the ID of a lease, so that it is never repeated.
-func (all members) haveChosen(lease int64) bool {
-	return slices.ContainsFunc(all, func(m *etcdserverpb.Member) bool { return mvccdb.ChoseLease(m.GetID(), lease) })
-}
+// isUnique reports whether a member has chosen the ID of a lease, so that it is never repeated.
+func (s *segments) isUnique(lease int64) bool { return mvccdb.ChoseLease(s.members, lease) }
 
 // readTTLs reads leases into s.ttls for the changes up to a revision, which were already received. It reads several at the
 // same time. Otherwise, clients could grant leases faster than a distant archiver reads them.
 func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
+	for _, id := range ids {
+		if s.stored != nil && s.isUnique(id) {
+			s.ttls[id] = grant{ttl: s.stored[id], until: received}
+		}
+	}
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id int64) bool { return s.ttls[id].until >= received })
 	if len(ids) == 0 || s.silent {
 		return
@@ -59,7 +60,10 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
 			return err
 		})
 	}
-	s.silent = readers.Wait() != nil
+	if s.silent = readers.Wait() != nil; s.watch != nil && s.watch.isBroken() { // the cluster may have been restored since
+		s.silent = true
+		return
+	}
 	for i, id := range ids {
 		s.ttls[id] = found[i]
 	}
@@ -74,7 +78,9 @@ func (s *segments) readMembers(ctx context.Context) error {
 	defer cancel()
 	list, err := s.Client.MemberList(ctx, clientv3.WithSerializable())
 	if err == nil {
-		s.members = list.Members
+		for _, m := range list.Members {
+			s.members = append(s.members, m.GetID())
+		}
 	}
 	return err
 }
@@ -84,13 +90,16 @@ func (s *segments) readMembers(ctx context.Context) error {
 func (s *segments) readGrant(ctx context.Context, id, received int64) (grant, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
 	defer cancel()
-	unique, opts := s.members.haveChosen(id), []clientv3.LeaseOption(nil)
+	unique, opts := s.isUnique(id), []clientv3.LeaseOption(nil)
 	if !unique {
 		opts = append(opts, clientv3.WithAttachedKeys())
 	}
 	lease, err := s.Client.TimeToLive(ctx, clientv3.LeaseID(id), opts...)
 	if err != nil {
 		return grant{}, err
+	}
+	if id := lease.GetClusterId(); id != 0 && output.ID(id) != s.end.ClusterID {
+		return grant{}, ErrHistory
 	}
 	found := grant{ttl: max(0, lease.GrantedTTL), until: received}
 	if unique || found.ttl == 0 {
@@ -102,8 +111,8 @@ func (s *segments) readGrant(ctx context.Context, id, received int64) (grant, er
 		if err != nil {
 			return grant{}, err
 		}
-		if len(now.Kvs) == 1 && now.Kvs[0].GetLease() == id {
-			found.since = min(found.since, now.Kvs[0].GetModRevision())
+		if len(now.Kvs) == 1 && now.Kvs[0].GetLease() == id && now.Kvs[0].GetModRevision() < found.since {
+			found.since, found.key = now.Kvs[0].GetModRevision(), key
 		}
 	}
 	return found, nil

@@ -23,46 +23,37 @@ const (
 // knownLeases are the leases that the log contains. A client can grant the ID of a revoked lease again, with another time
 // to live, and a watch shows neither. But a lease exists as long as one of its keys, so it is known until that key leaves it.
 type knownLeases struct {
-	keys   map[int64]uint64 // by lease: the hash of its last key, 0 if it has none
-	leases map[uint64]int64 // the other way round
+	ids    map[int64]bool
+	leases map[uint64]int64 // by the hash of that key
 }
 
-func newKnownLeases() knownLeases { return knownLeases{map[int64]uint64{}, map[uint64]int64{}} }
+func newKnownLeases() knownLeases { return knownLeases{map[int64]bool{}, map[uint64]int64{}} }
 
-func (k knownLeases) has(id int64) bool {
-	_, known := k.keys[id]
-	return known
-}
-
-func (k knownLeases) add(id int64) {
-	if len(k.keys) >= maxLeases {
-		clear(k.keys)
+// add adds a lease until a key leaves it. key is nil for an ID that is never granted again.
+func (k knownLeases) add(id int64, key []byte) {
+	if len(k.ids) >= maxLeases {
+		clear(k.ids)
 		clear(k.leases)
 	}
-	k.setKey(id, 0)
-}
-
-func (k knownLeases) setKey(id int64, key uint64) {
-	delete(k.leases, k.keys[id])
-	if k.keys[id] = key; key != 0 {
-		k.leases[key] = id
+	if k.ids[id] = true; key != nil {
+		k.note(key, id)
+		k.leases[xxh3.Hash(key)] = id
 	}
 }
 
-// note applies a change of a key.
-func (k knownLeases) note(r *mvccdb.Record) {
-	key := xxh3.Hash(r.Key)
-	if left, ok := k.leases[key]; ok && left != r.Lease {
-		delete(k.leases, key)
-		delete(k.keys, left)
+// note applies a change of a key, after which it has this lease.
+func (k knownLeases) note(key []byte, lease int64) {
+	if len(k.leases) == 0 {
+		return
 	}
-	if k.has(r.Lease) {
-		k.setKey(r.Lease, key)
+	if hash := xxh3.Hash(key); k.leases[hash] != lease {
+		delete(k.ids, k.leases[hash])
+		delete(k.leases, hash)
 	}
 }
 
 // hasNewLease reports whether the log lacks the lease of a change.
-func (s *segments) hasNewLease(r *mvccdb.Record) bool { return r.Lease != 0 && !s.leases.has(r.Lease) }
+func (s *segments) hasNewLease(r *mvccdb.Record) bool { return r.Lease != 0 && !s.leases.ids[r.Lease] }
 
 // readLeases reads the new leases of changes into s.ttls. If the cluster does not answer, no lease is read until the
 // next mark.
@@ -110,14 +101,17 @@ func (s *segments) addLease(r *mvccdb.Record) error {
 		return s.writeLease(r.Lease, 0)
 	}
 	delete(s.end.unreadLeases, r.Lease)
-	s.leases.add(r.Lease)
+	if found.key == nil && !s.isUnique(r.Lease) { // the lease is gone, but its ID may return
+		found.key = r.Key
+	}
+	s.leases.add(r.Lease, found.key)
 	return s.writeLease(r.Lease, found.ttl)
 }
 
 // writeLease writes a time to live, or 0 for an unknown one. That replaces all earlier ones, so it is omitted for an ID
 // that etcd has chosen.
 func (s *segments) writeLease(id, ttl int64) error {
-	if ttl == 0 && s.members.haveChosen(id) {
+	if ttl == 0 && s.isUnique(id) {
 		return nil
 	}
 	return s.open.Lease(archive.Lease{ID: id, TTL: ttl})

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -23,9 +24,9 @@ const (
 // reading is what was read from the cluster at one moment.
 type reading struct {
 	archive.Mark
-	readAt time.Time // To by the monotonic clock
-	offset int64     // see Manifest.RaftOffset
-	auth   int64     // see Manifest.AuthRevision, 0 if it was not read
+	readAt time.Time   // To by the monotonic clock
+	offset int64       // see Manifest.RaftOffset
+	auth   mvccdb.Auth // zero if it was not read
 }
 
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
@@ -86,7 +87,7 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	if withAuth {
 		status, err := etcdserverpb.NewAuthClient(f.Client.ActiveConnection()).AuthStatus(ctx, &etcdserverpb.AuthStatusRequest{})
 		if err == nil { // it may be denied, or refused because of an alarm
-			m.auth = int64(status.GetAuthRevision())
+			m.auth = mvccdb.Auth{AuthRevision: status.GetAuthRevision(), AuthEnabled: status.GetEnabled()}
 		}
 	}
 	return m, nil

@@ -58,8 +58,8 @@ type Position struct {
 	Proof           archive.ContentProof // LastContent as the repository contains it
 	LastMark        *archive.Mark        // nil if there is none
 	RaftOffset      *int64               // nil if it is unknown
-	AuthRevision    int64                // 0 if it is unknown
-	Timing          *archive.Timing      // nil if it is unknown
+	Auth            mvccdb.Auth
+	Timing          *archive.Timing // nil if it is unknown
 	// BehindSince is since when the clock of the writer has been behind LastMark. It is zero if it is not.
 	BehindSince time.Time
 
@@ -72,7 +72,7 @@ func AfterSegment(m *archive.Manifest) Position {
 	at := m.Origin
 	at.First, at.Previous = m.Last+1, m.StoredSHA256
 	return Position{
-		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, AuthRevision: m.AuthRevision,
+		Origin: at, LastTransaction: m.LastTransaction, LastMark: m.NewestMark(), RaftOffset: m.RaftOffset, Auth: m.Auth,
 		BehindSince: m.ClockBehindSince, Timing: m.Timing, LastContent: m.LastContent, Proof: m.ContentProof,
 	}
 }

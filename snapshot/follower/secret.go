@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -20,7 +21,7 @@ import (
 // encrypts the hash with a secret that is stored in the cluster. The next writer reads the secret from the cluster's history.
 
 // LockKey is the prefix of the keys whose values are such secrets.
-const LockKey = "etcdkit/lock/archive"
+const LockKey = etcdlock.Prefix + "archive"
 
 // HasLockSecret reports whether the hash is encrypted with the value of a lock. With any other key, a forged manifest could
 // test a guess of its value.

@@ -38,7 +38,7 @@ func (c *leaseClient) ActiveConnection() *grpc.ClientConn { return c.conn }
 func (c *leaseClient) TimeToLive(context.Context, clientv3.LeaseID, ...clientv3.LeaseOption) (*clientv3.LeaseTimeToLiveResponse, error) {
 	c.asked.Add(1)
 	time.Sleep(c.delay)
-	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60 + c.extra, Keys: [][]byte{[]byte("key")}}, c.err
+	return &clientv3.LeaseTimeToLiveResponse{GrantedTTL: 60 + c.extra, Keys: [][]byte{[]byte("7-0")}}, c.err
 }
 
 func (c *leaseClient) MemberList(context.Context, ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
@@ -182,16 +182,16 @@ func TestUnansweredQuestionsAboutLeasesDoNotAddUp(t *testing.T) {
 	s := newSegments(Follower{Client: c})
 	s.addPuts(t, 5, fromEtcd+1)
 	s.addPuts(t, 6, fromEtcd+2, fromEtcd+3)
-	if c.asked.Load() != 1 || len(s.leases.keys) != 0 {
-		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases.keys))
+	if c.asked.Load() != 1 || len(s.leases.ids) != 0 {
+		t.Errorf("asked %d times, and knows %d leases; want 1 and 0", c.asked.Load(), len(s.leases.ids))
 	}
 	c.err = nil
 	if err := s.addReading(t.Context(), reading{}); err != nil {
 		t.Fatal(err)
 	}
 	s.addPuts(t, 7, fromEtcd+1, fromEtcd+2, fromEtcd+1)
-	if c.asked.Load() != 3 || len(s.leases.keys) != 2 {
-		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases.keys))
+	if c.asked.Load() != 3 || len(s.leases.ids) != 2 {
+		t.Errorf("asked %d times, and knows %d leases; want 3 and 2", c.asked.Load(), len(s.leases.ids))
 	}
 }
 
@@ -247,8 +247,8 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 			}
 			w.queue.end(ErrSilent)
 			err := s.receive(t.Context(), w, nil)
-			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases.keys) != want || s.open.LastRevision() != 1004 {
-				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases.keys), s.open.LastRevision(), took, err, want)
+			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases.ids) != want || s.open.LastRevision() != 1004 {
+				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases.ids), s.open.LastRevision(), took, err, want)
 			}
 		}
 	})
@@ -261,7 +261,10 @@ func TestALeaseIsReadAgainAfterItsKeyHasLeftIt(t *testing.T) {
 	for i, step := range []struct {
 		key          string
 		lease, asked int64
-	}{{"a", 7, 1}, {"b", 7, 1}, {"a", 0, 1}, {"b", 7, 1}, {"b", 0, 1}, {"c", 7, 2}, {"c", fromEtcd, 3}, {"d", 7, 4}} {
+	}{
+		{"7-0", 7, 1}, {"b", 7, 1}, {"b", 0, 1}, {"b", 7, 1}, {"7-0", 7, 1}, {"7-0", 0, 1}, {"c", 7, 2},
+		{"c", fromEtcd, 3}, {"c", 0, 3}, {"d", fromEtcd, 3},
+	} {
 		events := putsOf(5+int64(i), step.lease)
 		events[0].Kv.Key = []byte(step.key)
 		changes, err := recordsOf(events)
@@ -303,10 +306,32 @@ func TestAnAnswerDoesNotApplyToChangesThatAreReceivedLater(t *testing.T) {
 	c := &leaseClient{since: 6}
 	s := newSegments(Follower{Client: c})
 	s.addPuts(t, 5, 7)
-	if s.leases.has(7) {
+	if s.leases.ids[7] {
 		t.Error("the answer was applied to a revision before the oldest key of the lease")
 	}
-	if s.addPuts(t, 6, 7); !s.leases.has(7) || c.asked.Load() != 2 {
+	if s.addPuts(t, 6, 7); !s.leases.ids[7] || c.asked.Load() != 2 {
 		t.Errorf("asked %d times, want 2, and the lease in the log", c.asked.Load())
+	}
+}
+
+// The cluster may have been restored since the watch has received the changes.
+func TestNoLeaseIsReadAfterTheWatchHasLostItsMember(t *testing.T) {
+	t.Parallel()
+	s := newSegments(Follower{Client: &leaseClient{}})
+	s.watch = &Watch{queue: newQueue("", 0)}
+	s.watch.broken.Store(true)
+	if s.addPuts(t, 5, fromEtcd); s.leases.ids[fromEtcd] || !s.end.unreadLeases[fromEtcd] {
+		t.Error("the answer was used, or the next watch does not read the lease again")
+	}
+}
+
+// The member may stop while a backlog is filled.
+func TestTheLeasesOfABacklogComeFromItsSnapshot(t *testing.T) {
+	t.Parallel()
+	c := &leaseClient{err: context.DeadlineExceeded}
+	s := newSegments(Follower{Client: c})
+	s.members, s.stored = []uint64{1}, map[int64]int64{fromEtcd: 30}
+	if s.addPuts(t, 5, fromEtcd, fromEtcd+1); c.asked.Load() > 0 || s.ttls[fromEtcd].ttl != 30 || len(s.leases.ids) != 2 {
+		t.Errorf("asked %d times, and read %v", c.asked.Load(), s.ttls)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -35,6 +36,7 @@ type Watch struct {
 	maxBacklog int64
 	queue      *queue
 	answered   chan struct{} // has a value if the member has answered the request of ping
+	broken     atomic.Bool   // the member has ended the stream, or the connection to it was lost
 	ended      chan struct{} // closed when receiving has stopped
 }
 
@@ -96,6 +98,7 @@ func (w *Watch) Close() {
 func (w *Watch) fillQueue() error {
 	for first := true; ; first = false {
 		r, err := w.stream.Recv()
+		w.broken.Store(err != nil && status.Code(err) != codes.Canceled)
 		if status.Code(err) == codes.Unavailable && rpctypes.Error(err) == err { //nolint:errorlint // an error of gRPC, not of etcd
 			return errDisconnected
 		}
@@ -123,6 +126,9 @@ func (w *Watch) fillQueue() error {
 		}
 	}
 }
+
+// isBroken reports whether the watch has lost its member. Another process may answer at the same endpoint by now.
+func (w *Watch) isBroken() bool { return w.broken.Load() || errors.Is(w.queue.cause(), ErrSilent) }
 
 // checkResponse returns an error if the watch must end before a response.
 func (w *Watch) checkResponse(r *etcdserverpb.WatchResponse) error {

@@ -63,6 +63,8 @@ func (f *routeFinder) followUsers(ctx context.Context, r *route, m Moment) {
 		}
 	}
 	if m.Time.IsZero() {
-		r.auth = max(r.auth, f.logOf(r.base).IdleAuthRevision(ctx, r.revision))
+		if idle := f.logOf(r.base).IdleAuth(ctx, r.revision); idle.ChangedSince(r.auth) {
+			r.auth = idle
+		}
 	}
 }

@@ -68,8 +68,8 @@ type Manifest struct {
 	// AppliedIndex is the index of the last log entry in an examined backup. Every change
 	// increases it, even one that creates no revision.
 	AppliedIndex uint64 `json:"appliedIndex,omitempty"`
-	// AuthRevision is the revision of users and roles in an examined backup.
-	AuthRevision uint64 `json:"authRevision,omitempty"`
+	// Auth is the state of users and roles in an examined backup.
+	mvccdb.Auth
 	// RaftTerm is the raft term of the member.
 	RaftTerm        uint64  `json:"raftTerm,omitempty"`
 	Keys            *int64  `json:"keys,omitempty"`

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -48,7 +49,7 @@ type route struct {
 	history  *archive.History // of log, up to revision
 	after    time.Time        // see Opened
 	at       time.Time        // when the cluster had certainly reached revision, zero if that is unknown
-	auth     int64            // revision of users and roles at revision, 0 if that is unknown
+	auth     mvccdb.Auth      // at revision
 	notes    []string
 	doubtful bool // a note reports a fault or an inexact revision
 
@@ -75,7 +76,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 	if err != nil {
 		return nil, err
 	}
-	o.Revision, o.At, o.AuthRevision, o.Notes = r.revision, r.at, uint64(r.auth), r.notes
+	o.Revision, o.At, o.Auth, o.Notes = r.revision, r.at, r.auth, r.notes
 	o.After, o.Reached, o.Provisional = r.after, r.reached, r.provisional
 	if r.log != nil {
 		o.Changes, o.checkBase = r.log, r.checkBase
@@ -85,7 +86,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 
 // Source returns the snapshot and its log for a restore.
 func (o *Opened) Source() restore.Source {
-	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, CheckBase: o.checkBase, AuthRevision: o.AuthRevision}
+	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, CheckBase: o.checkBase, Auth: o.Auth}
 	if o.decoded != nil { // a restore hashes the snapshot itself
 		src.Reader, src.CheckHashes = o.decoded, o.decoded.check
 	}
@@ -98,7 +99,7 @@ func (o *Opened) Source() restore.Source {
 // describe returns a note about a route with a log.
 func (r *route) describe() string {
 	note := fmt.Sprintf("using backup %s and its log", ShortID(r.base.Name))
-	if r.auth == 0 { // else a restore reports whether they have changed
+	if r.auth.AuthRevision == 0 { // else a restore reports whether they have changed
 		note += "; users and roles are those of the backup"
 	}
 	return note
@@ -290,7 +291,7 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 			broken = cmp.Or(broken, h.Broken)
 			continue
 		case r.base == nil || b.CompletedAt().Before(r.base.CompletedAt()):
-			r.base, r.log, r.history, r.auth = b, f.logOf(b), h, h.AuthRevision()
+			r.base, r.log, r.history, r.auth = b, f.logOf(b), h, h.Auth()
 		}
 		if b.RevisionAfter < r.revision {
 			break

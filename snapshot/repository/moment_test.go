@@ -96,7 +96,7 @@ func (l *timeline) writeLog(c codec.Codec, authRevision int64) {
 		}
 		m, err := w.Seal()
 		l.must(err)
-		m.AuthRevision = authRevision
+		m.AuthRevision = uint64(authRevision)
 		l.must(m.Store(l.t.Context(), l, &data))
 		l.segments[at.First], at.Previous = m, m.StoredSHA256
 	}

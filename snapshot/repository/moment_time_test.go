@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -187,7 +188,7 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 				}
 			})
 			since, until := archive.Mark{Revision: 40, To: minute(40)}, archive.Mark{Revision: 40, To: minute(55)}
-			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, AuthRevision: 7}.Store(t.Context(), l))
+			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, Auth: mvccdb.Auth{AuthRevision: 7}}.Store(t.Context(), l))
 			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: tc.moment})
 			l.must(err)
 			if l.must(o.Close()); o.Name != l.backup(tc.base).Name || o.Revision != 40 || o.AuthRevision != tc.auth {

@@ -42,8 +42,8 @@ type Opened struct {
 	After time.Time
 	// Changes is the log that leads from the snapshot to Revision, nil if the snapshot contains it.
 	Changes restore.ChangeLog
-	// AuthRevision is the revision of users and roles at Revision. It is 0 if that is unknown.
-	AuthRevision uint64
+	// Auth is the state of users and roles at Revision.
+	mvccdb.Auth
 	// Reached is the highest revision of the cluster that was found in the repository while Revision was selected, or 0.
 	Reached int64
 	// Provisional means that the log has not reached Revision. Once it has, the same source can select another backup.

@@ -82,7 +82,7 @@ func (m *Manifest) Describes(c restore.Copied) error {
 
 // Outline returns what a plan can know without reading the snapshot.
 func (m *Manifest) Outline() restore.Outline {
-	known := restore.Outline{Revision: m.LatestRevision(), AuthRevision: m.AuthRevision}
+	known := restore.Outline{Revision: m.LatestRevision(), Auth: m.Auth}
 	if m.CompactRevision != nil {
 		known.CompactRevision = *m.CompactRevision
 	}

@@ -122,7 +122,7 @@ func (f *Facts) setBumpAndToken(ctx context.Context, src Source, c *Copied, opts
 // Outline is what a manifest says about a snapshot. Unknown values are 0.
 type Outline struct {
 	Revision, CompactRevision int64
-	AuthRevision              uint64
+	mvccdb.Auth
 }
 
 // PlanUnread is Plan for a source that cannot be decrypted. It leaves the default token and the
@@ -132,7 +132,7 @@ func PlanUnread(src Source, known Outline, opts Options) (Facts, error) {
 	if opts.ToRevision == 0 || known.Revision == 0 {
 		return f, nil
 	}
-	if known.AuthRevision > 0 && src.AuthRevision > known.AuthRevision {
+	if known.AuthRevision > 0 && src.ChangedSince(known.Auth) {
 		f.OldUsers = known.Revision
 	}
 	return f, checkRange(src, known.CompactRevision, known.Revision, opts)

@@ -97,6 +97,7 @@ type Copied struct {
 	Rewound    *Rewound       // nil without Options.ToRevision
 
 	toRevision int64          // that of the options
+	leaseTTL   time.Duration  // Options.UnknownLeaseTTL
 	changes    []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
 	seen       *keyWatch      // the keys at the last check
 	patches    []mvccdb.Patch // the free list, to be written to the copy

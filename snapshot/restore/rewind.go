@@ -19,6 +19,9 @@ import (
 // DefaultLeaseTTL is the default of Options.UnknownLeaseTTL.
 const DefaultLeaseTTL = time.Minute
 
+// lockTTL replaces the unknown time to live of a lock of etcdkit, in seconds. A long one would keep the restored cluster from being archived.
+const lockTTL = 10
+
 // UnknownTTLs counts the leases that keys had at a revision, but whose time to live the source does not contain.
 type UnknownTTLs struct {
 	UnknownLeases    int
@@ -74,7 +77,7 @@ func (w *rewinder) run(ctx context.Context) (*Copied, error) {
 	if err := withDatabase(w.dir.database(), func(f *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, c, f, db) }); err != nil {
 		return nil, err
 	}
-	c.toRevision, c.changes = w.at, w.digest
+	c.toRevision, c.leaseTTL, c.changes = w.at, w.opts.UnknownLeaseTTL, w.digest
 	if err := w.opts.Accept(*c); err != nil {
 		return nil, err
 	}
@@ -167,7 +170,7 @@ func (b Bump) CheckPasses(rev, newest int64) error {
 // log up to there. If the database cannot be read without a restore, only the restore
 // checks it.
 func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) error {
-	c.toRevision = opts.ToRevision
+	c.toRevision, c.leaseTTL = opts.ToRevision, opts.UnknownLeaseTTL
 	if opts.ToRevision == 0 || c.Replayed != nil && c.Replayed.Entries > 0 {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -131,6 +132,21 @@ func TestASnapshotDoesNotGiveItsTimeToLiveToAnEarlierGrant(t *testing.T) {
 		if ttl := leasesIn(t, opts.DataDir)[lease[0]]; ttl != lease[1] || (r.Rewound.UnknownLeases == 1) != (ttl == 60) {
 			t.Errorf("revision %d: the time to live is %d, and %d are reported as unknown; want %d", revision, ttl, r.Rewound.UnknownLeases, lease[1])
 		}
+	}
+}
+
+func TestALockOfEtcdkitGetsNoLongTimeToLive(t *testing.T) {
+	t.Parallel()
+	snapshot, tokens := database(t, []*mvccpb.KeyValue{{Key: []byte("etcdkit/lock/archive/1"), Lease: 1}}), map[string]bool{}
+	for _, guess := range []time.Duration{time.Minute, time.Hour} {
+		opts := snapshottest.Single(t.TempDir())
+		opts.ToRevision, opts.SkipHashCheck, opts.UnknownLeaseTTL, opts.Token = 2, true, guess, ""
+		r, err := restore.Run(t.Context(), snapshottest.Source(snapshot), opts)
+		fail(t, err)
+		if ttl := leasesIn(t, opts.DataDir)[1]; ttl != 10 || r.Rewound.UnknownLeases > 0 || tokens[r.Token] {
+			t.Errorf("%s: the time to live is %d, %+v; the token %s must depend on the guess", guess, ttl, r.Rewound, r.Token)
+		}
+		tokens[r.Token] = true
 	}
 }
 

@@ -124,7 +124,9 @@ func (w *rewinder) writeState(tx *bolt.Tx) error {
 		if raw != nil && (uses[id].fromSnapshot || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) {
 			continue
 		}
-		if ttl == 0 {
+		if ttl == 0 && w.locks[id] {
+			ttl = lockTTL
+		} else if ttl == 0 {
 			ttl = max(1, int64(guess/time.Second))
 		}
 		schema.MustUnsafePutLease(out, &leasepb.Lease{ID: id, TTL: ttl})

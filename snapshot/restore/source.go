@@ -37,9 +37,9 @@ type Source struct {
 	// Revision is the expected revision of the snapshot, 0 if unknown. It lets a restore read
 	// Changes and the snapshot at the same time. A wrong value never changes the restored data.
 	Revision int64
-	// AuthRevision is the revision of users and roles at Options.ToRevision, 0 if unknown. Changes does not contain
+	// Auth is the state of users and roles at Options.ToRevision, if it is known. Changes does not contain
 	// them, so those of the snapshot are restored.
-	AuthRevision uint64
+	mvccdb.Auth
 }
 
 // checkHashed returns the size and the hashes of the source, after h has got all its bytes.
@@ -60,7 +60,7 @@ func (s Source) checkBase(ctx context.Context, db *mvccdb.DB) error {
 
 // oldUsers returns the revision of the snapshot if its users or roles were changed later, else 0.
 func (s Source) oldUsers(r *mvccdb.Report) int64 {
-	if s.AuthRevision <= r.State.AuthRevision {
+	if !s.ChangedSince(r.State.Auth()) {
 		return 0
 	}
 	return r.Revision

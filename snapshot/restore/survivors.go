@@ -1,14 +1,14 @@
 package restore
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"maps"
 	"math"
 	"math/bits"
-	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
 
@@ -26,6 +26,7 @@ type survivors struct {
 	removed []uint64         // one bit for each record that does not survive
 	leases  map[uint32]int64 // leases of the surviving records
 	left    map[uint32]bool  // surviving records whose key has lost its lease in a later revision of the database
+	locks   map[int64]bool   // leases of the locks of etcdkit
 	count   uint32
 
 	inLog  uint32          // number of records in the log; the highest number while the log is read
@@ -36,6 +37,7 @@ type survivors struct {
 func newSurvivors(opts Options) *survivors {
 	s := &survivors{at: opts.ToRevision, whole: opts.KeepHistory, keys: mvccdb.NewKeys(), leases: make(map[uint32]int64)}
 	s.keys.GrowFast, s.ttls, s.left = true, make(map[int64]int64), make(map[uint32]bool)
+	s.locks = make(map[int64]bool)
 	return s
 }
 
@@ -54,10 +56,11 @@ type recordMark struct {
 	rev     int64
 	lease   int64
 	deleted bool
+	isLock  bool // of etcdkit
 }
 
 func (s *survivors) markOf(r *mvccdb.Record) recordMark {
-	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone}
+	return recordMark{key: s.keys.ID(r.Key), rev: r.Rev.Main, lease: r.Lease, deleted: r.Tombstone, isLock: r.Lease != 0 && bytes.HasPrefix(r.Key, []byte(etcdlock.Prefix))}
 }
 
 // marksOf may be called by several goroutines at the same time, even while records are added.
@@ -97,6 +100,9 @@ func (s *survivors) add(m recordMark) {
 	}
 	if m.lease != 0 {
 		s.leases[number] = m.lease
+	}
+	if m.isLock {
+		s.locks[m.lease] = true
 	}
 	if m.deleted && m.rev < s.at && !s.whole {
 		s.remove(number)
@@ -139,41 +145,27 @@ type leaseUse struct {
 // leaseUses returns the leases of the surviving keys. A lease is the same in two revisions if a key has had it all the time, or
 // if a member in the state of the snapshot has chosen its ID. The log has an entry for every other lease.
 func (s *survivors) leaseUses(state *mvccdb.State) map[int64]leaseUse {
-	members := slices.Clone(state.RemovedMembers)
-	for _, m := range state.Members {
-		members = append(members, m.ID)
-	}
+	members := state.MemberIDs()
 	uses := make(map[int64]leaseUse)
 	for number, id := range s.leases {
 		_, inLog := s.ttls[id]
 		same := number >= s.inLog || !inLog
 		if s.left[number] {
-			same = slices.ContainsFunc(members, func(member uint64) bool { return mvccdb.ChoseLease(member, id) })
+			same = mvccdb.ChoseLease(members, id)
 		}
 		uses[id] = leaseUse{uses[id].keys + 1, uses[id].fromSnapshot || same}
 	}
 	return uses
 }
 
-// unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains.
+// unknownTTLs counts the leases of surviving keys whose time to live neither the database nor the log contains. It omits
+// locks, which get lockTTL.
 func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB, state *mvccdb.State) (UnknownTTLs, error) {
 	uses := s.leaseUses(state)
-	maps.DeleteFunc(uses, func(id int64, _ leaseUse) bool { return s.ttls[id] > 0 })
-	opts := mvccdb.Options{Buckets: []string{mvccdb.LeaseBucket}, Damage: mvccdb.IgnoreMetaDamage}
-	err := mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) (ids []int64, _ error) {
-		for _, e := range b.Elements {
-			if len(e.RawKey) == 8 {
-				ids = append(ids, int64(binary.BigEndian.Uint64(e.RawKey)))
-			}
-		}
-		return ids, nil
-	}, func(ids []int64) error {
-		for _, id := range ids {
-			if uses[id].fromSnapshot {
-				delete(uses, id)
-			}
-		}
-		return nil
+	stored, err := db.LeaseTTLs(ctx)
+	maps.DeleteFunc(uses, func(id int64, use leaseUse) bool {
+		_, inSnapshot := stored[id]
+		return s.ttls[id] > 0 || s.locks[id] || use.fromSnapshot && inSnapshot
 	})
 	unknown := UnknownTTLs{UnknownLeases: len(uses)}
 	for _, use := range uses {

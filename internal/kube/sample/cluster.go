@@ -12,6 +12,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // packed has the writes of the invented cluster. The command gen generates it, and
@@ -110,9 +112,10 @@ func (c *Cluster) Fill(ctx context.Context, client Client) error {
 	return nil
 }
 
-// ttlOf returns after how many seconds a key expires, or 0. These are the defaults of an API server.
+// ttlOf returns after how many seconds a key expires, or 0. An API server keeps events for an hour, but
+// this cluster writes no new ones.
 func ttlOf(key string) int64 {
-	return map[string]int64{"events": 3600, "masterleases": 15}[folderOf(key)]
+	return map[string]int64{"events": 7 * 24 * 3600, "masterleases": 15}[folderOf(key)]
 }
 
 // folderOf returns the first part of a key after the prefix.
@@ -162,9 +165,12 @@ func (c *Cluster) Run(ctx context.Context, client *clientv3.Client) {
 	g.Wait()
 }
 
+// watch watches a prefix until ctx is done. A compaction can end a watch.
 func watch(ctx context.Context, client *clientv3.Client, prefix string) {
-	for changes, open := client.Watch(ctx, prefix, clientv3.WithPrefix()), true; open; {
-		_, open = <-changes
+	for err := ctx.Err(); err == nil; err = sleep.For(ctx, time.Second) {
+		for changes, open := client.Watch(ctx, prefix, clientv3.WithPrefix()), true; open; {
+			_, open = <-changes
+		}
 	}
 }
 
@@ -176,9 +182,19 @@ func (c *Cluster) repeat(ctx context.Context, client Client, w *write) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			bounded, cancel := context.WithTimeout(ctx, time.Second) // a write is lost if the leader stops
-			_ = put(bounded, client, Object{Key: w.key, Value: c.value(w, now)}, map[int64]clientv3.LeaseID{})
-			cancel()
+			putRetrying(ctx, client, Object{Key: w.key, Value: c.value(w, now)})
+		}
+	}
+}
+
+// putRetrying tries a few times, because a request can reach a member that is cut off, or a leader that stops.
+func putRetrying(ctx context.Context, client Client, o Object) {
+	leases := map[int64]clientv3.LeaseID{}
+	for range 4 {
+		bounded, cancel := context.WithTimeout(ctx, time.Second)
+		err := put(bounded, client, o, leases)
+		if cancel(); err == nil {
+			return
 		}
 	}
 }
