@@ -9,7 +9,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
-	"github.com/etcdkit/etcdkit/health/upgrade"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/secrets"
@@ -69,6 +68,9 @@ func kindCompleter(kind app.ArgKind, place int) completer {
 
 // flagCompleter returns the completer for the value of a flag, or nil.
 func flagCompleter(cmd *cobra.Command, flag string) completer {
+	if f := cmd.Flag(flag); f != nil && app.DeclaredValues(f) != nil {
+		return offerWords(app.DeclaredValues(f)...)
+	}
 	if kind, declared := app.FlagKind(cmd, flag); declared {
 		return kindCompleter(kind, 0)
 	}
@@ -107,8 +109,6 @@ func valuesOf(flag string) string {
 		return "auto crc32c sha256 md5 none"
 	case "s3-sse":
 		return "s3 kms: c:"
-	case "upgrade-to":
-		return strings.Join(upgrade.Targets(), " ")
 	case "types":
 		return "Normal Warning"
 	case "target-version":

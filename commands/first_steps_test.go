@@ -12,7 +12,7 @@ func TestWhatNewUsersType(t *testing.T) {
 	t.Parallel()
 	s, file := newSession(t), filepath.Join(t.TempDir(), "bk")
 	contexts := filepath.Join(t.TempDir(), "config.yaml")
-	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.WriteFile(contexts, []byte("contexts: {a: {}, b: {}}"), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.WriteFile(contexts, []byte("contexts: {a: {endpoints: [a:1]}, b: {endpoints: [b:1]}}"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	s.put("a", "1")
@@ -20,7 +20,7 @@ func TestWhatNewUsersType(t *testing.T) {
 		{line: "lease grant 10m", want: "TTL(600s)"},
 		{line: "lease grant 1d", want: "TTL(86400s)"},
 		{line: "lease grant -- -5m", want: "invalid TTL"},
-		{line: "get a --rev 99", want: "revision 2"},
+		{line: "get a --rev 99", want: "the current revision is 2"},
 		{line: "txn", input: "mod(\"a\") > 0\n\n\n\n", want: "want double quotes"},
 		{line: "get a", variable: "ETCDCTL_WRITE_OUT=table", want: "the variable ETCDCTL_WRITE_OUT sets this format"},
 		{line: "del a --context a --context b --config " + contexts, want: "one context"},

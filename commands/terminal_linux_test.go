@@ -240,6 +240,7 @@ func TestATerminalGetsNamesAndRevisions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
+		"def":                      `"def" is short for "defrag"`,
 		"member lis":               `"lis" is short for "member list"`,
 		"move-leader m1":           "m1 is already the leader",
 		"watch --prefix / --rev 1": "PUT at revision 2",

@@ -25,7 +25,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"endpoint status", "ENDPOINT"},
 		{"endpoint health", "healthy"},
 		{"member list", "m3"},
-		{"lease list", "no leases found"},
+		{"lease list", "REMAINING"},
 		{"alarm list", "no alarm is armed"},
 		{"user list", "no users found"},
 		{"role list", "no roles found"},

@@ -84,7 +84,7 @@ func (a *App) Prepare(cmd *cobra.Command, _ []string) error {
 
 // noteAbbreviation tells a person which command runs, because its abbreviation may have been a typing mistake.
 func (a *App) noteAbbreviation(cmd *cobra.Command) {
-	name := cmd.CalledAs()
+	name := cmd.Name()
 	i := slices.IndexFunc(a.Line, func(word string) bool { return word != "" && strings.HasPrefix(name, word) })
 	if a.Live && cmd.HasParent() && i >= 0 && !slices.Contains(a.Line, name) {
 		a.Note("%q is short for %q", a.Line[i], PathOf(cmd))

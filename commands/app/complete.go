@@ -1,23 +1,30 @@
 package app
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
 
-// Complete makes shells complete a flag with the result of fn. cobra never releases the flag, nor anything that its value
-// refers to, and top builds the commands again for each one that it runs.
+// valuesMark is the annotation that lists the values of a flag for shells.
+const valuesMark = "etcdkit_values"
+
+// Complete makes shells complete a flag with the result of fn. Call it only in a run that completes: cobra never
+// releases the flag and its commands, and top builds them again for each command that it runs.
 func Complete(cmd *cobra.Command, flag string, fn cobra.CompletionFunc) {
 	Must(cmd.RegisterFlagCompletionFunc(flag, fn))
 }
 
-// CompleteValues makes shells complete a flag with these values. Under upstream's names, they
-// also offer files, like upstream.
+// CompleteValues declares the values with which shells complete a flag.
 func CompleteValues(cmd *cobra.Command, flag string, values ...string) {
-	Complete(cmd, flag, func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
-		if cmd.Root().Name() == "etcdkit" {
-			return values, cobra.ShellCompDirectiveNoFileComp
-		}
-		return values, cobra.ShellCompDirectiveDefault
-	})
+	fs := cmd.Flags()
+	if fs.Lookup(flag) == nil {
+		fs = cmd.PersistentFlags()
+	}
+	Must(fs.SetAnnotation(flag, valuesMark, values))
 }
+
+// DeclaredValues returns the values of CompleteValues, or nil.
+func DeclaredValues(flag *pflag.Flag) []string { return flag.Annotations[valuesMark] }
 
 // Must panics if a flag does not exist, which is a bug that every test finds.
 func Must(err error) {

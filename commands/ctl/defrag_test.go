@@ -3,7 +3,11 @@ package ctl
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
+
+	"go.etcd.io/etcd/server/v3/embed"
+	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -15,13 +19,23 @@ import (
 // The server goes on whatever its client does, so nothing may follow before.
 func TestASignalWaitsForTheMemberThatDefragments(t *testing.T) {
 	t.Parallel()
-	endpoint := etcdtest.Start(t, embedded.Options{Members: 1}).Endpoints()[0]
 	for name, tc := range map[string]struct {
 		dialect cli.Dialect
 		done    bool
 	}{"natively": {cli.Native, true}, "as etcdctl": {cli.Upstream, false}} {
 		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
+		defer cancel()
+		signal := func(running context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			if strings.HasSuffix(info.FullMethod, "/Defragment") {
+				if cancel(); !tc.done {
+					<-running.Done()
+				}
+			}
+			return next(running, request)
+		}
+		endpoint := etcdtest.Start(t, embedded.Options{Configure: func(_ int, cfg *embed.Config) {
+			cfg.GRPCAdditionalServerOptions = append(cfg.GRPCAdditionalServerOptions, grpc.ChainUnaryInterceptor(signal))
+		}}).Endpoints()[0]
 		tr := &tree{App: app.New("test", tc.dialect, &cli.Env{Out: io.Discard, Err: io.Discard})}
 		err := tr.defragOne(ctx, etcd.Config{Endpoints: []string{endpoint}}, &defragged{Endpoint: endpoint}, 0)
 		if (err == nil) != tc.done {

@@ -105,7 +105,7 @@ func (d Data) memberRow(i int, key string, cells []cell) row {
 	return row{cells: cells, key: key, detail: d.memberDetail(i), member: d.Tick.Members[i].Label()}
 }
 
-// shortened returns a text in which long names of members lack their domain, or else their middle. Details have the whole names.
+// shortened returns a text in which long names of members lack their domain, their middle, or their common beginning. Details have the whole names.
 func (d Data) shortened(words string) string {
 	var names []string
 	for _, m := range d.Tick.Members {
@@ -114,12 +114,16 @@ func (d Data) shortened(words string) string {
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	for labels := 1; labels <= 4; labels++ {
+	for labels := 1; labels <= 5; labels++ {
 		var pairs []string
 		seen := map[string]bool{}
 		for _, name := range names {
 			parts := strings.Split(name, ".")
-			short := output.Abridge(strings.Join(parts[:min(labels, len(parts))], "."), longestName)
+			short := strings.Join(parts[:min(labels, len(parts))], ".")
+			if labels == 5 { // the names differ only in their middle
+				short = "…" + name[commonWords(names):]
+			}
+			short = output.Abridge(short, longestName)
 			pairs, seen[short] = append(pairs, name, short), true
 		}
 		if len(seen) == len(names) && !seen[""] { // each one must still name one member
@@ -127,6 +131,17 @@ func (d Data) shortened(words string) string {
 		}
 	}
 	return words
+}
+
+// commonWords returns the length of the whole words with which all names begin.
+func commonWords(names []string) int {
+	common := names[0]
+	for _, name := range names {
+		for !strings.HasPrefix(name, common) {
+			common = common[:len(common)-1]
+		}
+	}
+	return strings.LastIndexAny(common, "-._") + 1
 }
 
 // byName returns the indexes of the members in the order of their names.

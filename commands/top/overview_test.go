@@ -191,3 +191,14 @@ func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
 		}
 	}
 }
+
+func TestLongNamesThatDifferInTheirMiddleStayApart(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	for i := range d.Tick.Members {
+		d.Tick.Members[i].Name = fmt.Sprintf("production-cluster-master-%d-pool-default-eu", i+1)
+	}
+	if got := d.shortened(d.Tick.Members[1].Name); got != "…2-pool-default-eu" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -164,7 +164,7 @@ func (d Data) subject(g problemGroup) line {
 	}
 	names = slices.Compact(names)
 	if all := text(strings.Join(names, ", ")); len(names) == 1 || all.width() <= longest {
-		return all.shortened(longestName)
+		return text(output.Abridge(all.plain(), longestName))
 	}
 	return text(output.Count(len(names), "member"))
 }

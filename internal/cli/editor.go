@@ -3,6 +3,7 @@ package cli
 import (
 	"io"
 	"os"
+	"strings"
 	"sync/atomic"
 
 	"golang.org/x/term"
@@ -21,6 +22,14 @@ type editor struct {
 	prompting atomic.Bool // the cursor is behind a prompt
 }
 
+// xtermKeys translates the arrows, Home and End of tmux, screen and the Linux console, which package term does not know.
+type xtermKeys struct{ io.Reader }
+
+func (k xtermKeys) Read(p []byte) (int, error) {
+	n, err := k.Reader.Read(p)
+	return copy(p, strings.NewReplacer("\x1b[1~", "\x1b[H", "\x1b[4~", "\x1b[F", "\x1bO", "\x1b[").Replace(string(p[:n]))), err
+}
+
 // openEditor opens an editor on the terminal of the standard streams.
 func openEditor(prompt string) (Editor, error) {
 	background := func() bool { return inBackground(os.Stdin) }
@@ -34,7 +43,7 @@ func openEditor(prompt string) (Editor, error) {
 	streams := struct {
 		io.Reader
 		io.Writer
-	}{foregroundReader{os.Stdin}, os.Stdout}
+	}{xtermKeys{foregroundReader{os.Stdin}}, os.Stdout}
 	t := term.NewTerminal(streams, prompt)
 	if width, height, err := term.GetSize(int(os.Stdout.Fd())); err == nil {
 		_ = t.SetSize(width, height)

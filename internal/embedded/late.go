@@ -34,8 +34,33 @@ func (l *lateRequests) options() []grpc.ServerOption {
 				return errStopped
 			}
 			defer l.recover(&err)
-			return next(srv, stream)
+			ctx, cancel := context.WithCancel(stream.Context())
+			defer cancel()
+			go l.cancelAtStop(ctx, cancel)
+			if err = next(srv, endingStream{stream, ctx}); l.stopping() {
+				return errStopped
+			}
+			return err
 		}),
+	}
+}
+
+// endingStream is a stream that ends when the server stops. etcd would wait several seconds for an open watch.
+type endingStream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s endingStream) Context() context.Context { return s.ctx }
+
+// cancelAtStop calls cancel when the server stops, unless ctx is done before.
+func (l *lateRequests) cancelAtStop(ctx context.Context, cancel context.CancelFunc) {
+	if server := l.server.Load(); server != nil {
+		select {
+		case <-server.StoppingNotify():
+			cancel()
+		case <-ctx.Done():
+		}
 	}
 }
 

@@ -122,6 +122,8 @@ type archiver struct {
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
+	standbyEnd *archive.Manifest // see followEnd; nil after this run has become active
+
 	// The rest is only used by the goroutine that follows the cluster.
 	writer    archive.Writer
 	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it

@@ -37,6 +37,7 @@ func (a *archiver) archive(ctx context.Context) error {
 	if err := a.resume(ctx); err != nil {
 		return ignoreEnd(ctx, err)
 	}
+	a.standbyEnd = nil
 	a.compareClocks(ctx) // a bucket has sent its time with the listing
 	a.state.setActive(true)
 	if !a.Once {

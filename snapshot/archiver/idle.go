@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -24,15 +25,21 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 func (a *archiver) keepIdle(ctx context.Context) {
 	tick := time.NewTicker(min(a.Interval, time.Second)) // a new archive shows its window at once
 	defer tick.Stop()
-	reported := ""
+	reported, stored := "", false
 	for {
 		select {
 		case <-ctx.Done():
+			if !stored && !errors.Is(context.Cause(ctx), ErrLost) { // without it, the next run could not continue after a first base
+				ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+				defer cancel()
+				_ = a.storeIdle(ending) // the next run reports the gap
+			}
 			return
 		case <-tick.C:
 		}
 		if a.state.idle() != nil {
 			tick.Reset(a.Interval)
+			stored = true
 		}
 		err := a.storeIdle(ctx)
 		if err == nil || ctx.Err() != nil {

@@ -196,3 +196,22 @@ func TestTheArchiveIsLocked(t *testing.T) {
 	r.checkComplete(first, end)
 	r.checkSome(first, 4)
 }
+
+// The watch of a run without a user continues after auth enable.
+func TestARunWithoutAUserNoticesAuthentication(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Interval, r.Connect = time.Hour, nil // the segment stays open; a lock would need a user, too
+	start(t, r.Options)
+	etcdtest.Until(t, "a base", func(context.Context) bool { return len(r.bases()) > 0 })
+	etcdtest.Until(t, "a known state of the users", func(ctx context.Context) bool {
+		_, err := r.Repository.Stat(ctx, archive.Folder(r.bases()[0].ClusterID)+"idle.json")
+		return err == nil
+	})
+	r.write(1)
+	etcdtest.EnableAuth(t, r.client, "secret")
+	r.awaitReport("authentication was turned on")
+	if all := r.segments(); len(all) == 0 || !all[len(all)-1].AuthEnabled {
+		t.Error("the last segment does not say that authentication is on")
+	}
+}

@@ -80,7 +80,9 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 		a.begun = true // the cluster has answered, so the settings are right
 		a.state.setStandby()
 		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
+		stop := a.followEnd(ctx, client)
 		lock, err = etcdlock.Wait(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)
+		stop()
 	case errors.Is(err, etcdlock.ErrNoLease):
 		return a.withoutLock(ctx, client, err)
 	}

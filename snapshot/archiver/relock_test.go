@@ -15,13 +15,23 @@ import (
 )
 
 // absent is a repository that also cannot be listed while it is down.
-type absent struct{ unreliable }
+type absent struct {
+	unreliable
+	asked atomic.Int64 // for the end of the log
+}
 
 func (a *absent) List(ctx context.Context, prefix string) ([]store.Object, error) {
 	if a.down.Load() {
 		return nil, store.ErrUnreachable
 	}
 	return a.Store.List(ctx, prefix)
+}
+
+func (a *absent) ListAfter(ctx context.Context, prefix, after string) ([]store.Object, error) {
+	if a.asked.Add(1); a.down.Load() {
+		return nil, store.ErrUnreachable
+	}
+	return a.Store.ListAfter(ctx, prefix, after)
 }
 
 // revokeLock ends the lease of the active run, and waits until the run has noticed it.
@@ -43,7 +53,7 @@ func (r *rig) awaitReport(text string) {
 func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	repo, opts := &absent{unreliable{Store: r.Repository}}, r.Options
+	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
 	var segments atomic.Int64
 	opts.Repository, opts.Spool, opts.Observe = repo, t.TempDir(), func(s archiver.Status) { segments.Store(int64(s.Segments)) }
 	start(t, opts)
@@ -61,10 +71,30 @@ func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	}
 }
 
+func TestAStandbyTakesOverWhileTheRepositoryIsAway(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	stopActive := start(t, r.Options)
+	r.awaitLog()
+	r.awaitArchived(r.write(1))
+	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
+	var spooled atomic.Int64
+	opts.Repository, opts.Spool, opts.Observe = repo, t.TempDir(), func(s archiver.Status) { spooled.Store(int64(s.SpoolSegments)) }
+	start(t, opts)
+	etcdtest.Until(t, "a standby that knows the end", func(context.Context) bool { return repo.asked.Load() > 1 })
+	repo.down.Store(true)
+	fail(t, stopActive())
+	etcdtest.Until(t, "a segment in the spool", func(context.Context) bool { return r.write(1) > 0 && spooled.Load() > 0 })
+	repo.down.Store(false)
+	end := r.write(1)
+	r.awaitArchived(end)
+	r.checkEnd(end)
+}
+
 func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	repo, opts := &absent{unreliable{Store: r.Repository}}, r.Options
+	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
 	opts.Repository = repo
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
+
+// findTimeout is how long a run that can continue in its spool waits for the repository.
+const findTimeout = 20 * time.Second
 
 // resume finds the end of the log. Without a log, a new one begins after a new base.
 func (a *archiver) resume(ctx context.Context) error {
@@ -24,12 +28,22 @@ func (a *archiver) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	base, newest, err := a.findEnd(ctx, cluster, now.Header.GetRevision())
+	seen, finding := a.provenStandbyEnd(ctx, client), ctx
+	if a.Spool != "" && (spooled != nil || seen != nil || a.end != nil) { // etcd may compact while a repository that is away is asked
+		var cancel context.CancelFunc
+		finding, cancel = context.WithTimeout(ctx, findTimeout)
+		defer cancel()
+	}
+	base, newest, err := a.findEnd(finding, cluster, now.Header.GetRevision())
 	if err != nil && !isUnusable(err) && a.canKeepEnd(ctx) {
 		a.warn("%v; continuing the log in the spool after revision %d", err, a.end.First-1)
 		a.writer.Epoch++
 		a.absent = true
 		return nil
+	}
+	if err != nil && !isUnusable(err) && seen != nil && (spooled == nil || seen.Last > spooled.Last) {
+		a.warn("%v; continuing the log in the spool after revision %d", err, seen.Last)
+		spooled = seen
 	}
 	if spooled != nil && (newest == nil || spooled.Last > newest.Last) {
 		newest, err = spooled, nil // the repository may not be reachable

@@ -106,6 +106,7 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	if errors.Is(err, errStore) {
 		return s.end, err
 	}
+	s.auth.AuthEnabled = s.auth.AuthEnabled || errors.Is(err, errAuthEnabled)
 	if ctx.Err() != nil {
 		err = nil
 	}

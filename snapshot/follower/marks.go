@@ -2,12 +2,15 @@ package follower
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -20,6 +23,9 @@ const (
 	// waitingMarks is the number of marks that can wait for an upload.
 	waitingMarks = time.Hour / markInterval
 )
+
+// errAuthEnabled ends a watch that was started without a user.
+var errAuthEnabled = errors.New("authentication was turned on; restart this run with --user or a client certificate")
 
 // reading is what was read from the cluster at one moment.
 type reading struct {
@@ -47,6 +53,8 @@ func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
 			switch silent := time.Since(answered); {
 			case w.queue.cause() != nil:
 				return
+			case etcd.Is(err, rpctypes.ErrUserEmpty): // the watch would go on
+				w.cancel(errAuthEnabled)
 			case err != nil && silent > silence:
 				w.cancel(fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err))
 			case err == nil:
