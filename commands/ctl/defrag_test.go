@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc"
@@ -37,6 +38,7 @@ func TestASignalWaitsForTheMemberThatDefragments(t *testing.T) {
 			cfg.GRPCAdditionalServerOptions = append(cfg.GRPCAdditionalServerOptions, grpc.ChainUnaryInterceptor(signal))
 		}}).Endpoints()[0]
 		tr := &tree{App: app.New("test", tc.dialect, &cli.Env{Out: io.Discard, Err: io.Discard})}
+		tr.Global.CommandTimeout = time.Minute
 		err := tr.defragOne(ctx, etcd.Config{Endpoints: []string{endpoint}}, &defragged{Endpoint: endpoint}, 0)
 		if (err == nil) != tc.done {
 			t.Errorf("%s: %v, want done %t", name, err, tc.done)

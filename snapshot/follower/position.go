@@ -179,7 +179,7 @@ func checkMember(got, want uint64) error {
 func raftIndex(ctx context.Context, c Client) (index int64, member uint64, err error) {
 	r, err := etcdserverpb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
 	if err != nil {
-		return 0, 0, fmt.Errorf("read the raft index: %w", err)
+		return 0, 0, fmt.Errorf("read the raft index: %w", rpctypes.Error(err))
 	}
 	return int64(r.GetRaftAppliedIndex()), r.GetHeader().GetMemberId(), nil
 }
