@@ -1,10 +1,12 @@
 package commands
 
 import (
+	"context"
 	"io"
 	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/spf13/pflag"
 
@@ -20,8 +22,9 @@ type mute struct{ cli.Terminal }
 
 func (mute) Write(p []byte) (int, error) { return len(p), nil }
 
-// top can run for weeks. The test is not parallel, because it measures the whole process.
+// top can run for weeks.
 func TestACommandInTopLeavesNoMemoryBehind(t *testing.T) {
+	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	list, err := etcdtest.Client(t, endpoint).MemberList(t.Context())
 	if err != nil {
@@ -37,19 +40,13 @@ func TestACommandInTopLeavesNoMemoryBehind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const runs, allowed = 20, 200 << 10 // the commands of one run take 600 KiB
-	heapAfterRuns := func() int64 {
-		for range runs {
-			if code := run(t.Context(), []string{"get", "a"}, output.ID(list.Header.GetClusterId()), mute{}, 80); code != 0 {
-				t.Fatalf("exit code %d", code)
-			}
-		}
-		var m runtime.MemStats
+	terminal := &mute{}
+	used := weak.Make(terminal) // all commands of the run refer to it
+	if code := run(t.Context(), []string{"get", "a"}, output.ID(list.Header.GetClusterId()), terminal, 80); code != 0 {
+		t.Fatalf("exit code %d", code)
+	}
+	etcdtest.Until(t, "the release of the commands", func(context.Context) bool {
 		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	if before, after := heapAfterRuns(), heapAfterRuns(); after-before > runs*allowed {
-		t.Errorf("each run leaves %s behind", output.Bytes((after-before)/runs))
-	}
+		return used.Value() == nil
+	})
 }

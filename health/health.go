@@ -243,6 +243,8 @@ type Status struct {
 	Errors         []string `json:"errors"` // errors in the status that are not alarms
 
 	DowngradeTarget string `json:"downgradeTarget,omitempty"` // the version of an enabled downgrade
+
+	ReadAt time.Time `json:"-"` // later than the time of the report if a silent member has delayed it
 }
 
 // Fragmented returns the unused share of the database file.

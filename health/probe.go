@@ -131,7 +131,7 @@ func (p *probe) status(ctx context.Context) error {
 		quota = p.Status.QuotaBytes
 	}
 	p.Status = statusOf(resp)
-	p.Status.QuotaBytes = quota
+	p.Status.QuotaBytes, p.Status.ReadAt = quota, time.Now()
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -91,9 +92,9 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 		return err
 	}
 	defer client.Close()
-	if err = t.moveLeader(ctx, client, leader, next.ID, members...); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return hint.With(fmt.Errorf("%s has not taken over within %s; it may still become the leader", next.Label(), output.Duration(t.Global.CommandTimeout)),
-			"check whether it answers, and who leads:\n  etcdkit health")
+	err = t.moveLeader(ctx, client, leader, next.ID, members...)
+	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || err != nil && strings.Contains(err.Error(), "leader transfer took too long")) {
+		return hint.With(fmt.Errorf("%s has not taken over in time", next.Label()), "check whether it answers, and who leads:\n  etcdkit health")
 	}
 	return err
 }

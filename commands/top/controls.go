@@ -44,7 +44,11 @@ func (v View) choices(width int) []line {
 		for len(typed) > 0 && text(name+string(typed)+"_").width() > width {
 			typed = typed[1:]
 		}
-		return []line{{styled(name+string(typed)+"_", strong), piece{"   such as " + examples, faint}}}
+		l := line{styled(name+string(typed)+"_", strong), piece{"   such as " + examples, faint}}
+		if l.width() > width {
+			l = l[:1]
+		}
+		return []line{l}
 	}
 	if v.jumping {
 		return prompt("resource: ", "pods, deploy or cm shop")

@@ -101,7 +101,7 @@ func (t table) matching(filter string) table {
 		for i, c := range r.cells {
 			texts[i] = c.plain()
 		}
-		return !f.Selects(texts...)
+		return !f.Selects(append(texts, r.member)...) // a cell may show only a part of that name
 	})
 	return t
 }

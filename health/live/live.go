@@ -3,6 +3,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -174,15 +175,22 @@ func (m *Monitor) revisionRate(t *Tick) float64 {
 	if m.last == nil {
 		return 0
 	}
-	var before int64
-	for _, member := range m.last.Members {
-		if member.Status != nil {
-			before = max(before, member.Status.Revision)
-		}
-	}
-	seconds := t.Time.Sub(m.last.Time).Seconds()
+	before, from := m.last.newestRevision()
+	_, to := t.newestRevision()
+	seconds := to.Sub(from).Seconds()
 	if before == 0 || t.Revision < before || seconds <= 0 {
 		return 0
 	}
 	return float64(t.Revision-before) / seconds
+}
+
+// newestRevision returns the highest revision of the members, or 0, and when it was read.
+func (t *Tick) newestRevision() (revision int64, at time.Time) {
+	at = t.Time
+	for _, member := range t.Members {
+		if s := member.Status; s != nil && s.Revision > revision {
+			revision, at = s.Revision, cmp.Or(s.ReadAt, t.Time)
+		}
+	}
+	return revision, at
 }

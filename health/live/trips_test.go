@@ -2,6 +2,7 @@ package live
 
 import (
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/health"
 )
@@ -18,5 +19,18 @@ func TestARoundTripStaysUntilEtcdMeasuresItAgain(t *testing.T) {
 		if h.trips["a"] != step.want {
 			t.Errorf("step %d: got %v, want %v", i, h.trips["a"], step.want)
 		}
+	}
+}
+
+func TestASilentMemberDoesNotRaiseTheRevisionRate(t *testing.T) {
+	t.Parallel()
+	var m Monitor
+	report := func(began, read, revision int64) health.Report {
+		member := health.Member{Status: &health.Status{Revision: revision, ReadAt: time.Unix(read, 0)}}
+		return health.Report{Facts: health.Facts{Time: time.Unix(began, 0), Members: []health.Member{member}}}
+	}
+	m.add(report(10, 10, 100))
+	if got := m.add(report(12, 14, 140)).RevisionRate; got != 10 {
+		t.Errorf("got %v revisions a second, want 10", got)
 	}
 }

@@ -16,6 +16,7 @@ type Filter struct {
 func NewFilter(text string) (f Filter) {
 	text, f.inverse = strings.CutPrefix(strings.ToLower(text), "!")
 	for choice := range strings.SplitSeq(text, "|") {
+		choice = strings.TrimSuffix(strings.TrimPrefix(choice, "^"), "$") // a habit from other tools
 		if words := strings.Fields(strings.ReplaceAll(choice, ".*", " ")); len(words) > 0 {
 			f.choices = append(f.choices, words)
 		}
