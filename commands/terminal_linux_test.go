@@ -241,6 +241,7 @@ func TestATerminalGetsNamesAndRevisions(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"def":                      `"def" is short for "defrag"`,
+		"defrag":                   "Defragmented " + endpoint + " in ",
 		"member lis":               `"lis" is short for "member list"`,
 		"move-leader m1":           "m1 is already the leader",
 		"watch --prefix / --rev 1": "PUT at revision 2",

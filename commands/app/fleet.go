@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -152,7 +153,7 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 	if end < 0 {
 		end = len(line)
 	}
-	line = slices.Insert(line, end, "--context=", "--context="+name, "--all-contexts=false", "--no-headers=false", "--write-out=json") // the last value of a flag counts
+	line = slices.Insert(line, end, "--context="+config.NoContexts, "--context="+name, "--all-contexts=false", "--no-headers=false", "--write-out=json") // the last value of a flag counts
 	run := contextRun{Context: name, ExitCode: a.Rerun(ctx, &env, line)}
 	if result := bytes.TrimSpace(out.Bytes()); json.Valid(result) {
 		run.Result = result

@@ -189,7 +189,9 @@ func (t *tree) defragLine(good, bad io.Writer, d defragged) {
 		fmt.Fprintf(good, "Skipped etcd member[%s]: etcd does not defragment learners\n", d.Endpoint)
 		return
 	}
-	if d.OK {
+	if d.OK && t.OutTTY && !t.upstream() {
+		output.Text(good, 0, strings.TrimSuffix(fmt.Sprintf("Defragmented %s in %s; %s", d.Endpoint, output.Duration(d.took), d.sizes()), "; "))
+	} else if d.OK {
 		line := fmt.Sprintf("Finished defragmenting etcd member[%s]. took %s", d.Endpoint, d.took)
 		if sizes := d.sizes(); sizes != "" {
 			line += "; " + sizes
@@ -215,7 +217,7 @@ func (t *tree) printDefrags(all []defragged) error {
 		table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, d := range all {
-				rows = append(rows, []string{d.Endpoint, fmt.Sprint(d.OK), d.took.String(), d.sizes(), d.Error})
+				rows = append(rows, []string{d.Endpoint, fmt.Sprint(d.OK), output.Duration(d.took), d.sizes(), d.Error})
 			}
 			return []string{"endpoint", "ok", "took", "size", "error"}, rows
 		},

@@ -46,17 +46,22 @@ func (f *Flags) ContextInUse() string {
 }
 
 // contextList is the value of --context. A repeated flag adds to the list, because the last one alone could hide a cluster.
-// An empty name clears it.
 type contextList struct{ names *string }
 
 func (l contextList) Type() string   { return "string" }
 func (l contextList) String() string { return *l.names }
 
 func (l contextList) Set(name string) error {
-	if name == "" || *l.names == "" || *l.names == name { // completion parses a line twice
+	switch {
+	case name == NoContexts:
+		*l.names = ""
+	case *l.names == "" || *l.names == name: // completion parses a line twice
 		*l.names = name
-	} else {
+	default:
 		*l.names += "," + name
 	}
 	return nil
 }
+
+// NoContexts is a value of --context that drops the earlier ones. A user cannot type it.
+const NoContexts = "\x00"

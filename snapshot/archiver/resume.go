@@ -28,7 +28,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	seen, finding := a.provenStandbyEnd(ctx, client), ctx
+	seen, finding := a.provenStandbyEnd(ctx, client, now.Header.GetRevision()), ctx
 	if a.Spool != "" && (spooled != nil || seen != nil || a.end != nil) { // etcd may compact while a repository that is away is asked
 		var cancel context.CancelFunc
 		finding, cancel = context.WithTimeout(ctx, findTimeout)

@@ -33,11 +33,11 @@ func (a *archiver) followEnd(ctx context.Context, client Client) (stop func()) {
 }
 
 // provenStandbyEnd returns the last segment that this run has seen as a standby if the cluster continues it, else nil. The active
-// run may have archived more since, so an end that the cluster does not prove is not evidence of a gap.
-func (a *archiver) provenStandbyEnd(ctx context.Context, client Client) *archive.Manifest {
+// run may have archived more since, so an end that the cluster does not prove is not evidence of a gap. It never watches a large backlog.
+func (a *archiver) provenStandbyEnd(ctx context.Context, client Client, revision int64) *archive.Manifest {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if a.standbyEnd == nil || follower.AfterSegment(a.standbyEnd).Check(ctx, client) != nil {
+	if a.standbyEnd == nil || revision-a.standbyEnd.Last > a.MaxBacklog || follower.AfterSegment(a.standbyEnd).Check(ctx, client) != nil {
 		return nil
 	}
 	return a.standbyEnd

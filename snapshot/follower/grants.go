@@ -69,7 +69,7 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
 	}
 }
 
-// readMembers reads s.members once. The leases of a member that is added later only take more requests.
+// readMembers reads s.members once. The leases of a member that is added later need the same proof as those of a client.
 func (s *segments) readMembers(ctx context.Context) error {
 	if len(s.members) > 0 {
 		return nil
