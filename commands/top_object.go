@@ -33,15 +33,16 @@ func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written, 
 		}
 		defer func() { err = errors.Join(err, keys.Close()) }()
 		f := &followedKey{keys: keys.Live, reader: &objects.Reader{Keys: keys.Source, Prefixes: prefixes}, key: w.Key, seen: w.Revision}
-		if described {
-			f.now = a.Now
-		}
 		for {
 			page, err := f.read(ctx)
 			if err != nil {
 				return err
 			}
 			send(func(d *top.Data) { d.Object = page })
+			if described && f.now == nil { // the page does not wait for the Events, which can be many
+				f.now = a.Now
+				continue
+			}
 			if err := sleep.For(ctx, o.interval); err != nil {
 				return err
 			}
@@ -100,29 +101,55 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 
 // updateDescription describes the object again, because its Events and ages change without it. The Events can be many,
 // so it pauses as a list does.
-func (f *followedKey) updateDescription(ctx context.Context) (err error) {
+func (f *followedKey) updateDescription(ctx context.Context) error {
 	if f.now == nil || f.newest == nil || f.now().Before(f.due) {
 		return nil
 	}
 	began, page := f.now(), *f.page // the view may be drawing the old page
-	if page.Description, err = f.describe(ctx, f.newest); err != nil {
+	fields, err := f.describe(ctx, f.newest)
+	if err != nil {
 		return err
 	}
+	page.Description, page.State = treeText(fields), treeText(stateIn(fields))
 	f.page, f.due = &page, f.now().Add(listPause*f.now().Sub(began))
 	return nil
 }
 
 // describe returns what kube describe prints for a record that is a readable object.
-func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (string, error) {
+func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (objects.Fields, error) {
 	item, _ := f.reader.Item(ctx, record)
 	d, resource := describe.New(f.now()), resourceNames{}.resource(item)
 	if err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}}); err != nil {
-		return "", err
+		return nil, err
 	}
-	fields, err := d.Describe(item, resource)
+	return d.Describe(item, resource)
+}
+
+func treeText(fields objects.Fields) string {
 	var text strings.Builder
 	writeTree(&text, "", fields)
-	return text.String(), err
+	return text.String()
+}
+
+// stateIn returns the parts of a description that say whether an object works: its state, that of its containers, and its Events.
+func stateIn(description objects.Fields) (state objects.Fields) {
+	for _, f := range description {
+		switch f.Name {
+		case "Status", "Ready", "Replicas", "State", "Last State", "Restart Count", "Events":
+			if f.Value != "<none>" {
+				state = append(state, f)
+			}
+		case "Containers", "Init Containers":
+			containers, _ := f.Value.(objects.Fields)
+			for _, c := range containers {
+				details, _ := c.Value.(objects.Fields)
+				if c.Name, c.Value = "Container "+c.Name, stateIn(details); stateIn(details) != nil {
+					state = append(state, c)
+				}
+			}
+		}
+	}
+	return state
 }
 
 // recentRevisions reads a key backwards from a revision. It returns one revision more than top shows,

@@ -134,7 +134,7 @@ func parseOp(ctx context.Context, t *tree, line string) (clientv3.Op, error) {
 	root := requestsRoot(t, put, get, del)
 	root.SetArgs(args)
 	if err := root.ExecuteContext(ctx); err != nil || !found {
-		return op, errInput(fmt.Errorf("invalid txn request: %s", line))
+		return op, errInput(reworded(fmt.Errorf("invalid txn request: %s", line), "invalid txn request: %s; want get, put or del with its arguments", line))
 	}
 	return op, opErr
 }

@@ -14,6 +14,9 @@ import (
 // lowestChart is the least number of rows in a chart.
 const lowestChart = 3
 
+// axisStep keeps the label of a time axis from changing with each update.
+const axisStep = 5 * time.Second
+
 // measure is what a chart shows.
 type measure struct {
 	title  string
@@ -117,7 +120,8 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 		p.title = append(p.title, piece{"  max " + m.format(high), faint})
 	}
 	plot := max(1, width-scaleWidth-len(" |"))
-	for row, curve := range curveRows(peaks(stretched(series, plot), plot), top, height) {
+	points := stretched(series, plot)
+	for row, curve := range curveRows(peaks(points, plot), top, height) {
 		scale := ""
 		switch {
 		case row == height-1:
@@ -131,7 +135,8 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 		p.rows = append(p.rows, append(line{{scale, faint}}.pad(scaleWidth, true), piece{s.stroke(" ┤"), faint}, piece{s.stroke(curve), advised}))
 	}
 	if n := len(course); n > 1 {
-		p.right = line{{"the last " + output.Roughly(course[n-1].Time.Sub(course[0].Time).Round(time.Second)), faint}}
+		whole := course[n-1].Time.Sub(course[0].Time) * time.Duration(n*max(plot, len(points))) / time.Duration((n-1)*len(points))
+		p.left, p.right = line{{output.Roughly(max(axisStep, whole.Round(axisStep))) + " ago", faint}}, line{{"now", faint}}
 	}
 	return p
 }

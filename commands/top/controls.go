@@ -87,11 +87,12 @@ func (v View) keys() []string {
 	case v.acting:
 		return []string{"q quit", "Esc back", "Enter run", "y copy", "p quit and print", "up/down select"}
 	case v.object != nil:
-		return slices.Insert(page, 2, "y YAML", "d describe", "Enter changes", "? help", "a actions")
+		others := slices.Delete([]string{"Enter summary", "y YAML", "d describe"}, int(v.page), int(v.page)+1)
+		return slices.Insert(page, 2, append(others, "? help", "a actions")...)
 	case v.opened:
 		return append(page, "? help", "a actions")
 	case v.scope != nil:
-		enter, _, _ := strings.Cut(cmp.Or(v.children, "changes"), ".")
+		enter, _, _ := strings.Cut(cmp.Or(v.children, "summary"), ".")
 		list = slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")
 	case v.Panel == Writers:
 		list = slices.Insert(list, 3, "g group")

@@ -231,7 +231,7 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 		v.opened, v.acting = false, false
 		return v, item{}
 	}
-	if selected = items[v.cursor.at]; v.opened && selected.object != nil && (selected.children.Group == "" || v.page != changesPage) {
+	if selected = items[v.cursor.at]; v.opened && selected.object != nil && (selected.children.Group == "" || v.page != summaryPage) {
 		v.opened, v.object = false, selected.object
 	}
 	return v, selected

@@ -50,7 +50,7 @@ func (g group) of(r *objects.Rates) []objects.Rate {
 type objectPage int
 
 const (
-	changesPage objectPage = iota
+	summaryPage objectPage = iota
 	yamlPage
 	descriptionPage
 )

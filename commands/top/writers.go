@@ -23,7 +23,8 @@ type Object struct {
 	YAML     string      // the object without secrets; "" for other keys
 	// Description is what kube describe prints; "" unless the feed was asked for it.
 	Description string
-	Err         error // why it could not be read
+	State       string // the parts of Description that say whether the object works
+	Err         error  // why it could not be read
 }
 
 // scope is a group whose objects are listed.
@@ -98,7 +99,7 @@ func (v View) listedGroup(r *objects.Rates) group {
 
 // objectPath returns the title of the page of the opened object. It omits a name that does not fit the width.
 func (v View) objectPath(width int) string {
-	page := [...]string{"changes", "YAML", "description"}[v.page]
+	page := [...]string{"summary", "YAML", "description"}[v.page]
 	if whole := v.Panel.title() + " > " + v.object.Name + " > " + page; text(whole).width() <= width-borderColumns-len("  ") {
 		return whole
 	}
@@ -154,7 +155,13 @@ func (o *Object) pageLines(page objectPage, width int) (all []line) {
 	if body := map[objectPage]string{yamlPage: o.YAML, descriptionPage: o.Description}[page]; body != "" {
 		return append([]line{nil}, fieldLines(body, width)...)
 	}
-	if page != changesPage && o.YAML == "" && o.Err == nil {
+	if page == descriptionPage && o.YAML != "" && o.Err == nil {
+		return []line{nil, text("Reading its Events.")}
+	}
+	if o.State != "" {
+		all = append([]line{nil}, fieldLines(o.State, width)...)
+	}
+	if page != summaryPage && o.YAML == "" && o.Err == nil {
 		all = wrap("top shows only the values of Kubernetes objects that it can decode.", faint, 0, width)
 	}
 	all = append(all, o.changeLines(width)...)
@@ -217,7 +224,7 @@ func (o *Object) changeLines(width int) []line {
 
 // followObject reads the object that is open or previewed, and stops when it is no longer shown.
 func (s *session) followObject(ctx context.Context) {
-	shown, described := cmp.Or(s.view.object, s.view.preview), s.view.object != nil && s.view.page == descriptionPage
+	shown, described := cmp.Or(s.view.object, s.view.preview), s.view.object != nil && s.view.page != yamlPage
 	if s.followed == shown && s.described == described {
 		return
 	}

@@ -2,8 +2,10 @@ package embedded
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -37,8 +39,11 @@ func (l *lateRequests) options() []grpc.ServerOption {
 			ctx, cancel := context.WithCancel(stream.Context())
 			defer cancel()
 			go l.cancelAtStop(ctx, cancel)
-			if err = next(srv, endingStream{stream, ctx}); l.stopping() {
+			switch err = next(srv, endingStream{stream, ctx}); {
+			case l.stopping():
 				return errStopped
+			case errors.Is(stream.Context().Err(), rpctypes.ErrGRPCNoLeader): // ctx does not pass this reason on
+				return rpctypes.ErrGRPCNoLeader
 			}
 			return err
 		}),
