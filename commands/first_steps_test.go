@@ -22,10 +22,11 @@ func TestWhatNewUsersType(t *testing.T) {
 		{line: "lease grant -- -5m", want: "invalid TTL"},
 		{line: "get a --rev 99", want: "the current revision is 2"},
 		{line: "txn", input: "mod(\"a\") > 0\n\n\n\n", want: "want double quotes"},
-		{line: "get a", variable: "ETCDCTL_WRITE_OUT=table", want: "the variable ETCDCTL_WRITE_OUT sets this format"},
+		{line: "del a", variable: "ETCDCTL_WRITE_OUT=table", want: "the variable ETCDCTL_WRITE_OUT sets this format"},
 		{line: "del a --context a --context b --config " + contexts, want: "one context"},
 		{line: "txn", input: "valu(a) = 1\n\n\n\n", want: "unknown target valu"},
 		{line: "get a -o yaml", want: "kvs:\n- key: \"YQ==\"\n  create_revision: 2\n"},
+		{line: "get a -o wide", want: "KEY  REVISION  CREATED  VERSION  SIZE  LEASE  VALUE\na    2         2        1        1 B   -      1\n"},
 		{line: "snapshot verify " + file + "/", want: "omit the slash"},
 	} {
 		s.environ, s.stdin = strings.Fields(tc.variable), strings.NewReader(tc.input)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -134,9 +135,9 @@ func treeText(fields objects.Fields) string {
 // stateIn returns the parts of a description that say whether an object works: its state, that of its containers, and its Events.
 func stateIn(description objects.Fields) (state objects.Fields) {
 	for _, f := range description {
-		switch f.Name {
-		case "Status", "Ready", "Replicas", "State", "Last State", "Restart Count", "Events":
-			if f.Value != "<none>" {
+		switch strings.TrimSpace(f.Name) {
+		case "Status", "Ready", "Replicas", "State", "Last State", "Reason", "Message", "Exit Code", "Restart Count", "Events":
+			if !slices.Equal(linesBeside(f.Value), []string{"<none>"}) {
 				state = append(state, f)
 			}
 		case "Containers", "Init Containers":

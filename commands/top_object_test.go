@@ -113,3 +113,14 @@ func TestTopKeepsItsLimitInTmuxOnAServer(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSummaryOfAnObjectHasItsStateAndItsEvents(t *testing.T) {
+	t.Parallel()
+	container := objects.Fields{{Name: "Image", Value: "web:1"}, {Name: "State", Value: "Waiting"}, {Name: "  Reason", Value: "CrashLoopBackOff"}}
+	got := treeText(stateIn(objects.Fields{
+		{Name: "Name", Value: "web"}, {Name: "Containers", Value: objects.Fields{{Name: "app", Value: container}}}, {Name: "Events", Value: "<none>"},
+	}))
+	if want := "Container app: State: Waiting Reason: CrashLoopBackOff"; strings.Join(strings.Fields(got), " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -166,7 +166,7 @@ func (t *tree) statusResult(all []endpointStatus) result {
 		table: table,
 		optional: []string{
 			"downgrade enabled", "downgrade target version", "storage version", "percentage not in use", "raft applied index", "raft term", "quota",
-			"in use", "raft index", "version", "is learner", "errors",
+			"raft index", "in use", "version", "is learner", "errors",
 		},
 		simple: func(w io.Writer) {
 			_, rows := table()

@@ -43,6 +43,7 @@ The values of Kubernetes objects are binary; "etcdkit kube get" decodes them.
 
   etcdkit get greeting
   etcdkit get --prefix /app/ --keys-only
+  etcdkit get --prefix /app/ -o table
   etcdkit get certificate --raw > cert.pem
   etcdkit get --prefix /app/ --null | xargs -0 -n2 echo
 
@@ -55,7 +56,7 @@ func newGetCmd(t *tree) *cobra.Command {
 		opts.bindNative(cmd.Flags())
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error { return runGet(ctx, t, args, *opts) })
-	return t.offer(cmd, output.Fields, output.Protobuf)
+	return t.offer(cmd, output.Table, output.Fields, output.Protobuf)
 }
 
 // getCmd returns the command without its action, which differs in txn.
@@ -177,12 +178,14 @@ func (o *getOptions) checkNative(t *tree) error {
 	switch {
 	case t.upstream():
 		return nil
-	case (o.raw || o.null || o.valueOnly) && t.Format != output.Simple:
+	case (o.raw || o.null || o.valueOnly) && (t.Format != output.Simple || t.wantsTable()):
 		return cli.Usagef("--raw, --null and --print-value-only require -o simple")
 	case o.raw && (o.null || o.keysOnly || o.countOnly):
 		return cli.Usagef("--raw cannot be used with --null, --keys-only or --count-only")
 	case o.keysOnly && o.valueOnly:
 		return cli.Usagef("--keys-only cannot be used with --print-value-only")
+	case o.countOnly && t.wantsTable():
+		return cli.Usagef("--count-only cannot be used with -o table or -o wide")
 	case o.text && t.Format != output.JSON && t.Format != output.YAML:
 		return cli.Usagef("--text requires -o json or -o yaml")
 	case o.raw && t.OutTTY:

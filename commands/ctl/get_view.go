@@ -106,6 +106,9 @@ func rangeForm(t *tree, opts getOptions, w *bufio.Writer) (rangeWriter, error) {
 			return nil, codedf(exitBadFeature, "table not supported as output format")
 		}
 	}
+	if t.wantsTable() {
+		return &tableRange{t: t, keysOnly: opts.keysOnly}, nil
+	}
 	v := t.kvView()
 	v.valueOnly = opts.valueOnly
 	switch t.Format {
@@ -158,6 +161,9 @@ func (g *getView) end(err error) error {
 		return err
 	}
 	g.inUse.end(g.head)
+	if table, ok := g.inUse.(*tableRange); ok && table.err != nil {
+		return table.err
+	}
 	if err := g.out.Flush(); err != nil || g.pairsShown > 0 || g.head.GetCount() > 0 {
 		g.noteObjects()
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -24,8 +25,9 @@ type job struct {
 
 	visible  bool      // the page reaches the end of the question
 	drawn    time.Time // when the question was sent to the terminal completely
+	choosing bool      // the user types the folder of a backup
 	console  *console  // nil until the user has confirmed the command
-	typed    string    // the answer to a question of the command
+	typed    string    // that folder, or the answer to a question of the command
 	follows  bool      // the page shows the end of the output
 	began    time.Time
 	took     time.Duration
@@ -112,6 +114,8 @@ func (s *session) pressInJob(ctx context.Context, key string) (handled bool) {
 	j := s.view.job
 	s.view.notice, s.view.unused = "", ""
 	switch {
+	case j.choosing:
+		j.choose(key)
 	case j.console == nil:
 		return s.confirm(ctx, key)
 	case j.isRunning() && key == "ctrl+c":
@@ -138,6 +142,8 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	switch {
 	case stepsOfKey(key) != 0:
 		s.view = s.view.read(key)
+	case key == "f" && j.savesLocally():
+		j.choosing, j.typed = true, s.shown.PreviousBackup
 	case key == "enter":
 		s.view.notice = "Press y to run the command, or Esc to cancel."
 	case key != "y":
@@ -149,6 +155,21 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 		s.view.notice = "Read the question first. Then press y again."
 	}
 	return true
+}
+
+// choose handles a key while the user types the folder of a backup. The new question must be read again.
+func (j *job) choose(key string) {
+	switch key {
+	case "enter":
+		if place := strings.TrimSpace(j.typed); place != "" {
+			j.runnable = j.savingTo(place)
+		}
+	case "esc", "ctrl+c":
+	default:
+		j.typed = edited(j.typed, key)
+		return
+	}
+	j.choosing, j.typed, j.drawn = false, "", time.Time{}
 }
 
 // roundTrip returns how long a screen and the answer to it are on their way.
@@ -260,6 +281,9 @@ func (j *job) title() line {
 // lines returns the command, and below it the question or the output.
 func (j *job) lines(d Data, width int) []line {
 	all := append(commandLines(j.command, 0, width), nil)
+	if j.choosing {
+		return append(all, line{styled("folder: "+j.typed+"_", strong)}.broken(width)...)
+	}
 	if j.console == nil {
 		cluster := "cluster " + j.clusterID
 		if d.Context != "" {
@@ -271,8 +295,8 @@ func (j *job) lines(d Data, width int) []line {
 			}
 		}
 		effect := j.effect
-		if d.PreviousBackup != "" && slices.Contains(j.args, LocalRepository) {
-			effect += " The previous backup went to " + d.PreviousBackup + "; to save there, configure it as a repository."
+		if d.PreviousBackup != "" && j.savesLocally() {
+			effect += " The previous backup went to " + d.PreviousBackup + "; press f to save there."
 		}
 		return slices.Concat(all, wrap(effect, plain, 0, width), []line{nil}, wrap("Press y to run it for "+cluster+".", warning, 0, width))
 	}
@@ -288,6 +312,10 @@ func (j *job) lines(d Data, width int) []line {
 func (j *job) keys() []string {
 	_, hasPlan := j.nextCommand()
 	switch {
+	case j.choosing:
+		return []string{"Enter choose", "Esc back", "Ctrl-U clear"}
+	case j.console == nil && j.savesLocally():
+		return []string{"y run", "f other folder", "Esc cancel"}
 	case j.console == nil:
 		return []string{"y run", "Esc cancel"}
 	case hasPlan:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -246,6 +247,21 @@ func TestOverASlowLinkAYMustComeLater(t *testing.T) {
 		d.Bandwidth, d.view.job = DefaultBandwidth, &job{drawn: time.Now().Add(-readingTime)}
 		if d.confirm(t.Context(), "y"); d.view.job.isRunning() {
 			t.Error("the command runs before the user can have seen its question")
+		}
+	})
+}
+
+func TestABackupCanGoToAnotherFolder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.fresh.Repository, d.fresh.PreviousBackup = LocalRepository, "/old"
+		d.shows("", "B backup")
+		d.shows("B", "went to /old")
+		d.shows("f", "folder: /old_")
+		d.shows("\x15-my yard\ry", "Read the question first")
+		if d.shows("y", "done in"); !slices.Equal(d.ran, []string{"00000000000000c1 snapshot save ./-my yard/"}) {
+			t.Errorf("ran %q", d.ran)
 		}
 	})
 }

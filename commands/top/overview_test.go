@@ -29,7 +29,7 @@ func TestAChartHasAxesAndClipsASpike(t *testing.T) {
 │    >5.0 ┤       ───╮         │
 │         ┤          │  ╭───── │
 │       0 ┤          ╰──╯      │
-╰─────────────── the last 6 s ─╯`
+╰─ 15 s ago ───────────── now ─╯`
 	if got != want {
 		t.Errorf("got%s\nwant%s", got, want)
 	}

@@ -64,6 +64,21 @@ func runnableOf(command string) (r runnable, ok bool) {
 	return r, true
 }
 
+// savesLocally reports whether the command saves a backup although no repository is configured.
+func (r runnable) savesLocally() bool { return slices.Contains(r.args, LocalRepository) }
+
+// savingTo returns the command for another folder or bucket, if it savesLocally. The slash keeps it from replacing a file.
+func (r runnable) savingTo(place string) runnable {
+	if place = strings.TrimSuffix(place, "/") + "/"; strings.HasPrefix(place, "-") {
+		place = "./" + place
+	}
+	r.args = slices.Clone(r.args)
+	r.args[slices.Index(r.args, LocalRepository)] = place
+	r.command = hint.ShellLine(append([]string{"etcdkit"}, r.args...)...)
+	r.effect = "It saves a backup to " + place + ". It contains all data of the cluster, and is not encrypted."
+	return r
+}
+
 // allows reports whether the user may run a command in this view.
 func (v View) allows(r runnable) bool { return !r.changes || !v.readOnly }
 
