@@ -27,6 +27,7 @@ func TestWhatNewUsersType(t *testing.T) {
 		{line: "txn", input: "valu(a) = 1\n\n\n\n", want: "unknown target valu"},
 		{line: "get a -o yaml", want: "kvs:\n- key: \"YQ==\"\n  create_revision: 2\n"},
 		{line: "get a -o wide", want: "KEY  REVISION  CREATED  VERSION  SIZE  LEASE  VALUE\na    2         2        1        1 B   -      1\n"},
+		{line: "he", want: "ambiguous: health, help"},
 		{line: "snapshot verify " + file + "/", want: "omit the slash"},
 	} {
 		s.environ, s.stdin = strings.Fields(tc.variable), strings.NewReader(tc.input)

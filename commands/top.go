@@ -153,6 +153,15 @@ func (o topOptions) monitor(ctx context.Context, a *app.App) (*live.Monitor, err
 	}}, nil
 }
 
+// adviseTick is App.AdviseNext, and also names the default endpoint if nothing answers there.
+func adviseTick(a *app.App, t *live.Tick, endpoints []string) (nextStep func(string) string) {
+	nextStep = a.AdviseNext(&t.Report, endpoints)
+	if tried := a.DefaultEndpoint(); tried != "" && !t.Answered() && len(t.Problems) > 0 {
+		t.Problems[0].Next = "no endpoint given; tried " + tried + "\n" + t.Problems[0].Next
+	}
+	return nextStep
+}
+
 // printTop prints one line of JSON for each measurement.
 func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 	m, err := opts.monitor(ctx, a)
@@ -162,7 +171,7 @@ func printTop(ctx context.Context, a *app.App, opts topOptions) error {
 	a.Endless()
 	enough, printed := errors.New("printed --count lines"), 0
 	err = m.Run(ctx, opts.interval, func(t *live.Tick) error {
-		a.AdviseNext(&t.Report, m.Endpoints)
+		adviseTick(a, t, m.Endpoints)
 		if err := a.Format.Print(a.Selecting(a.Out), output.Result{JSON: t}); err != nil {
 			return err
 		}
@@ -257,10 +266,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			// The history restarts when the user returns to this cluster.
 			m := live.Monitor{Doors: settings.Doors, Endpoints: settings.Endpoints, Options: settings.Options, Patience: settings.Patience, Preview: true}
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
-				nextStep := a.AdviseNext(&t.Report, m.Endpoints)
-				if tried := a.DefaultEndpoint(); tried != "" && !t.Answered() && len(t.Problems) > 0 {
-					t.Problems[0].Next = "no endpoint given; tried " + tried + "\n" + t.Problems[0].Next
-				}
+				nextStep := adviseTick(a, t, m.Endpoints)
 				panels.tick.Store(t)
 				previous := ""
 				if repo.Location == top.LocalRepository {

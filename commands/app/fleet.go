@@ -164,10 +164,11 @@ func (a *App) runContext(ctx context.Context, name string) contextRun {
 			run.Error, run.Hint = f.Error, f.Hint
 			continue
 		}
-		if !hint.IsCommand(message) {
-			message = a.Name + ": " + name + ": " + strings.TrimPrefix(message, a.Name+": ")
+		if hint.IsCommand(message) {
+			_, _ = io.WriteString(a.Err, message)
+		} else {
+			a.printMessage("", name+": "+strings.TrimSpace(strings.TrimPrefix(message, a.Name+": ")))
 		}
-		_, _ = io.WriteString(a.Err, message)
 	}
 	return run
 }

@@ -88,7 +88,9 @@ func runNativeMirror(ctx context.Context, t *tree, args []string, opts mirrorOpt
 		},
 		Timeout: t.Global.CommandTimeout, GiveUp: opts.native.giveUp, Note: t.Note,
 	}
+	answered := t.Waiting(time.Second, "both clusters to answer")
 	resumes, err := m.Prepare(ctx)
+	answered()
 	if at, ok := errors.AsType[*mirror.DestinationError](err); ok && ctx.Err() == nil {
 		return aboutDestination(etcd.Diagnose(ctx, dest, at.Err))
 	}

@@ -197,6 +197,8 @@ func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 		fmt.Fprintf(s.t.Err, "Invalid command: %s (watch and progress supported)\n", line)
 	case words[0] == "progress":
 		return false, s.client.RequestProgress(clientv3.WithRequireLeader(ctx))
+	case words[0] != "watch" && !s.t.upstream():
+		fmt.Fprintf(s.t.Err, "unknown command %q; type watch KEY, or progress\n", words[0])
 	case words[0] != "watch":
 		fmt.Fprintf(s.t.Err, "Invalid command %s (only support watch)\n", line)
 	case len(words) < 2 && s.envKey == "":

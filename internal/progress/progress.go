@@ -26,8 +26,11 @@ const (
 	settle = time.Second
 )
 
-// A live line begins with EraseLine, which clears the current line of a terminal, and ends with WrapOn.
-const EraseLine, WrapOn = "\r\x1b[K", "\x1b[?7h"
+// The sequences around the text of a live line.
+const (
+	EraseLine = "\r\x1b[K" // before it: clears the current line of a terminal
+	WrapOn    = "\x1b[?7h" // after it
+)
 
 // A Meter prints the progress of one job.
 type Meter struct {

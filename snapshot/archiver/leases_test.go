@@ -14,11 +14,11 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
-// grantAgain revokes a lease if it exists, and grants its ID with another time to live.
-func (r *rig) grantAgain(id clientv3.LeaseID, ttl int64) {
+// grantAgain revokes lease 7 if it exists, and grants its ID with another time to live.
+func (r *rig) grantAgain(ttl int64) {
 	r.t.Helper()
-	_, _ = r.client.Revoke(r.t.Context(), id)
-	_, err := pb.NewLeaseClient(r.client.ActiveConnection()).LeaseGrant(r.t.Context(), &pb.LeaseGrantRequest{ID: int64(id), TTL: ttl})
+	_, _ = r.client.Revoke(r.t.Context(), 7)
+	_, err := pb.NewLeaseClient(r.client.ActiveConnection()).LeaseGrant(r.t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: ttl})
 	fail(r.t, err)
 }
 
@@ -52,12 +52,12 @@ func (r *rig) checkTTL(revision int64, id clientv3.LeaseID, want int64) {
 func TestALeaseThatIsGrantedAgainGetsItsNewTimeToLive(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	r.grantAgain(7, 1000)
+	r.grantAgain(1000)
 	r.attach("leased", 7) // in the base
 	start(t, r.Options)
 	r.awaitLog()
 	for _, ttl := range []int64{2000, 3000} {
-		r.grantAgain(7, ttl)
+		r.grantAgain(ttl)
 		revision := r.attach("leased", 7)
 		r.awaitArchived(revision)
 		r.checkTTL(revision, 7, ttl)
@@ -70,7 +70,7 @@ func TestTheTimeToLiveOfAnotherGrantIsNeverRestored(t *testing.T) {
 	r, want := newRig(t, 1), map[int64]int64{}
 	r.Connect = nil // a lock would have a lease, too
 	use := func(ttl, restored int64) {
-		r.grantAgain(7, ttl)
+		r.grantAgain(ttl)
 		want[r.attach("leased", 7)] = restored
 	}
 	use(1000, 1000)
@@ -84,7 +84,7 @@ func TestTheTimeToLiveOfAnotherGrantIsNeverRestored(t *testing.T) {
 	fail(t, err)
 	r.once()
 	use(5000, unknown)
-	r.grantAgain(7, 6000) // without a key
+	r.grantAgain(6000) // without a key
 	r.once()
 	for revision, ttl := range want {
 		r.checkTTL(revision, 7, ttl)

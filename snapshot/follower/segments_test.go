@@ -262,8 +262,16 @@ func TestALeaseIsReadAgainAfterItsKeyHasLeftIt(t *testing.T) {
 		key          string
 		lease, asked int64
 	}{
-		{"7-0", 7, 1}, {"b", 7, 1}, {"b", 0, 1}, {"b", 7, 1}, {"7-0", 7, 1}, {"7-0", 0, 1}, {"c", 7, 2},
-		{"c", fromEtcd, 3}, {"c", 0, 3}, {"d", fromEtcd, 3},
+		{"7-0", 7, 1},
+		{"b", 7, 1},
+		{"b", 0, 1},
+		{"b", 7, 1},
+		{"7-0", 7, 1},
+		{"7-0", 0, 1},
+		{"c", 7, 2},
+		{"c", fromEtcd, 3},
+		{"c", 0, 3},
+		{"d", fromEtcd, 3},
 	} {
 		events := putsOf(5+int64(i), step.lease)
 		events[0].Kv.Key = []byte(step.key)
