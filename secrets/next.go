@@ -143,7 +143,10 @@ func removalSteps(r *Report) []Step {
 					"or replace the member, because a new member starts with a new log",
 				Command: "etcdkit member replace OLD --name NAME --peer-urls URL",
 			},
-			Step{Why: "take a new backup, and check that nothing in it is in clear text", Command: "etcdkit snapshot save REPO && etcdkit secrets scan REPO"},
+			Step{
+				Why:     "take a new backup, verify it, and check that nothing in it is in clear text; prune always keeps the newest verified backup",
+				Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
+			},
 			Step{
 				Why:     "only if that scan found nothing, delete the older backups, which still contain the clear text",
 				Command: "etcdkit snapshot prune REPO --keep-last 1",

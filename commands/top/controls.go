@@ -153,9 +153,9 @@ func (v View) shortcuts(all []action, width int) (l line) {
 func helpLines(width int) (all []line) {
 	const column = 40
 	groups := [][]line{
-		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c", "switch the context", "q", "quit"),
+		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c, q", "switch the context; quit"),
 		keyGroup("RUN A COMMAND", "a", "list those for the row", "D", "defragment the member", "L", "move the leader", "B", "save a backup", "H, U", "check health; space used", "P, R", "promote; plan to replace"),
-		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "/!text", "hide the rows with a text", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
+		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
 		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y", "show an object as YAML", "d", "describe an object"),
 	}
 	for beside := range slices.Chunk(groups, max(1, width/column)) {

@@ -89,7 +89,11 @@ func courseText(series []float64) string {
 	if len(values) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s; %s to %s in the last 10 minutes", diskTime(values[len(values)-1]), diskTime(slices.Min(values)), diskTime(slices.Max(values)))
+	low, high := diskTime(slices.Min(values)), diskTime(slices.Max(values))
+	if low == high {
+		return low
+	}
+	return fmt.Sprintf("%s; %s to %s in the last 10 minutes", diskTime(values[len(values)-1]), low, high)
 }
 
 // lastValueIndex returns the index of the last value of a series, -1 if there is none. An update without events has no

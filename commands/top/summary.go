@@ -22,7 +22,17 @@ func (d Data) summary(width int) []line {
 	left := min(mostLeft, width-right)
 	leader, revision, database, change := d.fields(left - gap)
 	beside := func(a, b line) line { return append(a.cut(left-gap).pad(left, false), b...) }
-	return []line{d.headline(width), beside(leader, database), beside(revision, change)}
+	return []line{d.withEndpoint(d.headline(width), width), beside(leader, database), beside(revision, change)}
+}
+
+// withEndpoint ends a line with the first endpoint if no context names the cluster, and if there is room.
+func (d Data) withEndpoint(l line, width int) line {
+	first, _, _ := strings.Cut(d.Endpoints, ",")
+	name := line{styled(health.WithoutScheme(first), faint)}
+	if d.Context != "" || l.width()+gap+name.width() > width {
+		return l
+	}
+	return append(l.pad(width-name.width(), false), name...)
 }
 
 // headline returns the verdict, the context, the worst problem and the state of the quorum.
