@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// findTimeout is how long a run that can continue in its spool waits for the repository.
+// findTimeout is how long a run that can continue in its spool waits for the repository. etcd may compact meanwhile.
 const findTimeout = 20 * time.Second
 
 // resume finds the end of the log. Without a log, a new one begins after a new base.
@@ -29,7 +29,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		return err
 	}
 	seen, finding := a.provenStandbyEnd(ctx, client, now.Header.GetRevision()), ctx
-	if a.Spool != "" && (spooled != nil || seen != nil || a.end != nil) { // etcd may compact while a repository that is away is asked
+	if spooled != nil || seen != nil || a.canKeepEnd(ctx) { // otherwise, a slow repository would never be read
 		var cancel context.CancelFunc
 		finding, cancel = context.WithTimeout(ctx, findTimeout)
 		defer cancel()
