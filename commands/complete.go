@@ -53,19 +53,6 @@ func addCompletions(a *app.App, root *cobra.Command) {
 	})
 }
 
-// addUpstreamCompletions makes shells complete the declared values of flags. Like upstream, they also offer files.
-func addUpstreamCompletions(root *cobra.Command) {
-	eachCommand(root, func(cmd *cobra.Command) {
-		for _, fs := range []*pflag.FlagSet{cmd.Flags(), cmd.PersistentFlags()} {
-			fs.VisitAll(func(f *pflag.Flag) {
-				if _, has := cmd.GetFlagCompletionFunc(f.Name); !has && app.DeclaredValues(f) != nil {
-					app.Complete(cmd, f.Name, cobra.FixedCompletions(app.DeclaredValues(f), cobra.ShellCompDirectiveDefault))
-				}
-			})
-		}
-	})
-}
-
 // forShell adapts a completer to cobra, and limits its time. A nil completer offers nothing.
 func (c completer) forShell(a *app.App) cobra.CompletionFunc {
 	if c == nil {

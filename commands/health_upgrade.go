@@ -35,7 +35,7 @@ func (u *upgradeFlags) bind(cmd *cobra.Command) {
 	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (folder, URL or @NAME) that must hold a backup less than one day old")
 	u.repo.bindS3(cmd, "")
 	u.repo.bindTrust()
-	app.CompleteValues(cmd, "upgrade-to", upgrade.Targets()...)
+	app.DeclareValues(cmd, "upgrade-to", upgrade.Targets()...)
 }
 
 func (u *upgradeFlags) check(watching bool) error {

@@ -57,11 +57,9 @@ func programFor(argv0 string, env *cli.Env, line []string) program {
 	switch strings.TrimSuffix(filepath.Base(argv0), ".exe") {
 	case "etcdctl":
 		root, report := ctl.New(env, line)
-		addUpstreamCompletions(root)
 		return program{root, ignoreCommandName(report), true}
 	case "etcdutl":
 		root, report := utl.New(env)
-		addUpstreamCompletions(root)
 		return program{root, ignoreCommandName(report), false}
 	}
 	return nativeProgram(app.New("etcdkit", cli.Native, env), line)

@@ -66,7 +66,7 @@ func newCheckPerfCmd(t *tree) *cobra.Command {
 	} else {
 		opts.duration = perfDuration
 	}
-	app.CompleteValues(cmd, "load", "small", "medium", "large", "xLarge")
+	t.CompleteValues(cmd, "load", "small", "medium", "large", "xLarge")
 	return t.offer(cmd)
 }
 

@@ -70,9 +70,9 @@ func getCmd(t *tree) (*cobra.Command, *getOptions) {
 		GroupID:     groupKV,
 	}
 	opts.bind(cmd.Flags())
-	app.CompleteValues(cmd, "consistency", "l", "s")
-	app.CompleteValues(cmd, "order", "ASCEND", "DESCEND")
-	app.CompleteValues(cmd, "sort-by", "CREATE", "KEY", "MODIFY", "VALUE", "VERSION")
+	t.CompleteValues(cmd, "consistency", "l", "s")
+	t.CompleteValues(cmd, "order", "ASCEND", "DESCEND")
+	t.CompleteValues(cmd, "sort-by", "CREATE", "KEY", "MODIFY", "VALUE", "VERSION")
 	return cmd, opts
 }
 
