@@ -222,6 +222,7 @@ func TestAStandbyTakesOverARestoredCluster(t *testing.T) {
 	_, err := r.client.Put(t.Context(), archiver.LockKey+"/other", "", clientv3.WithLease(r.lease))
 	fail(t, err)
 	start(t, r.Options)
+	r.awaitReport("on standby") // before that, the second key is that of its first attempt, and a failure ends the run
 	etcdtest.Until(t, "a standby in the queue", func(ctx context.Context) bool {
 		queue, err := r.client.Get(ctx, archiver.LockKey+"/", clientv3.WithPrefix())
 		return err == nil && queue.Count == 2
