@@ -188,8 +188,8 @@ func lastByte(file io.ReaderAt, from, size int64) (end int64, err error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return 0, err
 		}
-		if rest := bytes.TrimRight(buf[:read], "\x00"); len(rest) > 0 {
-			return at - n + int64(len(rest)), nil
+		if bytes.Count(buf[:read], []byte{0}) < read { // much faster than TrimRight, and a new segment has 64 MB of zeroes
+			return at - n + int64(len(bytes.TrimRight(buf[:read], "\x00"))), nil
 		}
 		at -= n
 	}
