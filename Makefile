@@ -54,11 +54,12 @@ test-full: reference ## run all tests, including long ones and those that need o
 
 .PHONY: test-race
 test-race: reference ## run all tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -timeout 45m -race $(PKG)
+	CGO_ENABLED=1 $(GO) test -timeout 45m -ldflags=-w -p 4 -vet=off -race $(PKG)
 
-# Packages in which goroutines share data, for the race step of CI. The parity
-# tests are excluded because they mostly run other processes.
-SHARING = ./disk/... ./health/... ./secrets/... ./snapshot/... $(shell $(GO) list ./internal/... | grep -v /internal/testing/parity)
+# Packages in which goroutines share data, for the race step of CI. The excluded ones start no
+# goroutines, or mostly run other processes.
+SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
+	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
 
 .PHONY: test-race-sharing
 test-race-sharing: ## run test-race for packages whose goroutines share data
