@@ -21,6 +21,9 @@ import (
 // Prefix is the beginning of the keys of all locks of etcdkit.
 const Prefix = "etcdkit/lock/"
 
+// ShortTTL is the time to live of a lock that another process must take over soon after its holder was killed.
+const ShortTTL = 10 * time.Second
+
 var (
 	// ErrHeld means that another process holds the lock.
 	ErrHeld = errors.New("another process holds the lock")

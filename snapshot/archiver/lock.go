@@ -21,7 +21,7 @@ const LockKey = follower.LockKey
 
 const (
 	// lockTTL is how long a run that was killed keeps the lock.
-	lockTTL = 10 * time.Second
+	lockTTL = etcdlock.ShortTTL
 	// relock is the time between two attempts of an active run to get the lock that etcd refused.
 	relock = 10 * time.Second
 )

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -20,7 +21,7 @@ import (
 const DefaultLeaseTTL = time.Minute
 
 // lockTTL replaces the unknown time to live of a lock of etcdkit, in seconds. A long one would keep the restored cluster from being archived.
-const lockTTL = 10
+const lockTTL = int64(etcdlock.ShortTTL / time.Second)
 
 // UnknownTTLs counts the leases that keys had at a revision, but whose time to live the source does not contain.
 type UnknownTTLs struct {
