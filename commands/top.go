@@ -268,13 +268,7 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 			return m.Run(ctx, o.interval, func(t *live.Tick) error {
 				nextStep := adviseTick(a, t, m.Endpoints)
 				panels.tick.Store(t)
-				previous := ""
-				if repo.Location == top.LocalRepository {
-					previous = otherDestination(a, output.ID(t.Cluster.ID), repo.Location)
-				}
-				send(func(d *top.Data) {
-					d.Tick, d.NextStep, d.Repository, d.PreviousBackup = t, nextStep, repo.Location, previous
-				})
+				send(func(d *top.Data) { d.Tick, d.NextStep, d.Repository = t, nextStep, repo.Location })
 				return nil
 			})
 		},
@@ -282,6 +276,8 @@ func (o topOptions) source(ctx context.Context, a *app.App) (top.Source, error) 
 		Panels: o.panels(a, panels),
 		List:   func(l top.Listing) top.Feed { return o.list(a, panels, l) },
 		Object: func(w *objects.Written, described bool) top.Feed { return o.object(a, panels, w, described) },
+
+		PreviousBackup: func(clusterID string) string { return otherDestination(a, clusterID, top.LocalRepository) },
 	}, nil
 }
 

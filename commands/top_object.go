@@ -144,7 +144,8 @@ func stateIn(description objects.Fields) (state objects.Fields) {
 			containers, _ := f.Value.(objects.Fields)
 			for _, c := range containers {
 				details, _ := c.Value.(objects.Fields)
-				if c.Name, c.Value = "Container "+c.Name, stateIn(details); stateIn(details) != nil {
+				if own := stateIn(details); own != nil {
+					c.Name, c.Value = "Container "+c.Name, own
 					state = append(state, c)
 				}
 			}

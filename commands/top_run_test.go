@@ -17,7 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
-// mute is a terminal that nobody reads.
+// mute is a terminal that discards its output.
 type mute struct{ cli.Terminal }
 
 func (mute) Write(p []byte) (int, error) { return len(p), nil }

@@ -163,12 +163,21 @@ func (d Data) shortcutsFor(selected item) (all []action) {
 	return all
 }
 
-// chose returns the view with the command of the shortcut that was pressed.
-func (v View) chose(shortcuts []action) View {
-	if i := slices.IndexFunc(shortcuts, func(a action) bool { return a.key == v.shortcut }); i >= 0 {
-		v.wanted = shortcuts[i].command
-	} else {
-		v.unused = v.shortcut
+// chosenFor returns the view with the command of the shortcut that was pressed on a row, or with the reason why there is none.
+func (d Data) chosenFor(selected item, v View) View {
+	key, all := v.shortcut, d.shortcutsFor(selected)
+	switch i := slices.IndexFunc(all, func(a action) bool { return a.key == key }); {
+	case i >= 0:
+		v.wanted = all[i].command
+	case !d.Tick.Answered():
+		v.notice = key + " needs a member that answers."
+	case !d.hasQuorum():
+		v.notice = key + " needs a cluster with quorum."
+	case key == "L" && d.Tick.Cluster.Alive < 2:
+		v.notice = "L needs a second voter."
+	default:
+		v.notice = key + " needs " + map[string]string{"L": "a voter that is alive", "P": "a learner that answers", "R": "a member that has started"}[key] +
+			". Select one in the overview."
 	}
 	v.shortcut = ""
 	return v

@@ -96,21 +96,6 @@ func (m measure) series(course []live.Moment) (series []float64, now string, hig
 	return series, now, high
 }
 
-// trends returns the charts in one line of bars, for a screen without room for more.
-func (d Data) trends(s Screen, all []measure) line {
-	return sideBySide(len(all), s.Columns, 1, func(at, width int) []line {
-		series, now, high := all[at].series(d.Tick.Course)
-		l := append(text("  "), titled(all[at].title, padded(now, len("10.0 ms ")))...)
-		var bars []rune
-		for _, v := range peaks(stretched(series, width-l.width()), width-l.width()) {
-			if bars = append(bars, ' '); !math.IsNaN(v) {
-				bars[len(bars)-1] = s.bars()[int(max(0, v)/roundedUp(high, all[at].unit)*float64(len(s.bars())-1))]
-			}
-		}
-		return []line{append(l, piece{string(bars), advised}).shortened(width)}
-	})[0]
-}
-
 // chart returns a pane with a curve, its scale and its period. Every scale begins at 0.
 func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 	const scaleWidth = len("500 MiB")

@@ -137,12 +137,24 @@ func (v View) footer(width int) line {
 	return l
 }
 
-// shortcuts names the keys that run a command, as far as they fit a width.
+// shortcuts names the keys that run a command, as far as they fit a width. A key that does not apply now is dimmed, and keeps its place.
 func (v View) shortcuts(all []action, width int) (l line) {
-	names := map[string]string{"D": "defrag", "L": "move leader", "P": "promote", "B": "backup", "H": "health", "U": "usage", "R": "plan replacement"}
-	for _, a := range all {
-		next := slices.Concat(l, line{{"  ", plain}}[:min(1, len(l))], line{{a.key, advised}, {" " + names[a.key], faint}})
-		if r, ok := runnableOf(a.command); ok && v.allows(r) && next.width() <= width {
+	applies := func(key string) bool {
+		return slices.ContainsFunc(all, func(a action) bool {
+			r, ok := runnableOf(a.command)
+			return a.key == key && ok && v.allows(r)
+		})
+	}
+	names := []string{"D defrag", "L move leader", "B backup", "H health", "U usage", "R plan replacement"}
+	if v.readOnly {
+		names = names[3:]
+	} else if applies("P") { // a learner cannot lead
+		names[1] = "P promote"
+	}
+	for _, name := range names {
+		key, effect, _ := strings.Cut(name, " ")
+		next := slices.Concat(l, line{{"  ", plain}}[:min(1, len(l))], line{{key, map[bool]look{true: advised, false: faint}[applies(key)]}, {" " + effect, faint}})
+		if next.width() <= width {
 			l = next
 		}
 	}

@@ -27,8 +27,6 @@ type Data struct {
 	Failed    [panels]error // why a panel has no new data
 	// Repository is the default repository of the cluster, LocalRepository without one, and "" if it is unclear.
 	Repository string
-	// PreviousBackup is where this user has saved the cluster last, if Repository is LocalRepository.
-	PreviousBackup string
 	// NextStep adds the connection flags to the commands of a text. It may be nil.
 	NextStep func(string) string
 
@@ -100,7 +98,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return Draw(d, v.inChildren(selected.children), s)
 	}
 	if v.shortcut != "" {
-		v = v.chose(d.shortcutsFor(selected))
+		v = d.chosenFor(selected, v)
 	}
 	all := d.header(v, s)
 	if v.menu != nil || v.showsPage() {
@@ -112,9 +110,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	all = append(all, v.tabs(s.Columns))
 	if v.Panel == Overview {
-		p := d.memberPane(v, s)
+		p := d.memberPane(v, s, titles, members)
 		p.keys = v.shortcuts(d.shortcutsFor(selected), s.Columns-borderColumns-p.title.width()-len("  --  "))
-		p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
 		all = append(all, p.lines(s, s.Columns, 0)...)
 	}
 	room, inner := s.Rows-1-len(all), list.inner(s)

@@ -22,12 +22,14 @@ type job struct {
 	runnable
 	clusterID string // that was shown when the user chose the command
 	from      View   // to which Esc returns
+	previous  string // where the previous backup went, if the command would save elsewhere
 
 	visible  bool      // the page reaches the end of the question
 	drawn    time.Time // when the question was sent to the terminal completely
 	choosing bool      // the user types the folder of a backup
+	folder   string    // as far as it is typed
 	console  *console  // nil until the user has confirmed the command
-	typed    string    // that folder, or the answer to a question of the command
+	typed    string    // the answer to a question of the command
 	follows  bool      // the page shows the end of the output
 	began    time.Time
 	took     time.Duration
@@ -57,7 +59,11 @@ func (s *session) offerJob(ctx context.Context, command string) {
 		s.view.notice = "No member has answered yet."
 	default:
 		s.view.Paused, s.view.acting = false, false
-		s.openJob(ctx, &job{runnable: r, clusterID: s.shown.clusterID(), from: s.view})
+		j := &job{runnable: r, clusterID: s.shown.clusterID(), from: s.view}
+		if r.savesLocally() && s.source.PreviousBackup != nil {
+			j.previous = s.source.PreviousBackup(j.clusterID)
+		}
+		s.openJob(ctx, j)
 	}
 }
 
@@ -143,7 +149,7 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	case stepsOfKey(key) != 0:
 		s.view = s.view.read(key)
 	case key == "f" && j.savesLocally():
-		j.choosing, j.typed = true, s.shown.PreviousBackup
+		j.choosing, j.folder = true, j.previous
 	case key == "enter":
 		s.view.notice = "Press y to run the command, or Esc to cancel."
 	case key != "y":
@@ -161,15 +167,15 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 func (j *job) choose(key string) {
 	switch key {
 	case "enter":
-		if place := strings.TrimSpace(j.typed); place != "" {
+		if place := strings.TrimSpace(j.folder); place != "" {
 			j.runnable = j.savingTo(place)
 		}
 	case "esc", "ctrl+c":
 	default:
-		j.typed = edited(j.typed, key)
+		j.folder = edited(j.folder, key)
 		return
 	}
-	j.choosing, j.typed, j.drawn = false, "", time.Time{}
+	j.choosing, j.drawn = false, time.Time{}
 }
 
 // roundTrip returns how long a screen and the answer to it are on their way.
@@ -282,7 +288,7 @@ func (j *job) title() line {
 func (j *job) lines(d Data, width int) []line {
 	all := append(commandLines(j.command, 0, width), nil)
 	if j.choosing {
-		return append(all, line{styled("folder: "+j.typed+"_", strong)}.broken(width)...)
+		return append(all, line{styled("folder: "+j.folder+"_", strong)}.broken(width)...)
 	}
 	if j.console == nil {
 		cluster := "cluster " + j.clusterID
@@ -295,8 +301,8 @@ func (j *job) lines(d Data, width int) []line {
 			}
 		}
 		effect := j.effect
-		if d.PreviousBackup != "" && j.savesLocally() {
-			effect += " The previous backup went to " + d.PreviousBackup + "; press f to save there."
+		if j.previous != "" && j.savesLocally() {
+			effect += " The previous backup went to " + j.previous + "; press f to save there."
 		}
 		return slices.Concat(all, wrap(effect, plain, 0, width), []line{nil}, wrap("Press y to run it for "+cluster+".", warning, 0, width))
 	}

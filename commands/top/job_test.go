@@ -255,7 +255,7 @@ func TestABackupCanGoToAnotherFolder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := drive(t, succeeds)
-		d.fresh.Repository, d.fresh.PreviousBackup = LocalRepository, "/old"
+		d.fresh.Repository, d.source.PreviousBackup = LocalRepository, func(string) string { return "/old" }
 		d.shows("", "B backup")
 		d.shows("B", "went to /old")
 		d.shows("f", "folder: /old_")

@@ -20,9 +20,10 @@ const (
 	fsyncLimit, commitLimit = 0.010, 0.025
 )
 
-// memberPane returns the frame of the members, which says how to read their values.
-func (d Data) memberPane(v View, s Screen) pane {
+// memberPane returns the table of the members in a frame, which says how to read their values.
+func (d Data) memberPane(v View, s Screen, titles line, members []item) pane {
 	p := pane{title: titled("Members", "")}
+	p.rows = append([]line{titles}, v.listed(members, p.inner(s))...)
 	if v.members > 0 {
 		p.title = titled("Members", "sorted by "+memberColumns()[v.members-1].title)
 	}
@@ -114,23 +115,36 @@ func (d Data) shortened(words string) string {
 		}
 	}
 	slices.SortFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	for labels := 1; labels <= 5; labels++ {
-		var pairs []string
-		seen := map[string]bool{}
-		for _, name := range names {
-			parts := strings.Split(name, ".")
-			short := strings.Join(parts[:min(labels, len(parts))], ".")
-			if labels == 5 { // the names differ only in their middle
-				short = "…" + name[commonWords(names):]
-			}
-			short = output.Abridge(short, longestName)
-			pairs, seen[short] = append(pairs, name, short), true
-		}
-		if len(seen) == len(names) && !seen[""] { // each one must still name one member
-			return strings.NewReplacer(pairs...).Replace(words)
+	const mostLabels = 4                                                     // of a domain name
+	for labels := 1; labels <= mostLabels; labels++ {
+		if r := shortNames(names, func(name string) string { return firstLabels(name, labels) }); r != nil {
+			return r.Replace(words)
 		}
 	}
+	if r := shortNames(names, func(name string) string { return "…" + name[commonWords(names):] }); r != nil {
+		return r.Replace(words)
+	}
 	return words
+}
+
+// shortNames returns what replaces each name by its short form, or nil if these forms would not tell the members apart.
+func shortNames(names []string, shorten func(name string) string) *strings.Replacer {
+	var pairs []string
+	seen := map[string]bool{}
+	for _, name := range names {
+		short := output.Abridge(shorten(name), longestName)
+		if short == "" || seen[short] {
+			return nil
+		}
+		pairs, seen[short] = append(pairs, name, short), true
+	}
+	return strings.NewReplacer(pairs...)
+}
+
+// firstLabels returns the first n labels of a domain name.
+func firstLabels(name string, n int) string {
+	labels := strings.Split(name, ".")
+	return strings.Join(labels[:min(n, len(labels))], ".")
 }
 
 // commonWords returns the length of the whole words with which all names begin.

@@ -13,12 +13,12 @@ import (
 )
 
 // overview fills the rows that the members and the problems leave. The events get room first, then the charts. A large
-// screen also shows the details of a member.
+// screen also shows the details of a member. There, problems take their rows from the charts, so the other panes keep their places.
 func (d Data) overview(s Screen, room int, member string) []line {
-	const lowest, usual, leastDetails, wide = lowestChart + borderRows, 7 + borderRows, 8 + borderRows, 120
+	const lowest, leastDetails, allDetails, wide, high = lowestChart + borderRows, 8 + borderRows, 12 + borderRows, 120, 33
 	measures := []measure{revisionsMeasure(), readTimeMeasure(), inUseMeasure(), readsMeasure()}
-	if s.Columns >= wide && room >= usual+leastDetails && len(d.Tick.Members) > 0 {
-		all := d.charts(s, max(usual, room/2-borderRows), measures...)
+	if s.Columns >= wide && s.Rows >= high && room >= leastDetails && len(d.Tick.Members) > 0 {
+		all := d.charts(s, room-max(allDetails, 3*s.Rows/8), measures...)
 		height := room - len(all)
 		return append(all, sideBySide(2, s.Columns, height, func(at, width int) []line {
 			var p pane
@@ -41,9 +41,6 @@ func (d Data) overview(s Screen, room int, member string) []line {
 		needed = 0
 	}
 	all := d.charts(s, room-needed, measures...)
-	if len(all) == 0 && room > 0 && room != borderRows+1 {
-		all = []line{d.trends(s, measures[:2])}
-	}
 	if room -= len(all); room <= borderRows {
 		return all
 	}

@@ -177,7 +177,7 @@ func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 		t.Error("the facts of another object are shown")
 	}
 	if _, v = Draw(d, v, Screen{Columns: 120, Rows: 10}); v.preview != nil {
-		t.Error("an object is read although there is no room for it")
+		t.Error("the selected object is read, but the screen has no room for it")
 	}
 }
 

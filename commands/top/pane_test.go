@@ -22,7 +22,7 @@ func TestTheMembersSayHowToReadTheirRates(t *testing.T) {
 	shared := cluster()
 	shared.Tick.Members[0].Metrics.PeerRoundTrips = []health.Trip{{To: "a3"}}
 	for want, d := range map[string]Data{"bars: ": cluster(), "share one process": shared, "requests that fail": lost()} {
-		if got := d.memberPane(View{}, Screen{Columns: 80}).left.plain(); !strings.Contains(got, want) {
+		if got := d.memberPane(View{}, Screen{Columns: 80}, nil, nil).left.plain(); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

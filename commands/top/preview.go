@@ -58,12 +58,11 @@ func (d Data) previewPane(v View, width int) pane {
 	return p
 }
 
-// memberLines returns the pane of the members for a screen in which none of them can be selected.
+// memberLines returns the pane of the members without a selected row.
 func (d Data) memberLines(v View, s Screen) []line {
-	p := d.memberPane(v, s)
-	titles, rows := d.members(View{members: v.members}, s)
-	p.rows = append([]line{titles}, View{}.listed(rows, p.inner(s))...)
-	return p.lines(s, s.Columns, 0)
+	v = View{members: v.members}
+	titles, rows := d.members(v, s)
+	return d.memberPane(v, s, titles, rows).lines(s, s.Columns, 0)
 }
 
 // afterPause delays a feed, so that no row is read while the cursor passes it.

@@ -62,6 +62,10 @@ func (d Data) headline(width int) line {
 	}
 	alive, cause := fmt.Sprintf("%d of %d voters alive", c.Alive, c.Voters), d.cause()
 	quorum := alive + ", tolerates " + output.Count(c.CanLose, "more failure")
+	if c.Alive < c.Quorum && health.ReadsServed(t.Facts) { // the others have just returned, or this host cannot reach them
+		alive = fmt.Sprintf("has quorum, but top sees %d of %d voters", c.Alive, c.Voters)
+		quorum = alive
+	}
 	if cause == nil {
 		return append(l, piece{text: quorum})
 	}

@@ -86,3 +86,39 @@ func TestALongNameOfTheLeaderKeepsItsEnd(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// A member serves a read as soon as a second one is back, which top may have asked a moment too early.
+func TestTheHeadlineDoesNotDenyAQuorumThatServesReads(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Tick.Cluster.Alive = 1
+	d.Tick.Members[0].Reads, d.Tick.Members[2] = &health.Reads{Count: 1}, d.Tick.Members[1]
+	if got := d.headline(80).plain(); !strings.HasSuffix(got, "; has quorum, but top sees 1 of 3 voters") {
+		t.Error(got)
+	}
+}
+
+func TestProblemsMoveNeitherTheKeysNorTheLowerPanes(t *testing.T) {
+	t.Parallel()
+	healthy := cluster()
+	healthy.Tick.Problems, healthy.Tick.Gaps = nil, nil
+	frame := func(d Data) (keys string, events int) {
+		lines, _ := Draw(d, View{}, Screen{Columns: 140, Rows: 40})
+		return lines[4], slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, "─ Events") })
+	}
+	keys, events := frame(healthy)
+	for name, d := range map[string]Data{"degraded": cluster(), "lost": lost(), "silent": silent()} {
+		if gotKeys, gotEvents := frame(d); gotKeys != keys || gotEvents != events || !strings.Contains(keys, "L move leader") {
+			t.Errorf("%s: the events move from row %d to %d, and the keys change from\n%s\nto\n%s", name, events, gotEvents, keys, gotKeys)
+		}
+	}
+}
+
+func TestAKeySaysWhatItNeeds(t *testing.T) {
+	t.Parallel()
+	for want, d := range map[string]Data{"a voter that is alive": cluster(), "a cluster with quorum": lost(), "a member that answers": silent()} {
+		if lines, v := Draw(d, View{shortcut: "L"}, Screen{Columns: 80, Rows: 24}); v.wanted != "" || !strings.HasPrefix(lines[23], "L needs "+want) {
+			t.Errorf("runs %q, and says %q; want %q", v.wanted, lines[23], want)
+		}
+	}
+}

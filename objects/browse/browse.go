@@ -133,7 +133,7 @@ func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*L
 func (l *List) add(row Row) error {
 	texts := make([]string, len(row.Cells))
 	for i, c := range row.Cells {
-		texts[i] = output.Printable(c.Text)
+		texts[i] = c.Text
 	}
 	switch {
 	case !l.filter.Selects(texts...):

@@ -3,9 +3,11 @@ package browse
 import (
 	"slices"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Filter selects rows by their texts, in any case. It is no regular expression, because keys contain their special characters.
+// Filter selects rows by their texts, and ignores case. It is not a regular expression, because keys often contain dots and brackets.
 type Filter struct {
 	choices [][]string // a row must contain all words of one of them
 	inverse bool
@@ -24,12 +26,12 @@ func NewFilter(text string) (f Filter) {
 	return f
 }
 
-// Selects reports whether the filter selects a row with these cells, as a terminal shows them.
+// Selects reports whether the filter selects a row with these cells. It compares them as a terminal shows them.
 func (f Filter) Selects(cells ...string) bool {
 	if len(f.choices) == 0 {
 		return true
 	}
-	row := strings.ToLower(strings.Join(cells, " "))
+	row := strings.ToLower(output.Printable(strings.Join(cells, " ")))
 	lacks := func(word string) bool { return !strings.Contains(row, word) }
 	return f.inverse != slices.ContainsFunc(f.choices, func(words []string) bool { return !slices.ContainsFunc(words, lacks) })
 }
