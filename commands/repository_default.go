@@ -127,7 +127,7 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	if err := f.askCluster(ctx, a, cluster); err != nil {
 		return err
 	}
-	if err := f.askCurrentContext(ctx, a, ambiguous.Clusters, cluster); err != nil {
+	if err := f.askUsualCluster(ctx, a, ambiguous.Clusters, cluster); err != nil {
 		return err
 	}
 	if *cluster != "" {
@@ -136,10 +136,16 @@ func (f *repoFlags) withOneCluster(ctx context.Context, a *app.App, source strin
 	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd), f.asked)
 }
 
-// askCurrentContext sets cluster to that of the current context, if it answers and is among the stored ones.
-func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []string, cluster *string) error {
-	name := a.Global.ConnectedContext()
-	if f.asked || *cluster != "" || name == "" {
+// askUsualCluster sets cluster to that of the current context, or of the endpoints in the environment. It must answer, and
+// be among the stored ones.
+func (f *repoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []string, cluster *string) error {
+	usual := "the configured endpoints"
+	if name := a.Global.ConnectedContext(); name != "" {
+		usual = "the current context " + name
+	} else if !a.Global.ClusterSelected() {
+		return nil
+	}
+	if f.asked || *cluster != "" {
 		return nil
 	}
 	f.asked = true
@@ -147,12 +153,12 @@ func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []
 	case errors.Is(err, cli.ErrGuard), ctx.Err() != nil:
 		return err
 	case err != nil:
-		a.Note("could not ask the current context %s which cluster it is: %v", name, err)
+		a.Note("could not ask %s for the cluster ID: %v", usual, err)
 	case slices.Contains(stored, output.ID(id)):
 		*cluster = output.ID(id)
-		a.Note("the repository has several clusters; using %s, the cluster of the current context %s", *cluster, name)
+		a.Note("the repository has several clusters; using %s, the cluster of %s", *cluster, usual)
 	default:
-		a.Note("the repository has no backups of %s, the cluster of the current context %s", output.ID(id), name)
+		a.Note("the repository has no backups of %s, the cluster of %s", output.ID(id), usual)
 	}
 	return nil
 }
@@ -162,7 +168,7 @@ func (f *repoFlags) askCurrentContext(ctx context.Context, a *app.App, stored []
 // For a command that reads a SOURCE, the current context also selects its cluster, as in withOneCluster.
 func (f *repoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
 	if f.onlyReads && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
-		if err := f.askCurrentContext(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
+		if err := f.askUsualCluster(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
 			return "", err
 		}
 		return f.running, nil
