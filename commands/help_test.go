@@ -288,3 +288,12 @@ func TestHelpListsTheFlagsOfTheGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHelpFlagMayComeBeforeTheCommand(t *testing.T) {
+	for _, help := range []string{"-h", "--help"} {
+		_, want, _ := run(t, "etcdkit", "health", help)
+		if _, got, _ := run(t, "etcdkit", help, "health"); got != want {
+			t.Errorf("%s health prints\n%s", help, got)
+		}
+	}
+}

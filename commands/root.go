@@ -105,6 +105,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 		}),
 	}
 	a.Global.Bind(root.PersistentFlags(), a.Dialect)
+	root.InitDefaultHelpFlag() // otherwise "-h health" takes the command for the value of -h
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	root.SetIn(a.In)
