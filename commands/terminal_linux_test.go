@@ -246,6 +246,10 @@ func TestATerminalGetsNamesAndRevisions(t *testing.T) {
 		"move-leader m1":           "m1 is already the leader",
 		"watch --prefix / --rev 1": "PUT at revision 2",
 		"get --prefix /":           "etcdkit kube get /registry/pods/shop/web -o yaml",
+
+		"get --prefix /registry":            "<Kubernetes object, 5 B>",
+		"watch --prefix /registry --rev 1":  "<Kubernetes object, 5 B>",
+		"get --prefix / --print-value-only": `k8s\x00`,
 	} {
 		pty.Start(t, 100, program(t, "etcdkit", endpoint, line)).Wait(want)
 	}

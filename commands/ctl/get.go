@@ -39,7 +39,8 @@ A large range is printed while it arrives, at one revision. The command fails if
 the server sends nothing for --stall-timeout. A range that is sorted or filtered
 by revision arrives in one response, within --command-timeout.
 
-The values of Kubernetes objects are binary; "etcdkit kube get" decodes them.
+Kubernetes objects are binary, so a terminal gets only their size.
+"etcdkit kube get" decodes them, and --print-value-only prints their bytes.
 
   etcdkit get greeting
   etcdkit get --prefix /app/ --keys-only

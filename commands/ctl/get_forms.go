@@ -26,9 +26,9 @@ type simpleRange struct {
 	view kvView
 }
 
-func (s *simpleRange) begin(*pb.RangeResponse)  {}
-func (s *simpleRange) pair(kv *mvccpb.KeyValue) { s.view.pair(s.w, kv) }
-func (s *simpleRange) end(*pb.RangeResponse)    {}
+func (s *simpleRange) begin(*pb.RangeResponse)     {}
+func (s *simpleRange) pair(kv *mvccpb.KeyValue)    { s.view.pair(s.w, kv) }
+func (s *simpleRange) end(*pb.RangeResponse) error { return nil }
 
 // nativeRange is simpleRange with etcdkit's own choices of what to print.
 type nativeRange struct {
@@ -48,7 +48,7 @@ func (n *nativeRange) pair(kv *mvccpb.KeyValue) {
 		n.item(kv.GetKey())
 	}
 	if !n.opts.keysOnly {
-		n.item(kv.GetValue())
+		n.item(n.view.value(kv))
 	}
 }
 
@@ -64,10 +64,11 @@ func (n *nativeRange) item(b []byte) {
 	_ = n.w.WriteByte(0)
 }
 
-func (n *nativeRange) end(head *pb.RangeResponse) {
+func (n *nativeRange) end(head *pb.RangeResponse) error {
 	if n.opts.countOnly {
 		fmt.Fprintln(n.w, head.GetCount())
 	}
+	return nil
 }
 
 // fieldsRange writes named fields.
@@ -78,7 +79,11 @@ type fieldsRange struct {
 
 func (f *fieldsRange) begin(head *pb.RangeResponse) { f.view.header(f.w, head.GetHeader()) }
 func (f *fieldsRange) pair(kv *mvccpb.KeyValue)     { f.view.fields(f.w, "", kv) }
-func (f *fieldsRange) end(head *pb.RangeResponse)   { f.view.getFieldsEnd(f.w, head) }
+
+func (f *fieldsRange) end(head *pb.RangeResponse) error {
+	f.view.getFieldsEnd(f.w, head)
+	return nil
+}
 
 // protoRange writes the encoded response: its fields in ascending order, as one
 // message would be.
@@ -102,9 +107,10 @@ func (p *protoRange) message(number protowire.Number, m proto.Message) {
 	_, _ = p.w.Write(p.buf)
 }
 
-func (p *protoRange) end(head *pb.RangeResponse) {
+func (p *protoRange) end(head *pb.RangeResponse) error {
 	rest, _ := proto.Marshal(&pb.RangeResponse{More: head.GetMore(), Count: head.GetCount()})
 	_, _ = p.w.Write(rest)
+	return nil
 }
 
 // jsonRange writes what encoding/json makes of the response, in one line.
@@ -135,7 +141,7 @@ func (j *jsonRange) pair(kv *mvccpb.KeyValue) {
 	_, _ = j.w.Write(j.buf)
 }
 
-func (j *jsonRange) end(head *pb.RangeResponse) {
+func (j *jsonRange) end(head *pb.RangeResponse) error {
 	if j.pairs > 0 {
 		_ = j.w.WriteByte(']')
 	}
@@ -146,6 +152,7 @@ func (j *jsonRange) end(head *pb.RangeResponse) {
 		fmt.Fprintf(j.w, `,"count":%d`, head.GetCount())
 	}
 	_, _ = io.WriteString(j.w, "}\n")
+	return nil
 }
 
 // appendKV appends kv as encoding/json encodes it: no field that is zero, bytes
@@ -242,11 +249,12 @@ func (j *nativeJSONRange) pair(kv *mvccpb.KeyValue) {
 	_, _ = j.w.Write(j.buf)
 }
 
-func (j *nativeJSONRange) end(head *pb.RangeResponse) {
+func (j *nativeJSONRange) end(head *pb.RangeResponse) error {
 	if j.pairs > 0 {
 		_, _ = io.WriteString(j.w, j.broken("\n  "))
 	}
 	fmt.Fprintf(j.w, j.broken("],\n  \"more\": %t,\n  \"count\": %d\n}")+"\n", head.GetMore(), head.GetCount())
+	return nil
 }
 
 // yamlRange writes a document with a flow mapping for each pair.
@@ -275,9 +283,10 @@ func (y *yamlRange) pair(kv *mvccpb.KeyValue) {
 	_, _ = y.w.Write(y.buf)
 }
 
-func (y *yamlRange) end(head *pb.RangeResponse) {
+func (y *yamlRange) end(head *pb.RangeResponse) error {
 	if y.pairs == 0 {
 		_, _ = io.WriteString(y.w, " []")
 	}
 	fmt.Fprintf(y.w, "\nmore: %t\ncount: %d\n", head.GetMore(), head.GetCount())
+	return nil
 }

@@ -23,7 +23,6 @@ type tableRange struct {
 	t        *tree
 	keysOnly bool
 	rows     [][]string
-	err      error // of the output
 }
 
 func (*tableRange) begin(*pb.RangeResponse) {}
@@ -54,10 +53,11 @@ func beginningOf(value []byte) string {
 	return string(text)
 }
 
-func (r *tableRange) end(*pb.RangeResponse) {
-	if len(r.rows) > 0 {
-		r.err = r.t.print(result{optional: []string{"created", "lease", "version", "size"}, table: func() ([]string, [][]string) {
-			return []string{"key", "revision", "created", "version", "size", "lease", "value"}, r.rows
-		}})
+func (r *tableRange) end(*pb.RangeResponse) error {
+	if len(r.rows) == 0 {
+		return nil
 	}
+	return r.t.print(result{optional: []string{"created", "lease", "version", "size"}, table: func() ([]string, [][]string) {
+		return []string{"key", "revision", "created", "version", "size", "lease", "value"}, r.rows
+	}})
 }

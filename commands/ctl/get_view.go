@@ -51,7 +51,7 @@ func (v kvView) getFieldsEnd(w io.Writer, r *pb.RangeResponse) {
 type rangeWriter interface {
 	begin(head *pb.RangeResponse)
 	pair(kv *mvccpb.KeyValue)
-	end(head *pb.RangeResponse)
+	end(head *pb.RangeResponse) error
 }
 
 // getView shows what get reads, as it arrives.
@@ -160,9 +160,8 @@ func (g *getView) end(err error) error {
 	if err != nil {
 		return err
 	}
-	g.inUse.end(g.head)
-	if table, ok := g.inUse.(*tableRange); ok && table.err != nil {
-		return table.err
+	if err := g.inUse.end(g.head); err != nil {
+		return err
 	}
 	if err := g.out.Flush(); err != nil || g.pairsShown > 0 || g.head.GetCount() > 0 {
 		g.noteObjects()

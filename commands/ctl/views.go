@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -16,9 +17,12 @@ import (
 type kvView struct {
 	hex       bool
 	valueOnly bool
+	forPerson bool // the output is read on a terminal, and need not be that of etcdctl
 }
 
-func (t *tree) kvView() kvView { return kvView{hex: t.Global.Hex} }
+func (t *tree) kvView() kvView {
+	return kvView{hex: t.Global.Hex, forPerson: t.OutTTY && !t.upstream()}
+}
 
 // pair writes a pair as two lines.
 func (v kvView) pair(w io.Writer, kv *mvccpb.KeyValue) {
@@ -26,6 +30,20 @@ func (v kvView) pair(w io.Writer, kv *mvccpb.KeyValue) {
 		v.line(w, kv.GetKey())
 	}
 	v.line(w, kv.GetValue())
+}
+
+// briefPair is pair for a value that etcd still has.
+func (v kvView) briefPair(w io.Writer, kv *mvccpb.KeyValue) {
+	v.line(w, kv.GetKey())
+	v.line(w, v.value(kv))
+}
+
+// value returns the value of a pair, or a short text for a binary Kubernetes object, whose escaped bytes would fill the screen.
+func (v kvView) value(kv *mvccpb.KeyValue) []byte {
+	if !v.forPerson || v.hex || v.valueOnly || !kube.IsProtobuf(kv.GetValue()) {
+		return kv.GetValue()
+	}
+	return fmt.Appendf(nil, "<Kubernetes object, %s>", output.Bytes(int64(len(kv.GetValue()))))
 }
 
 func (v kvView) line(w io.Writer, b []byte) {

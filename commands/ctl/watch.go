@@ -22,7 +22,8 @@ signal ends the command. --rev also prints the changes since that revision. You
 can set the key with ETCDKIT_WATCH_KEY and ETCDKIT_WATCH_RANGE_END (or
 ETCDCTL_...).
 
-The values of Kubernetes objects are binary; "etcdkit kube get" decodes them.
+Kubernetes objects are binary, so a terminal gets only their size.
+"etcdkit kube get --watch" decodes them.
 
 A command after "--" runs once for each event. Its environment contains
 ETCD_WATCH_REVISION and, quoted as in Go, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY

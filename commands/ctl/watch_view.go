@@ -113,23 +113,23 @@ func (t *tree) watchResult(resp clientv3.WatchResponse) result {
 			Header: resp.Header, Events: resp.Events, CompactRevision: resp.CompactRevision,
 			Canceled: resp.Canceled, Created: resp.Created,
 		},
-		simple: func(w io.Writer) { v.watchSimple(w, resp.Events, t.OutTTY && !t.upstream()) },
+		simple: func(w io.Writer) { v.watchSimple(w, resp.Events) },
 		exact:  true,
 		fields: func(w io.Writer) { v.watchFields(w, resp) },
 	}
 }
 
-func (v kvView) watchSimple(w io.Writer, events []*clientv3.Event, withRevision bool) {
+func (v kvView) watchSimple(w io.Writer, events []*clientv3.Event) {
 	for _, e := range events {
-		if withRevision {
+		if v.forPerson {
 			fmt.Fprintln(w, e.Type, "at revision", e.Kv.GetModRevision())
 		} else {
 			fmt.Fprintln(w, e.Type)
 		}
 		if e.PrevKv != nil {
-			v.pair(w, e.PrevKv)
+			v.briefPair(w, e.PrevKv)
 		}
-		v.pair(w, e.Kv)
+		v.briefPair(w, e.Kv)
 	}
 }
 
