@@ -151,7 +151,7 @@ func (d Data) header(v View, s Screen) []line {
 	case d.Tick == nil:
 		return nil
 	case v.Panel == Objects || v.object != nil || v.help:
-		return []line{d.headline(s.Columns)}
+		return []line{d.withEndpoint(d.headline(s.Columns), s.Columns)}
 	}
 	return d.summary(s.Columns)
 }

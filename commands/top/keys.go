@@ -38,8 +38,8 @@ func decodeKeys(typed string, final bool) (keys []string, rest string) {
 // decodeKey returns the first key and its size. The size is 0 if bytes are missing, and the key is "" if
 // it is unknown.
 func decodeKey(typed string) (key string, size int) {
-	const controls = "\x00\x03\x08\t\n\f\r\x15\x17\x1a\x7f"
-	names := []string{"", "ctrl+c", "backspace", "tab", "enter", "ctrl+l", "enter", "ctrl+u", "ctrl+w", "ctrl+z", "backspace"}
+	const controls = "\x00\x02\x03\x06\x08\t\n\f\r\x15\x17\x1a\x7f"
+	names := []string{"", "pgup", "ctrl+c", "pgdown", "backspace", "tab", "enter", "ctrl+l", "enter", "ctrl+u", "ctrl+w", "ctrl+z", "backspace"}
 	if i := strings.IndexByte(controls, typed[0]); i >= 0 {
 		return names[i], 1
 	}

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,9 +72,9 @@ func (d Data) listColumns(v View) (all []column) {
 	return all
 }
 
-// listRows returns the groups, or the objects of the group that the user has entered.
+// listRows returns the groups, or the objects of the group that the user has entered. Failing objects are red, and are counted.
 func listRows(l *browse.List) (note string, rows []row) {
-	keys := 0
+	keys, failing := 0, 0
 	for _, r := range l.Rows {
 		next := row{key: groupKey + r.Name}
 		if r.Key != "" {
@@ -81,8 +82,17 @@ func listRows(l *browse.List) (note string, rows []row) {
 		} else {
 			keys += int(r.Cells[1].Value)
 		}
+		whole := plain // the look of the row
 		for i, c := range r.Cells {
-			next.cells = append(next.cells, cell{line: line{styled(c.Text, lookOfCell(l.Columns[i].Title, c.Text))}, value: c.Value})
+			if lookOfCell(l.Columns[i].Title, c.Text) == bad {
+				whole = bad
+			}
+		}
+		for i, c := range r.Cells {
+			next.cells = append(next.cells, cell{line: line{styled(c.Text, cmp.Or(whole, lookOfCell(l.Columns[i].Title, c.Text)))}, value: c.Value})
+		}
+		if whole == bad {
+			failing++
 		}
 		rows = append(rows, next)
 	}
@@ -100,7 +110,10 @@ func listRows(l *browse.List) (note string, rows []row) {
 	case l.Filter != "":
 		noun = "matching " + noun
 	}
-	return output.Count(len(rows), noun), rows
+	if note = output.Count(len(rows), noun); failing > 0 {
+		note += fmt.Sprintf(", %d failing", failing)
+	}
+	return note, rows
 }
 
 // lookOfCell gives the status of an object the colour that kube get gives it.
