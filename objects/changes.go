@@ -56,24 +56,59 @@ func compareObjects(before, after *Object, withValues bool) comparison {
 	return c
 }
 
-// Patch returns a unified diff of two revisions of an object in YAML, as [Object.Mask]
-// shows them. An object that is nil does not exist. The diff is empty if only the bytes of
-// a secret value differ, and not their number.
+// Patch returns a unified diff of two revisions of an object in YAML, as [Object.Mask] shows them. An object
+// that is nil does not exist. A secret value that changes but keeps its size becomes "<13 bytes, changed>".
 func Patch(name string, before, after *Object) (string, error) {
-	texts, names := [2][]byte{}, [2]string{"a/" + name, "b/" + name}
+	twins, texts, names := [2]twin{}, [2][]byte{}, [2]string{"/dev/null", "/dev/null"}
 	for i, o := range []*Object{before, after} {
-		if o == nil {
-			names[i] = "/dev/null"
+		if o != nil {
+			twins[i], names[i] = o.twin(), []string{"a/", "b/"}[i]+name
+		}
+	}
+	twins[1].shown = markChanged(twins[0], twins[1])
+	for i, t := range twins {
+		if t.shown == nil {
 			continue
 		}
 		var err error
-		if texts[i], err = output.MarshalYAML(o.twin().shown); err != nil {
+		if texts[i], err = output.MarshalYAML(t.shown); err != nil {
 			return "", err
 		}
 	}
 	patch := string(diff.Diff(names[0], texts[0], names[1], texts[1]))
 	_, patch, _ = strings.Cut(patch, "\n") // the line "diff a b" is not part of the format
 	return patch, nil
+}
+
+// markChanged returns what is shown of after, with a mark at each hidden value that differs but looks the same.
+func markChanged(before, after twin) any {
+	switch shown := after.shown.(type) {
+	case Fields:
+		old, _ := before.shown.(Fields)
+		oldExact, _ := before.exact.(Fields)
+		exact, _ := after.exact.(Fields)
+		for i := range exact {
+			at := i // the usual place, which saves a search
+			if at >= len(oldExact) || oldExact[at].Name != exact[i].Name {
+				at = slices.IndexFunc(oldExact, func(f Field) bool { return f.Name == exact[i].Name })
+			}
+			if at >= 0 && len(old) == len(oldExact) {
+				shown[i].Value = markChanged(twin{oldExact[at].Value, old[at].Value}, twin{exact[i].Value, shown[i].Value})
+			}
+		}
+	case []any:
+		old, _ := before.shown.([]any)
+		oldExact, _ := before.exact.([]any)
+		exact, _ := after.exact.([]any)
+		for i := range min(len(old), len(exact)) {
+			shown[i] = markChanged(twin{oldExact[i], old[i]}, twin{exact[i], shown[i]})
+		}
+	case string:
+		if old, _ := before.shown.(string); old == shown && !equalValues(before.exact, after.exact) {
+			return strings.TrimSuffix(shown, ">") + ", changed>"
+		}
+	}
+	return after.shown
 }
 
 // twin is a value, and what may be shown of it. Both have the same fields.
