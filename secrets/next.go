@@ -148,8 +148,9 @@ func removalSteps(r *Report) []Step {
 				Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
 			},
 			Step{
-				Why:     "only if that scan found nothing, delete the older backups, which still contain the clear text",
-				Command: "etcdkit snapshot prune REPO --keep-last 1",
+				Why: "only if that scan found nothing, list the older backups, which still contain the clear text; " +
+					"to delete them, run this again without --dry-run",
+				Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
 			},
 			Step{Why: "change every credential that was in clear text, because someone may have read it"},
 		)
