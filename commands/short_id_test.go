@@ -23,6 +23,8 @@ func TestAShortIDNamesOneBackup(t *testing.T) {
 	for _, line := range []string{"snapshot show DIR/bk/ID", "snapshot verify DIR/bk/ ID", "snapshot copy DIR/bk/ DIR/20260131/ ID", "db info DIR/bk/ID", "snapshot show DIR/20260131"} {
 		do(0, strings.ReplaceAll(line, "ID", id), id)
 	}
+	do(0, "snapshot list DIR/bk/ -o jsonpath={.backups[*].id}", id)
+	do(0, "snapshot save DIR/other/ -o jsonpath={.id}", `(?m)^[0-9a-f]{8}`)
 	do(0, "db history DIR/bk/"+id+" a", "")
 	do(0, "snapshot restore --plan DIR/bk/"+id, regexp.QuoteMeta("restore "+strings.TrimSuffix(first, ".db")))
 	do(0, "snapshot restore --plan DIR/bk/ "+id, id)

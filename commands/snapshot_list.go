@@ -111,14 +111,19 @@ func unreadBackups(all []*repository.Backup) error {
 // listedBackup is a backup with its verdict.
 type listedBackup struct {
 	*repository.Backup
-	Good bool `json:"good"`
+	ID   string `json:"id"`
+	Good bool   `json:"good"`
+}
+
+func listed(b *repository.Backup) listedBackup {
+	return listedBackup{b, repository.ShortID(b.Name), b.Good()}
 }
 
 func listResult(found *repository.Contents, location string, now time.Time) output.Result {
 	all := found.Backups
 	list := make([]listedBackup, len(all))
 	for i, b := range all {
-		list[i] = listedBackup{b, b.Good()}
+		list[i] = listed(b)
 	}
 	return output.Result{
 		JSON: struct {

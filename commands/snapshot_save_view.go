@@ -41,11 +41,12 @@ func savedResult(o outcome) output.Result {
 	return output.Result{
 		JSON: struct {
 			*repository.Manifest
+			ID        string            `json:"id"`
 			Unchanged bool              `json:"unchanged"`
 			New       bool              `json:"newRepository,omitempty"`
 			Foreign   bool              `json:"foreignRepository,omitempty"`
 			Pruned    *retention.Pruned `json:"pruned,omitempty"`
-		}{m, o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
+		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
 		Routine: true,
 		Simple: func(w io.Writer) {
 			if o.saved.Unchanged {

@@ -71,7 +71,7 @@ func showResult(b *repository.Backup) output.Result {
 		header, rows := manifestTable(&b.Manifest)
 		return header, append(rows, []string{"state", backupState(b)}, []string{"verified", verified(b)})
 	}
-	return output.Result{JSON: listedBackup{b, b.Good()}, Table: table, Simple: func(w io.Writer) {
+	return output.Result{JSON: listed(b), Table: table, Simple: func(w io.Writer) {
 		_, rows := table()
 		for _, row := range rows {
 			output.Lead(w, 4, output.Neutral, "", fmt.Sprintf("%-16s %s", row[0]+":", row[1])) // a checksum fits 80 columns
