@@ -36,3 +36,22 @@ func TestWhatNewUsersType(t *testing.T) {
 		}
 	}
 }
+
+func TestATableOfKeysHasNoUselessColumn(t *testing.T) {
+	t.Parallel()
+	s, long := newSession(t), "begin"+strings.Repeat("-", 60)+"end"
+	s.put("long", long)
+	s.put("pod", "k8s\x00\x0a")
+	for line, want := range map[string]string{
+		"get long -o wide":             long,
+		"get long -o table":            "begin---------------…----------------end",
+		"get long -o wide --keys-only": "VERSION\n",
+		"get pod -o wide":              "LEASE\n",
+		"get pod -o wide --hex":        `\x6b\x38\x73\x00\x0a`,
+		"get l --from-key -o wide":     "<Kubernetes object>",
+	} {
+		if got := s.run(strings.Fields(line)...); !strings.Contains(got.out, want) {
+			t.Errorf("%s: got %+v, want %q", line, got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"slices"
 	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// valueWidth is the width of a value in a table, in characters.
+// valueWidth is the width of a value in a table, in characters. The format wide shows all of it.
 const valueWidth = 40
 
 // wantsTable reports whether the format is table or wide.
@@ -20,44 +21,52 @@ func (t *tree) wantsTable() bool {
 
 // tableRange shows one row for each key. It keeps the rows until the end, because all of them decide the widths.
 type tableRange struct {
-	t        *tree
-	keysOnly bool
-	rows     [][]string
+	t         *tree
+	keysOnly  bool
+	hasValues bool // other than binary Kubernetes objects
+	rows      [][]string
 }
 
 func (*tableRange) begin(*pb.RangeResponse) {}
 
 func (r *tableRange) pair(kv *mvccpb.KeyValue) {
-	value, size, lease := "<Kubernetes object>", output.Bytes(int64(len(kv.GetValue()))), "-"
-	if !kube.IsProtobuf(kv.GetValue()) {
-		value = beginningOf(kv.GetValue())
+	value, lease := "<Kubernetes object>", "-"
+	if r.t.Global.Hex || !kube.IsProtobuf(kv.GetValue()) {
+		value, r.hasValues = r.text(kv.GetValue()), true
+	}
+	if !r.t.Wide() {
+		value = output.Abridge(value, valueWidth)
 	}
 	if kv.GetLease() != 0 {
 		lease = output.ID(uint64(kv.GetLease()))
 	}
-	if r.keysOnly { // the server omits the values, and can omit the leases
-		value, size, lease = "-", "-", "-"
-	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	r.rows = append(r.rows, []string{
-		output.Printable(string(kv.GetKey())), number(kv.GetModRevision()), number(kv.GetCreateRevision()), number(kv.GetVersion()), size, lease, value,
+		r.text(kv.GetKey()), number(kv.GetModRevision()), number(kv.GetCreateRevision()), number(kv.GetVersion()),
+		output.Bytes(int64(len(kv.GetValue()))), lease, value,
 	})
 }
 
-// beginningOf returns the first characters of a value, printable and in one line.
-func beginningOf(value []byte) string {
-	text := []rune(output.Printable(string(value[:min(len(value), 4*valueWidth+1)])))
-	if len(text) > valueWidth {
-		text = append(text[:valueWidth-1], '…')
+// text returns a key or a value in one printable line.
+func (r *tableRange) text(b []byte) string {
+	if r.t.Global.Hex {
+		return string(hexBytes(b))
 	}
-	return string(text)
+	return output.Printable(string(b))
 }
 
 func (r *tableRange) end(*pb.RangeResponse) error {
-	if len(r.rows) == 0 {
+	header := []string{"key", "revision", "created", "version", "size", "lease", "value"}
+	switch {
+	case len(r.rows) == 0:
 		return nil
+	case r.keysOnly: // the server omits the values, and can omit the leases
+		header = header[:slices.Index(header, "size")]
+	case !r.hasValues:
+		header = header[:slices.Index(header, "value")]
 	}
-	return r.t.print(result{optional: []string{"created", "lease", "version", "size"}, table: func() ([]string, [][]string) {
-		return []string{"key", "revision", "created", "version", "size", "lease", "value"}, r.rows
-	}})
+	for i := range r.rows {
+		r.rows[i] = r.rows[i][:len(header)]
+	}
+	return r.t.print(result{optional: []string{"created", "lease", "version", "size"}, table: func() ([]string, [][]string) { return header, r.rows }})
 }
