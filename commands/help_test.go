@@ -290,10 +290,12 @@ func TestHelpListsTheFlagsOfTheGroup(t *testing.T) {
 }
 
 func TestTheHelpFlagMayComeBeforeTheCommand(t *testing.T) {
-	for _, help := range []string{"-h", "--help"} {
-		_, want, _ := run(t, "etcdkit", "health", help)
-		if _, got, _ := run(t, "etcdkit", help, "health"); got != want {
-			t.Errorf("%s health prints\n%s", help, got)
+	for _, line := range []string{"-h health", "--help health", "-h snapshot save", "snapshot -h save"} {
+		words := strings.Fields(line)
+		at := slices.IndexFunc(words, func(word string) bool { return word[0] == '-' })
+		_, want, _ := run(t, slices.Concat([]string{"etcdkit"}, words[:at], words[at+1:], words[at:at+1])...)
+		if _, got, _ := run(t, append([]string{"etcdkit"}, words...)...); got != want {
+			t.Errorf("%s prints\n%s", line, got)
 		}
 	}
 }

@@ -105,7 +105,6 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 		}),
 	}
 	a.Global.Bind(root.PersistentFlags(), a.Dialect)
-	root.InitDefaultHelpFlag() // otherwise "-h health" takes the command for the value of -h
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	root.SetIn(a.In)
@@ -126,6 +125,11 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 		utl.WithDataDir(a, defrag)
 	}
 	eachCommand(root, a.OfferNoHeaders)
+	eachCommand(root, func(cmd *cobra.Command) {
+		if cmd.HasSubCommands() { // otherwise "-h health" takes the command for the value of -h
+			cmd.InitDefaultHelpFlag()
+		}
+	})
 	reword(root)
 	explainMistakes(a, root, line)
 	requireWholeNames(root, line)

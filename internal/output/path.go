@@ -54,6 +54,8 @@ func FindValues(path *jsonpath.JSONPath, document any) (found [][]reflect.Value,
 	found, err = path.FindResults(document)
 	if err != nil && strings.HasSuffix(err.Error(), "cannot be filtered") {
 		err = errors.New("a filter requires a list")
+	} else if err != nil && strings.HasSuffix(err.Error(), "is not array or slice") {
+		err = errors.New("an index requires a list")
 	}
 	return found, err
 }
