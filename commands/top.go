@@ -212,6 +212,7 @@ func showTop(ctx context.Context, a *app.App, opts topOptions) error {
 		Terminal: terminal,
 		Interval: opts.interval,
 		ReadOnly: opts.readOnly,
+		Home:     a.Getenv("HOME"),
 		Screen:   top.Screen{Colour: a.Color(), ASCII: !showsUnicode(a)},
 		Source:   source,
 		Contexts: endpointsByContext(a.Global.File),

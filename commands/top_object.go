@@ -22,8 +22,8 @@ import (
 	"github.com/etcdkit/etcdkit/objects"
 )
 
-// shownChanges is how many changes of an object top shows.
-const shownChanges = 5
+// The summary of an object has this many changes, Events, and characters of a message.
+const shownChanges, shownEvents, longestMessage = 5, 5, 200
 
 // object sends the recent changes of an object or key, and its description if described is set.
 func (o topOptions) object(a *app.App, source *panelSource, w *objects.Written, described bool) top.Feed {
@@ -132,15 +132,17 @@ func treeText(fields objects.Fields) string {
 	return text.String()
 }
 
-// stateIn returns the parts of a description that say whether an object works: its state, that of its containers, and its Events.
+// stateIn returns the parts of a description that say whether an object works: its state, that of its containers or else its
+// conditions, and its newest Events.
 func stateIn(description objects.Fields) (state objects.Fields) {
 	for _, f := range description {
-		switch strings.TrimSpace(f.Name) {
-		case "Status", "Ready", "Replicas", "State", "Last State", "Reason", "Message", "Exit Code", "Restart Count", "Events":
-			if !slices.Equal(linesBeside(f.Value), []string{"<none>"}) {
-				state = append(state, f)
-			}
-		case "Containers", "Init Containers":
+		table, isTable := f.Value.(describe.Table)
+		switch name := strings.TrimSpace(f.Name); {
+		case name == "Events" && isTable:
+			state = append(state, newestEvents(table))
+		case name == "Conditions" && description.Get("Containers") == nil:
+			state = append(state, f)
+		case name == "Containers", name == "Init Containers":
 			containers, _ := f.Value.(objects.Fields)
 			for _, c := range containers {
 				details, _ := c.Value.(objects.Fields)
@@ -149,9 +151,27 @@ func stateIn(description objects.Fields) (state objects.Fields) {
 					state = append(state, c)
 				}
 			}
+		case name == "Message": // in one line, because a container can write what looks like other fields
+			f.Value = output.Abridge(strings.Join(strings.Fields(treeText(objects.Fields{f}))[1:], " "), longestMessage)
+			state = append(state, f)
+		case slices.Contains([]string{"Status", "Ready", "Replicas", "State", "Last State", "Reason", "Exit Code", "Restart Count", "Events"}, name):
+			if !slices.Equal(linesBeside(f.Value), []string{"<none>"}) {
+				state = append(state, f)
+			}
 		}
 	}
 	return state
+}
+
+// newestEvents returns the last rows of a table of Events, the newest first.
+func newestEvents(t describe.Table) objects.Field {
+	name := "Events, newest first"
+	if len(t.Rows) > shownEvents {
+		name += fmt.Sprintf(" (%d of %d; d shows all)", shownEvents, len(t.Rows))
+	}
+	t.Rows = slices.Clone(t.Rows[max(0, len(t.Rows)-shownEvents):])
+	slices.Reverse(t.Rows)
+	return objects.Field{Name: name, Value: t}
 }
 
 // recentRevisions reads a key backwards from a revision. It returns one revision more than top shows,

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/commands/top"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/embedded"
@@ -122,5 +123,35 @@ func TestTheSummaryOfAnObjectHasItsStateAndItsEvents(t *testing.T) {
 	}))
 	if want := "Container app: State: Waiting Reason: CrashLoopBackOff"; strings.Join(strings.Fields(got), " ") != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestTheSummaryOfAnObjectBeginsWithWhatIsNew(t *testing.T) {
+	t.Parallel()
+	events := describe.Table{Header: []string{"reason"}}
+	for i := range 60 {
+		events.Rows = append(events.Rows, []string{fmt.Sprint("R", i)})
+	}
+	got := treeText(stateIn(objects.Fields{
+		{Name: "Message", Value: "panic\nEvents: <none>"},
+		{Name: "Conditions", Value: describe.Table{Header: []string{"type"}, Rows: [][]string{{"DiskPressure"}}}},
+		{Name: "Events", Value: events},
+	}))
+	want := "Conditions: TYPE DiskPressure Events, newest first (5 of 60; d shows all): REASON R59 R58 R57 R56 R55"
+	if first, rest, _ := strings.Cut(got, "\n"); !strings.HasSuffix(first, "panic Events: <none>") || strings.Join(strings.Fields(rest), " ") != want {
+		t.Error(got)
+	}
+}
+
+// Most rotations keep the length of a secret.
+func TestTopShowsThatASecretWasRotated(t *testing.T) {
+	page := &top.Object{Key: "/registry/secrets/shop/db"}
+	record := func(version int64, owner, password string) *keyspace.Record {
+		value := fmt.Appendf(nil, `{"kind":"Secret","apiVersion":"v1","metadata":{"name":"db","labels":{"owner":%q}},"data":{"p":%q,"u":"dXNy"}}`, owner, password)
+		return &keyspace.Record{Key: []byte(page.Key), Value: value, CreateRevision: 2, ModRevision: version + 1, Version: version}
+	}
+	addChanges(t.Context(), page, &objects.Reader{Prefixes: []string{"/registry"}}, []*keyspace.Record{record(3, "bob", "bmV3"), record(2, "bob", "b2xk"), record(1, "alice", "b2xk")})
+	if !strings.Contains(page.Patch, "+  p: <3 bytes, changed>\n   u: <3 bytes>\n") || strings.Contains(page.Patch, "alice") {
+		t.Error(page.Patch)
 	}
 }

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -60,7 +61,7 @@ func (s *session) offerJob(ctx context.Context, command string) {
 	default:
 		s.view.Paused, s.view.acting = false, false
 		j := &job{runnable: r, clusterID: s.shown.clusterID(), from: s.view}
-		if r.savesLocally() && s.source.PreviousBackup != nil {
+		if r.savesLocally && s.source.PreviousBackup != nil {
 			j.previous = s.source.PreviousBackup(j.clusterID)
 		}
 		s.openJob(ctx, j)
@@ -121,7 +122,7 @@ func (s *session) pressInJob(ctx context.Context, key string) (handled bool) {
 	s.view.notice, s.view.unused = "", ""
 	switch {
 	case j.choosing:
-		j.choose(key)
+		j.choose(key, s.Home)
 	case j.console == nil:
 		return s.confirm(ctx, key)
 	case j.isRunning() && key == "ctrl+c":
@@ -148,8 +149,8 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	switch {
 	case stepsOfKey(key) != 0:
 		s.view = s.view.read(key)
-	case key == "f" && j.savesLocally():
-		j.choosing, j.folder = true, j.previous
+	case key == "f" && j.savesLocally:
+		j.choosing, j.folder = true, cmp.Or(j.folder, j.previous)
 	case key == "enter":
 		s.view.notice = "Press y to run the command, or Esc to cancel."
 	case key != "y":
@@ -164,11 +165,11 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 }
 
 // choose handles a key while the user types the folder of a backup. The new question must be read again.
-func (j *job) choose(key string) {
+func (j *job) choose(key, home string) {
 	switch key {
 	case "enter":
 		if place := strings.TrimSpace(j.folder); place != "" {
-			j.runnable = j.savingTo(place)
+			j.runnable = j.savingTo(place, home)
 		}
 	case "esc", "ctrl+c":
 	default:
@@ -301,7 +302,7 @@ func (j *job) lines(d Data, width int) []line {
 			}
 		}
 		effect := j.effect
-		if j.previous != "" && j.savesLocally() {
+		if j.previous != "" && slices.Contains(j.args, LocalRepository) {
 			effect += " The previous backup went to " + j.previous + "; press f to save there."
 		}
 		return slices.Concat(all, wrap(effect, plain, 0, width), []line{nil}, wrap("Press y to run it for "+cluster+".", warning, 0, width))
@@ -320,7 +321,7 @@ func (j *job) keys() []string {
 	switch {
 	case j.choosing:
 		return []string{"Enter choose", "Esc back", "Ctrl-U clear"}
-	case j.console == nil && j.savesLocally():
+	case j.console == nil && j.savesLocally:
 		return []string{"y run", "f other folder", "Esc cancel"}
 	case j.console == nil:
 		return []string{"y run", "Esc cancel"}

@@ -259,7 +259,9 @@ func TestABackupCanGoToAnotherFolder(t *testing.T) {
 		d.shows("", "B backup")
 		d.shows("B", "went to /old")
 		d.shows("f", "folder: /old_")
-		d.shows("\x15-my yard\ry", "Read the question first")
+		d.Home = "/home/me"
+		d.shows("\x15~/typo\r", "to /home/me/typo/")
+		d.shows("f\x15-my yard\ry", "Read the question first")
 		if d.shows("y", "done in"); !slices.Equal(d.ran, []string{"00000000000000c1 snapshot save ./-my yard/"}) {
 			t.Errorf("ran %q", d.ran)
 		}

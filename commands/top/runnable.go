@@ -13,6 +13,8 @@ type runnable struct {
 	args    []string // without the name of the program
 	effect  string   // what the user must confirm first; "" if the command only reads
 	changes bool     // the cluster or a repository
+	// savesLocally means that it saves a backup although no repository is configured. The last argument is the folder.
+	savesLocally bool
 }
 
 const dryRun = "--dry-run"
@@ -45,7 +47,8 @@ func runnableOf(command string) (r runnable, ok bool) {
 	case is("get", "watch"):
 		r.effect = "It shows the value on this screen, even if it is a secret."
 		return r, true
-	case is("snapshot save " + LocalRepository):
+	case is("snapshot save "+LocalRepository) && last == 2:
+		r.savesLocally = true
 		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder. It contains all data of the cluster, and is not encrypted."
 	case is("snapshot save") && last == 2: // without a repository, the flags of the connection could select another one
 		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
@@ -64,16 +67,15 @@ func runnableOf(command string) (r runnable, ok bool) {
 	return r, true
 }
 
-// savesLocally reports whether the command saves a backup although no repository is configured.
-func (r runnable) savesLocally() bool { return slices.Contains(r.args, LocalRepository) }
-
-// savingTo returns the command for another folder or bucket, if it savesLocally. The slash keeps it from replacing a file.
-func (r runnable) savingTo(place string) runnable {
-	if place = strings.TrimSuffix(place, "/") + "/"; strings.HasPrefix(place, "-") {
+// savingTo returns a command that saves a backup with another folder or bucket. The slash keeps it from replacing a file.
+func (r runnable) savingTo(place, home string) runnable {
+	place = strings.TrimSuffix(place, "/") + "/"
+	if strings.HasPrefix(place, "~/") && home != "" {
+		place = strings.TrimSuffix(home, "/") + place[1:]
+	} else if strings.HasPrefix(place, "-") {
 		place = "./" + place
 	}
-	r.args = slices.Clone(r.args)
-	r.args[slices.Index(r.args, LocalRepository)] = place
+	r.args = append(slices.Clone(r.args[:len(r.args)-1]), place)
 	r.command = hint.ShellLine(append([]string{"etcdkit"}, r.args...)...)
 	r.effect = "It saves a backup to " + place + ". It contains all data of the cluster, and is not encrypted."
 	return r

@@ -25,10 +25,15 @@ func (d Data) summary(width int) []line {
 	return []line{d.withEndpoint(d.headline(width), width), beside(leader, database), beside(revision, change)}
 }
 
-// withEndpoint ends a line with the first endpoint if no context names the cluster, and if there is room.
+// withEndpoint ends a line with an endpoint if no context names the cluster, and if there is room. It prefers one that answers.
 func (d Data) withEndpoint(l line, width int) line {
-	first, _, _ := strings.Cut(d.Endpoints, ",")
-	name := line{styled(health.WithoutScheme(first), faint)}
+	all := strings.Split(d.Endpoints, ", ")
+	at := slices.IndexFunc(all, func(endpoint string) bool {
+		return slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool {
+			return m.Reachable && health.WithoutScheme(m.Endpoint) == health.WithoutScheme(endpoint)
+		})
+	})
+	name := line{styled(health.WithoutScheme(all[max(0, at)]), faint)}
 	if d.Context != "" || l.width()+gap+name.width() > width {
 		return l
 	}

@@ -122,3 +122,12 @@ func TestAKeySaysWhatItNeeds(t *testing.T) {
 		}
 	}
 }
+
+func TestTheHeadlineNamesAnEndpointThatAnswers(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	d.Endpoints = "dead:2379, " + d.Tick.Members[0].Endpoint
+	if got := d.summary(140)[0].plain(); !strings.HasSuffix(got, " "+health.WithoutScheme(d.Tick.Members[0].Endpoint)) {
+		t.Error(got)
+	}
+}

@@ -51,6 +51,7 @@ type Program struct {
 	Bandwidth   int               // the most bytes that the terminal gets within any second; 0 selects DefaultBandwidth, and bursts on a fast link
 	Multiplexed bool              // the terminal is a program such as tmux, so only a few pages are sent at once
 	ReadOnly    bool              // no command may change the cluster or a repository
+	Home        string            // the folder that ~ stands for; "" if it is unknown
 	Source      Source            // at the start
 	Contexts    map[string]string // the endpoints of each context of the configuration file
 	// ReadContexts, if set, returns Contexts as they are now, or nil if the file is unreadable. It must not use the terminal.

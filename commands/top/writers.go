@@ -208,8 +208,8 @@ func (o *Object) changeLines(width int) []line {
 		return nil
 	}
 	var t table
-	for _, title := range o.Header {
-		t.columns = append(t.columns, words(title, 0))
+	for _, title := range o.Header { // a narrow screen keeps what has changed
+		t.columns = append(t.columns, column{title: title, rank: map[string]int{"SIZE": 2, "ACTION": 1}[title], room: map[string]int{"MANAGER": 16, "CHANGES": 24}[title]})
 	}
 	for _, change := range o.Changes {
 		var r row

@@ -8,19 +8,27 @@ import (
 )
 
 // Filter selects rows by their texts, and ignores case. It is not a regular expression, because keys often contain dots and brackets.
-type Filter struct {
-	choices [][]string // a row must contain all words of one of them
-	inverse bool
+type Filter []term
+
+// term is one word of a filter.
+type term struct {
+	choices []string
+	hides   bool // the rows that contain one of the choices
 }
 
-// NewFilter returns a filter for the rows that contain all words of a text. ".*" also separates words, "|" separates
-// alternatives, and a leading "!" selects the other rows. A text without words selects all.
+// NewFilter returns a filter for the rows that contain all words of a text. ".*" also separates words. In a word, "|" separates
+// alternatives, and a leading "!" selects the rows without them. A text without words selects all.
 func NewFilter(text string) (f Filter) {
-	text, f.inverse = strings.CutPrefix(strings.ToLower(text), "!")
-	for choice := range strings.SplitSeq(text, "|") {
-		choice = strings.TrimSuffix(strings.TrimPrefix(choice, "^"), "$") // a habit from other tools
-		if words := strings.Fields(strings.ReplaceAll(choice, ".*", " ")); len(words) > 0 {
-			f.choices = append(f.choices, words)
+	for word := range strings.FieldsSeq(strings.NewReplacer(".*", " ", " | ", "|", "! ", "!").Replace(strings.ToLower(text))) {
+		var t term
+		word, t.hides = strings.CutPrefix(word, "!")
+		for choice := range strings.SplitSeq(word, "|") {
+			if choice = strings.TrimSuffix(strings.TrimPrefix(choice, "^"), "$"); choice != "" { // a habit from other tools
+				t.choices = append(t.choices, choice)
+			}
+		}
+		if t.choices != nil {
+			f = append(f, t)
 		}
 	}
 	return f
@@ -28,10 +36,10 @@ func NewFilter(text string) (f Filter) {
 
 // Selects reports whether the filter selects a row with these cells. It compares them as a terminal shows them.
 func (f Filter) Selects(cells ...string) bool {
-	if len(f.choices) == 0 {
+	if len(f) == 0 {
 		return true
 	}
 	row := strings.ToLower(output.Printable(strings.Join(cells, " ")))
-	lacks := func(word string) bool { return !strings.Contains(row, word) }
-	return f.inverse != slices.ContainsFunc(f.choices, func(words []string) bool { return !slices.ContainsFunc(words, lacks) })
+	inRow := func(choice string) bool { return strings.Contains(row, choice) }
+	return !slices.ContainsFunc(f, func(t term) bool { return slices.ContainsFunc(t.choices, inRow) == t.hides })
 }
