@@ -246,7 +246,7 @@ func TestErrorsOfPathsKeepSecrets(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ path, show, want string }{
 		{".data[?(@.x==1)]", "true", "a filter requires a list"},
-		{".metadata.generation[0]", "false", "string is not array"}, // only a masked object has text there
+		{".metadata.generation[0]", "false", "an index requires a list"}, // only a masked object has text there
 	} {
 		for _, flag := range []string{"--sort-by=" + c.path, "-o=jsonpath={" + c.path + "}", "-o=custom-columns=X:" + c.path} {
 			code, _, errs := kubeGet(t, "secret/web-tls", "-n", "payments", "-o=yaml", flag, "--show-secrets="+c.show, "--from", mixedKeyspace)
