@@ -255,7 +255,10 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		return parsed
 	}
 	const key = "aescbc: {keys: [{name: k, secret: AAECAwQFBgcICQoLDA0ODw==}]}"
-	encrypt := []string{"write an encryption configuration", "restart them", "rewrite", "secrets scan", "compact", "old log segments", "new backup", "only if that scan", "change every credential"}
+	encrypt := []string{
+		"write an encryption configuration", "restart them", "rewrite", "secrets scan", "change every credential", "compact",
+		"scan DATADIR", "then scan the new one", "new backup", "only if that scan", "no older backup is left",
+	}
 	for name, tc := range map[string]struct {
 		config *kube.EncryptionConfig
 		want   []string

@@ -118,11 +118,15 @@ func verifyStep() Step {
 }
 
 // removalSteps remove clear text from the places that a read does not return. Old
-// backups are deleted last, after a scan of a new one.
+// backups are deleted last, after a scan of a new one. A step that can succeed and leave clear text has a check.
 func removalSteps(r *Report) []Step {
 	found := func(p Place) bool { return len(inState(r, p, clearStates()...)) > 0 }
 	var steps []Step
 	history := found(Live) || found(History)
+	inMembers := history || found(Free) || found(WAL)
+	if inMembers {
+		steps = append(steps, Step{Why: "change every credential that was in clear text, because someone may have read it"})
+	}
 	switch {
 	case history:
 		steps = append(steps, Step{
@@ -136,11 +140,15 @@ func removalSteps(r *Report) []Step {
 	if found(Other) {
 		steps = append(steps, Step{Why: "check the files with clear text that the member does not use, and delete those that you do not need"})
 	}
-	if history || found(Free) || found(WAL) {
+	if inMembers {
 		steps = append(steps,
 			Step{
-				Why: "wait until every member has deleted its old log segments, which happens after its next snapshots; " +
-					"or replace the member, because a new member starts with a new log",
+				Why: "on every member, repeat this scan until it finds nothing; etcd deletes old log segments " +
+					"only after it has written 5 new ones, which takes about 320 MB of writes",
+				Command: "etcdkit secrets scan DATADIR",
+			},
+			Step{
+				Why:     "if you cannot wait, replace the member; then scan the new one, because the leader may send it the old log",
 				Command: "etcdkit member replace OLD --name NAME --peer-urls URL",
 			},
 			Step{
@@ -152,7 +160,10 @@ func removalSteps(r *Report) []Step {
 					"to delete them, run this again without --dry-run",
 				Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
 			},
-			Step{Why: "change every credential that was in clear text, because someone may have read it"},
+			Step{
+				Why:     "check that no older backup is left: prune keeps locked ones, those of other clusters and lineages, and copies elsewhere",
+				Command: "etcdkit snapshot list REPO",
+			},
 		)
 	}
 	return steps
