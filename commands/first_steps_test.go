@@ -39,7 +39,7 @@ func TestWhatNewUsersType(t *testing.T) {
 
 func TestATableOfKeysHasNoUselessColumn(t *testing.T) {
 	t.Parallel()
-	s, long := newSession(t), "begin"+strings.Repeat("-", 60)+"end"
+	s, long := newSession(t), "begin"+strings.Repeat("-", 600)+"end"
 	s.put("long", long)
 	s.put("pod", "k8s\x00\x0a")
 	for line, want := range map[string]string{

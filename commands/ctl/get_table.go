@@ -3,6 +3,7 @@ package ctl
 import (
 	"slices"
 	"strconv"
+	"unicode/utf8"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -32,10 +33,7 @@ func (*tableRange) begin(*pb.RangeResponse) {}
 func (r *tableRange) pair(kv *mvccpb.KeyValue) {
 	value, lease := "<Kubernetes object>", "-"
 	if r.t.Global.Hex || !kube.IsProtobuf(kv.GetValue()) {
-		value, r.hasValues = r.text(kv.GetValue()), true
-	}
-	if !r.t.Wide() {
-		value = output.Abridge(value, valueWidth)
+		value, r.hasValues = r.valueText(kv.GetValue()), true
 	}
 	if kv.GetLease() != 0 {
 		lease = output.ID(uint64(kv.GetLease()))
@@ -45,6 +43,18 @@ func (r *tableRange) pair(kv *mvccpb.KeyValue) {
 		r.text(kv.GetKey()), number(kv.GetModRevision()), number(kv.GetCreateRevision()), number(kv.GetVersion()),
 		output.Bytes(int64(len(kv.GetValue()))), lease, value,
 	})
+}
+
+// valueText returns a value as its cell shows it.
+func (r *tableRange) valueText(value []byte) string {
+	const enough = utf8.UTFMax * valueWidth // bytes at each end; a value can have megabytes
+	if r.t.Wide() {
+		return r.text(value)
+	}
+	if len(value) > 2*enough {
+		value = slices.Concat(value[:enough], value[len(value)-enough:])
+	}
+	return output.Abridge(r.text(value), valueWidth)
 }
 
 // text returns a key or a value in one printable line.
