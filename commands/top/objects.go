@@ -83,16 +83,11 @@ func listRows(l *browse.List) (note string, rows []row) {
 			keys += int(r.Cells[1].Value)
 		}
 		whole := plain // the look of the row
-		for i, c := range r.Cells {
-			if lookOfCell(l.Columns[i].Title, c.Text) == bad {
-				whole = bad
-			}
+		if r.Failing {
+			whole, failing = bad, failing+1
 		}
 		for i, c := range r.Cells {
 			next.cells = append(next.cells, cell{line: line{styled(c.Text, cmp.Or(whole, lookOfCell(l.Columns[i].Title, c.Text)))}, value: c.Value})
-		}
-		if whole == bad {
-			failing++
 		}
 		rows = append(rows, next)
 	}
@@ -100,20 +95,21 @@ func listRows(l *browse.List) (note string, rows []row) {
 	if browse.IsFolder(l.Group) {
 		noun = "key"
 	}
+	counted := ""
+	if failing > 0 {
+		counted = fmt.Sprintf(", %d failing", failing)
+	}
 	switch {
 	case l.Group == "" && l.More:
 		return fmt.Sprintf("the first %s; there are more", output.Count(len(rows), "group")), rows
 	case l.Group == "":
 		return output.Count(keys, "key") + " by resource or folder", rows
 	case l.More:
-		return fmt.Sprintf("the first %s (/ searches all of them)", output.Count(len(rows), noun)), rows
+		return fmt.Sprintf("the first %s%s (/ searches all of them)", output.Count(len(rows), noun), counted), rows
 	case l.Filter != "":
 		noun = "matching " + noun
 	}
-	if note = output.Count(len(rows), noun); failing > 0 {
-		note += fmt.Sprintf(", %d failing", failing)
-	}
-	return note, rows
+	return output.Count(len(rows), noun) + counted, rows
 }
 
 // lookOfCell gives the status of an object the colour that kube get gives it.

@@ -207,7 +207,7 @@ func TestAFailingObjectIsCountedAndRed(t *testing.T) {
 	t.Parallel()
 	l := &browse.List{Query: Listing{Group: "pods"}, Columns: []browse.Column{{Title: "name"}, {Title: "status"}}}
 	for _, status := range []string{"Running", "CrashLoopBackOff", "Pending"} {
-		l.Rows = append(l.Rows, browse.Row{Key: "/" + status, Cells: []browse.Cell{{Text: "web"}, {Text: status}}})
+		l.Rows = append(l.Rows, browse.Row{Key: "/" + status, Failing: status == "CrashLoopBackOff", Cells: []browse.Cell{{Text: "web"}, {Text: status}}})
 	}
 	if note, rows := listRows(l); note != "3 objects, 1 failing" || rows[0].cells[0].line[0].look != plain || rows[1].cells[0].line[0].look != bad {
 		t.Errorf("%s: %+v", note, rows)

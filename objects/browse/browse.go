@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -60,6 +61,7 @@ type Row struct {
 	Cells    []Cell
 	// Children lists what the object contains or controls, such as the pods of a node. It is empty for other objects.
 	Children Query
+	Failing  bool // see isFailing
 }
 
 // Cell is a text, and the number by which it is sorted.
@@ -201,16 +203,35 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 			return nil
 		}
 		cells := cellsOf(table, i, now)
+		failing := isFailing(resource.GroupResource.String(), table.Columns, cells)
 		if resource.Namespaced {
 			cells = slices.Insert(cells, 0, Cell{Text: i.Namespace})
 		}
 		cells = slices.Insert(cells, size, Cell{output.Bytes(int64(i.Stored)), float64(i.Stored)})
-		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells, childrenOf(resource.GroupResource.String(), i.Namespace, i.ShownName())})
+		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells, childrenOf(resource.GroupResource.String(), i.Namespace, i.ShownName()), failing})
 	})
 	if seen := slices.IndexFunc(l.Columns, func(c Column) bool { return c.Title == "last seen" }); seen >= 0 {
 		slices.SortStableFunc(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
 	}
 	return err
+}
+
+// isFailing reports whether an object has a bad status, or if it is a workload, no replica that is ready.
+func isFailing(resource string, all []columns.Column, cells []Cell) bool {
+	for i, c := range all {
+		switch text := cells[i].Text; {
+		case c.Title == "ready" && resource != "pods" && strings.HasPrefix(text, "0/") && text != "0/0":
+			return true
+		case c.Title == "status":
+			state, _, _ := strings.Cut(strings.TrimPrefix(text, "Init:"), ",")
+			// A pod has few regular states. Every other word is the reason why it has failed, which the kubelet chooses freely.
+			isReason := resource == "pods" && state != "SchedulingGated" && strings.IndexFunc(state, unicode.IsUpper) == 0
+			if tone := output.ToneOf(state); tone == output.Bad || tone == output.Neutral && isReason {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // cellsOf returns the cells of an object. An object that cannot be read has a row, too.
