@@ -147,6 +147,8 @@ func healthSummary(r health.Report) string {
 		return fmt.Sprintf("cluster %s, %s, quorum is %d; checked only %d of %d members", c.IDHex, output.Count(c.Voters, "voter"), c.Quorum, asked, len(r.Members))
 	case health.Stalled(r.Facts) != "":
 		return fmt.Sprintf("cluster %s, %s", c.IDHex, health.Stalled(r.Facts))
+	case health.Hidden(r.Facts) != "":
+		return fmt.Sprintf("cluster %s %s", c.IDHex, health.Hidden(r.Facts))
 	case c.Voters > 0:
 		return fmt.Sprintf("cluster %s, %d of %d voters alive, quorum is %d, tolerates %s", c.IDHex, c.Alive, c.Voters, c.Quorum, output.Count(c.CanLose, "more failure"))
 	}

@@ -87,8 +87,13 @@ func Judge(facts Facts, opts Options) Report {
 		j.lost = true
 		j.find(Critical, "", KindQuorum, next, "%s", why)
 	}
-	j.reach()
-	j.quorum()
+	if Hidden(facts) != "" { // it explains why members do not answer
+		j.quorum()
+		j.reach()
+	} else {
+		j.reach()
+		j.quorum()
+	}
 	j.namesApart()
 	j.leader()
 	j.versions()

@@ -64,7 +64,7 @@ func TestVerdictsOnQuorum(t *testing.T) {
 		},
 		"this host cannot reach two members, but reads succeed": {
 			change: func(f *Facts) { down(&f.Members[1]); down(&f.Members[2]) },
-			want:   Degraded, checks: []Kind{KindReach, KindReach, KindQuorum},
+			want:   Degraded, checks: []Kind{KindQuorum, KindReach, KindReach},
 		},
 		"no member answers (vmware/etcd-diagnosis#11)": {
 			change: func(f *Facts) {

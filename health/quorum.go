@@ -148,6 +148,16 @@ func Stalled(facts Facts) string {
 	return fmt.Sprintf("%d of %d voters answer, reads fail on %d", answering, v.Voters, answering-v.Alive)
 }
 
+// Hidden describes a cluster that serves reads, and therefore has quorum, although this host sees too few of its voters. They
+// may be behind a firewall, or may have returned just now. It returns "" for any other cluster.
+func Hidden(facts Facts) string {
+	v := VotingOf(facts.Members)
+	if v.Alive == 0 || v.Serves() || !ReadsServed(facts) {
+		return ""
+	}
+	return fmt.Sprintf("has quorum, but this host sees only %d of %d voters alive", v.Alive, v.Voters)
+}
+
 // neededVoters returns which of the silent voters must be started for quorum.
 func neededVoters(silent []string, needed int) string {
 	slices.Sort(silent)

@@ -174,7 +174,7 @@ func (d Data) chosenFor(selected item, v View) View {
 	case !d.hasQuorum():
 		v.notice = key + " needs a cluster with quorum."
 	case key == "L" && d.Tick.Cluster.Alive < 2:
-		v.notice = "L needs a second voter."
+		v.notice = "L needs a second voter that is alive."
 	default:
 		v.notice = key + " needs " + map[string]string{"L": "a voter that is alive", "P": "a learner that answers", "R": "a member that has started"}[key] +
 			". Select one in the overview."
@@ -227,7 +227,7 @@ func objectActions(o *objects.Rate, hasQuorum bool) []action {
 // hasQuorum reports whether etcd can accept a change.
 func (d Data) hasQuorum() bool {
 	c := d.Tick.Cluster
-	return c.Alive > 0 && c.Alive >= c.Quorum
+	return c.Alive > 0 && c.Alive >= c.Quorum || health.Hidden(d.Tick.Facts) != ""
 }
 
 func (d Data) clusterActions() []action {

@@ -267,3 +267,16 @@ func TestABackupCanGoToAnotherFolder(t *testing.T) {
 		}
 	})
 }
+
+func TestANoticeEndsWhenTheVerdictChanges(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := drive(t, succeeds)
+		d.fresh.Tick = lost().Tick
+		d.send("")
+		d.shows("U", "U needs a cluster with quorum")
+		d.unfollow = func() {}
+		d.receive(t.Context(), func(data *Data) { data.Tick = cluster().Tick })
+		d.shows("", "q quit")
+	})
+}

@@ -62,15 +62,13 @@ func (d Data) headline(width int) line {
 			failure = failure[:end] // the problem below has the whole text
 		}
 		return append(l, styled(failure, bad))
+	case health.Hidden(t.Facts) != "":
+		return append(l, styled(health.Hidden(t.Facts), warning))
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})
 	}
 	alive, cause := fmt.Sprintf("%d of %d voters alive", c.Alive, c.Voters), d.cause()
 	quorum := alive + ", tolerates " + output.Count(c.CanLose, "more failure")
-	if c.Alive < c.Quorum && health.ReadsServed(t.Facts) { // the others have just returned, or this host cannot reach them
-		alive = fmt.Sprintf("has quorum, but top sees %d of %d voters", c.Alive, c.Voters)
-		quorum = alive
-	}
 	if cause == nil {
 		return append(l, piece{text: quorum})
 	}

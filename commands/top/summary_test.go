@@ -92,9 +92,10 @@ func TestTheHeadlineDoesNotDenyAQuorumThatServesReads(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	d.Tick.Cluster.Alive = 1
-	d.Tick.Members[0].Reads, d.Tick.Members[2] = &health.Reads{Count: 1}, d.Tick.Members[1]
-	if got := d.headline(80).plain(); !strings.HasSuffix(got, "; has quorum, but top sees 1 of 3 voters") {
-		t.Error(got)
+	d.Tick.Members[0].Reads, d.Tick.Members[2], d.Tick.Load[2] = &health.Reads{Count: 1}, d.Tick.Members[1], d.Tick.Load[1]
+	lines, v := Draw(d, View{shortcut: "U"}, Screen{Columns: 80, Rows: 24})
+	if screen := strings.Join(lines, "\n"); !strings.Contains(lines[0], "has quorum, but this host sees only 1 of 3") || strings.Contains(screen, "without quorum") || v.wanted == "" {
+		t.Error(screen)
 	}
 }
 

@@ -171,6 +171,9 @@ func (s *session) receive(ctx context.Context, change func(*Data)) {
 	if s.change(change, time.Now()); before == nil || before.Preview {
 		s.painter.link.wake(time.Now())
 	}
+	if before != nil && before.Verdict != s.fresh.Tick.Verdict && s.view.job == nil {
+		s.view.notice = "" // it may no longer be true
+	}
 	if before != nil && before.FirstServing() != s.fresh.Tick.FirstServing() {
 		s.startFeed(ctx)
 		s.startObjectFeed(ctx)
