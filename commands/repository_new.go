@@ -51,6 +51,11 @@ func newDestination(repo store.Store, typed string) destination {
 // check warns about the first backup of a cluster in a repository. It returns what is unusual about the repository, or "".
 func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 	previous := d.swapPrevious(a, saved.Manifest.ClusterID)
+	if mark := destinationFile(a, saved.Manifest.ClusterID) + encryptedSuffix; len(saved.Manifest.Recipients) > 0 {
+		_ = wholefile.Write(mark, nil, 0o600) // like the record itself, it only improves a question
+	} else if !d.archive {
+		_ = os.Remove(mark)
+	}
 	switch moved := previous != "" && previous != d.place; {
 	case saved.ForeignRepository && moved:
 		a.Warn("the previous backup of this cluster went to %s", previous)
@@ -78,8 +83,15 @@ func destinationFile(a *app.App, cluster string) string {
 	return filepath.Join(a.StateDir(), "destinations", cluster)
 }
 
-// otherDestination returns where this user has saved a cluster last, unless that is this folder. It is "" if that is unknown.
+// encryptedSuffix ends the name of an empty file beside the destinationFile, if the last backup was encrypted.
+const encryptedSuffix = ".encrypted"
+
+// otherDestination returns where this user has saved a cluster last, unless that is this folder. It is "" if that is
+// unknown, or if that backup was encrypted: a place for encrypted backups must not be offered for one in clear text.
 func otherDestination(a *app.App, cluster, folder string) string {
+	if _, err := os.Stat(destinationFile(a, cluster) + encryptedSuffix); err == nil {
+		return ""
+	}
 	previous, _ := regular.ReadFile(destinationFile(a, cluster), 4096)
 	if string(previous) == repository.PlaceOf(store.NewFolder(folder)) {
 		return ""

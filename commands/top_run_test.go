@@ -15,6 +15,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // mute is a terminal that discards its output.
@@ -49,4 +51,18 @@ func TestACommandInTopLeavesNoMemoryBehind(t *testing.T) {
 		runtime.GC()
 		return used.Value() == nil
 	})
+}
+
+func TestTopDoesNotOfferThePlaceOfAnEncryptedBackup(t *testing.T) {
+	t.Parallel()
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Environ: []string{"HOME=" + t.TempDir()}})
+	for _, step := range []struct {
+		recipients []string
+		want       string
+	}{{nil, "/old"}, {[]string{"age1"}, ""}, {nil, "/old"}} {
+		destination{place: "/old"}.check(a, &snapshot.Saved{Manifest: &repository.Manifest{ClusterID: "c1", Recipients: step.recipients}})
+		if got := otherDestination(a, "c1", "backups/"); got != step.want {
+			t.Errorf("after a backup for %q: got %q, want %q", step.recipients, got, step.want)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"testing"
 
@@ -32,8 +33,7 @@ func show(t testing.TB, d cli.Dialect, f output.Format, opts getOptions, r *pb.R
 	for _, kv := range r.Kvs {
 		form.pair(kv)
 	}
-	form.end(r)
-	if err := w.Flush(); err != nil {
+	if err := errors.Join(form.end(r), w.Flush()); err != nil {
 		t.Fatal(err)
 	}
 	return out.Bytes()

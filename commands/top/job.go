@@ -1,7 +1,6 @@
 package top
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -150,7 +149,9 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	case stepsOfKey(key) != 0:
 		s.view = s.view.read(key)
 	case key == "f" && j.savesLocally:
-		j.choosing, j.folder = true, cmp.Or(j.folder, j.previous)
+		if j.choosing, j.folder = true, j.args[len(j.args)-1]; j.folder == LocalRepository {
+			j.folder = j.previous
+		}
 	case key == "enter":
 		s.view.notice = "Press y to run the command, or Esc to cancel."
 	case key != "y":

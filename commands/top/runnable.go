@@ -17,7 +17,11 @@ type runnable struct {
 	savesLocally bool
 }
 
-const dryRun = "--dry-run"
+const (
+	dryRun = "--dry-run"
+	// unencrypted ends the question before a backup without a configured repository.
+	unencrypted = " It contains all data of the cluster. Unless ETCDKIT_ENCRYPT_TO is set, it is NOT ENCRYPTED, even if earlier backups are."
+)
 
 // runnableOf returns a command as the view runs it. ok is false for one that needs a shell, another host or a value of
 // the user, and for one that removes a member.
@@ -49,7 +53,7 @@ func runnableOf(command string) (r runnable, ok bool) {
 		return r, true
 	case is("snapshot save "+LocalRepository) && last == 2:
 		r.savesLocally = true
-		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder. It contains all data of the cluster, and is not encrypted."
+		r.effect = "No repository is configured, so it saves a backup to " + LocalRepository + " in the current folder." + unencrypted
 	case is("snapshot save") && last == 2: // without a repository, the flags of the connection could select another one
 		r.effect = "It saves a backup. If the repository has rules for retention, it then deletes old backups."
 	case is("defrag-all"):
@@ -77,7 +81,7 @@ func (r runnable) savingTo(place, home string) runnable {
 	}
 	r.args = append(slices.Clone(r.args[:len(r.args)-1]), place)
 	r.command = hint.ShellLine(append([]string{"etcdkit"}, r.args...)...)
-	r.effect = "It saves a backup to " + place + ". It contains all data of the cluster, and is not encrypted."
+	r.effect = "It saves a backup to " + place + "." + unencrypted
 	return r
 }
 

@@ -39,7 +39,7 @@ type Source struct {
 	Panels    map[Panel]Feed                               // feeds that run only while their panel is shown
 	List      func(Listing) Feed                           // runs while the panel Objects shows this list
 	Object    func(o *objects.Written, describe bool) Feed // runs while the page of this object is open
-	// PreviousBackup, if set, returns where this user has saved a cluster last. It returns "" if that is unknown, or LocalRepository.
+	// PreviousBackup, if set, returns where this user has saved a cluster last. It returns "" if the view must not offer that place.
 	PreviousBackup func(clusterID string) string
 }
 
