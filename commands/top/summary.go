@@ -62,13 +62,16 @@ func (d Data) headline(width int) line {
 			failure = failure[:end] // the problem below has the whole text
 		}
 		return append(l, styled(failure, bad))
-	case health.Hidden(t.Facts) != "":
+	case health.Hidden(t.Facts) != "" && t.Verdict != health.Unhealthy: // a critical problem matters more
 		return append(l, styled(health.Hidden(t.Facts), warning))
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})
 	}
 	alive, cause := fmt.Sprintf("%d of %d voters alive", c.Alive, c.Voters), d.cause()
 	quorum := alive + ", tolerates " + output.Count(c.CanLose, "more failure")
+	if health.Hidden(t.Facts) != "" {
+		alive, quorum = "has quorum", "has quorum"
+	}
 	if cause == nil {
 		return append(l, piece{text: quorum})
 	}

@@ -218,8 +218,13 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 
 // isFailing reports whether an object has a bad status, or if it is a workload, no replica that is ready.
 func isFailing(resource string, all []columns.Column, cells []Cell) bool {
+	wanted := false // a column before "ready" says that it should have replicas
 	for i, c := range all {
 		switch text := cells[i].Text; {
+		case c.Title == "desired":
+			wanted = text != "0"
+		case c.Title == "ready" && wanted && text == "0":
+			return true
 		case c.Title == "ready" && resource != "pods" && strings.HasPrefix(text, "0/") && text != "0/0":
 			return true
 		case c.Title == "status":

@@ -20,4 +20,9 @@ func TestWhichObjectsAreFailing(t *testing.T) {
 			t.Errorf("%s: got %t", row, got)
 		}
 	}
+	for desired, want := range map[string]bool{"0": false, "3": true} {
+		if got := isFailing("daemonsets.apps", []columns.Column{{Title: "desired"}, {Title: "ready"}}, []Cell{{Text: desired}, {Text: "0"}}); got != want {
+			t.Errorf("0 of %s replicas: got %t", desired, got)
+		}
+	}
 }
