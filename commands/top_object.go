@@ -132,15 +132,15 @@ func treeText(fields objects.Fields) string {
 	return text.String()
 }
 
-// stateIn returns the parts of a description that say whether an object works: its state, that of its containers or else its
-// conditions, and its newest Events.
+// stateIn returns the parts of a description that say whether an object works: its state, that of its containers, its
+// conditions unless it is a pod that has started, and its newest Events.
 func stateIn(description objects.Fields) (state objects.Fields) {
 	for _, f := range description {
 		table, isTable := f.Value.(describe.Table)
 		switch name := strings.TrimSpace(f.Name); {
 		case name == "Events" && isTable:
 			state = append(state, newestEvents(table))
-		case name == "Conditions" && description.Get("Containers") == nil:
+		case name == "Conditions" && (description.Get("Containers") == nil || scalarText(description.Get("Status")) == "Pending"):
 			state = append(state, f)
 		case name == "Containers", name == "Init Containers":
 			containers, _ := f.Value.(objects.Fields)
