@@ -143,6 +143,9 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		if f.config != "" && strings.Contains(command, "etcdkit secrets scan") { // without it, the next scan would check less
 			command += " " + hint.ShellLine("--encryption-config="+f.config)
 		}
+		if len(f.prefixes) > 0 && strings.Contains(command, "etcdkit secrets scan") {
+			command += " " + hint.ShellLine("--etcd-prefix="+strings.Join(f.prefixes, ","))
+		}
 		report.Next[i].Command = a.Connected(command)
 	}
 	if source == "" {

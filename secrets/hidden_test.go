@@ -263,7 +263,7 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		config *kube.EncryptionConfig
 		want   []string
 	}{
-		"no configuration": {nil, encrypt},
+		"no configuration": {nil, slices.Concat([]string{"stop here"}, encrypt)},
 		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{"put an encrypting provider first"}, encrypt[1:])},
 		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"put an encrypting provider first"}, encrypt[1:])},
 		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), encrypt[2:]},
@@ -284,6 +284,20 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		if strings.Contains(s.Command, "reboot") {
 			t.Errorf("a command contains a name from etcd: %s", s.Command)
 		}
+	}
+}
+
+// A new key would replace the one in use, and a rewrite with identity first would decrypt objects.
+func TestNoStepAssumesWhatTheAPIServersUse(t *testing.T) {
+	c := newCluster(t)
+	c.put("/registry/secrets/ns/a", inClear)
+	c.compact() // commits the database
+	if next := c.dataDir().Next; len(next) < 2 || !strings.Contains(next[0].Why, "may be older than the cluster") || !strings.Contains(next[1].Why, "stop here") {
+		t.Errorf("the steps for files are %+v", next)
+	}
+	c.put("/registry/secrets/ns/b", encrypted)
+	if next := c.scan().Next; len(next) != 1 || !strings.Contains(next[0].Command, "--encryption-config") {
+		t.Errorf("the steps without a configuration are %+v", next)
 	}
 }
 

@@ -14,6 +14,8 @@ const newConfig = `(umask 077; set -C; printf 'apiVersion: apiserver.config.k8s.
 	`- resources: [%s]\n  providers:\n  - secretbox: {keys: [{name: key1, secret: %%s}]}\n  - identity: {}\n' ` +
 	`"$(head -c 32 /dev/urandom | base64)" > encryption-config.new.yaml)`
 
+const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
+
 // clearStates returns the states of objects that are, or may be, in clear text.
 func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 
@@ -24,6 +26,12 @@ func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	steps := readSteps(r)
 	if slices.ContainsFunc(r.Prefixes, kube.IsOpenShift) {
 		steps = append(steps, openshiftSteps(r)...)
+	} else if config == nil && isPartlyEncrypted(r) {
+		// A rewrite decrypts the other objects if identity is the first provider, and only the configuration shows that.
+		return append(steps, Step{
+			Why:     "some objects are encrypted, so the API servers have an --encryption-provider-config; scan the running cluster with that file to get the next steps",
+			Command: scanWithConfig,
+		})
 	} else {
 		steps = append(steps, encryptSteps(r, config)...)
 		steps = append(steps, rewriteSteps(r)...)
@@ -36,6 +44,22 @@ func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	}
 	steps = append(steps, removalSteps(r)...)
 	return append(steps, keySteps(r)...)
+}
+
+// isPartlyEncrypted reports whether there are both encrypted objects and objects in clear text.
+func isPartlyEncrypted(r *Report) bool {
+	return len(inState(r, Live, Plain, PlainAsConfigured)) > 0 && len(inState(r, Live, Encrypted)) > 0
+}
+
+// stepsForFiles returns the next steps of a report on a snapshot or a data directory, whose live objects may have changed since.
+func stepsForFiles(r *Report) []Step {
+	if len(inState(r, Live, Plain, PlainAsConfigured, Stale)) == 0 {
+		return r.Next
+	}
+	return slices.Insert(r.Next, 0, Step{
+		Why:     "these files may be older than the cluster: scan the running cluster, too; if that finds nothing, skip the steps that configure encryption and rewrite objects",
+		Command: "etcdkit secrets scan",
+	})
 }
 
 // readSteps say how to read the places that could not be read.
@@ -71,27 +95,33 @@ func openshiftSteps(r *Report) []Step {
 func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	var plain []string
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured) {
-		if !encrypts(r, config, resource) {
+		if !encrypts(config, resource) {
 			plain = append(plain, resource)
 		}
 	}
 	if len(plain) == 0 {
 		return nil
 	}
-	first := Step{Why: joinWithCommas(plain) + " are not encrypted yet: write an encryption configuration with an encrypting provider first, and keep a copy of its key outside etcd"}
+	restart := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time"}
 	if config != nil {
-		first.Why = "in the encryption configuration, put an encrypting provider first for " + joinWithCommas(plain) + ", and keep the existing providers after it"
-	} else if slices.ContainsFunc(plain, isResourceName) {
-		first.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
+		return []Step{{Why: "in the encryption configuration, put an encrypting provider first for " + joinWithCommas(plain) + ", and keep the existing providers after it"}, restart}
 	}
-	return []Step{first, {Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time"}}
+	check := Step{
+		Why: "if the API servers already have an --encryption-provider-config, stop here, and scan the running cluster with that file: " +
+			"a new file would lack its keys, and the objects that need them would be lost",
+		Command: scanWithConfig,
+	}
+	write := Step{Why: "otherwise, write an encryption configuration for " + joinWithCommas(plain) + " with an encrypting provider first, and keep a copy of its key outside etcd"}
+	if slices.ContainsFunc(plain, isResourceName) {
+		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
+	}
+	return []Step{check, write, restart}
 }
 
-// encrypts reports whether the API servers already encrypt a resource, according
-// to the configuration. Without one, an encrypted object is taken as proof.
-func encrypts(r *Report, config *kube.EncryptionConfig, resource string) bool {
+// encrypts reports whether a configuration, which can be nil, makes the API servers encrypt a resource.
+func encrypts(config *kube.EncryptionConfig, resource string) bool {
 	if config == nil {
-		return slices.Contains(inState(r, Live, Encrypted), resource)
+		return false
 	}
 	providers, covered := config.Providers(kube.ParseGroupResource(resource))
 	return covered && providers[0].Kind != kube.Identity
@@ -101,7 +131,7 @@ func encrypts(r *Report, config *kube.EncryptionConfig, resource string) bool {
 func rewriteSteps(r *Report) []Step {
 	var steps []Step
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured, Stale) {
-		step := Step{Why: "rewrite all " + resource + " to store them with the current provider and key"}
+		step := Step{Why: "rewrite all " + resource + " to store them with the current provider and key; check first that kubectl uses this cluster"}
 		if isResourceName(resource) {
 			step.Command = fmt.Sprintf("kubectl get %s --all-namespaces -o json | kubectl replace -f -", resource)
 		}

@@ -105,11 +105,13 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 	}
 	line = withFlags(line, `(`+connecting+`)($|[^\w-])`, args)
 	line = withFlags(line, `(secrets scan)($| -| REPO)`, args) // not with a file, which it would read instead
-	// Without the flags, prune would delete the backups of the current context, or those of all clusters.
-	line = withFlags(line, `(snapshot prune)( )`, slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
+	// Without the flags, prune would delete the backups of the current context, or those of all clusters. verify must agree with it.
+	line = withFlags(line, `(snapshot prune |snapshot verify REPO)()`, slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
 		return strings.HasPrefix(arg, "--expect-cluster-id=") // prune refuses it
 	}))
-	line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
+	if !strings.HasSuffix(line, "snapshot list REPO") { // a context would hide the other clusters of that repository
+		line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
+	}
 	if strings.Contains(line, " --config") {
 		return line
 	}

@@ -1,6 +1,9 @@
 package app_test
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -61,6 +64,22 @@ func TestNextStepsAvoidAMemberThatIsCutOff(t *testing.T) {
 		}
 		if next := health.AliveFirst(report.Facts); strings.Contains(next, "\n") {
 			t.Errorf("a name has added a command: %q", next)
+		}
+	}
+}
+
+// prune keeps the newest verified backup, so verify must select the same cluster. The list must show all of them.
+func TestTheStepsOfAScanAgreeOnTheCluster(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	a, fs := app.New("etcdkit", cli.Native, &cli.Env{Environ: []string{"ETCDKIT_CONFIG=" + file}}), pflag.NewFlagSet("", pflag.ContinueOnError)
+	a.Global.Bind(fs, cli.Native)
+	if err := errors.Join(os.WriteFile(file, []byte("contexts: {prod: {endpoints: [a:1]}}"), 0o600), fs.Parse([]string{"--context=prod"}), a.Global.Fill(fs, a.Env)); err != nil {
+		t.Fatal(err)
+	}
+	for command, want := range map[string]bool{"snapshot verify REPO --latest": true, "snapshot prune REPO --keep-last 1": true, "snapshot list REPO": false} {
+		if got := a.Connected("etcdkit " + command); strings.Contains(got, "--context=prod "+command) != want {
+			t.Error(got)
 		}
 	}
 }
