@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -59,5 +60,21 @@ func TestFirstAttemptsGetOneErrorWithTheNextStep(t *testing.T) {
 		if code == 0 || out.Len() > 0 || strings.Count(errs.String(), want) != 1 {
 			t.Errorf("%s: exit code %d\n%s%s", line, code, out.String(), errs.String())
 		}
+	}
+}
+
+// The last member that runs cannot answer a login. It must not be restarted for that.
+func TestALoginWithoutQuorumIsExplained(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
+	etcdtest.EnableAuth(t, etcdtest.Client(t, cluster.Endpoints()...), "pw")
+	endpoint := cluster.Endpoints()[0]
+	cluster.Members[1].Stop()
+	cluster.Members[2].Stop()
+	var out strings.Builder
+	line := []string{"etcdkit", "health", "--endpoints", endpoint, "--user", "root:pw", "--dial-timeout", "1s", "--command-timeout", "2s"}
+	commands.Main(t.Context(), line, &cli.Env{In: strings.NewReader(""), Out: &out, Err: io.Discard, Now: time.Now})
+	if !strings.Contains(out.String(), "a login needs quorum") {
+		t.Error(out.String())
 	}
 }

@@ -30,6 +30,8 @@ type Client interface {
 type Doors struct {
 	// Dial opens a client for exactly one endpoint. It may return before it is connected.
 	Dial func(ctx context.Context, endpoint string) (Client, error)
+	// LogsIn means that Dial logs in with a password, which etcd answers only with quorum.
+	LogsIn bool
 	// Final, if set, reports whether an error of Dial is unrelated to the member, for
 	// example a refusal by the caller. Such an error ends the gathering.
 	Final func(err error) bool

@@ -160,8 +160,9 @@ type Member struct {
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 
-	refused   bool // nothing listens at the endpoint
-	wasLeader bool // it lost the leadership during the check
+	refused       bool // nothing listens at the endpoint
+	mayAwaitLogin bool // it is silent, perhaps only because the login waits for quorum
+	wasLeader     bool // it lost the leadership during the check
 }
 
 // Label returns the name of the member, or else its endpoint or its ID.

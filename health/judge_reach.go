@@ -8,9 +8,16 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
+// loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
+const loginNext = "a login needs quorum, so this member may only be waiting for the others: start those first. " +
+	"To see whether it runs, check the health without a user and a password"
+
 // reach judges which members answer.
 func (j *judge) reach() {
 	for _, m := range j.facts.Members {
+		if m.mayAwaitLogin && !j.answered() {
+			m.hint = loginNext
+		}
 		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
 			j.find(Info, "", KindReach, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
 		}

@@ -87,8 +87,13 @@ func (c Config) explainWebServer(err error) error {
 // second probe could blame another endpoint.
 func isDiagnosed(err error) bool {
 	_, unreachable := errors.AsType[*UnreachableError](err)
+	return unreachable || IsSilent(err)
+}
+
+// IsSilent reports whether Diagnose has found that an endpoint is reachable, but has not answered the request.
+func IsSilent(err error) bool {
 	_, silent := errors.AsType[*silentError](err)
-	return unreachable || silent
+	return silent
 }
 
 // silentError is the error of a request to an endpoint that is reachable.
