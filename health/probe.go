@@ -94,7 +94,7 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 	}
 	p.Error, p.hint = strings.TrimPrefix(err.Error(), p.Endpoint+": "), hint.Of(err)
 	p.refused, p.LoginFailed = errors.Is(err, etcd.ErrConnectionRefused), etcd.Is(err, rpctypes.ErrAuthFailed)
-	p.mayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || p.hint == etcd.HungNext)
+	p.mayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || strings.HasSuffix(p.hint, etcd.HungNext))
 }
 
 // identify stores the IDs of the member that answered.
