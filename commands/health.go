@@ -189,7 +189,7 @@ func membersOf(r health.Report) *health.Facts {
 	for i := range members {
 		members[i].Metrics = nil
 	}
-	return &health.Facts{Members: members}
+	return &health.Facts{Cluster: r.Cluster, Members: members}
 }
 
 // checkHealth returns the report with the next steps for this run, and the verdict as an error.

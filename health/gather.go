@@ -73,7 +73,7 @@ type Options struct {
 
 	// Previous is an earlier result. The metrics then cover the time since it, and only members
 	// without earlier metrics need a Sample. The members that answered then are asked first, instead of the given
-	// endpoints, unless Only is set. If nobody answers, the members keep their names.
+	// endpoints, unless Only is set. If nobody returns the member list, the members keep their names.
 	Previous *Facts
 }
 

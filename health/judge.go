@@ -87,13 +87,9 @@ func Judge(facts Facts, opts Options) Report {
 		j.lost = true
 		j.find(Critical, "", KindQuorum, next, "%s", why)
 	}
-	if Hidden(facts) != "" { // it explains why members do not answer
-		j.quorum()
-		j.reach()
-	} else {
-		j.reach()
-		j.quorum()
-	}
+	j.hidden()
+	j.reach()
+	j.quorum()
 	j.namesApart()
 	j.leader()
 	j.versions()
@@ -125,7 +121,7 @@ func (j *judge) require() bool {
 	for i := range j.facts.Gaps {
 		g := &j.facts.Gaps[i]
 		g.Required = slices.Contains([]Kind{KindReach, KindLeader, KindQuota, KindAlarms}, g.Check) ||
-			slices.Contains(j.opts.Require, g.Check)
+			slices.Contains(j.opts.Require, g.Check) || g.Check == KindMembers && g.Member == "" // a recalled list may be outdated
 		missing = missing || g.Required
 	}
 	return missing

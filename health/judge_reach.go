@@ -77,7 +77,7 @@ func (j *judge) startNext(m Member) string {
 	switch {
 	case !m.refused:
 		return m.Next()
-	case j.lost || !j.answered(): // the same for all members, so that they are one entry
+	case j.mayLackQuorum(): // the same for all members, so that they are one entry
 		return "start etcd there"
 	}
 	return "start etcd on the host of " + m.Label()
@@ -86,10 +86,18 @@ func (j *judge) startNext(m Member) string {
 // unlessLost returns a next step, and its alternative that changes the members. Without quorum,
 // etcd refuses such a change.
 func (j *judge) unlessLost(next, alternative string) string {
-	if j.lost || !j.answered() {
+	if j.mayLackQuorum() {
 		return next
 	}
 	return next + alternative
+}
+
+// mayLackQuorum reports whether quorum is lost, or no voter has answered.
+func (j *judge) mayLackQuorum() bool { return j.lost || !j.facts.VoterAnswered() }
+
+// VoterAnswered reports whether any member has answered that is not a learner.
+func (f Facts) VoterAnswered() bool {
+	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Reachable && !m.Learner })
 }
 
 // answered reports whether any member answered.
@@ -107,6 +115,18 @@ func (j *judge) who(o OtherAnswer) string {
 	return "member " + o.MemberIDHex + " of cluster " + o.ClusterIDHex
 }
 
+// askedAll reports whether every member was asked.
+func (j *judge) askedAll() bool {
+	return !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Error == NotAsked })
+}
+
+// hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
+func (j *judge) hidden() {
+	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() {
+		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
+	}
+}
+
 // quorum judges whether enough voters are alive.
 func (j *judge) quorum() {
 	voting := VotingOf(j.facts.Members)
@@ -117,12 +137,7 @@ func (j *judge) quorum() {
 		}
 		return
 	}
-	asked := !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Error == NotAsked })
-	switch {
-	case !ReadsServed(j.facts) || !asked:
-	case !voting.Serves():
-		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
-	case voting.CanLose() == 0 && voting.Alive < voting.Voters:
+	if ReadsServed(j.facts) && j.askedAll() && voting.Serves() && voting.CanLose() == 0 && voting.Alive < voting.Voters {
 		voting.Unseen = 0 // each of these members has a problem of its own
 		next := AliveFirst(j.facts)
 		if j.opts.Shown == "" {

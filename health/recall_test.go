@@ -18,13 +18,26 @@ func TestTheNextCheckAsksWhoAnswered(t *testing.T) {
 		want string
 	}{
 		"nothing yet":                      {nil, "http://m1"},
-		"one of two answered":              {&Facts{Members: []Member{m1, down}}, "http://m1"},
-		"another one answered":             {&Facts{Members: []Member{m4, down, stranger}}, "http://m4"},
-		"a stranger that the caller named": {&Facts{Members: []Member{m4, named}}, "http://m4 http://m1"},
+		"one of two answered":              {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m1, down}}, "http://m1"},
+		"another one answered":             {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, down, stranger}}, "http://m4"},
+		"a stranger that the caller named": {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, named}}, "http://m4 http://m1"},
+		"nobody returned the list":         {&Facts{Members: []Member{m4, down}}, "http://m1 http://m4 http://m2"},
 		"nobody answered":                  {&Facts{Members: []Member{down}}, "http://m1 http://m2"},
 	} {
 		if got := strings.Join(tc.last.next([]string{"http://m1"}), " "); got != tc.want {
 			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// The list of an earlier check says nothing about another cluster at the same endpoint.
+func TestOnlyKnownMembersAreRecalled(t *testing.T) {
+	t.Parallel()
+	previous := &Facts{Members: []Member{{Listed: true, ID: 1, Name: "m1", Endpoint: "http://m1"}, {Listed: true, ID: 2, Name: "m2", Endpoint: "http://m2"}}}
+	for id, want := range map[uint64]int{1: 2, 2: 2, 3: 0, 0: 0} {
+		got := Facts{Members: recall([]Member{{ID: id, Endpoint: "http://m1", Reachable: true}}, nil, previous)}.Listed()
+		if len(got) != want || want > 0 && !got[id-1].Reachable {
+			t.Errorf("member %d answers: recalled %+v, want %d members", id, got, want)
 		}
 	}
 }

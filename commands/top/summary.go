@@ -48,6 +48,7 @@ func (d Data) headline(width int) line {
 		l = append(l, piece{"context ", faint}, styled(output.Abridge(d.Context, width/4), strong), piece{text: "   "})
 	}
 	lost, _ := health.LostQuorum(t.Facts)
+	hidden := health.Hidden(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
 	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.LoginFailed }):
 		return append(l, piece{"etcd refuses the user name or password", bad})
@@ -62,14 +63,14 @@ func (d Data) headline(width int) line {
 			failure = failure[:end] // the problem below has the whole text
 		}
 		return append(l, styled(failure, bad))
-	case health.Hidden(t.Facts) != "" && t.Verdict != health.Unhealthy: // a critical problem matters more
-		return append(l, styled(health.Hidden(t.Facts), warning))
+	case hidden != "" && t.Verdict != health.Unhealthy: // a critical problem matters more
+		return append(l, styled(hidden, warning))
 	case c.Voters == 0:
 		return append(l, piece{text: "unknown quorum"})
 	}
 	alive, cause := fmt.Sprintf("%d of %d voters alive", c.Alive, c.Voters), d.cause()
 	quorum := alive + ", tolerates " + output.Count(c.CanLose, "more failure")
-	if health.Hidden(t.Facts) != "" {
+	if hidden != "" {
 		alive, quorum = "has quorum", "has quorum"
 	}
 	if cause == nil {

@@ -3,6 +3,9 @@ package live_test
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -193,4 +196,78 @@ func TestAMemberThatDiesDuringAMeasurementDoesNotDelayIt(t *testing.T) {
 	if err := m.Run(ctx, time.Second, func(*live.Tick) error { return done }); !errors.Is(err, done) {
 		t.Error(err)
 	}
+}
+
+// listKillingClient kills all members between the status and the member list.
+type listKillingClient struct {
+	health.Client
+	kill func()
+}
+
+func (c listKillingClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	c.kill()
+	return c.Client.MemberList(ctx, opts...)
+}
+
+// checkKnown measures once, and checks that the tick has the names of all members, but no good verdict.
+func checkKnown(t *testing.T, m *live.Monitor, members int) {
+	t.Helper()
+	tick, err := m.Measure(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(tick.Listed()) != members || len(tick.Members) != members || tick.Verdict == health.Healthy || tick.Verdict == health.Degraded {
+		t.Fatalf("%s with %+v, want a bad verdict and %d known members", tick.Verdict, tick.Members, members)
+	}
+	for _, p := range tick.Problems {
+		if strings.Contains(p.Next, "member replace") {
+			t.Errorf("%q needs quorum", p.Next)
+		}
+	}
+}
+
+// awaitAnswers measures until a number of members answer and the member list is new.
+func awaitAnswers(t *testing.T, m *live.Monitor, members int) {
+	t.Helper()
+	etcdtest.Until(t, "all members", func(ctx context.Context) bool {
+		tick, err := m.Measure(ctx)
+		return err == nil && tick.Cluster.HasList() && len(tick.Listed()) == members &&
+			!slices.ContainsFunc(tick.Members, func(m health.Member) bool { return !m.Reachable })
+	})
+}
+
+func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	awaitAnswers(t, m, 3)
+	kill := sync.OnceFunc(func() {
+		for _, member := range servers.Members {
+			member.Kill()
+		}
+	})
+	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		client, err := healthtest.Doors().Dial(ctx, endpoint)
+		return listKillingClient{client, kill}, err
+	}
+	checkKnown(t, m, 3)
+	checkKnown(t, m, 3)
+}
+
+// A learner answers, but does not return the member list.
+func TestVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	voter, learner := servers.Members[0], servers.Join(t)
+	if _, err := etcdtest.Client(t, voter.Endpoint).MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
+		t.Fatal(err)
+	}
+	learner.Start()
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{voter.Endpoint}, Options: health.Options{Timeout: 2 * time.Second}}
+	awaitAnswers(t, m, 2)
+	voter.Kill()
+	checkKnown(t, m, 2)
+	checkKnown(t, m, 2)
+	voter.Start()
+	awaitAnswers(t, m, 2)
 }

@@ -30,12 +30,12 @@ func isMomentary(p health.Problem) bool {
 }
 
 // steady lowers the problems of members that were slow only for a moment to infos, and adds those that ended recently.
-// Members that do not answer are critical if no member does.
+// Members that do not answer are critical if no voter does.
 func (m *Monitor) steady(r *health.Report) {
 	known := m.sightings
 	m.sightings = nil
 	r.Problems = slices.Clone(r.Problems)
-	silent := r.Verdict == health.Unknown && !slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable })
+	silent := r.Verdict == health.Unknown && !r.VoterAnswered()
 	for i, p := range r.Problems {
 		if silent && p.Check == health.KindReach && p.Severity == health.Warning {
 			r.Problems[i].Severity = health.Critical
