@@ -138,20 +138,30 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	if err != nil {
 		return cli.CannotTell(errors.Join(adviseScan(err), metricsErr))
 	}
-	for i := range report.Next {
-		command := report.Next[i].Command
-		if f.config != "" && strings.Contains(command, "etcdkit secrets scan") { // without it, the next scan would check less
-			command += " " + hint.ShellLine("--encryption-config="+f.config)
-		}
-		if len(f.prefixes) > 0 && strings.Contains(command, "etcdkit secrets scan") {
-			command += " " + hint.ShellLine("--etcd-prefix="+strings.Join(f.prefixes, ","))
-		}
-		report.Next[i].Command = a.Connected(command)
+	for i, step := range report.Next {
+		report.Next[i].Command = f.commandOf(a, step)
 	}
 	if source == "" {
 		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:\n  etcdkit secrets scan /var/lib/etcd")
 	}
 	return errors.Join(a.Print(secretsView(report, failOn, f.limit)), judgeSecrets(report, failOn), metricsErr)
+}
+
+// commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
+func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
+	if step.AllClusters {
+		return step.Command
+	}
+	command := step.Command
+	if strings.Contains(command, "etcdkit secrets scan") {
+		if f.config != "" {
+			command += " " + hint.ShellLine("--encryption-config="+f.config)
+		}
+		if len(f.prefixes) > 0 {
+			command += " " + hint.ShellLine("--etcd-prefix="+strings.Join(f.prefixes, ","))
+		}
+	}
+	return a.Connected(command)
 }
 
 // secretsView returns the report in every output format.

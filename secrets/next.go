@@ -192,7 +192,7 @@ func removalSteps(r *Report) []Step {
 			},
 			Step{
 				Why:     "check that no older backup is left: prune keeps locked ones, those of other clusters and lineages, and copies elsewhere",
-				Command: "etcdkit snapshot list REPO",
+				Command: "etcdkit snapshot list REPO", AllClusters: true,
 			},
 		)
 	}

@@ -236,6 +236,8 @@ type Report struct {
 type Step struct {
 	Why     string `json:"why"`
 	Command string `json:"command,omitempty"`
+	// AllClusters means that the command must not be limited to the cluster of the scan.
+	AllClusters bool `json:"-"`
 }
 
 // mostNamed is the default of Options.MostNamed. A cluster without encryption can

@@ -109,9 +109,7 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 	line = withFlags(line, `(snapshot prune |snapshot verify REPO)()`, slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
 		return strings.HasPrefix(arg, "--expect-cluster-id=") // prune refuses it
 	}))
-	if !strings.HasSuffix(line, "snapshot list REPO") { // a context would hide the other clusters of that repository
-		line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
-	}
+	line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
 	if strings.Contains(line, " --config") {
 		return line
 	}
