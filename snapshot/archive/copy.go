@@ -78,10 +78,8 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		}
 	}
 	var unusable []error
-	for _, s := range spansOf(c.ClusterID, objects) {
-		if !s.listed {
-			continue
-		}
+	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
+	for i, s := range spans {
 		if slices.ContainsFunc(s.keys, func(key string) bool { return !have[key] }) {
 			segments, err := c.readSpan(ctx, s)
 			switch {
@@ -90,7 +88,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 			case errors.Is(err, store.ErrUnreachable):
 				return err
 			case err == nil:
-				err = c.copySpan(ctx, s, segments, have)
+				err = c.copySpan(ctx, s, segments, have, i == len(spans)-1)
 				if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, store.ErrNotExist) {
 					return err
 				}
@@ -114,7 +112,12 @@ func (c *logCopier) unlessDeleted(ctx context.Context, s *span, cause error) err
 }
 
 // copySpan copies the objects of a segment or a pack that the other repository does not have.
-func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool) error {
+func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool, isLast bool) error {
+	if isLast { // the order of both says whether the Idle counts
+		if err := c.copyRecord(ctx, idleName, func(now []store.Object) bool { return !hasIdle(c.ClusterID, now) && c.endsAt(s.last, now) }); err != nil {
+			return err
+		}
+	}
 	data, size := segments[0].DataKey(), int64(0)
 	if s.packed {
 		data = segments[0].pack
@@ -143,6 +146,8 @@ func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest,
 			return fmt.Errorf("check the copy of %s: %w", path.Base(key), err)
 		case key == data && stored.Size != size:
 			return fmt.Errorf("%s: %w: its copy has %d bytes instead of %d", path.Base(key), ErrDamaged, stored.Size, size)
+		case key == data && isLast:
+			AwaitSecondAfterIdle(ctx, c.To, c.ClusterID, stored.Modified)
 		}
 	}
 	c.result.Segments += len(segments)
@@ -156,10 +161,12 @@ func (c *logCopier) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{idleName, prunedName} {
-		if err := c.copyRecord(ctx, name, LastListed(c.ClusterID, there)); err != nil {
-			return err
-		}
+	last := LastListed(c.ClusterID, there)
+	if err := c.copyRecord(ctx, idleName, func(now []store.Object) bool { return hasIdle(c.ClusterID, now) && c.endsAt(last, now) }); err != nil {
+		return err
+	}
+	if err := c.copyRecord(ctx, prunedName, nil); err != nil {
+		return err
 	}
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
 	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now); err != nil && !errors.Is(err, store.ErrDenied) {
@@ -200,9 +207,14 @@ func (d *inspected) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// copyRecord copies a small object and its signature. It skips an Idle if the log has grown beyond the last copied
-// revision, because the copy would seem to have lost its end.
-func (c *logCopier) copyRecord(ctx context.Context, name string, last int64) error {
+// endsAt reports whether a listing of the source has nothing after a revision. Otherwise its Idle may be ahead of the copy, which would
+// then seem to have lost its end.
+func (c *logCopier) endsAt(last int64, objects []store.Object) bool {
+	return LastListed(c.ClusterID, objects) <= last
+}
+
+// copyRecord copies a small object and its signature. wanted, if set, decides that from a listing that is newer than the object.
+func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]store.Object) bool) error {
 	objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
 	if err != nil {
 		return err
@@ -216,8 +228,8 @@ func (c *logCopier) copyRecord(ctx context.Context, name string, last int64) err
 			return err
 		}
 	}
-	if name == idleName {
-		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || LastListed(c.ClusterID, now) > last {
+	if wanted != nil && len(objects) > 0 {
+		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || !wanted(now) {
 			return err
 		}
 	}

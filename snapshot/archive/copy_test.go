@@ -128,3 +128,28 @@ func TestAnIdleThatIsAheadOfTheCopyIsSkipped(t *testing.T) {
 		t.Errorf("the Idle was copied: %v", err)
 	}
 }
+
+// Readers of the copy then skip the Idle exactly if readers of the source do.
+func TestACopyKeepsTheOrderOfTheIdleAndTheLastSegment(t *testing.T) {
+	t.Parallel()
+	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	idle, idleKey := archive.Idle{ClusterID: cluster, Lineage: "l"}, archive.Folder(cluster)+"idle.json"
+	fail(t, idle.Store(t.Context(), from))
+	first, err := from.Stat(t.Context(), idleKey)
+	fail(t, err)
+	archive.AwaitSecondAfterIdle(t.Context(), from, cluster, first.Modified)
+	last := stored(t, from, "l")[2]
+	for _, outdated := range []bool{true, true, false} {
+		if !outdated {
+			fail(t, idle.Store(t.Context(), from))
+		}
+		_, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+		fail(t, err)
+		copiedIdle, idleErr := to.Stat(t.Context(), idleKey)
+		copiedLast, err := to.Stat(t.Context(), last.Key())
+		fail(t, errors.Join(idleErr, err))
+		if (copiedIdle.Modified.Unix() < copiedLast.Modified.Unix()) != outdated {
+			t.Errorf("outdated=%t: the Idle arrived at %s, the last segment at %s", outdated, copiedIdle.Modified, copiedLast.Modified)
+		}
+	}
+}

@@ -110,6 +110,7 @@ type archiver struct {
 	saving   sync.Mutex     // held while a base is saved
 	unlocked []unlockedBase // guarded by saving
 
+	turn         chan struct{}        // has a value while the Idle or a segment is stored
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
@@ -152,7 +153,7 @@ func (a *archiver) warn(format string, args ...any) {
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
-	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text()}
+	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), turn: make(chan struct{}, 1)}
 	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
 	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now

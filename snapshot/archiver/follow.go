@@ -304,6 +304,7 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
 		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
+			defer a.holdIdle()()
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				a.refused.Store(m.Last)

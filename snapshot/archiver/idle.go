@@ -10,6 +10,12 @@ import (
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
 func (a *archiver) storeIdle(ctx context.Context) error {
+	select {
+	case a.turn <- struct{}{}:
+		defer func() { <-a.turn }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	idle := a.state.idle()
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
@@ -19,6 +25,17 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 	}
 	idle.Earlier = a.earlierIdles
 	return idle.Store(ctx, a.Repository)
+}
+
+// holdIdle keeps storeIdle from running until release is called, so that an outdated Idle does not arrive after a segment. It
+// waits at most a second for one that is being stored, because the segment matters more.
+func (a *archiver) holdIdle() (release func()) {
+	select {
+	case a.turn <- struct{}{}:
+		return func() { <-a.turn }
+	case <-time.After(time.Second):
+		return func() {}
+	}
 }
 
 // keepIdle calls storeIdle once an interval until ctx is done. It reports each error once.

@@ -111,7 +111,10 @@ func (o *outbox) bypass(ctx context.Context, m *archive.Manifest, data []byte, c
 
 // checkedStore asks for each object after storing it, because etcd will soon compact the changes. Data that the
 // repository has lost therefore gets no manifest.
-type checkedStore struct{ store.Store }
+type checkedStore struct {
+	store.Store
+	segment *archive.Manifest
+}
 
 func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
 	size, err := s.Store.Put(ctx, key, src, opts)
@@ -125,12 +128,15 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 	if err != nil {
 		return size, fmt.Errorf("check the stored log segment: %w", err)
 	}
+	if key == s.segment.DataKey() { // its manifest follows
+		archive.AwaitSecondAfterIdle(ctx, s.Store, s.segment.ClusterID, stored.Modified)
+	}
 	return size, nil
 }
 
 // store stores a segment in the repository, and protects it from deletion if requested.
 func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
-	if err := m.Store(ctx, checkedStore{o.Repository}, bytes.NewReader(data)); err != nil {
+	if err := m.Store(ctx, checkedStore{o.Repository, m}, bytes.NewReader(data)); err != nil {
 		return err
 	}
 	return o.protect(ctx, m)

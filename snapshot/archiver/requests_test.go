@@ -1,7 +1,12 @@
 package archiver_test
 
 import (
+	"context"
+	"io"
 	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,6 +58,104 @@ func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 		t.Errorf("resumed with %d requests, want at most 3: %q", len(all), all)
 	}
 	r.checkEnd(r.revision() - 1)
+}
+
+// counting is a repository that counts its listings and downloads.
+type counting struct {
+	store.Store
+	requests *atomic.Int64
+}
+
+func (c counting) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	c.requests.Add(1)
+	return c.Store.List(ctx, prefix)
+}
+
+func (c counting) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	c.requests.Add(1)
+	return c.Store.Get(ctx, key)
+}
+
+// checkAge checks that the age of the archive needs 3 requests.
+func (r *rig) checkAge(repo store.Store) {
+	r.t.Helper()
+	var requests atomic.Int64
+	_, err := repository.Age(r.t.Context(), counting{repo, &requests}, "", time.Hour, 0, time.Now())
+	if err != nil || requests.Load() != 3 {
+		r.t.Errorf("the age needed %d requests, want 3: %v", requests.Load(), err)
+	}
+}
+
+// refusingIdle is a repository that keeps its old Idle, as if each run were killed after its last segment.
+type refusingIdle struct{ store.Store }
+
+func (s refusingIdle) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.HasSuffix(key, "idle.json") {
+		return 0, store.ErrDenied
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+// Each segment follows an Idle as quickly as it can.
+func TestAnOutdatedIdleCostsNoRequest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	server := s3test.Start(t, s3test.Options{})
+	r.useS3(server, server.Bucket(t))
+	repo := r.Repository
+	for range 3 {
+		r.Repository = repo
+		r.once()
+		r.checkAge(repo)
+		r.write(1)
+		r.Repository = refusingIdle{repo}
+		r.once()
+		r.checkAge(repo)
+	}
+}
+
+// slowIdle is a repository in which the first Idle arrives after the next segment, or after half a second.
+type slowIdle struct {
+	store.Store
+	sent, segment, arrived chan struct{}
+	first                  *sync.Once
+}
+
+func (s slowIdle) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (size int64, err error) {
+	if !strings.HasSuffix(key, "idle.json") {
+		size, err = s.Store.Put(ctx, key, src, opts)
+		if strings.Contains(key, "/log/") && strings.HasSuffix(key, ".json") {
+			select {
+			case s.segment <- struct{}{}:
+			default: // the Idle is not waiting
+			}
+		}
+		return size, err
+	}
+	err = store.ErrDenied
+	s.first.Do(func() {
+		defer close(s.arrived)
+		close(s.sent)
+		select {
+		case <-s.segment:
+		case <-time.After(time.Second / 2):
+		}
+		size, err = s.Store.Put(ctx, key, src, opts)
+	})
+	return size, err
+}
+
+func TestASlowIdleDoesNotArriveAfterASegment(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	slow := slowIdle{r.Repository, make(chan struct{}), make(chan struct{}), make(chan struct{}), new(sync.Once)}
+	r.Repository = slow
+	stop := start(t, r.Options)
+	<-slow.sent
+	r.awaitArchived(r.write(1))
+	<-slow.arrived
+	stop()
+	r.checkAge(slow.Store)
 }
 
 // archiveAWeek runs an archiver once on each of 8 days. The last run was an hour ago.
