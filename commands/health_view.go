@@ -141,8 +141,8 @@ func healthSummary(r health.Report) string {
 	switch {
 	case lost != "":
 		return fmt.Sprintf("cluster %s, %s", c.IDHex, lost)
-	case c.Voters > 0 && c.ID == 0: // known only from an earlier check
-		return fmt.Sprintf("0 of %d voters answer", c.Voters)
+	case c.Voters > 0 && !c.HasList(), c.Voters > 0 && c.Answering == 0 && asked == len(r.Members): // nothing is known about quorum
+		return fmt.Sprintf("%d of %d voters answer", c.Answering, c.Voters)
 	case asked < len(r.Members): // the number of tolerated failures is unknown
 		return fmt.Sprintf("cluster %s, %s, quorum is %d; checked only %d of %d members", c.IDHex, output.Count(c.Voters, "voter"), c.Quorum, asked, len(r.Members))
 	case health.Stalled(r.Facts) != "":

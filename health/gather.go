@@ -110,6 +110,9 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	answered := progress.Waiting(ctx, allMembers)
 	defer answered()
 	given := contact(ctx, doors, endpoints, opts)
+	if !opts.Only {
+		given = opts.Previous.withoutOtherClusters(given)
+	}
 	probes := given
 	defer func() { closeAll(slices.Concat(given, probes)) }()
 	if err := oneCluster(given); err != nil {
@@ -118,7 +121,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	}
 	list := newestList(given)
 	if list != nil {
-		probes = attach(ctx, doors, given, list, opts)
+		probes = opts.Previous.withoutFormerMembers(attach(ctx, doors, given, list, opts))
 	}
 	if i := slices.IndexFunc(slices.Concat(given, probes), func(p *probe) bool { return p.final != nil }); i >= 0 {
 		return facts, slices.Concat(given, probes)[i].final

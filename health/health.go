@@ -155,14 +155,14 @@ type Member struct {
 	// identified is true after an answer with a member ID.
 	identified bool
 
-	LoginFailed bool `json:"-"` // etcd has refused the user name or password
+	LoginFailed   bool `json:"-"` // etcd has refused the user name or password
+	MayAwaitLogin bool `json:"-"` // it is silent, perhaps only because the login waits for quorum
 
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 
-	refused       bool // nothing listens at the endpoint
-	mayAwaitLogin bool // it is silent, perhaps only because the login waits for quorum
-	wasLeader     bool // it lost the leadership during the check
+	refused   bool // nothing listens at the endpoint
+	wasLeader bool // it lost the leadership during the check
 }
 
 // Label returns the name of the member, or else its endpoint or its ID.

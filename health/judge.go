@@ -121,7 +121,7 @@ func (j *judge) require() bool {
 	for i := range j.facts.Gaps {
 		g := &j.facts.Gaps[i]
 		g.Required = slices.Contains([]Kind{KindReach, KindLeader, KindQuota, KindAlarms}, g.Check) ||
-			slices.Contains(j.opts.Require, g.Check) || g.Check == KindMembers && g.Member == "" // a recalled list may be outdated
+			slices.Contains(j.opts.Require, g.Check) || g.isMemberList() // a recalled list may be outdated
 		missing = missing || g.Required
 	}
 	return missing
@@ -137,7 +137,7 @@ func (j *judge) verdict(missing bool) Verdict {
 		return Unknown
 	case worst == Critical:
 		return Unhealthy
-	case missing:
+	case missing, VotingOf(j.facts.Members).Voters > 0 && !j.facts.VoterAnswered() && j.askedAll(): // a learner proves no quorum
 		return Unknown
 	case worst == Warning:
 		return Degraded

@@ -15,7 +15,7 @@ const loginNext = "a login needs quorum, so this member may only be waiting for 
 // reach judges which members answer.
 func (j *judge) reach() {
 	for _, m := range j.facts.Members {
-		if m.mayAwaitLogin && !j.answered() {
+		if m.MayAwaitLogin && !j.answered() {
 			m.hint = loginNext
 		}
 		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
@@ -132,6 +132,11 @@ func (j *judge) quorum() {
 	voting := VotingOf(j.facts.Members)
 	if voting.Voters == 0 {
 		j.gap("", KindReach, "no endpoint returned the member list")
+		if j.answered() && !j.facts.VoterAnswered() {
+			j.find(Warning, "", KindReach, "pass the endpoint of a voter with --endpoints", "only a learner answers, and a learner does not return the member list")
+		}
+	}
+	if voting.Voters == 0 || slices.ContainsFunc(j.facts.Gaps, Gap.isMemberList) {
 		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return strings.HasSuffix(m.Error, rpctypes.ErrUserEmpty.Error()) }) {
 			j.find(Warning, "", KindReach, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
 		}

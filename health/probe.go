@@ -92,9 +92,9 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 		defer cancel()
 		err = doors.Explain(ctx, p.Endpoint, err)
 	}
-	p.Error, p.hint = strings.TrimPrefix(err.Error(), p.Endpoint+": "), hint.Of(err)
+	p.Error, p.hint = strings.TrimPrefix(strings.TrimPrefix(err.Error(), "connect: "), p.Endpoint+": "), hint.Of(err)
 	p.refused, p.LoginFailed = errors.Is(err, etcd.ErrConnectionRefused), etcd.Is(err, rpctypes.ErrAuthFailed)
-	p.mayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || strings.HasSuffix(p.hint, etcd.HungNext))
+	p.MayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || strings.HasSuffix(p.hint, etcd.HungNext))
 }
 
 // identify stores the IDs of the member that answered.

@@ -184,6 +184,6 @@ func restoreNext(facts Facts) string {
 	}
 	slices.Sort(command[3:])
 	return "\nif that is impossible, see \"Quorum is lost\" in:\n" + hint.Page("disaster-recovery.md") +
-		"\nto find the best data directory, stop etcd everywhere, copy each one to a folder with the name of its member, and run:" +
+		"\nto find the best data directory, stop etcd everywhere, copy each directory to a folder with the name of its member, and run:" +
 		hint.Command(command...)
 }

@@ -15,21 +15,16 @@ func recall(members []Member, gaps []Gap, previous *Facts) []Member {
 			continue
 		}
 		m := Member{Endpoint: old.Endpoint, Error: old.Error, hint: old.hint, refused: old.refused}
-		i := slices.IndexFunc(members, func(n Member) bool {
-			if n.Reachable {
-				return n.ID == old.ID
-			}
-			return WithoutScheme(n.Endpoint) == WithoutScheme(old.Endpoint) || HasURL(old.ClientURLs, n.Endpoint)
-		})
+		i := slices.IndexFunc(members, old.answersAs)
 		if i >= 0 {
 			m = members[i]
 			members = slices.Delete(members, i, i+1)
 		}
-		label := m.Label()
+		label := m.Label() // "" for a member that has never started
 		m.Listed, m.Name, m.ID, m.IDHex, m.Learner, m.label = true, old.Name, old.ID, old.IDHex, old.Learner, old.label
 		m.PeerURLs, m.ClientURLs = old.PeerURLs, old.ClientURLs
 		for j := range gaps {
-			if gaps[j].Member == label {
+			if gaps[j].Member == label && label != "" {
 				gaps[j].Member = m.Label()
 			}
 		}
@@ -38,9 +33,59 @@ func recall(members []Member, gaps []Gap, previous *Facts) []Member {
 	return append(all, members...)
 }
 
+// answersAs reports whether the result of asking an endpoint is about m. Without an ID in the result, the endpoint decides.
+func (m Member) answersAs(result Member) bool {
+	if result.Reachable && result.ID != 0 {
+		return result.ID == m.ID
+	}
+	return m.isAt(result.Endpoint)
+}
+
+func (m Member) isAt(endpoint string) bool {
+	return WithoutScheme(endpoint) == WithoutScheme(m.Endpoint) || HasURL(m.ClientURLs, endpoint)
+}
+
 // isStranger reports whether an endpoint has answered, but not as a member in the list of f.
 func (f *Facts) isStranger(m Member) bool {
-	return m.Reachable && !slices.ContainsFunc(f.Members, func(old Member) bool { return old.Listed && old.ID == m.ID })
+	return m.Reachable && !slices.ContainsFunc(f.Listed(), func(old Member) bool { return old.answersAs(m) })
+}
+
+// withoutFormerMembers removes the silent endpoints of known members that have left the member list. f can be nil.
+func (f *Facts) withoutFormerMembers(probes []*probe) []*probe {
+	return slices.DeleteFunc(probes, func(p *probe) bool { return f != nil && !p.Listed && !p.Reachable && f.hasMemberAt(p.Endpoint) })
+}
+
+func (f *Facts) hasMemberAt(endpoint string) bool {
+	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Listed && m.isAt(endpoint) })
+}
+
+// withoutOtherClusters closes and removes the probes of known members that now belong to another cluster than the rest, for example after
+// a start with an empty disk. That is a problem of these members, and not a wrong list of endpoints. f can be nil.
+func (f *Facts) withoutOtherClusters(probes []*probe) []*probe {
+	if f == nil || oneCluster(probes) == nil {
+		return probes
+	}
+	weights := map[uint64]int{} // by cluster; a member that returns the list counts more than all that do not
+	for _, p := range probes {
+		if p.list != nil {
+			weights[p.who.cluster] += len(probes)
+		} else if p.who.cluster != 0 {
+			weights[p.who.cluster]++
+		}
+	}
+	stays := f.Cluster.ID
+	for _, p := range probes {
+		if weights[p.who.cluster] > weights[stays] {
+			stays = p.who.cluster
+		}
+	}
+	return slices.DeleteFunc(probes, func(p *probe) bool {
+		if !f.hasMemberAt(p.Endpoint) || p.who.cluster == 0 || p.who.cluster == stays {
+			return false
+		}
+		closeAll([]*probe{p})
+		return true
+	})
 }
 
 // next returns the endpoints to ask in the check after this one: the members that answered, so that
@@ -69,3 +114,6 @@ func (f *Facts) next(given []string) []string {
 
 // HasList reports whether a member has returned the member list in this check.
 func (c Cluster) HasList() bool { return c.ID != 0 }
+
+// isMemberList reports whether the gap says that nobody has returned the member list.
+func (g Gap) isMemberList() bool { return g.Check == KindMembers && g.Member == "" }

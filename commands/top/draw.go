@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -109,7 +110,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 		return s.fill(append(all, page...), v.footer(s.Columns)), v
 	}
 	all = append(all, v.tabs(s.Columns))
-	if v.Panel == Overview {
+	if titles != nil {
 		p := d.memberPane(v, s, titles, members)
 		p.keys = v.shortcuts(d.shortcutsFor(selected), s.Columns-borderColumns-p.title.width()-len("  --  "))
 		all = append(all, p.lines(s, s.Columns, 0)...)
@@ -294,9 +295,11 @@ func (s Screen) fill(lines []line, last line) []string {
 	return out
 }
 
-// members returns the table of members, which only the overview has.
+// members returns the table of members, which only the overview has. On a low screen, it gives its rows to urgent problems.
 func (d Data) members(v View, s Screen) (titles line, members []item) {
-	if d.Tick == nil || v.Panel != Overview {
+	const low = 18
+	isUrgent := func(p health.Problem) bool { return p.Severity != health.Info }
+	if d.Tick == nil || v.Panel != Overview || s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isUrgent) {
 		return nil, nil
 	}
 	s.Columns = pane{}.inner(s)

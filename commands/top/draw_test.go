@@ -139,6 +139,24 @@ func lost() Data {
 	return d
 }
 
+func TestTheHeadlineSaysThatALoginNeedsQuorum(t *testing.T) {
+	t.Parallel()
+	d := silent()
+	d.Tick.Members[0].MayAwaitLogin = true
+	if lines, _ := Draw(d, View{}, Screen{Columns: 80, Rows: usualRows}); !strings.Contains(lines[0], "needs quorum") {
+		t.Error(lines[0])
+	}
+}
+
+func TestALowScreenShowsTheWorstProblem(t *testing.T) {
+	t.Parallel()
+	for rows := 10; rows <= usualRows; rows++ {
+		if lines, _ := Draw(lost(), View{}, Screen{Columns: 79, Rows: rows}); !strings.Contains(strings.Join(lines, "\n"), "critical ") {
+			t.Errorf("%d rows:\n%s", rows, strings.Join(lines, "\n"))
+		}
+	}
+}
+
 // The first line says what health says, and a forecast would be wrong.
 func TestLostQuorumIsTheHeadline(t *testing.T) {
 	t.Parallel()

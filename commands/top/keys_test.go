@@ -33,6 +33,14 @@ func TestDecodeKeys(t *testing.T) {
 	}
 }
 
+func TestThePagerKeysOfLessTurnPages(t *testing.T) {
+	t.Parallel()
+	got, _ := decodeKeys("\x06\x02", true)
+	if want, _ := decodeKeys("\x1b[6~\x1b[5~", true); !slices.Equal(got, want) {
+		t.Errorf("Ctrl-F and Ctrl-B are %q, want %q", got, want)
+	}
+}
+
 func FuzzDecodeKeys(f *testing.F) {
 	f.Add("\x1b[A\x1b[5~é\x1b")
 	f.Fuzz(func(t *testing.T, typed string) {

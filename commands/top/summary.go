@@ -50,12 +50,16 @@ func (d Data) headline(width int) line {
 	lost, _ := health.LostQuorum(t.Facts)
 	hidden := health.Hidden(t.Facts)
 	switch failure := cmp.Or(lost, health.Stalled(t.Facts)); {
+	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.MayAwaitLogin }):
+		return append(l, piece{"no member answers the login, which needs quorum", bad})
 	case !t.Answered() && slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.LoginFailed }):
 		return append(l, piece{"etcd refuses the user name or password", bad})
 	case d.silent():
 		return append(l, styled("no member answers; last values of "+d.Last.Time.Local().Format(time.TimeOnly), bad))
 	case !t.Answered():
 		return append(l, piece{"no member answers", bad})
+	case !t.VoterAnswered():
+		return append(l, piece{"no voter answers, only a learner", bad})
 	case !d.hasStatus():
 		return append(l, piece{"the members refuse to report their status", warning})
 	case failure != "":

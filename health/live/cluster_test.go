@@ -265,9 +265,69 @@ func TestVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	learner.Start()
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{voter.Endpoint}, Options: health.Options{Timeout: 2 * time.Second}}
 	awaitAnswers(t, m, 2)
-	voter.Kill()
+	plain := m.Doors.Dial
+	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) { // the first measurement still gets the list
+		client, err := plain(ctx, endpoint)
+		return killingClient{client, voter.Kill}, err
+	}
+	checkKnown(t, m, 2)
+	m.Doors.Dial = plain
 	checkKnown(t, m, 2)
 	checkKnown(t, m, 2)
 	voter.Start()
 	awaitAnswers(t, m, 2)
+}
+
+func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
+	t.Parallel()
+	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	first := servers.Endpoints()[0]
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{first}}
+	awaitAnswers(t, m, 3)
+	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		if endpoint == first {
+			client, err := healthtest.Doors().Dial(ctx, other.Endpoints()[0])
+			return redirectedClient{client, other.Endpoints()[0]}, err
+		}
+		return healthtest.Doors().Dial(ctx, endpoint)
+	}
+	for range 2 {
+		tick, err := m.Measure(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(tick.Listed()) != 3 || !slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Next, "ANOTHER CLUSTER") }) {
+			t.Errorf("%+v, want 3 members and a problem with another cluster", tick.Problems)
+		}
+	}
+}
+
+// redirectedClient reads the status at another endpoint.
+type redirectedClient struct {
+	health.Client
+	endpoint string
+}
+
+func (c redirectedClient) Status(ctx context.Context, _ string) (*clientv3.StatusResponse, error) {
+	return c.Client.Status(ctx, c.endpoint)
+}
+
+func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	client, learner := etcdtest.Client(t, servers.Endpoints()...), servers.Join(t)
+	added, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	learner.Start()
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	awaitAnswers(t, m, 2)
+	learner.Kill()
+	if _, err := client.MemberRemove(t.Context(), added.Member.GetID()); err != nil {
+		t.Fatal(err)
+	}
+	if tick, err := m.Measure(t.Context()); err != nil || len(tick.Members) != 1 {
+		t.Errorf("%+v, %v; want one member", tick, err)
+	}
 }

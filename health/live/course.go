@@ -69,7 +69,7 @@ func (t *Tick) continueFrom(before *Tick) {
 	t.Events = slices.Clip(before.Events)
 	if t.clusterID = cmp.Or(t.clusterID, before.clusterID); before.clusterID != 0 && t.clusterID != before.clusterID {
 		t.Course = []Moment{now}
-		t.note(health.Critical, "ANOTHER CLUSTER answers now: it was restored, or started with an empty disk")
+		t.note(health.Critical, "ANOTHER CLUSTER answers now, as after a restore or an empty disk")
 		return
 	}
 	t.noteMembers(before)
