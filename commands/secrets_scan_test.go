@@ -76,6 +76,7 @@ func TestSecretsScanJudges(t *testing.T) {
 		"in clear":                              {[]string{db}, 3, "team-a/plain-3", "14 found"},
 		"against a configuration":               {[]string{db, "--encryption-config", config, "--decrypt-check"}, 3, "decrypted 20 values, 0 failed", "17 found"},
 		"the next scan checks as much":          {[]string{db, "--encryption-config", config}, 3, "etcdkit secrets scan --encryption-config=", ""},
+		"the next scan has the same prefix":     {[]string{db, "--etcd-prefix", "/registry"}, 3, "--etcd-prefix=/registry", ""},
 		"in clear as configured":                {[]string{db, "--encryption-config", identity}, 3, "plain-as-configured", "14 found"},
 		"in clear as configured, and wanted":    {[]string{db, "--encryption-config", identity, "--fail-on", "plain,unknown"}, 0, "plain-as-configured", ""},
 		"as SARIF, in clear as configured":      {[]string{db, "--encryption-config", identity, "-w", "sarif"}, 3, `"level":"error"`, ""},

@@ -256,7 +256,7 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 	}
 	const key = "aescbc: {keys: [{name: k, secret: AAECAwQFBgcICQoLDA0ODw==}]}"
 	encrypt := []string{
-		"write an encryption configuration", "restart them", "rewrite", "secrets scan", "change every credential", "compact",
+		"write an encryption configuration", "restart them", "to the first place", "rewrite", "secrets scan", "change every credential", "compact",
 		"scan DATADIR", "then scan the new one", "new backup", "only if that scan", "no older backup is left",
 	}
 	for name, tc := range map[string]struct {
@@ -264,9 +264,9 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		want   []string
 	}{
 		"no configuration": {nil, slices.Concat([]string{"stop here"}, encrypt)},
-		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{"put an encrypting provider first"}, encrypt[1:])},
-		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"put an encrypting provider first"}, encrypt[1:])},
-		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), encrypt[2:]},
+		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{"if the encryption configuration has no encrypting provider"}, encrypt[1:])},
+		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"if the encryption configuration has no encrypting provider"}, encrypt[1:])},
+		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), encrypt[3:]},
 	} {
 		r := c.scanWith(secrets.Options{Config: tc.config})
 		if len(r.Next) != len(tc.want) {

@@ -8,10 +8,10 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
-// newConfig is a command that writes an EncryptionConfiguration with a new key.
+// newConfig is a command that writes an EncryptionConfiguration with a new key, which only decrypts for now.
 // It does not overwrite an existing file. %s is replaced with the resources.
 const newConfig = `(umask 077; set -C; printf 'apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n` +
-	`- resources: [%s]\n  providers:\n  - secretbox: {keys: [{name: key1, secret: %%s}]}\n  - identity: {}\n' ` +
+	`- resources: [%s]\n  providers:\n  - identity: {}\n  - secretbox: {keys: [{name: key1, secret: %%s}]}\n' ` +
 	`"$(head -c 32 /dev/urandom | base64)" > encryption-config.new.yaml)`
 
 const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
@@ -102,20 +102,23 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	if len(plain) == 0 {
 		return nil
 	}
-	restart := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time"}
+	// An API server without the key cannot list the resource any more as soon as another one has encrypted an object.
+	restart := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key"}
+	turnOn := Step{Why: "only then move the encrypting provider to the first place, and restart every API server again"}
 	if config != nil {
-		return []Step{{Why: "in the encryption configuration, put an encrypting provider first for " + joinWithCommas(plain) + ", and keep the existing providers after it"}, restart}
+		add := Step{Why: "if the encryption configuration has no encrypting provider for " + joinWithCommas(plain) + ", add one after identity, and keep the existing providers"}
+		return []Step{add, restart, turnOn}
 	}
 	check := Step{
 		Why: "if the API servers already have an --encryption-provider-config, stop here, and scan the running cluster with that file: " +
 			"a new file would lack its keys, and the objects that need them would be lost",
 		Command: scanWithConfig,
 	}
-	write := Step{Why: "otherwise, write an encryption configuration for " + joinWithCommas(plain) + " with an encrypting provider first, and keep a copy of its key outside etcd"}
+	write := Step{Why: "otherwise, write an encryption configuration for " + joinWithCommas(plain) + " with identity first and an encrypting provider after it, and keep a copy of its key outside etcd"}
 	if slices.ContainsFunc(plain, isResourceName) {
 		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
 	}
-	return []Step{check, write, restart}
+	return []Step{check, write, restart, turnOn}
 }
 
 // encrypts reports whether a configuration, which can be nil, makes the API servers encrypt a resource.
@@ -191,7 +194,8 @@ func removalSteps(r *Report) []Step {
 				Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
 			},
 			Step{
-				Why:     "check that no older backup is left: prune keeps locked ones, those of other clusters and lineages, and copies elsewhere",
+				Why: "check that no older backup is left: prune keeps locked ones, those of other clusters and lineages, and copies elsewhere; " +
+					"in a bucket with versioning, also delete the old versions, which this list does not show",
 				Command: "etcdkit snapshot list REPO", AllClusters: true,
 			},
 		)
