@@ -239,7 +239,13 @@ func TestATerminalGetsNamesAndRevisions(t *testing.T) {
 	if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "/registry/pods/shop/web", "k8s\x00\x0a"); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := etcdtest.Client(t, endpoint).Put(t.Context(), "secret", "k8s:enc:aescbc:v1:key1:"+strings.Repeat("\x01", 32)); err != nil {
+		t.Fatal(err)
+	}
 	for line, want := range map[string]string{
+		"get secret":          "<Kubernetes object, encrypted with aescbc and the key key1, 55 B>",
+		"get secret -o table": "<encrypted Kubernetes object>",
+
 		"def":                      `"def" is short for "defrag"`,
 		"defrag":                   "Defragmented " + endpoint + " in ",
 		"member lis":               `"lis" is short for "member list"`,

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/commands/top"
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -120,10 +121,15 @@ func (f *followedKey) updateDescription(ctx context.Context) error {
 func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (objects.Fields, error) {
 	item, _ := f.reader.Item(ctx, record)
 	d, resource := describe.New(f.now()), resourceNames{}.resource(item)
-	if err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}}); err != nil {
+	err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}})
+	if d.SkipEvents = health.Denied(err); err != nil && !d.SkipEvents {
 		return nil, err
 	}
-	return d.Describe(item, resource)
+	fields, err := d.Describe(item, resource)
+	if d.SkipEvents { // the state of the object needs neither
+		fields = append(fields, objects.Field{Name: "Events", Value: "unknown: this user may not read them, or the related objects"})
+	}
+	return fields, err
 }
 
 func treeText(fields objects.Fields) string {

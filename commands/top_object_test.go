@@ -126,6 +126,34 @@ func TestTheSummaryOfAnObjectHasItsStateAndItsEvents(t *testing.T) {
 	}
 }
 
+// The conditions of a pod that has started only repeat the state of its containers.
+func TestOnlyAPendingPodShowsItsConditions(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[string]bool{"Pending": true, "Running": false} {
+		pod := objects.Fields{{Name: "Status", Value: status}, {Name: "Containers", Value: objects.Fields{}}, {Name: "Conditions", Value: "Unschedulable"}}
+		if got := treeText(stateIn(pod)); strings.Contains(got, "Unschedulable") != want {
+			t.Errorf("%s: %q", status, got)
+		}
+	}
+}
+
+func TestTopDescribesAnObjectWithoutPermissionForItsEvents(t *testing.T) {
+	t.Parallel()
+	const key = "/registry/configmaps/shop/web"
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	root := etcdtest.Client(t, endpoint)
+	if _, err := root.Put(t.Context(), key, `{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"web","namespace":"shop"}}`); err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.EnableAuth(t, root, "pw", etcdtest.User{Name: "reader", Password: "pw", Prefix: "/registry/configmaps/"})
+	client := etcdtest.ClientOf(t, clientv3.Config{Endpoints: []string{endpoint}, Username: "reader", Password: "pw"})
+	keys := &keyspace.Cluster{Client: client}
+	f := &followedKey{keys: keys, reader: &objects.Reader{Keys: keys, Prefixes: []string{"/registry"}}, key: key, now: time.Now}
+	if page, err := f.read(t.Context()); err != nil || !strings.Contains(page.Description, "ConfigMap") || !strings.Contains(page.State, "may not read") {
+		t.Errorf("%+v, %v", page, err)
+	}
+}
+
 func TestTheSummaryOfAnObjectBeginsWithWhatIsNew(t *testing.T) {
 	t.Parallel()
 	events := describe.Table{Header: []string{"reason"}}

@@ -32,8 +32,11 @@ func (*tableRange) begin(*pb.RangeResponse) {}
 
 func (r *tableRange) pair(kv *mvccpb.KeyValue) {
 	value, lease := "<Kubernetes object>", "-"
-	if r.t.Global.Hex || !kube.IsProtobuf(kv.GetValue()) {
+	switch {
+	case r.t.Global.Hex || binaryKind(kv.GetValue()) == "":
 		value, r.hasValues = r.valueText(kv.GetValue()), true
+	case !kube.IsProtobuf(kv.GetValue()):
+		value, r.hasValues = "<encrypted Kubernetes object>", true
 	}
 	if kv.GetLease() != 0 {
 		lease = output.ID(uint64(kv.GetLease()))

@@ -30,7 +30,7 @@ func (t *tree) getResult(r *pb.RangeResponse) result {
 
 func (v kvView) getSimple(w io.Writer, r *pb.RangeResponse) {
 	for _, kv := range r.GetKvs() {
-		v.pair(w, kv)
+		v.briefPair(w, kv)
 	}
 }
 

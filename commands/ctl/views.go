@@ -40,10 +40,28 @@ func (v kvView) briefPair(w io.Writer, kv *mvccpb.KeyValue) {
 
 // value returns the value of a pair, or a short text for a binary Kubernetes object, whose escaped bytes would fill the screen.
 func (v kvView) value(kv *mvccpb.KeyValue) []byte {
-	if !v.forPerson || v.hex || v.valueOnly || !kube.IsProtobuf(kv.GetValue()) {
+	if !v.forPerson || v.hex || v.valueOnly {
 		return kv.GetValue()
 	}
-	return fmt.Appendf(nil, "<Kubernetes object, %s>", output.Bytes(int64(len(kv.GetValue()))))
+	if kind := binaryKind(kv.GetValue()); kind != "" {
+		return fmt.Appendf(nil, "<%s, %s>", kind, output.Bytes(int64(len(kv.GetValue()))))
+	}
+	return kv.GetValue()
+}
+
+// binaryKind describes a value that is a binary or an encrypted Kubernetes object. It returns "" for other values.
+func binaryKind(value []byte) string {
+	if kube.IsProtobuf(value) {
+		return "Kubernetes object"
+	}
+	switch s := kube.Classify(value); {
+	case s.Format != kube.Encrypted:
+		return ""
+	case s.Key == "":
+		return output.Printable("Kubernetes object, encrypted with " + s.Provider)
+	default:
+		return output.Printable("Kubernetes object, encrypted with " + s.Provider + " and the key " + s.Key)
+	}
 }
 
 func (v kvView) line(w io.Writer, b []byte) {
