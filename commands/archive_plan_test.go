@@ -135,7 +135,7 @@ func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	do(1, "snapshot restore DIR/repo/@5"+bump+"8", "know revision 13")
 
 	logs, _ := filepath.Glob(dir + "/repo/*/log")
-	if err := os.WriteFile(logs[0]+"/0000000002000000000-0000000002000000000-0123abcd.log", nil, 0o600); err != nil {
+	if err := os.WriteFile(logs[0]+"/0000000002000000000-0000000002000000000-4567abcd-0123abcd.log", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	do(0, "snapshot restore DIR/repo/@5 --plan", "by 1000000000 is not enough")

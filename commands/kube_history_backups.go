@@ -50,23 +50,36 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
 }
 
+// otherHistories returns the lineages that are known to have another history than the newest backup. Only the younger of two
+// lineages records that, and a cluster can return to the older one.
+func otherHistories(all []*repository.Backup) (apart []string) {
+	var own []string
+	for _, b := range slices.Backward(all) {
+		switch {
+		case slices.Contains(apart, b.Lineage):
+		case !slices.Contains(own, b.Lineage) && slices.ContainsFunc(b.Apart, func(lineage string) bool { return slices.Contains(own, lineage) }):
+			apart = append(apart, b.Lineage)
+		default:
+			own, apart = append(own, b.Lineage), append(apart, b.Apart...)
+		}
+	}
+	return apart
+}
+
 // usable returns the readable backups, except those that are known to have another history
 // than the newest one, as after a restore.
 func (r *historyReader) usable(all []*repository.Backup) (backups []*repository.Backup) {
-	var apart []string
-	others := 0
+	apart, others := otherHistories(all), 0
 	for _, b := range slices.Backward(all) {
 		switch {
 		case slices.Contains(apart, b.Lineage):
 			others++
-			continue
 		case b.Problem != "":
 			r.app.Warn("%s: %s", b.Name, b.Problem)
 			r.unread++
 		default:
 			backups = append(backups, b)
 		}
-		apart = append(apart, b.Apart...)
 	}
 	slices.Reverse(backups)
 	if others > 0 {

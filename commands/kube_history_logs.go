@@ -64,12 +64,7 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change
 // in the others. A broken log is reported and counted.
 func (r *historyReader) windowsOf(found *repository.Contents) (windows []archive.Window) {
-	var apart []string
-	for _, b := range slices.Backward(found.Backups) {
-		if !slices.Contains(apart, b.Lineage) {
-			apart = append(apart, b.Apart...)
-		}
-	}
+	apart := otherHistories(found.Backups)
 	for _, w := range found.Windows {
 		if slices.Contains(apart, w.Lineage) {
 			r.app.Note("ignored the log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))

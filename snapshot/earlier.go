@@ -24,7 +24,7 @@ type earlier struct {
 	err     error                           // why the backups could not be read
 	answers map[string]answer               // answers of the member, by name of the backup
 	logged  string                          // see loggedLineage
-	forked  string                          // see forkedLineage
+	forked  []string                        // see forkedLineages
 	more    func() []*repository.Backup     // reads more backups, of other lineages
 	named   func(string) *repository.Backup // reads one backup; nil if it is not usable
 }
@@ -52,7 +52,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 	if len(k.logs[m.ClusterID]) > 0 && e.answers[first[0].Name].relation == unproven {
 		e.logged = k.loggedLineage(ctx, c, m)
 	}
-	e.forked = k.forkedLineage(ctx, c, m)
+	e.forked = k.forkedLineages(ctx, c, m)
 	if before := first[0].Unproven; before != "" {
 		if b := e.named(before); b != nil {
 			e.ask(ctx, c, k.repo, m, []*repository.Backup{b})
@@ -94,20 +94,21 @@ func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.
 	return ""
 }
 
-// forkedLineage returns the lineage of a log that ends at the revision of the cluster, but with another transaction, or "".
-// A restore of this revision would prefer the log to the new backup.
-func (k *keeper) forkedLineage(ctx context.Context, c *candidate, m *repository.Manifest) string {
+// forkedLineages returns the lineages of logs that end near the revision of the cluster, but with another transaction.
+// A restore would take these logs for the history of the new backup.
+func (k *keeper) forkedLineages(ctx context.Context, c *candidate, m *repository.Manifest) (lineages []string) {
 	client, ok := c.client.(follower.Client)
 	if !ok || !m.Quorum {
-		return ""
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	end := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], m.EarliestRevision()-1)
-	if end == nil || !errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
-		return ""
+	for _, end := range archive.EndsBeyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], m.EarliestRevision()-follower.SafeBacklog) {
+		if errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
+			lineages = append(lineages, end.Lineage)
+		}
 	}
-	return end.Lineage
+	return lineages
 }
 
 // contradictingLogs returns the lineages whose logs contain changes that the cluster lacks. A disk that was rolled
@@ -116,14 +117,12 @@ func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) 
 	if k.opts.Apart != nil && k.opts.Apart() != "" {
 		lineages = append(lineages, k.opts.Apart())
 	}
-	if k.earlier.forked != "" {
-		lineages = append(lineages, k.earlier.forked)
-	}
+	lineages = append(lineages, k.earlier.forked...)
 	if !m.Quorum {
 		return lineages
 	}
 	// The listing is older than the snapshot, so in one history it contains no later revision.
-	if later := archive.Beyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], max(m.LatestRevision(), m.RevisionBefore)); later != nil {
+	for _, later := range archive.EndsBeyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], max(m.LatestRevision(), m.RevisionBefore)) {
 		lineages = append(lineages, later.Lineage)
 	}
 	return lineages

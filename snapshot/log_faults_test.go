@@ -73,7 +73,7 @@ func (l *logged) readLog(repo store.Store, after int64) error {
 }
 
 func (l *logged) merge(repo store.Store) (removed int, err error) {
-	return repository.LogToMerge(repo, l.first.ClusterID, "").Merge(l.t.Context(), time.Now().Add(24*time.Hour), "0123abcd")
+	return repository.TrustedLog(repo, l.first.ClusterID, "").Merge(l.t.Context(), time.Now().Add(24*time.Hour), "0123abcd")
 }
 
 func TestOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -218,6 +219,7 @@ func (l *Lock) Left(ctx context.Context) (time.Duration, error) {
 
 // Release revokes the lease, which removes the key. It works even after ctx is done.
 func (l *Lock) Release(ctx context.Context) error {
+	defer progress.Waiting(ctx, "the cluster to release the lock")()
 	if err := l.closeSession(ctx); err != nil {
 		return fmt.Errorf("release lock: %w", err)
 	}

@@ -90,6 +90,25 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 	return nil
 }
 
+// EndsBeyond returns the last segment of each lineage whose log has a later revision than the given one. It omits those
+// that cannot be read.
+func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest) {
+	l, found := &Log{Repository: repo, ClusterID: clusterID}, map[string]bool{}
+	spans := slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed || s.last <= revision })
+	slices.SortStableFunc(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
+	for _, s := range spans {
+		if found[s.tag] {
+			continue
+		}
+		segments, err := l.readSpan(ctx, s)
+		if err == nil {
+			ends = append(ends, segments[len(segments)-1])
+		}
+		found[s.tag] = !IsDamage(err) && !errors.Is(err, store.ErrNotExist) // else the one before it names the lineage
+	}
+	return ends
+}
+
 // LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
 func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string, revision int64) {
 	if hasIdle(clusterID, objects) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -114,7 +115,10 @@ func (c *logCopier) unlessDeleted(ctx context.Context, s *span, cause error) err
 // copySpan copies the objects of a segment or a pack that the other repository does not have.
 func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool, isLast bool) error {
 	if isLast { // the order of both says whether the Idle counts
-		if err := c.copyRecord(ctx, idleName, func(now []store.Object) bool { return !hasIdle(c.ClusterID, now) && c.endsAt(s.last, now) }); err != nil {
+		outdated := func(raw []byte, now []store.Object) bool {
+			return !hasIdle(c.ClusterID, now) && !c.isAhead(raw, s.last, now)
+		}
+		if err := c.copyRecord(ctx, idleName, outdated); err != nil {
 			return err
 		}
 	}
@@ -162,7 +166,10 @@ func (c *logCopier) finish(ctx context.Context) error {
 		return err
 	}
 	last := LastListed(c.ClusterID, there)
-	if err := c.copyRecord(ctx, idleName, func(now []store.Object) bool { return hasIdle(c.ClusterID, now) && c.endsAt(last, now) }); err != nil {
+	current := func(raw []byte, now []store.Object) bool {
+		return hasIdle(c.ClusterID, now) && !c.isAhead(raw, last, now)
+	}
+	if err := c.copyRecord(ctx, idleName, current); err != nil {
 		return err
 	}
 	if err := c.copyRecord(ctx, prunedName, nil); err != nil {
@@ -207,14 +214,15 @@ func (d *inspected) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// endsAt reports whether a listing of the source has nothing after a revision. Otherwise its Idle may be ahead of the copy, which would
-// then seem to have lost its end.
-func (c *logCopier) endsAt(last int64, objects []store.Object) bool {
-	return LastListed(c.ClusterID, objects) <= last
+// isAhead reports whether the log has grown beyond the last copied revision, and its Idle with it. The copy would then seem to
+// have lost its end.
+func (c *logCopier) isAhead(raw []byte, last int64, objects []store.Object) bool {
+	var i Idle
+	return LastListed(c.ClusterID, objects) > last && (json.Unmarshal(raw, &i) != nil || i.Until.Revision > last)
 }
 
-// copyRecord copies a small object and its signature. wanted, if set, decides that from a listing that is newer than the object.
-func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]store.Object) bool) error {
+// copyRecord copies a small object and its signature. wanted, if set, decides that from its content and a later listing.
+func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]byte, []store.Object) bool) error {
 	objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
 	if err != nil {
 		return err
@@ -229,7 +237,7 @@ func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]s
 		}
 	}
 	if wanted != nil && len(objects) > 0 {
-		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || !wanted(now) {
+		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || !wanted(records[0], now) {
 			return err
 		}
 	}

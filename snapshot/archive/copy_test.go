@@ -73,7 +73,7 @@ func TestADamagedSegmentIsNotCopied(t *testing.T) {
 			if merged {
 				_, err := log.Merge(t.Context(), start.Add(2*time.Hour), run)
 				fail(t, err)
-				damaged, left = archive.Folder(cluster)+"0000000000000000011-0000000000000000030-"+run+".pack", 1
+				damaged, left = archive.Folder(cluster)+strings.Replace(all[0].Name, "020-", "030-", 1)+".pack", 1
 			}
 			rewrite(t, from, damaged, change)
 			copied, err := log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
@@ -112,20 +112,22 @@ func (g growing) List(ctx context.Context, prefix string) ([]store.Object, error
 	return g.Store.List(ctx, prefix)
 }
 
-// Otherwise the copy would seem to have lost its last segments.
-func TestAnIdleThatIsAheadOfTheCopyIsSkipped(t *testing.T) {
+// Otherwise the copy would seem to have lost its last segments. An Idle that is behind has the ends of earlier windows.
+func TestOnlyAnIdleThatIsAheadOfTheCopyIsSkipped(t *testing.T) {
 	t.Parallel()
-	source, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
-	from := growing{source, func() {
-		stored(t, source, "l")
-		fail(t, archive.Idle{ClusterID: cluster, Lineage: "l"}.Store(t.Context(), source))
-	}}
-	last := stored(t, source, "l")[2]
-	fail(t, errors.Join(source.Delete(t.Context(), last.Key()), source.Delete(t.Context(), last.DataKey())))
-	_, err := (&archive.Log{Repository: source, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
-	fail(t, err)
-	if _, err := to.Stat(t.Context(), archive.Folder(cluster)+"idle.json"); !errors.Is(err, store.ErrNotExist) {
-		t.Errorf("the Idle was copied: %v", err)
+	for revision, skipped := range map[int64]bool{40: true, 20: false} {
+		source, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+		from := growing{source, func() {
+			stored(t, source, "l")
+			fail(t, archive.Idle{ClusterID: cluster, Lineage: "l", Until: archive.Mark{Revision: revision}}.Store(t.Context(), source))
+		}}
+		last := stored(t, source, "l")[2]
+		fail(t, errors.Join(source.Delete(t.Context(), last.Key()), source.Delete(t.Context(), last.DataKey())))
+		_, err := (&archive.Log{Repository: source, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+		fail(t, err)
+		if _, err := to.Stat(t.Context(), archive.Folder(cluster)+"idle.json"); errors.Is(err, store.ErrNotExist) != skipped {
+			t.Errorf("the Idle of revision %d: %v, want skipped=%t", revision, err, skipped)
+		}
 	}
 }
 

@@ -139,8 +139,10 @@ func (i *Idle) continues(lineage string, last int64) bool {
 // object that was just stored. A writer calls it before it stores the manifest of a segment, so that a listing shows that the
 // Idle is outdated. It waits only if the repository was complete a moment ago, so few changes wait with it.
 func AwaitSecondAfterIdle(ctx context.Context, repo store.Store, clusterID string, now time.Time) {
-	const tick = 20 * time.Millisecond // the times of files lag behind the clock
-	idle, err := repo.Stat(ctx, Folder(clusterID)+idleName)
+	const tick = 20 * time.Millisecond                      // the times of files lag behind the clock
+	asking, cancel := context.WithTimeout(ctx, time.Second) // the answer is needless after that time
+	defer cancel()
+	idle, err := repo.Stat(asking, Folder(clusterID)+idleName)
 	if err != nil { // at worst, readers send one more request
 		return
 	}

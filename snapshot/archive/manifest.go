@@ -1,6 +1,8 @@
 package archive
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -124,8 +126,14 @@ const (
 func Folder(clusterID string) string { return path.Join(clusterID, logFolder) + "/" }
 
 // nameOf returns the name of a segment.
-func nameOf(first, last int64, run string) string {
-	return fmt.Sprintf("%019d-%019d-%s", first, last, run)
+func nameOf(first, last int64, lineage, run string) string {
+	return fmt.Sprintf("%019d-%019d-%s-%s", first, last, tagOf(lineage), run)
+}
+
+// tagOf returns what stands for a lineage in the names of its segments.
+func tagOf(lineage string) string {
+	sum := sha256.Sum256([]byte(lineage))
+	return hex.EncodeToString(sum[:4])
 }
 
 // Key returns the key of the manifest in a repository.
@@ -170,7 +178,7 @@ func (m *Manifest) fault() string {
 		return "an ID or a SHA-256 is not valid"
 	case m.First < 2, m.Last < m.First, m.Events < m.Last-m.First+1:
 		return fmt.Sprintf("it cannot contain %d changes of the revisions %d to %d", m.Events, m.First, m.Last)
-	case m.Name != nameOf(m.First, m.Last, m.Writer.Run), path.Base(m.Data) != m.Data, path.Ext(m.Data) == manifestSuffix,
+	case m.Name != nameOf(m.First, m.Last, m.Lineage, m.Writer.Run), path.Base(m.Data) != m.Data, path.Ext(m.Data) == manifestSuffix,
 		!strings.HasPrefix(m.Data, m.Name+dataSuffix):
 		return "its name does not match its content"
 	}

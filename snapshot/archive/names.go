@@ -15,6 +15,7 @@ const revisionDigits = 19
 // span is a segment or a pack, as the names and sizes of its objects show it.
 type span struct {
 	folder, name string
+	tag          string // of its lineage
 	packed       bool
 	first, last  int64
 	bytes        int64    // size of its data
@@ -73,14 +74,20 @@ func spansOf(clusterID string, objects []store.Object) []*span {
 	return all
 }
 
+// spansIn returns the segments and packs of one lineage.
+func spansIn(lineage string, all []*span) []*span {
+	tag := tagOf(lineage)
+	return slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return s.tag != tag })
+}
+
 // parseName returns what the name of an object says, or nil if it does not belong to a log.
 func parseName(file string) *span {
 	name, ending, _ := strings.Cut(file, ".")
 	parts := strings.Split(name, "-")
-	if len(parts) != 3 || !isRevision(parts[0]) || !isRevision(parts[1]) || !isHex(parts[2], 8) {
+	if len(parts) != 4 || !isRevision(parts[0]) || !isRevision(parts[1]) || !isHex(parts[2], 8) || !isHex(parts[3], 8) {
 		return nil
 	}
-	s := &span{name: name, packed: strings.HasPrefix("."+ending, packSuffix)}
+	s := &span{name: name, tag: parts[2], packed: strings.HasPrefix("."+ending, packSuffix)}
 	s.first, _ = strconv.ParseInt(parts[0], 10, 64) // 19 digits may exceed the range, and are then refused by Parse
 	s.last, _ = strconv.ParseInt(parts[1], 10, 64)
 	return s

@@ -20,7 +20,7 @@ const recent = 100_000
 func Newest(ctx context.Context, repo store.Store, clusterID string, revision int64) (*Manifest, error) {
 	l, folder := &Log{Repository: repo, ClusterID: clusterID}, Folder(clusterID)
 	// Names are sorted by revision, so a short listing is usually enough.
-	objects, err := repo.ListAfter(ctx, folder, folder+nameOf(max(1, revision-recent), 0, ""))
+	objects, err := repo.ListAfter(ctx, folder, folder+nameOf(max(1, revision-recent), 0, "", ""))
 	all := manifestsIn(objects)
 	complete := err == nil && len(all) == 0
 	if complete {
@@ -36,9 +36,13 @@ func Newest(ctx context.Context, repo store.Store, clusterID string, revision in
 	return l.NewestIn(ctx, objects, revision)
 }
 
-// NewestIn is Newest for a listing of the log. It sends 1 request if the log ends in the lineage of l, else at most 2.
+// NewestIn is Newest for a listing of the log. It sends 1 request if the lineage of l has a log, else at most 2. It prefers this
+// lineage, because the times in a copy do not show which one is the newest.
 func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int64) (*Manifest, error) {
-	all := manifestsIn(objects)
+	all, tag := manifestsIn(objects), tagOf(l.Lineage)
+	if own := slices.DeleteFunc(slices.Clone(all), func(o store.Object) bool { return parseName(path.Base(o.Key)).tag != tag }); len(own) > 0 {
+		all = own
+	}
 	if len(all) == 0 {
 		return nil, nil
 	}

@@ -55,8 +55,14 @@ func parsePack(key string, raw []byte) ([]*Manifest, error) {
 		offset += m.StoredBytes
 	}
 	first, last := p.Segments[0], p.Segments[len(p.Segments)-1]
-	if s := parseName(path.Base(key)); s == nil || s.first != first.First || s.last != last.Last {
+	s := parseName(path.Base(key))
+	if s == nil || s.first != first.First || s.last != last.Last {
 		return nil, fmt.Errorf("%s: %w: it contains the revisions %d to %d", path.Base(key), ErrForeign, first.First, last.Last)
+	}
+	for _, m := range p.Segments {
+		if tagOf(m.Lineage) != s.tag {
+			return nil, fmt.Errorf("%s: %w: %s belongs to lineage %s", path.Base(key), ErrForeign, m.Name, m.Lineage)
+		}
 	}
 	return p.Segments, nil
 }
@@ -124,7 +130,7 @@ func hoursOf(all []*Manifest, now time.Time) (groups [][]*Manifest) {
 			continue
 		}
 		g := tails[m.Previous]
-		if g == nil || !g.hour.Equal(hour) || g.bytes+m.StoredBytes > maxPacked || g.size+int64(len(raw)) > maxPackedParts {
+		if g == nil || g.segments[0].Lineage != m.Lineage || !g.hour.Equal(hour) || g.bytes+m.StoredBytes > maxPacked || g.size+int64(len(raw)) > maxPackedParts {
 			g = &group{hour: hour}
 			hours = append(hours, g)
 		}
@@ -171,7 +177,7 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string) e
 		sum := sha256.Sum256([]byte(run + segments[0].Name))
 		run = hex.EncodeToString(sum[:4])
 	}
-	key := Folder(l.ClusterID) + nameOf(segments[0].First, segments[len(segments)-1].Last, run) + packSuffix
+	key := Folder(l.ClusterID) + nameOf(segments[0].First, segments[len(segments)-1].Last, segments[0].Lineage, run) + packSuffix
 	data := &packedData{ctx: ctx, repo: l.Repository, rest: segments}
 	_, err = l.Repository.Put(ctx, key, data, store.PutOptions{Size: size})
 	if err := errors.Join(err, data.close()); err != nil {

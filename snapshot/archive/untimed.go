@@ -61,7 +61,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 
 // joints returns the first segment or pack of a window, and those whose neighbor belongs to another run.
 func (w *Window) joints(objects []store.Object) (some []*span) {
-	all := slices.DeleteFunc(spansOf(w.ClusterID, objects), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
+	all := slices.DeleteFunc(spansIn(w.Lineage, spansOf(w.ClusterID, objects)), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
 	for i, s := range all {
 		if i == 0 || s.runID() != all[i-1].runID() || i+1 < len(all) && s.runID() != all[i+1].runID() {
 			some = append(some, s)

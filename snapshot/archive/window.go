@@ -150,16 +150,19 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	for _, b := range f.bases {
 		lineages[b.Lineage] = nil
 	}
-	if len(lineages) == 1 && !f.overlap() {
-		for lineage := range lineages {
-			for _, s := range f.spans {
-				if s.listed {
-					lineages[lineage] = append(lineages[lineage], part{s.first, s.last, s.bytes, s, nil})
-				}
+	overlap := false
+	for lineage := range lineages {
+		own := spansIn(lineage, f.spans)
+		overlap = overlap || overlaps(own)
+		for _, s := range own {
+			if s.listed {
+				lineages[lineage] = append(lineages[lineage], part{s.first, s.last, s.bytes, s, nil})
 			}
 		}
+	}
+	if !overlap {
 		all, err := f.windows(ctx, lineages)
-		if !errors.Is(err, errLineage) && !IsDamage(err) && !isBroken(all) {
+		if !IsDamage(err) && !isBroken(all) {
 			return all, err
 		}
 	}
@@ -172,10 +175,10 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	return f.windows(ctx, lineages)
 }
 
-// overlap reports whether two segments contain the same revision. They may belong to different lineages.
-func (f *windowFinder) overlap() bool {
+// overlaps reports whether two segments contain the same revision. They may belong to different histories.
+func overlaps(spans []*span) bool {
 	last := int64(0)
-	for _, s := range f.spans {
+	for _, s := range spans {
 		if !s.listed { // a killed run has left data without a manifest
 			continue
 		}
@@ -186,9 +189,6 @@ func (f *windowFinder) overlap() bool {
 	}
 	return false
 }
-
-// errLineage means that a segment belongs to another lineage than assumed.
-var errLineage = errors.New("the log has several lineages")
 
 // readLineages reads all manifests of the log, and adds their segments to their lineages.
 func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]part) error {
@@ -278,7 +278,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			w.MissingBefore = w.First - all[i-1].Last - 1
 		}
 		if i+1 == len(all) && lineage == f.bases[len(f.bases)-1].Lineage {
-			w.BrokenUpTo = f.endAfter(log, max(w.Last, bases[len(bases)-1].Revision))
+			w.BrokenUpTo = f.endAfter(lineage, log, max(w.Last, bases[len(bases)-1].Revision))
 		}
 		switch idle := f.idle.endOf(lineage, w.Last); {
 		case len(used[i]) > 0:
@@ -309,12 +309,12 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 }
 
 // endAfter returns the last revision of a log if it is after the last one that can be restored, else 0.
-func (f *windowFinder) endAfter(log []*stretch, restorable int64) (end int64) {
+func (f *windowFinder) endAfter(lineage string, log []*stretch, restorable int64) (end int64) {
 	if len(log) > 0 && log[len(log)-1].last > restorable {
 		end = log[len(log)-1].last
 	}
 	for _, b := range f.bad {
-		if b.first <= restorable+1 && restorable < b.last {
+		if b.tag == tagOf(lineage) && b.first <= restorable+1 && restorable < b.last {
 			end = max(end, b.last)
 		}
 	}
@@ -352,7 +352,7 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 	end := &Mark{Revision: w.First, To: w.To}
 	for _, m := range segments {
 		if m.Lineage != w.Lineage {
-			return errLineage
+			return fmt.Errorf("%s: %w: it belongs to lineage %s", m.Name, ErrForeign, m.Lineage)
 		}
 		if w.timing = m.Timing; m.NewestMark() != nil && m.NewestMark().To.After(w.To) {
 			end = m.NewestMark()

@@ -88,7 +88,7 @@ func (w *SegmentWriter) Seal() (*Manifest, error) {
 	}
 	m := w.manifest
 	w.order.describe(&m)
-	m.Name = nameOf(m.First, m.Last, m.Writer.Run)
+	m.Name = nameOf(m.First, m.Last, m.Lineage, m.Writer.Run)
 	m.Data = m.Name + m.Data
 	m.ContentBytes, m.StoredBytes, m.StoredSHA256 = w.content, w.stored.size, hex.EncodeToString(w.stored.hash.Sum(nil))
 	return &m, nil

@@ -27,7 +27,7 @@ import (
 const (
 	DefaultBaseEvery  = 24 * time.Hour
 	DefaultMaxSpool   = 1 << 30
-	DefaultMaxBacklog = 5000
+	DefaultMaxBacklog = follower.SafeBacklog
 )
 
 // ErrLost means that this run no longer holds the lock, so another one may be active.
@@ -111,6 +111,7 @@ type archiver struct {
 	unlocked []unlockedBase // guarded by saving
 
 	turn         chan struct{}        // has a value while the Idle or a segment is stored
+	idleOverdue  atomic.Bool          // segments no longer wait for the Idle that is being stored
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 

@@ -256,7 +256,7 @@ func (a *archiver) merge(ctx context.Context) {
 	if lineage == "" {
 		return
 	}
-	log := repository.LogToMerge(a.Repository, cluster, lineage)
+	log := repository.TrustedLog(a.Repository, cluster, lineage)
 	if _, err := log.Merge(ctx, a.Save.Now(), newRun()); err != nil && ctx.Err() == nil {
 		a.warn("merge the log: %v", err)
 	}

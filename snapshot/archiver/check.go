@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -25,10 +26,12 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 		a.state.renew("the latest backup and the log have different lineages")
 		return
 	}
+	if err == nil && !a.checkSignature(ctx, base) {
+		return
+	}
 	size := int64(0)
 	if err == nil {
-		log := archive.Log{Repository: a.Repository, ClusterID: cluster, Lineage: lineage}
-		size, err = log.Check(ctx, base.LatestRevision(), end)
+		size, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
 	}
 	switch {
 	case err == nil:
@@ -38,6 +41,46 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 		a.state.lose()
 	case ctx.Err() == nil:
 		a.warn("check the archive: %v", err)
+	}
+}
+
+// checkSignature reports whether readers that trust this run also trust the latest base. Otherwise, it makes a new one due.
+func (a *archiver) checkSignature(ctx context.Context, base *repository.Backup) bool {
+	key := base.ClusterID + "/" + base.Name + repository.ManifestSuffix
+	if !repository.IsSigning(a.Repository) {
+		if _, err := a.Repository.Stat(ctx, key+repository.SignatureSuffix); err == nil {
+			a.warn("new changes are NOT SIGNED, but the last base is, so --trust refuses them; to sign them, restart with --sign-with")
+		}
+		return true
+	}
+	_, err := readAll(ctx, repository.Trusted(a.Repository), key)
+	if errors.Is(err, repository.ErrUntrusted) {
+		a.state.renew("the last base is not signed with the key of this run")
+		return false
+	}
+	return true
+}
+
+// checkRecipients makes a new base due if a recipient of this run could not restore the end of the log. base and newest can be nil.
+func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Manifest) {
+	var used [][]string
+	if base != nil {
+		used = append(used, base.Recipients)
+	}
+	if newest != nil {
+		used = append(used, newest.Recipients)
+	}
+	own := a.Save.RecipientNames()
+	if len(own) == 0 && len(slices.Concat(used...)) > 0 {
+		a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the archive are; to encrypt them, restart with --encrypt-to")
+	}
+	if base != nil && newest != nil && (newest.Lineage != base.Lineage || newest.Last <= revisionOf(base)) { // a restore needs only the base
+		used = used[:1]
+	}
+	for _, recipients := range used {
+		if slices.ContainsFunc(own, func(name string) bool { return !slices.Contains(recipients, name) }) {
+			a.state.renew("the archive is not encrypted to all recipients of this run")
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 func (a *archiver) storeIdle(ctx context.Context) error {
 	select {
 	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
+		defer func() { a.idleOverdue.Store(false); <-a.turn }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -24,18 +24,22 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
 	}
 	idle.Earlier = a.earlierIdles
+	defer a.out.afterIdle.Store(true)
 	return idle.Store(ctx, a.Repository)
 }
 
-// holdIdle keeps storeIdle from running until release is called, so that an outdated Idle does not arrive after a segment. It
-// waits at most a second for one that is being stored, because the segment matters more.
+// holdIdle keeps storeIdle from running until release is called, so that an outdated Idle does not arrive after a segment. Segments
+// matter more: all of them together wait at most a second for one Idle.
 func (a *archiver) holdIdle() (release func()) {
-	select {
-	case a.turn <- struct{}{}:
-		return func() { <-a.turn }
-	case <-time.After(time.Second):
-		return func() {}
+	if !a.idleOverdue.Load() {
+		select {
+		case a.turn <- struct{}{}:
+			return func() { <-a.turn }
+		case <-time.After(time.Second):
+			a.idleOverdue.Store(true)
+		}
 	}
+	return func() {}
 }
 
 // keepIdle calls storeIdle once an interval until ctx is done. It reports each error once.

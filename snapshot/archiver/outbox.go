@@ -30,6 +30,8 @@ type outbox struct {
 
 	bypassed bool // the last segment did not go through the spool; only used by put
 
+	afterIdle atomic.Bool // an Idle may have been stored since the last segment
+
 	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
 	gaveUp  bool                         // the last upload of this run has failed
 
@@ -113,7 +115,7 @@ func (o *outbox) bypass(ctx context.Context, m *archive.Manifest, data []byte, c
 // repository has lost therefore gets no manifest.
 type checkedStore struct {
 	store.Store
-	segment *archive.Manifest
+	stored func(store.Object) // is called for each object
 }
 
 func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
@@ -128,15 +130,18 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 	if err != nil {
 		return size, fmt.Errorf("check the stored log segment: %w", err)
 	}
-	if key == s.segment.DataKey() { // its manifest follows
-		archive.AwaitSecondAfterIdle(ctx, s.Store, s.segment.ClusterID, stored.Modified)
-	}
+	s.stored(stored)
 	return size, nil
 }
 
 // store stores a segment in the repository, and protects it from deletion if requested.
 func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
-	if err := m.Store(ctx, checkedStore{o.Repository, m}, bytes.NewReader(data)); err != nil {
+	awaitIdle := func(data store.Object) { // the data is stored before the manifest
+		if o.afterIdle.Swap(false) {
+			archive.AwaitSecondAfterIdle(ctx, o.Repository, m.ClusterID, data.Modified)
+		}
+	}
+	if err := m.Store(ctx, checkedStore{o.Repository, awaitIdle}, bytes.NewReader(data)); err != nil {
 		return err
 	}
 	return o.protect(ctx, m)

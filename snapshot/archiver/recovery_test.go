@@ -118,6 +118,39 @@ func TestARolledBackDiskBeginsANewLineage(t *testing.T) {
 	}
 }
 
+// The second rollback leads back into the first lineage, although the log now ends in another one.
+func TestADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
+	t.Parallel()
+	for name, writes := range map[string]int{"before the end of the first log": 1, "beyond it": 60} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			etcdtest.Fill(t, r.client, "old/", 20, 10)
+			r.once()
+			rollBacks := []func(){r.copyDisk(), r.copyDisk()}
+			r.write(40)
+			r.once()
+			for i, rollBack := range rollBacks {
+				rollBack()
+				r.write(max(1, writes*i))
+				r.once()
+				end := r.write(20)
+				r.once()
+				r.checkEnd(end)
+				if lineages := repository.Lineages(r.bases()); len(lineages) != 2+i {
+					t.Fatalf("lineages %q, want %d: %q", lineages, 2+i, r.events)
+				}
+			}
+			bases := r.bases()
+			r.Save.Supersede = bases[len(bases)-1].Apart
+			r.Save.Now = func() time.Time { return time.Now().Add(time.Second) } // two backups of the same second are both read
+			r.saveBackup()
+			r.once()
+			r.checkAge(r.Repository) // the names of the segments tell the lineages apart
+		})
+	}
+}
+
 // A log without segments has nothing to compare. It must not begin after a backup of another history.
 func TestALogDoesNotContinueAForeignBackup(t *testing.T) {
 	t.Parallel()

@@ -60,29 +60,35 @@ func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 	r.checkEnd(r.revision() - 1)
 }
 
-// counting is a repository that counts its listings and downloads.
-type counting struct {
+// recording is a repository that notes its listings and downloads.
+type recording struct {
 	store.Store
-	requests *atomic.Int64
+	mu   sync.Mutex
+	keys []string
 }
 
-func (c counting) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	c.requests.Add(1)
-	return c.Store.List(ctx, prefix)
+func (r *recording) note(key string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.keys = append(r.keys, key)
 }
 
-func (c counting) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	c.requests.Add(1)
-	return c.Store.Get(ctx, key)
+func (r *recording) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	r.note(prefix)
+	return r.Store.List(ctx, prefix)
+}
+
+func (r *recording) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	r.note(key)
+	return r.Store.Get(ctx, key)
 }
 
 // checkAge checks that the age of the archive needs 3 requests.
 func (r *rig) checkAge(repo store.Store) {
 	r.t.Helper()
-	var requests atomic.Int64
-	_, err := repository.Age(r.t.Context(), counting{repo, &requests}, "", time.Hour, 0, time.Now())
-	if err != nil || requests.Load() != 3 {
-		r.t.Errorf("the age needed %d requests, want 3: %v", requests.Load(), err)
+	requests := &recording{Store: repo}
+	if _, err := repository.Age(r.t.Context(), requests, "", time.Hour, 0, time.Now()); err != nil || len(requests.keys) != 3 {
+		r.t.Errorf("the age read %q, want 3 requests: %v", requests.keys, err)
 	}
 }
 
@@ -156,6 +162,45 @@ func TestASlowIdleDoesNotArriveAfterASegment(t *testing.T) {
 	<-slow.arrived
 	stop()
 	r.checkAge(slow.Store)
+}
+
+// hangingIdle is a repository that never answers a request about the Idle, and counts those that segments wait for.
+type hangingIdle struct {
+	store.Store
+	puts, stats *atomic.Int64
+}
+
+func (s hangingIdle) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if !strings.HasSuffix(key, "idle.json") {
+		return s.Store.Put(ctx, key, src, opts)
+	}
+	s.puts.Add(1)
+	<-ctx.Done()
+	return 0, context.Cause(ctx)
+}
+
+func (s hangingIdle) Stat(ctx context.Context, key string) (store.Object, error) {
+	if !strings.HasSuffix(key, "idle.json") {
+		return s.Store.Stat(ctx, key)
+	}
+	s.stats.Add(1)
+	<-ctx.Done()
+	return store.Object{}, context.Cause(ctx)
+}
+
+// If each segment waited for a second, these would exceed the time limit of awaitArchived.
+func TestSegmentsDoNotQueueBehindAnIdleThatHangs(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	hanging := hangingIdle{r.Repository, new(atomic.Int64), new(atomic.Int64)}
+	r.Repository, r.MaxBytes = hanging, 1
+	start(t, r.Options)
+	etcdtest.Until(t, "an Idle", func(context.Context) bool { return hanging.puts.Load() > 0 })
+	r.create("many", 150)
+	r.awaitArchived(r.revision())
+	if stats := hanging.stats.Load(); stats != 1 {
+		t.Errorf("asked for the Idle %d times, want 1", stats)
+	}
 }
 
 // archiveAWeek runs an archiver once on each of 8 days. The last run was an hour ago.

@@ -59,15 +59,14 @@ func (a *archiver) resume(ctx context.Context) error {
 	known := a.end
 	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, "", false, false
 	a.state.forget()
+	a.out.afterIdle.Store(true) // of an earlier run
+	a.checkRecipients(base, newest)
 	if newest != nil {
 		end := follower.AfterSegment(newest)
 		if known != nil && known.Origin == end.Origin { // this run has lost its lock, and knows more than an encrypted log shows
 			end.LastContent = known.LastContent
 		}
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
-		if len(newest.Recipients) > 0 && len(a.Save.Recipients) == 0 {
-			a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the log are; to encrypt them, restart with --encrypt-to")
-		}
 	}
 	if base != nil {
 		a.resumeAtBase(ctx, base, newest)

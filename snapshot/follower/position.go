@@ -67,6 +67,9 @@ type Position struct {
 	times        timeline       // of the run that has written the last mark; zero in another run
 }
 
+// SafeBacklog is the number of old revisions that a watch can read without slowing down the member.
+const SafeBacklog = 5000
+
 // AfterSegment returns the position after a segment.
 func AfterSegment(m *archive.Manifest) Position {
 	at := m.Origin

@@ -187,13 +187,18 @@ func IsSigning(repo store.Store) bool {
 	return ok && s.Key != nil
 }
 
-// LogToMerge returns a log in which merging does not change what is trusted. A run that signs only merges segments with a
-// trusted signature, by default its own: the signature of the pack would make a forged segment valid.
-func LogToMerge(repo store.Store, cluster, lineage string) *archive.Log {
+// Trusted returns a repository with only those records that have a trusted signature. For a run that signs, that is by default its own.
+func Trusted(repo store.Store) store.Store {
 	if s, ok := repo.(*signed); ok {
-		repo = s.Trusted()
+		return s.Trusted()
 	}
-	return &archive.Log{Repository: repo, ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
+	return repo
+}
+
+// TrustedLog returns a log as readers see it who trust this run. Merging it does not change what is trusted: the signature of a pack
+// would make a forged segment valid.
+func TrustedLog(repo store.Store, cluster, lineage string) *archive.Log {
+	return &archive.Log{Repository: Trusted(repo), ClusterID: cluster, Lineage: lineage, CannotSign: !IsSigning(repo)}
 }
 
 // Trusted returns the repository with only those records that have a trusted signature, by default that of its own key.

@@ -1,0 +1,68 @@
+package archiver_test
+
+import (
+	"crypto/rand"
+	"testing"
+
+	"aead.dev/minisign"
+	"filippo.io/age"
+
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// checkBases writes, runs the archiver once, and checks the number of bases.
+func (r *rig) checkBases(when string, want int) {
+	r.t.Helper()
+	r.write(2)
+	r.once()
+	if got := len(r.bases()); got != want {
+		r.t.Errorf("%s: %d bases, want %d: %q", when, got, want, r.events)
+	}
+}
+
+// Otherwise the new identity could restore nothing until the next regular base.
+func TestANewRecipientGetsANewBase(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.checkBases("at first", 1)
+	r.checkBases("with the same recipient", 1)
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.Save.Recipients = []age.Recipient{id.Recipient()}
+	r.checkBases("with another recipient", 2)
+	r.checkBases("after that", 2)
+}
+
+func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.once()
+	r.Save.Recipients = nil
+	if r.once(); !r.reported("new changes are NOT ENCRYPTED") {
+		t.Errorf("no warning: %q", r.events)
+	}
+}
+
+func TestARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	plain := r.Repository
+	sign := func() {
+		_, key, err := minisign.GenerateKey(rand.Reader)
+		fail(t, err)
+		r.Repository = repository.Signing{Key: &key}.Repository(plain)
+	}
+	r.checkBases("without a key", 1)
+	sign()
+	r.checkBases("with a key", 2)
+	r.checkBases("with the same key", 2)
+	signing := r.Repository
+	r.Repository = plain
+	if r.checkBases("without the key", 2); !r.reported("NOT SIGNED") {
+		t.Errorf("no warning: %q", r.events)
+	}
+	r.Repository = signing
+	r.checkBases("after unsigned changes", 3)
+	sign()
+	r.checkBases("with another key", 4)
+}
