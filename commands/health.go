@@ -185,11 +185,11 @@ func isShown(report health.Report, err error) bool {
 // membersOf returns what the next check needs to find the members again. It has no metrics, because
 // --sample says how long they are measured.
 func membersOf(r health.Report) *health.Facts {
-	members := slices.Clone(r.Members)
-	for i := range members {
-		members[i].Metrics = nil
+	r.Members = slices.Clone(r.Members)
+	for i := range r.Members {
+		r.Members[i].Metrics = nil
 	}
-	return &health.Facts{Cluster: r.Cluster, Members: members}
+	return &r.Facts
 }
 
 // checkHealth returns the report with the next steps for this run, and the verdict as an error.

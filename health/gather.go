@@ -130,7 +130,10 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	answered() // the sample takes its time in a healthy cluster, too
 	examineAll(ctx, doors, given, probes, list, opts)
 	confirmQuorum(ctx, doors, probes, opts)
-	replicate(ctx, probes, opts)
+	if replicate(ctx, probes, opts) != nil && ctx.Err() == nil { // the voters may have failed meanwhile
+		refreshStatus(ctx, doors, probes, opts)
+		confirmQuorum(ctx, doors, probes, opts)
+	}
 	hashes, hashGaps := hashAndRecheck(ctx, doors, probes, list, opts)
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
@@ -143,6 +146,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 		facts.Members = recall(facts.Members, facts.Gaps, opts.Previous)
 	}
 	facts.Cluster = summarize(facts.Members, list)
+	facts.keepFirst(opts.Previous)
 	facts.Cluster.Replacing = replacing(ctx, probes, opts)
 	facts.Cluster.Hash, facts.Gaps = hashes, append(facts.Gaps, hashGaps...)
 	if errors.Is(ctx.Err(), context.Canceled) {

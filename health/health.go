@@ -111,6 +111,8 @@ type Facts struct {
 	Cluster Cluster   `json:"cluster"`
 	Members []Member  `json:"members"`
 	Gaps    []Gap     `json:"gaps"`
+
+	first *firstCluster // nil until a check has read a member list
 }
 
 // Cluster is the state of the cluster as a whole.

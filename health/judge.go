@@ -83,6 +83,7 @@ func (j *judge) gap(member string, c Kind, reason string) {
 func Judge(facts Facts, opts Options) Report {
 	j := &judge{facts: facts, opts: opts, limits: opts.Limits.orDefaults(), problems: []Problem{}}
 	j.facts.Gaps = slices.Clone(facts.Gaps)
+	j.sameCluster()
 	if why, next := LostQuorum(facts); why != "" {
 		j.lost = true
 		j.find(Critical, "", KindQuorum, next, "%s", why)

@@ -6,17 +6,29 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
 const loginNext = "a login needs quorum, so this member may only be waiting for the others: start those first. " +
 	"To see whether it runs, check the health without a user and a password"
 
+// startingNext is the next step for a silent member while others are stopped.
+const startingNext = "start the other members first: after a start, etcd answers no client until it has quorum"
+
+// mayAwaitQuorum reports whether no voter answers, and at least one other endpoint has no running etcd.
+func (j *judge) mayAwaitQuorum() bool {
+	return !j.facts.VoterAnswered() && slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.refused && !m.Learner })
+}
+
 // reach judges which members answer.
 func (j *judge) reach() {
 	for _, m := range j.facts.Members {
 		if m.MayAwaitLogin && !j.answered() {
 			m.hint = loginNext
+		} else if strings.HasSuffix(m.hint, etcd.HungNext) && j.mayAwaitQuorum() {
+			m.hint = startingNext
 		}
 		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
 			j.find(Info, "", KindReach, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
@@ -115,6 +127,9 @@ func (j *judge) who(o OtherAnswer) string {
 	return "member " + o.MemberIDHex + " of cluster " + o.ClusterIDHex
 }
 
+// lacksList reports whether the members, if any, are known only from an earlier check.
+func (j *judge) lacksList() bool { return slices.ContainsFunc(j.facts.Gaps, Gap.isMemberList) }
+
 // askedAll reports whether every member was asked.
 func (j *judge) askedAll() bool {
 	return !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Error == NotAsked })
@@ -122,7 +137,7 @@ func (j *judge) askedAll() bool {
 
 // hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
 func (j *judge) hidden() {
-	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() {
+	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() && !j.lacksList() {
 		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
 	}
 }
@@ -136,7 +151,7 @@ func (j *judge) quorum() {
 			j.find(Warning, "", KindReach, "pass the endpoint of a voter with --endpoints", "only a learner answers, and a learner does not return the member list")
 		}
 	}
-	if voting.Voters == 0 || slices.ContainsFunc(j.facts.Gaps, Gap.isMemberList) {
+	if voting.Voters == 0 || j.lacksList() {
 		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return strings.HasSuffix(m.Error, rpctypes.ErrUserEmpty.Error()) }) {
 			j.find(Warning, "", KindReach, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
 		}

@@ -1,6 +1,44 @@
 package health
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// firstCluster is the cluster that a repeated check has seen first, with its last known members. If another one answers
+// later, it may be a member that has lost its disk, while those with the data are down.
+type firstCluster struct {
+	id      uint64
+	members []Member
+}
+
+// keepFirst sets the first cluster. previous can be nil.
+func (f *Facts) keepFirst(previous *Facts) {
+	if previous != nil {
+		f.first = previous.first
+	}
+	if f.Cluster.HasList() && (f.first == nil || f.first.id == f.Cluster.ID) {
+		f.first = &firstCluster{f.Cluster.ID, f.Listed()}
+	}
+}
+
+// displaced returns the members of the first cluster if another one answers now.
+func (f *Facts) displaced() []Member {
+	if f.first == nil || f.first.id == f.Cluster.ID {
+		return nil
+	}
+	return f.first.members
+}
+
+// sameCluster reports a cluster that has taken the place of the first one.
+func (j *judge) sameCluster() {
+	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
+		j.find(Critical, "", KindMembers,
+			"if a member was started with an empty disk, stop it, and start the others\nif you have restored or reinstalled the cluster, start this command again",
+			"ANOTHER CLUSTER answers than at first: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(j.facts.first.id), Names(members))
+	}
+}
 
 // recall completes a check in which nobody has returned the member list, with the names and IDs from an earlier result.
 // Otherwise the members would be mere endpoints. That happens if no member answers, if only a learner does, or if the
@@ -56,7 +94,7 @@ func (f *Facts) withoutFormerMembers(probes []*probe) []*probe {
 }
 
 func (f *Facts) hasMemberAt(endpoint string) bool {
-	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Listed && m.isAt(endpoint) })
+	return slices.ContainsFunc(slices.Concat(f.Members, f.displaced()), func(m Member) bool { return m.Listed && m.isAt(endpoint) })
 }
 
 // withoutOtherClusters closes and removes the probes of known members that now belong to another cluster than the rest, for example after
@@ -78,6 +116,9 @@ func (f *Facts) withoutOtherClusters(probes []*probe) []*probe {
 		if weights[p.who.cluster] > weights[stays] {
 			stays = p.who.cluster
 		}
+	}
+	if f.first != nil && weights[f.first.id] >= len(probes) {
+		stays = f.first.id
 	}
 	return slices.DeleteFunc(probes, func(p *probe) bool {
 		if !f.hasMemberAt(p.Endpoint) || p.who.cluster == 0 || p.who.cluster == stays {
@@ -106,7 +147,12 @@ func (f *Facts) next(given []string) []string {
 			all = append(all, m.Endpoint)
 		}
 	}
-	if len(answered) > 0 && f.Cluster.HasList() {
+	for _, m := range f.displaced() { // they may return
+		if m.Endpoint != "" && !slices.Contains(all, m.Endpoint) {
+			all = append(all, m.Endpoint)
+		}
+	}
+	if len(answered) > 0 && f.Cluster.HasList() && f.displaced() == nil {
 		return answered
 	}
 	return all

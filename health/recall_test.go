@@ -1,8 +1,11 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // Repeated checks must survive the member that the caller named.
@@ -42,5 +45,17 @@ func TestOnlyKnownMembersAreRecalled(t *testing.T) {
 	}
 	if got := recall([]Member{{Endpoint: "http://m2", Reachable: true}}, nil, previous); len(got) != 2 || !got[1].Reachable || got[1].Name != "m2" {
 		t.Errorf("a member that refuses its status: recalled %+v", got)
+	}
+}
+
+// After an outage, the first member that is started looks as if it hangs.
+func TestAMemberThatWaitsForQuorumIsNotRestarted(t *testing.T) {
+	t.Parallel()
+	report := Judge(Facts{Members: []Member{
+		{Listed: true, ID: 1, Name: "m1", ClientURLs: []string{"http://m1"}, Error: "refused", refused: true},
+		{Listed: true, ID: 2, Name: "m2", ClientURLs: []string{"http://m2"}, Error: "silent", hint: etcd.HungNext},
+	}}, Options{})
+	if !slices.ContainsFunc(report.Problems, func(p Problem) bool { return p.Member == "m2" && p.Next == startingNext }) {
+		t.Errorf("%+v", report.Problems)
 	}
 }

@@ -13,11 +13,11 @@ const replicationInterval = 50 * time.Millisecond
 
 // replicate checks whether the learners receive new entries. A learner that is cut off still
 // reports its leader, and shows no lag while nobody writes. Therefore replicate first commits an
-// entry that changes nothing: listing the alarms goes through the log.
-func replicate(ctx context.Context, probes []*probe, opts Options) {
+// entry that changes nothing: listing the alarms goes through the log. It returns the error of that.
+func replicate(ctx context.Context, probes []*probe, opts Options) error {
 	learners := slices.DeleteFunc(slices.Clone(probes), func(p *probe) bool { return !p.Listed || !p.Learner || p.Status == nil })
 	if len(learners) == 0 {
-		return
+		return nil
 	}
 	committed, err := commitIndex(ctx, probes, opts)
 	each(learners, func(p *probe) {
@@ -28,6 +28,7 @@ func replicate(ctx context.Context, probes []*probe, opts Options) {
 		}
 		p.follow(ctx, opts)
 	})
+	return err
 }
 
 // commitIndex commits an entry through a voter that is alive, and returns that voter's raft

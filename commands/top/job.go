@@ -75,8 +75,8 @@ func (s *session) openJob(ctx context.Context, j *job) {
 
 // clusterID returns the ID of the cluster that has answered last, or "".
 func (d Data) clusterID() string {
-	if t := d.known().Tick; t != nil && t.Cluster.ID != 0 {
-		return output.ID(t.Cluster.ID)
+	if t := d.known().Tick; t != nil && t.ClusterID() != 0 {
+		return output.ID(t.ClusterID())
 	}
 	return ""
 }

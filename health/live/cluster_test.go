@@ -216,7 +216,7 @@ func checkKnown(t *testing.T, m *live.Monitor, members int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(tick.Listed()) != members || len(tick.Members) != members || tick.Verdict == health.Healthy || tick.Verdict == health.Degraded {
+	if len(tick.Listed()) != members || len(tick.Members) != members || tick.ClusterID() == 0 || tick.Verdict == health.Healthy || tick.Verdict == health.Degraded {
 		t.Fatalf("%s with %+v, want a bad verdict and %d known members", tick.Verdict, tick.Members, members)
 	}
 	for _, p := range tick.Problems {
@@ -254,9 +254,21 @@ func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 	checkKnown(t, m, 3)
 }
 
-// A learner answers, but does not return the member list.
+// A learner answers, but does not return the member list. The voter dies after it has returned the list.
 func TestVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	t.Parallel()
+	for name, killing := range map[string]func(health.Client, func()) health.Client{
+		"before its reads": func(c health.Client, kill func()) health.Client { return killingClient{c, kill} },
+		"after its reads":  func(c health.Client, kill func()) health.Client { return alarmKillingClient{c, kill} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			loseTheVoter(t, killing)
+		})
+	}
+}
+
+func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Client) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	voter, learner := servers.Members[0], servers.Join(t)
 	if _, err := etcdtest.Client(t, voter.Endpoint).MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
@@ -266,9 +278,9 @@ func TestVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{voter.Endpoint}, Options: health.Options{Timeout: 2 * time.Second}}
 	awaitAnswers(t, m, 2)
 	plain := m.Doors.Dial
-	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) { // the first measurement still gets the list
+	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
 		client, err := plain(ctx, endpoint)
-		return killingClient{client, voter.Kill}, err
+		return killing(client, voter.Kill), err
 	}
 	checkKnown(t, m, 2)
 	m.Doors.Dial = plain
@@ -282,7 +294,7 @@ func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{first}}
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{first}, Options: health.Options{Timeout: 3 * time.Second}}
 	awaitAnswers(t, m, 3)
 	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
 		if endpoint == first {
@@ -300,6 +312,18 @@ func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 			t.Errorf("%+v, want 3 members and a problem with another cluster", tick.Problems)
 		}
 	}
+	servers.Members[1].Kill()
+	servers.Members[2].Kill()
+	for _, want := range []health.Verdict{health.Unknown, health.Unhealthy, health.Unhealthy} { // at first, only the dead ones are asked
+		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != want {
+			t.Fatalf("only the other cluster answers: %+v, %v", tick, err)
+		}
+	}
+	servers.Members[1].Start()
+	etcdtest.Until(t, "the first cluster", func(ctx context.Context) bool {
+		tick, err := m.Measure(ctx)
+		return err == nil && len(tick.Listed()) == 3
+	})
 }
 
 // redirectedClient reads the status at another endpoint.
@@ -330,4 +354,15 @@ func TestAMemberThatWasRemovedIsNoProblem(t *testing.T) {
 	if tick, err := m.Measure(t.Context()); err != nil || len(tick.Members) != 1 {
 		t.Errorf("%+v, %v; want one member", tick, err)
 	}
+}
+
+// alarmKillingClient kills its member just before the entry that a learner is to receive.
+type alarmKillingClient struct {
+	health.Client
+	kill func()
+}
+
+func (c alarmKillingClient) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
+	c.kill()
+	return c.Client.AlarmList(ctx)
 }

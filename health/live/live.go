@@ -61,6 +61,9 @@ func (t *Tick) Answered() bool {
 	return slices.ContainsFunc(t.Members, func(m health.Member) bool { return m.Reachable })
 }
 
+// ClusterID returns the ID of the cluster that has returned its member list last, or 0.
+func (t *Tick) ClusterID() uint64 { return cmp.Or(t.Cluster.ID, t.clusterID) }
+
 // FirstServing returns the lowest endpoint of the voters that are alive, or "".
 func (t *Tick) FirstServing() (endpoint string) {
 	for _, m := range t.Members {
