@@ -54,16 +54,20 @@ test-full: reference ## run all tests, including long ones and those that need o
 
 .PHONY: test-race
 test-race: reference ## run all tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -timeout 45m -ldflags=-w -p 4 -vet=off -race $(PKG)
+	CGO_ENABLED=1 $(GO) test -timeout 45m -ldflags=-w -p 4 -vet=off -race $(RACEFLAGS) $(PKG)
 
 # Packages in which goroutines share data, for the race step of CI. The excluded ones start no
 # goroutines, or mostly run other processes.
 SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
 	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
 
+# These tests repeat the same steps thousands of times, or mostly run other processes. The race detector makes them slow, and
+# the other tests of their packages start the same goroutines. The check of unsafe pointers finds no races, but slows down bbolt.
+REPETITIVE = EveryBitFlip|^Test(DamageThatChangesWhatEtcdReadsIsFound|DecompressionStopsAtTheSizeInTheManifest|KilledRuns|MemoryForEachKey|ModelOfBrokenClusters|NothingStaysBehind|TheTokenDependsOnTheLog)
+
 .PHONY: test-race-sharing
 test-race-sharing: ## run test-race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)"
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(REPETITIVE)"'
 
 # RUNS is how often test-stress runs the tests.
 RUNS ?= 5
