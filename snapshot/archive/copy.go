@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -72,12 +73,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	have := make(map[string]bool)
-	for _, s := range spansOf(c.ClusterID, there) {
-		for _, key := range s.keys {
-			have[key] = s.listed // data without a manifest was never checked
-		}
-	}
+	have := completeIn(c.ClusterID, there, objects)
 	var unusable []error
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
 	for i, s := range spans {
@@ -102,6 +98,20 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		c.result.Revision = max(c.result.Revision, s.last)
 	}
 	return errors.Join(unusable...)
+}
+
+// completeIn returns the keys in the listing of a copy that need not be copied again.
+func completeIn(clusterID string, copied, source []store.Object) map[string]bool {
+	sizes, have := make(map[string]int64), make(map[string]bool)
+	for _, s := range spansOf(clusterID, source) {
+		sizes[s.key()] = s.bytes
+	}
+	for _, s := range spansOf(clusterID, copied) {
+		for _, key := range s.keys {
+			have[key] = s.listed && s.bytes >= sizes[s.key()] // data without a manifest was never checked
+		}
+	}
+	return have
 }
 
 // unlessDeleted returns store.ErrNotExist instead of cause if a segment was deleted while it was read.
@@ -227,14 +237,16 @@ func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]b
 	if err != nil {
 		return err
 	}
-	records := make([][]byte, len(objects))
-	for i, o := range objects {
-		records[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, o.Key)
-		if errors.Is(err, store.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
+	records, err := c.readRecord(ctx, objects)
+	for try := 1; try < idleTries && err == nil && !c.belongTogether(ctx, objects, records); try++ {
+		if err = sleep.For(ctx, idlePause); err == nil {
+			records, err = c.readRecord(ctx, objects)
 		}
+	}
+	if errors.Is(err, store.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
 	}
 	if wanted != nil && len(objects) > 0 {
 		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || !wanted(records[0], now) {
@@ -247,4 +259,27 @@ func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]b
 		}
 	}
 	return nil
+}
+
+// readRecord reads a record and its signature, without checking it.
+func (c *logCopier) readRecord(ctx context.Context, objects []store.Object) (records [][]byte, err error) {
+	records = make([][]byte, len(objects))
+	for i, o := range objects {
+		if records[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, o.Key); err != nil {
+			return nil, err
+		}
+	}
+	return records, nil
+}
+
+// belongTogether reports whether a record was not being replaced while it and its signature were read. Only a trusted key can prove that.
+func (c *logCopier) belongTogether(ctx context.Context, objects []store.Object, records [][]byte) bool {
+	if len(objects) < 2 {
+		return true
+	}
+	if _, err := c.readManifest(ctx, objects[0].Key); err != nil {
+		return false
+	}
+	again, err := c.readRecord(ctx, objects)
+	return err == nil && slices.EqualFunc(records, again, bytes.Equal)
 }

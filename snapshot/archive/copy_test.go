@@ -46,6 +46,8 @@ func TestACopiedLogIsTheSame(t *testing.T) {
 	}
 	check("at first", 3)
 	check("again", 0)
+	rewrite(t, to, all[1].DataKey(), func(data string) string { return data[:1] })
+	check("after a part of the copy was lost", 1)
 	if a, b := names(from), names(to); !slices.Equal(a, b) {
 		t.Errorf("copied %q, want %q", b, a)
 	}
@@ -154,4 +156,37 @@ func TestACopyKeepsTheOrderOfTheIdleAndTheLastSegment(t *testing.T) {
 			t.Errorf("outdated=%t: the Idle arrived at %s, the last segment at %s", outdated, copiedIdle.Modified, copiedLast.Modified)
 		}
 	}
+}
+
+// replacing is a repository whose Idle is replaced when it is read.
+type replacing struct {
+	store.Store
+	replace func()
+}
+
+func (r replacing) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.HasSuffix(key, "idle.json") {
+		r.replace()
+	}
+	return r.Store.Get(ctx, key)
+}
+
+func TestAnIdleIsCopiedWithItsOwnSignature(t *testing.T) {
+	t.Parallel()
+	from, to, key := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir()), archive.Folder(cluster)+"idle.json"
+	put := func(key, text string) {
+		_, err := from.Put(t.Context(), key, strings.NewReader(text), store.PutOptions{})
+		fail(t, err)
+	}
+	put(key, "old")
+	put(key+".minisig", "signature of new")
+	log := &archive.Log{Repository: replacing{from, func() { put(key, "new") }}, ClusterID: cluster}
+	_, err := log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+	fail(t, err)
+	rewrite(t, to, key, func(got string) string {
+		if got != "new" {
+			t.Errorf("copied %q with the signature of new", got)
+		}
+		return got
+	})
 }

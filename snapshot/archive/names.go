@@ -80,6 +80,14 @@ func spansIn(lineage string, all []*span) []*span {
 	return slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return s.tag != tag })
 }
 
+// withoutMerged removes the segments that are also in a pack of their own run, as during a merge.
+func withoutMerged(all []*span) []*span {
+	packs := slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return !s.packed || !s.listed })
+	return slices.DeleteFunc(all, func(s *span) bool {
+		return slices.ContainsFunc(packs, func(p *span) bool { return p.mayContain(s) && p.runID() == s.runID() })
+	})
+}
+
 // parseName returns what the name of an object says, or nil if it does not belong to a log.
 func parseName(file string) *span {
 	name, ending, _ := strings.Cut(file, ".")

@@ -152,7 +152,7 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	}
 	overlap := false
 	for lineage := range lineages {
-		own := spansIn(lineage, f.spans)
+		own := withoutMerged(spansIn(lineage, f.spans))
 		overlap = overlap || overlaps(own)
 		for _, s := range own {
 			if s.listed {

@@ -78,3 +78,19 @@ func TestTheLogFollowsACorrectedClock(t *testing.T) {
 		t.Errorf("a gap was reported: %q", r.events)
 	}
 }
+
+// Marks are read once a second, and these segments are sealed much sooner.
+func TestTheLastChangeBeforeAQuietTimeHasItsMark(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	r.awaitLog()
+	for range 3 {
+		revision := r.write(1)
+		r.awaitArchived(revision)
+		all := r.segments()
+		if last := all[len(all)-1].LastMark; last == nil || last.Revision != revision {
+			t.Errorf("the last mark of revision %d is %+v", revision, last)
+		}
+	}
+}

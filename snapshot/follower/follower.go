@@ -96,9 +96,9 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	storing, cancel := withGrace(ctx)
 	defer cancel()
 	s := f.begin(at)
-	s.watch = w
+	s.watch, s.wantMark = w, make(chan struct{}, 1)
 	s.raise(w.member.offset)
-	marks := f.marks(running, w)
+	marks := f.marks(running, w, s.wantMark)
 	if err = s.add(storing, changes); err == nil {
 		err = s.receive(storing, w, marks)
 	}
@@ -134,6 +134,8 @@ type segments struct {
 	silent  bool            // the cluster did not answer the last lease request
 	offset  *int64          // highest raft log offset, nil if unknown
 	auth    mvccdb.Auth
+
+	wantMark chan struct{} // see marks
 }
 
 // begin returns an empty log that continues at a position.
@@ -184,7 +186,9 @@ func (s *segments) receive(ctx context.Context, w *Watch, marks <-chan reading) 
 		}
 		// After a slow upload, the next segment is already due. It first gets the changes that have waited.
 		if err == nil && (ticks > 1 || ticks == 1 && len(w.queue.ready) == 0) {
-			err, ticks = s.seal(ctx), 0
+			if err, ticks = s.awaitLastMark(ctx, marks), 0; err == nil {
+				err = s.seal(ctx)
+			}
 		}
 	}
 	return err

@@ -38,7 +38,8 @@ type reading struct {
 // marks returns a channel with a mark for each linearizable read that succeeds. A member that
 // is cut off from the cluster fails these reads, which ends the watch after a while. There are no marks after
 // the end of the watch, because the cluster may then have a different history from the queued changes.
-func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
+// A value in wanted causes the next read at once.
+func (f *Follower) marks(ctx context.Context, w *Watch, wanted <-chan struct{}) <-chan reading {
 	out := make(chan reading, waitingMarks)
 	go func() {
 		tick := time.NewTicker(markInterval)
@@ -66,12 +67,37 @@ func (f *Follower) marks(ctx context.Context, w *Watch) <-chan reading {
 			}
 			select {
 			case <-tick.C:
+			case <-wanted:
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
 	return out
+}
+
+// awaitLastMark waits briefly for a mark of the last change in the open segment, or of a later one. The cluster may then be quiet for
+// hours, and without this mark, only the memory of this run would say that the change came before all that time.
+func (s *segments) awaitLastMark(ctx context.Context, marks <-chan reading) error {
+	for timeout := time.After(markInterval); s.lacksLastMark(); {
+		select {
+		case s.wantMark <- struct{}{}:
+		default: // it is already wanted
+		}
+		select {
+		case m := <-marks:
+			if err := s.addReading(ctx, m); err != nil {
+				return err
+			}
+		case <-timeout:
+			return nil
+		}
+	}
+	return nil
+}
+
+func (s *segments) lacksLastMark() bool {
+	return s.open != nil && len(s.pending) == 0 && (s.end.LastMark == nil || s.end.LastMark.Revision < s.open.LastRevision())
 }
 
 // read reads the revision, and if requested that of users and roles.

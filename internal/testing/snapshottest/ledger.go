@@ -27,8 +27,10 @@ func (l Ledger) Write(ctx context.Context, c *clientv3.Client, random *rand.Rand
 	switch random.IntN(4) {
 	case 0: // one key changes twice in this transaction
 		ops = []clientv3.Op{clientv3.OpDelete("k/", clientv3.WithPrefix()), clientv3.OpPut("a", "a"), clientv3.OpPut("b", "b", clientv3.WithLease(lease))}
-	case 1:
-		ops = []clientv3.Op{clientv3.OpDelete(key())}
+	case 1: // deleting a missing key would write no revision, for which a test may wait
+		k := key()
+		exists := []clientv3.Cmp{clientv3.Compare(clientv3.Version(k), ">", 0)}
+		ops = []clientv3.Op{clientv3.OpTxn(exists, []clientv3.Op{clientv3.OpDelete(k)}, ops)}
 	case 2:
 		ops = []clientv3.Op{clientv3.OpPut(key(), "leased", clientv3.WithLease(lease))}
 	}
