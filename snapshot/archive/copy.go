@@ -73,7 +73,12 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	have := completeIn(c.ClusterID, there, objects)
+	have := make(map[string]bool) // these are never replaced, because the source may have been damaged since
+	for _, s := range spansOf(c.ClusterID, there) {
+		for _, key := range s.keys {
+			have[key] = s.listed // data without a manifest was never checked
+		}
+	}
 	var unusable []error
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
 	for i, s := range spans {
@@ -98,20 +103,6 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		c.result.Revision = max(c.result.Revision, s.last)
 	}
 	return errors.Join(unusable...)
-}
-
-// completeIn returns the keys in the listing of a copy that need not be copied again.
-func completeIn(clusterID string, copied, source []store.Object) map[string]bool {
-	sizes, have := make(map[string]int64), make(map[string]bool)
-	for _, s := range spansOf(clusterID, source) {
-		sizes[s.key()] = s.bytes
-	}
-	for _, s := range spansOf(clusterID, copied) {
-		for _, key := range s.keys {
-			have[key] = s.listed && s.bytes >= sizes[s.key()] // data without a manifest was never checked
-		}
-	}
-	return have
 }
 
 // unlessDeleted returns store.ErrNotExist instead of cause if a segment was deleted while it was read.

@@ -2,7 +2,10 @@ package archive_test
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -46,8 +49,9 @@ func TestACopiedLogIsTheSame(t *testing.T) {
 	}
 	check("at first", 3)
 	check("again", 0)
-	rewrite(t, to, all[1].DataKey(), func(data string) string { return data[:1] })
-	check("after a part of the copy was lost", 1)
+	rewrite(t, from, all[1].DataKey(), func(data string) string { return data + "x" })
+	check("after the source was damaged", 0)
+	rewrite(t, from, all[1].DataKey(), func(data string) string { return strings.TrimSuffix(data, "x") })
 	if a, b := names(from), names(to); !slices.Equal(a, b) {
 		t.Errorf("copied %q, want %q", b, a)
 	}
@@ -189,4 +193,28 @@ func TestAnIdleIsCopiedWithItsOwnSignature(t *testing.T) {
 		}
 		return got
 	})
+}
+
+// Whoever can only add objects to the source must not be able to delete segments, there or in a copy.
+func TestAForgedPackDeletesNoSegment(t *testing.T) {
+	t.Parallel()
+	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	all, log := stored(t, from, "l"), &archive.Log{Repository: from, ClusterID: cluster}
+	forged := *all[0]
+	data := strings.Repeat("x", int(forged.StoredBytes))
+	forged.StoredSHA256 = fmt.Sprintf("%x", sha256.Sum256([]byte(data)))
+	raw, err := json.Marshal(map[string]any{"schema": archive.Schema, "segments": []any{forged}})
+	fail(t, err)
+	for suffix, content := range map[string]string{".pack": data, ".pack.json": string(raw)} {
+		_, err := from.Put(t.Context(), archive.Folder(cluster)+forged.Name+suffix, strings.NewReader(content), store.PutOptions{})
+		fail(t, err)
+	}
+	_, err = log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+	_, mergeErr := log.Merge(t.Context(), start, run)
+	fail(t, errors.Join(err, mergeErr))
+	for _, repo := range []store.Store{from, to} {
+		if _, err := repo.Stat(t.Context(), all[0].DataKey()); err != nil {
+			t.Error(err)
+		}
+	}
 }

@@ -209,17 +209,18 @@ func (l *Log) checkPack(ctx context.Context, key string, segments []*Manifest) e
 // removePacked removes segments that are also in a pack, because an earlier Merge was killed.
 func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (removed int, err error) {
 	for _, p := range spans {
-		inside := p.mayContain
-		if !p.packed || !p.listed || !slices.ContainsFunc(spans, inside) {
+		if !p.packed || !p.listed || !slices.ContainsFunc(spans, p.mayContain) {
 			continue
 		}
 		segments, err := l.readSpan(ctx, p)
 		if err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrUnreachable)) { // the segments of an unreadable or untrusted pack stay
 			return removed, err
 		}
-		if !slices.ContainsFunc(spans, func(s *span) bool {
-			return inside(s) && slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Name == s.name })
-		}) {
+		copied, err := l.copiedInto(ctx, segments, spans)
+		if err != nil {
+			return removed, err
+		}
+		if len(copied) == 0 {
 			continue
 		}
 		if locked, err := l.isLocked(ctx, segments, now); locked {
@@ -228,12 +229,37 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 		if err := l.checkPack(ctx, segments[0].pack, segments); err != nil {
 			return removed, err
 		}
-		n, err := l.removeSegments(ctx, spans, segments)
+		n, err := l.removeSegments(ctx, spans, copied)
 		if removed += n; err != nil {
 			return removed, err
 		}
 	}
 	return removed, nil
+}
+
+// copiedInto returns the segments of a pack that also exist alone, with the same manifest or without a usable one. An equal name
+// proves nothing, because anyone who can add objects can forge a pack.
+func (l *Log) copiedInto(ctx context.Context, pack []*Manifest, spans []*span) (copied []*Manifest, err error) {
+	for _, m := range pack {
+		i := slices.IndexFunc(spans, func(s *span) bool { return !s.packed && s.name == m.Name && len(s.keys) > 0 })
+		if i < 0 {
+			continue
+		}
+		own, err := l.readSpan(ctx, spans[i])
+		if err != nil && !IsDamage(err) && !errors.Is(err, store.ErrNotExist) {
+			return nil, err
+		}
+		if err != nil || sameManifest(own[0], m) {
+			copied = append(copied, m)
+		}
+	}
+	return copied, nil
+}
+
+func sameManifest(a, b *Manifest) bool {
+	first, errA := json.Marshal(a)
+	second, errB := json.Marshal(b)
+	return errA == nil && errB == nil && bytes.Equal(first, second)
 }
 
 // removeSegments removes the objects of segments. The manifest is the first, so a segment without its data never
