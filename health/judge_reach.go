@@ -104,8 +104,8 @@ func (j *judge) unlessLost(next, alternative string) string {
 	return next + alternative
 }
 
-// mayLackQuorum reports whether quorum is lost, or no voter has answered.
-func (j *judge) mayLackQuorum() bool { return j.lost || !j.facts.VoterAnswered() }
+// mayLackQuorum reports whether quorum is lost, or no voter has answered all requests.
+func (j *judge) mayLackQuorum() bool { return j.lost || !j.facts.VoterAnswered() || j.lacksList() }
 
 // VoterAnswered reports whether any member has answered that is not a learner.
 func (f Facts) VoterAnswered() bool {
@@ -120,7 +120,7 @@ func (j *judge) answered() bool {
 // who returns the name and ID of the member that answered.
 func (j *judge) who(o OtherAnswer) string {
 	for _, m := range j.facts.Members {
-		if m.ID == o.MemberID {
+		if m.ID == o.MemberID && (o.ClusterIDHex == "" || o.ClusterIDHex == j.facts.Cluster.IDHex) { // an empty disk can give the same member ID
 			return m.Named()
 		}
 	}

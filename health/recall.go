@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -34,9 +35,10 @@ func (f *Facts) displaced() []Member {
 // sameCluster reports a cluster that has taken the place of the first one.
 func (j *judge) sameCluster() {
 	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
+		members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
 		j.find(Critical, "", KindMembers,
 			"if a member was started with an empty disk, stop it, and start the others\nif you have restored or reinstalled the cluster, start this command again",
-			"ANOTHER CLUSTER answers than at first: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(j.facts.first.id), Names(members))
+			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(j.facts.first.id), Names(members))
 	}
 }
 
@@ -97,10 +99,10 @@ func (f *Facts) hasMemberAt(endpoint string) bool {
 	return slices.ContainsFunc(slices.Concat(f.Members, f.displaced()), func(m Member) bool { return m.Listed && m.isAt(endpoint) })
 }
 
-// withoutOtherClusters closes and removes the probes of known members that now belong to another cluster than the rest, for example after
-// a start with an empty disk. That is a problem of these members, and not a wrong list of endpoints. f can be nil.
+// withoutOtherClusters closes and removes the probes that now belong to another cluster than the rest, for example after a start
+// with an empty disk. Once a check has seen one cluster, that is a problem of a member, and not a wrong list of endpoints. f can be nil.
 func (f *Facts) withoutOtherClusters(probes []*probe) []*probe {
-	if f == nil || oneCluster(probes) == nil {
+	if f == nil || f.first == nil || oneCluster(probes) == nil {
 		return probes
 	}
 	weights := map[uint64]int{} // by cluster; a member that returns the list counts more than all that do not
@@ -117,11 +119,11 @@ func (f *Facts) withoutOtherClusters(probes []*probe) []*probe {
 			stays = p.who.cluster
 		}
 	}
-	if f.first != nil && weights[f.first.id] >= len(probes) {
+	if weights[f.first.id] >= len(probes) {
 		stays = f.first.id
 	}
 	return slices.DeleteFunc(probes, func(p *probe) bool {
-		if !f.hasMemberAt(p.Endpoint) || p.who.cluster == 0 || p.who.cluster == stays {
+		if p.who.cluster == 0 || p.who.cluster == stays {
 			return false
 		}
 		closeAll([]*probe{p})

@@ -295,11 +295,11 @@ func (s Screen) fill(lines []line, last line) []string {
 	return out
 }
 
-// members returns the table of members, which only the overview has. On a low screen, it gives its rows to urgent problems.
+// members returns the table of members, which only the overview has. On a low screen, it gives its rows to critical problems.
 func (d Data) members(v View, s Screen) (titles line, members []item) {
 	const low = 18
-	isUrgent := func(p health.Problem) bool { return p.Severity != health.Info }
-	if d.Tick == nil || v.Panel != Overview || s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isUrgent) {
+	isCritical := func(p health.Problem) bool { return p.Severity == health.Critical }
+	if d.Tick == nil || v.Panel != Overview || s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isCritical) {
 		return nil, nil
 	}
 	s.Columns = pane{}.inner(s)

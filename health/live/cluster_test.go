@@ -294,10 +294,11 @@ func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]
-	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{first}, Options: health.Options{Timeout: 3 * time.Second}}
+	alias := strings.Replace(first, "127.0.0.1", "localhost", 1)
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{alias}, Options: health.Options{Timeout: 3 * time.Second}}
 	awaitAnswers(t, m, 3)
 	m.Doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
-		if endpoint == first {
+		if endpoint == first || endpoint == alias {
 			client, err := healthtest.Doors().Dial(ctx, other.Endpoints()[0])
 			return redirectedClient{client, other.Endpoints()[0]}, err
 		}
