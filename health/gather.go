@@ -111,7 +111,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	defer answered()
 	given := contact(ctx, doors, endpoints, opts)
 	if !opts.Only {
-		given = opts.Previous.withoutOtherClusters(given)
+		given, facts.others = opts.Previous.withoutOtherClusters(given)
 	}
 	probes := given
 	defer func() { closeAll(slices.Concat(given, probes)) }()

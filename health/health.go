@@ -112,7 +112,8 @@ type Facts struct {
 	Members []Member  `json:"members"`
 	Gaps    []Gap     `json:"gaps"`
 
-	first *firstCluster // nil until a check has read a member list
+	first  *firstCluster // nil until a check has read a member list
+	others []OtherAnswer // see withoutOtherClusters
 }
 
 // Cluster is the state of the cluster as a whole.
@@ -206,6 +207,9 @@ type OtherAnswer struct {
 }
 
 func (o OtherAnswer) String() string {
+	if o.MemberID == 0 {
+		return fmt.Sprintf("%s leads to cluster %s", o.URL, o.ClusterIDHex)
+	}
 	return fmt.Sprintf("%s leads to member %s of cluster %s", o.URL, o.MemberIDHex, o.ClusterIDHex)
 }
 
@@ -296,8 +300,9 @@ type Reads struct {
 	MedianSeconds float64 `json:"medianSeconds"`
 	Error         string  `json:"error,omitempty"` // of the read that failed
 
-	byOther   bool // another member answered, so this member's state is unknown
-	elsewhere bool // the other member belongs to this cluster, which therefore has quorum
+	revision  int64 // of the last read; 0 if it was denied
+	byOther   bool  // another member answered, so this member's state is unknown
+	elsewhere bool  // the other member belongs to this cluster, which therefore has quorum
 }
 
 // Check gathers the facts and judges them. The report is complete even with an error, which is

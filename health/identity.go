@@ -31,6 +31,14 @@ func (e *OtherMemberError) answer() OtherAnswer {
 	return OtherAnswer{URL: e.URL, MemberID: e.Member, MemberIDHex: output.ID(e.Member), ClusterIDHex: output.ID(e.Cluster)}
 }
 
+// UnexpectedClusterError is the error of a Dial that accepts only one cluster. It ends the first check of the caller's endpoints. At any
+// other URL or time, it is a problem of one member.
+type UnexpectedClusterError struct{ Got, Want uint64 }
+
+func (e *UnexpectedClusterError) Error() string {
+	return fmt.Sprintf("connected to cluster %s, but --expect-cluster-id is %s", output.ID(e.Got), output.ID(e.Want))
+}
+
 // identity is the member that an answer must come from. The zero value accepts any member.
 type identity struct{ member, cluster uint64 }
 

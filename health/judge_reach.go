@@ -124,6 +124,9 @@ func (j *judge) who(o OtherAnswer) string {
 			return m.Named()
 		}
 	}
+	if o.MemberID == 0 {
+		return "one of cluster " + o.ClusterIDHex
+	}
 	return "member " + o.MemberIDHex + " of cluster " + o.ClusterIDHex
 }
 

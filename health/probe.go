@@ -41,6 +41,9 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
 	client, err := doors.Dial(ctx, p.Endpoint)
+	if other, ok := errors.AsType[*UnexpectedClusterError](err); ok && (p.FromList || opts.Previous != nil && opts.Previous.first != nil) {
+		err = &OtherMemberError{URL: p.Endpoint, Cluster: other.Got}
+	}
 	if err != nil {
 		if doors.Final != nil && doors.Final(err) {
 			p.final = err

@@ -29,7 +29,7 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 	reads := &Reads{}
 	for range n {
 		start := time.Now()
-		err := p.readOnce(ctx, opts.timeout())
+		revision, err := p.readOnce(ctx, opts.timeout())
 		other, isOther := errors.AsType[*OtherMemberError](err)
 		if isOther && !p.Listed && other.Cluster == p.who.cluster {
 			err = nil // the endpoint belongs to the cluster, not to one member
@@ -39,7 +39,7 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 			reads.elsewhere = isOther && other.Cluster == p.who.cluster
 			break // without quorum, every further read would time out too
 		}
-		took = append(took, time.Since(start))
+		took, reads.revision = append(took, time.Since(start)), revision
 	}
 	reads.Count = len(took)
 	if len(took) == 0 {
@@ -66,20 +66,23 @@ func (p *probe) confirmReads(ctx context.Context, opts Options) {
 // served reports whether the cluster has confirmed one of the reads.
 func (r *Reads) served() bool { return r != nil && (r.Count > 0 || r.elsewhere) }
 
-func (p *probe) readOnce(ctx context.Context, timeout time.Duration) error {
+func (p *probe) readOnce(ctx context.Context, timeout time.Duration) (revision int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := p.client.Get(ctx, ProbeKey)
-	if err == nil || !DeniedAfterRead(err) {
-		return err
+	found, err := p.client.Get(ctx, ProbeKey)
+	if err == nil {
+		return found.Header.GetRevision(), nil
+	}
+	if !DeniedAfterRead(err) {
+		return 0, err
 	}
 	// A refusal does not contain a member ID, so behind a load balancer it can come from
 	// another member. Listing the members is also linearizable, needs no permissions, and
 	// returns the ID.
 	if _, err := p.client.MemberList(ctx); err != nil && !Denied(err) {
-		return err
+		return 0, err
 	}
-	return nil
+	return 0, nil
 }
 
 // DeniedAfterRead reports whether the member refused access after the other members had

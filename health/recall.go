@@ -1,46 +1,6 @@
 package health
 
-import (
-	"slices"
-	"strings"
-
-	"github.com/etcdkit/etcdkit/internal/output"
-)
-
-// firstCluster is the cluster that a repeated check has seen first, with its last known members. If another one answers
-// later, it may be a member that has lost its disk, while those with the data are down.
-type firstCluster struct {
-	id      uint64
-	members []Member
-}
-
-// keepFirst sets the first cluster. previous can be nil.
-func (f *Facts) keepFirst(previous *Facts) {
-	if previous != nil {
-		f.first = previous.first
-	}
-	if f.Cluster.HasList() && (f.first == nil || f.first.id == f.Cluster.ID) {
-		f.first = &firstCluster{f.Cluster.ID, f.Listed()}
-	}
-}
-
-// displaced returns the members of the first cluster if another one answers now.
-func (f *Facts) displaced() []Member {
-	if f.first == nil || f.first.id == f.Cluster.ID {
-		return nil
-	}
-	return f.first.members
-}
-
-// sameCluster reports a cluster that has taken the place of the first one.
-func (j *judge) sameCluster() {
-	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
-		members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
-		j.find(Critical, "", KindMembers,
-			"if a member was started with an empty disk, stop it, and start the others\nif you have restored or reinstalled the cluster, start this command again",
-			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(j.facts.first.id), Names(members))
-	}
-}
+import "slices"
 
 // recall completes a check in which nobody has returned the member list, with the names and IDs from an earlier result.
 // Otherwise the members would be mere endpoints. That happens if no member answers, if only a learner does, or if the
@@ -99,38 +59,6 @@ func (f *Facts) hasMemberAt(endpoint string) bool {
 	return slices.ContainsFunc(slices.Concat(f.Members, f.displaced()), func(m Member) bool { return m.Listed && m.isAt(endpoint) })
 }
 
-// withoutOtherClusters closes and removes the probes that now belong to another cluster than the rest, for example after a start
-// with an empty disk. Once a check has seen one cluster, that is a problem of a member, and not a wrong list of endpoints. f can be nil.
-func (f *Facts) withoutOtherClusters(probes []*probe) []*probe {
-	if f == nil || f.first == nil || oneCluster(probes) == nil {
-		return probes
-	}
-	weights := map[uint64]int{} // by cluster; a member that returns the list counts more than all that do not
-	for _, p := range probes {
-		if p.list != nil {
-			weights[p.who.cluster] += len(probes)
-		} else if p.who.cluster != 0 {
-			weights[p.who.cluster]++
-		}
-	}
-	stays := f.Cluster.ID
-	for _, p := range probes {
-		if weights[p.who.cluster] > weights[stays] {
-			stays = p.who.cluster
-		}
-	}
-	if weights[f.first.id] >= len(probes) {
-		stays = f.first.id
-	}
-	return slices.DeleteFunc(probes, func(p *probe) bool {
-		if p.who.cluster == 0 || p.who.cluster == stays {
-			return false
-		}
-		closeAll([]*probe{p})
-		return true
-	})
-}
-
 // next returns the endpoints to ask in the check after this one: the members that answered, so that
 // repeated checks survive the member that the caller named. A given endpoint that answered stays even if it belongs
 // to no known member, because it may belong to another cluster. If nobody returned the member list, next returns all
@@ -148,6 +76,9 @@ func (f *Facts) next(given []string) []string {
 		if m.Endpoint != "" && !slices.Contains(all, m.Endpoint) {
 			all = append(all, m.Endpoint)
 		}
+	}
+	if f.first != nil && len(answered) > 0 {
+		answered, all = append(answered, f.first.strangers...), append(all, f.first.strangers...)
 	}
 	for _, m := range f.displaced() { // they may return
 		if m.Endpoint != "" && !slices.Contains(all, m.Endpoint) {

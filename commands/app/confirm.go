@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -76,7 +77,7 @@ func (a *App) checkClusterID(ctx context.Context, client *clientv3.Client) error
 		return err
 	}
 	if got != id {
-		return cli.Guard(hint.With(fmt.Errorf("connected to cluster %s, but --expect-cluster-id is %s", output.ID(got), output.ID(id)),
+		return cli.Guard(hint.With(&health.UnexpectedClusterError{Got: got, Want: id},
 			"check --endpoints, the environment variables and the context"))
 	}
 	return nil

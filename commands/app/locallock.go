@@ -47,7 +47,7 @@ func (a *App) localLock() (maintain.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.Warn("until etcd has free space, etcdkit cannot detect maintenance on other hosts: do not start any there")
+	a.Note("until etcd has free space, etcdkit cannot detect maintenance on other hosts: do not start any there")
 	return lock, nil
 }
 

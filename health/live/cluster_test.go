@@ -3,6 +3,7 @@ package live_test
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -366,4 +367,67 @@ type alarmKillingClient struct {
 func (c alarmKillingClient) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
 	c.kill()
 	return c.Client.AlarmList(ctx)
+}
+
+// The member returns with the same IDs.
+func TestACheckRemembersThatDataWasLost(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "1")
+	awaitAnswers(t, m, 1)
+	member.Kill()
+	if err := os.RemoveAll(member.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	servers.Start()
+	for range 3 {
+		checkProblem(t, m, "the revision went back from 2 to 1")
+		healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "b", "1")
+	}
+}
+
+// checkProblem measures once, and checks that the cluster is unhealthy because of a problem.
+func checkProblem(t *testing.T, m *live.Monitor, text string) {
+	t.Helper()
+	tick, err := m.Measure(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if tick.Verdict != health.Unhealthy || !slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Evidence, text) }) {
+		t.Errorf("%s with %+v, want the problem %q", tick.Verdict, tick.Problems, text)
+	}
+}
+
+// Only a member with an empty disk runs at first. The one with the data starts later.
+func TestASilentEndpointIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	empty, late := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	late.Members[0].Kill()
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: slices.Concat(empty.Endpoints(), late.Endpoints())}
+	for range 2 {
+		if tick, err := m.Measure(t.Context()); err != nil || tick.Verdict != health.Degraded {
+			t.Fatalf("%+v, %v", tick, err)
+		}
+	}
+	late.Start()
+	for range 2 {
+		checkProblem(t, m, "ANOTHER CLUSTER answers at "+late.Endpoints()[0])
+	}
+}
+
+func TestAnUnexpectedClusterAtTheURLOfAMemberIsAProblem(t *testing.T) {
+	t.Parallel()
+	servers, doors := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), healthtest.Doors()
+	doors.Final = func(err error) bool { _, ok := errors.AsType[*health.UnexpectedClusterError](err); return ok }
+	doors.Dial = func(ctx context.Context, endpoint string) (health.Client, error) {
+		if endpoint == servers.Endpoints()[0] {
+			return nil, &health.UnexpectedClusterError{Got: 1, Want: 2}
+		}
+		return healthtest.Doors().Dial(ctx, endpoint)
+	}
+	checkProblem(t, &live.Monitor{Doors: doors, Endpoints: servers.Endpoints()[1:]}, "one of cluster 0000000000000001")
+	if _, err := (&live.Monitor{Doors: doors, Endpoints: servers.Endpoints()}).Measure(t.Context()); err == nil {
+		t.Error("an endpoint of the caller was not refused")
+	}
 }

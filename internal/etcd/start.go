@@ -36,7 +36,11 @@ func AddTLS(peerURLs []string) string {
 // Advice ends an instruction to run the command with what the user must add or check.
 func (s Start) Advice() string {
 	advice := AddTLS(slices.Concat(s.PeerURLs, s.ClientURLs))
-	if len(s.ClientURLs) == 0 {
+	switch {
+	case len(s.ClientURLs) > 0:
+	case slices.Equal(s.PeerURLs, []string{"http://localhost:2380"}):
+		advice += " (the URLs are etcd's defaults)"
+	default:
 		advice += " (the client URLs are a guess)"
 	}
 	return advice

@@ -1,0 +1,107 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// firstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a
+// healthy cluster, so later checks are compared with this one.
+type firstCluster struct {
+	id        uint64
+	members   []Member // the last known ones
+	strangers []string // silent endpoints of the caller that belonged to no member; they may have the data
+	revision  int64    // the highest one that a linearizable read has returned
+	fellTo    int64    // a lower one that a later read has returned, else 0
+}
+
+// keepFirst sets the first cluster. previous can be nil.
+func (f *Facts) keepFirst(previous *Facts) {
+	if previous != nil {
+		f.first = previous.first
+	}
+	if !f.Cluster.HasList() || f.displaced() != nil {
+		return
+	}
+	first, revision := firstCluster{id: f.Cluster.ID}, int64(0)
+	for _, m := range f.Members {
+		if !m.Listed && !m.Reachable {
+			first.strangers = append(first.strangers, m.Endpoint)
+		}
+		if m.Reads != nil {
+			revision = max(revision, m.Reads.revision)
+		}
+	}
+	if f.first != nil {
+		first = *f.first
+	}
+	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
+		first.fellTo = revision
+	} else if first.fellTo == 0 {
+		first.revision = max(first.revision, revision)
+	}
+	f.first = &first
+}
+
+// displaced returns the members of the first cluster, unless it has returned the member list in this check.
+func (f *Facts) displaced() []Member {
+	if f.first == nil || f.first.id == f.Cluster.ID {
+		return nil
+	}
+	return f.first.members
+}
+
+// withoutOtherClusters closes and removes the probes that now belong to another cluster than the rest, for example after a start
+// with an empty disk. Once a check has seen one cluster, that is a problem, and not a wrong list of endpoints. others are
+// the answers at endpoints of no known member. f can be nil.
+func (f *Facts) withoutOtherClusters(probes []*probe) (_ []*probe, others []OtherAnswer) {
+	if f == nil || f.first == nil || oneCluster(probes) == nil {
+		return probes, nil
+	}
+	weights := map[uint64]int{} // by cluster; a member that returns the list counts more than all that do not
+	for _, p := range probes {
+		if p.list != nil {
+			weights[p.who.cluster] += len(probes)
+		} else if p.who.cluster != 0 {
+			weights[p.who.cluster]++
+		}
+	}
+	stays, isListed := f.first.id, weights[f.first.id] >= len(probes)
+	for _, p := range probes {
+		if !isListed && weights[p.who.cluster] > weights[stays] {
+			stays = p.who.cluster
+		}
+	}
+	probes = slices.DeleteFunc(probes, func(p *probe) bool {
+		if p.who.cluster == 0 || p.who.cluster == stays {
+			return false
+		}
+		if !f.hasMemberAt(p.Endpoint) { // a member is asked again, and has a problem of its own
+			others = append(others, (&OtherMemberError{p.Endpoint, p.who.member, p.who.cluster}).answer())
+		}
+		closeAll([]*probe{p})
+		return true
+	})
+	return probes, others
+}
+
+// sameCluster reports a cluster that has taken the place of the first one, answers beside it, or has lost revisions.
+func (j *judge) sameCluster() {
+	const next = "if a member was started with an empty disk, stop it, and start the others\n" +
+		"if you have restored or reinstalled the cluster, start this command again"
+	first := j.facts.first
+	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
+		members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
+		j.find(Critical, "", KindMembers, next,
+			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
+	} else if first != nil && first.fellTo > 0 {
+		j.find(Critical, "", KindMembers, "if the members have lost their disks, stop them, and restore a backup\nif you have restored the cluster, start this command again",
+			"DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
+	}
+	for _, o := range j.facts.others {
+		j.find(Critical, "", KindMembers, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",
+			"ANOTHER CLUSTER answers at %s: %s", o.URL, o.ClusterIDHex)
+	}
+}
