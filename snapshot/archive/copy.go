@@ -1,11 +1,9 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -15,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -60,12 +57,26 @@ type logCopier struct {
 	*Log
 	CopyOptions
 	result *CopiedLog
+
+	// The order of the Idle and the last segment says whether the Idle counts, so the copy keeps it.
+	idle         record
+	idleOutdated bool
+}
+
+// listSource lists the log. It reads the Idle first: a later one could be ahead of the copy, which would then seem to have lost its end.
+func (c *logCopier) listSource(ctx context.Context) (objects []store.Object, err error) {
+	if c.idle, err = c.readRecord(ctx, idleName); err != nil {
+		return nil, err
+	}
+	objects, err = c.From.List(ctx, Folder(c.ClusterID))
+	c.idleOutdated = c.idle.isOutdated(c.ClusterID, objects)
+	return objects, err
 }
 
 // copyMissing copies the segments and packs that the other repository lacks. One that is damaged, deleted, or not signed by a
 // trusted key, does not stop it.
 func (c *logCopier) copyMissing(ctx context.Context) error {
-	objects, err := c.From.List(ctx, Folder(c.ClusterID))
+	objects, err := c.listSource(ctx)
 	if err != nil {
 		return err
 	}
@@ -115,11 +126,8 @@ func (c *logCopier) unlessDeleted(ctx context.Context, s *span, cause error) err
 
 // copySpan copies the objects of a segment or a pack that the other repository does not have.
 func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool, isLast bool) error {
-	if isLast { // the order of both says whether the Idle counts
-		outdated := func(raw []byte, now []store.Object) bool {
-			return !hasIdle(c.ClusterID, now) && !c.isAhead(raw, s.last, now)
-		}
-		if err := c.copyRecord(ctx, idleName, outdated); err != nil {
+	if isLast && c.idleOutdated {
+		if err := c.idle.store(ctx, c.To); err != nil {
 			return err
 		}
 	}
@@ -166,14 +174,16 @@ func (c *logCopier) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last := LastListed(c.ClusterID, there)
-	current := func(raw []byte, now []store.Object) bool {
-		return hasIdle(c.ClusterID, now) && !c.isAhead(raw, last, now)
+	if !c.idleOutdated || !slices.ContainsFunc(there, func(o store.Object) bool { return path.Base(o.Key) == idleName }) {
+		if err := c.idle.store(ctx, c.To); err != nil {
+			return err
+		}
 	}
-	if err := c.copyRecord(ctx, idleName, current); err != nil {
-		return err
+	pruned, err := c.readRecord(ctx, prunedName)
+	if err == nil {
+		err = pruned.store(ctx, c.To)
 	}
-	if err := c.copyRecord(ctx, prunedName, nil); err != nil {
+	if err != nil {
 		return err
 	}
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
@@ -213,64 +223,4 @@ func (d *inspected) Read(p []byte) (int, error) {
 		return n, fmt.Errorf("%s: %w: its size does not match its manifest", strings.TrimSuffix(d.name, packSuffix), ErrDamaged)
 	}
 	return n, err
-}
-
-// isAhead reports whether the log has grown beyond the last copied revision, and its Idle with it. The copy would then seem to
-// have lost its end.
-func (c *logCopier) isAhead(raw []byte, last int64, objects []store.Object) bool {
-	var i Idle
-	return LastListed(c.ClusterID, objects) > last && (json.Unmarshal(raw, &i) != nil || i.Until.Revision > last)
-}
-
-// copyRecord copies a small object and its signature. wanted, if set, decides that from its content and a later listing.
-func (c *logCopier) copyRecord(ctx context.Context, name string, wanted func([]byte, []store.Object) bool) error {
-	objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
-	if err != nil {
-		return err
-	}
-	records, err := c.readRecord(ctx, objects)
-	for try := 1; try < idleTries && err == nil && !c.belongTogether(ctx, objects, records); try++ {
-		if err = sleep.For(ctx, idlePause); err == nil {
-			records, err = c.readRecord(ctx, objects)
-		}
-	}
-	if errors.Is(err, store.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if wanted != nil && len(objects) > 0 {
-		if now, err := c.From.List(ctx, Folder(c.ClusterID)); err != nil || !wanted(records[0], now) {
-			return err
-		}
-	}
-	for i, o := range slices.Backward(objects) { // the signature precedes its record
-		if _, err := c.To.Put(ctx, o.Key, bytes.NewReader(records[i]), store.PutOptions{Size: int64(len(records[i]))}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// readRecord reads a record and its signature, without checking it.
-func (c *logCopier) readRecord(ctx context.Context, objects []store.Object) (records [][]byte, err error) {
-	records = make([][]byte, len(objects))
-	for i, o := range objects {
-		if records[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, o.Key); err != nil {
-			return nil, err
-		}
-	}
-	return records, nil
-}
-
-// belongTogether reports whether a record was not being replaced while it and its signature were read. Only a trusted key can prove that.
-func (c *logCopier) belongTogether(ctx context.Context, objects []store.Object, records [][]byte) bool {
-	if len(objects) < 2 {
-		return true
-	}
-	if _, err := c.readManifest(ctx, objects[0].Key); err != nil {
-		return false
-	}
-	again, err := c.readRecord(ctx, objects)
-	return err == nil && slices.EqualFunc(records, again, bytes.Equal)
 }

@@ -105,35 +105,37 @@ func rewrite(t *testing.T, repo store.Store, key string, change func(string) str
 	fail(t, err)
 }
 
-// growing is a repository that calls grow when its Idle is listed.
+// growing is a repository that calls grow after its log was listed.
 type growing struct {
 	store.Store
 	grow func()
 }
 
 func (g growing) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	if strings.HasSuffix(prefix, "idle.json") {
-		g.grow()
+	if strings.HasSuffix(prefix, "/") {
+		defer g.grow()
 	}
 	return g.Store.List(ctx, prefix)
 }
 
-// Otherwise the copy would seem to have lost its last segments. An Idle that is behind has the ends of earlier windows.
-func TestOnlyAnIdleThatIsAheadOfTheCopyIsSkipped(t *testing.T) {
+// With a later Idle, the copy would seem to have lost its last segments. Without any, it would lack the ends of earlier windows.
+func TestTheCopyOfAGrowingLogHasTheIdleOfItsEnd(t *testing.T) {
 	t.Parallel()
-	for revision, skipped := range map[int64]bool{40: true, 20: false} {
-		source, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
-		from := growing{source, func() {
-			stored(t, source, "l")
-			fail(t, archive.Idle{ClusterID: cluster, Lineage: "l", Until: archive.Mark{Revision: revision}}.Store(t.Context(), source))
-		}}
-		last := stored(t, source, "l")[2]
-		fail(t, errors.Join(source.Delete(t.Context(), last.Key()), source.Delete(t.Context(), last.DataKey())))
-		_, err := (&archive.Log{Repository: source, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
-		fail(t, err)
-		if _, err := to.Stat(t.Context(), archive.Folder(cluster)+"idle.json"); errors.Is(err, store.ErrNotExist) != skipped {
-			t.Errorf("the Idle of revision %d: %v, want skipped=%t", revision, err, skipped)
-		}
+	source, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	storeIdle := func(revision int64) {
+		fail(t, archive.Idle{ClusterID: cluster, Lineage: "l", Until: archive.Mark{Revision: revision}}.Store(t.Context(), source))
+	}
+	from := growing{source, func() {
+		stored(t, source, "l")
+		storeIdle(40)
+	}}
+	last := stored(t, source, "l")[2]
+	fail(t, errors.Join(source.Delete(t.Context(), last.Key()), source.Delete(t.Context(), last.DataKey())))
+	storeIdle(30)
+	_, err := (&archive.Log{Repository: source, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+	fail(t, err)
+	if got := (&archive.Log{Repository: to, ClusterID: cluster, Lineage: "l"}).LastIdle(t.Context()); got == nil || got.Revision != 30 {
+		t.Errorf("the Idle of the copy ends with %+v, want revision 30", got)
 	}
 }
 
@@ -149,6 +151,7 @@ func TestACopyKeepsTheOrderOfTheIdleAndTheLastSegment(t *testing.T) {
 	last := stored(t, from, "l")[2]
 	for _, outdated := range []bool{true, true, false} {
 		if !outdated {
+			idle.Until.Revision = last.Last
 			fail(t, idle.Store(t.Context(), from))
 		}
 		_, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})

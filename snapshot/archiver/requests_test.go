@@ -160,7 +160,7 @@ func TestASlowIdleDoesNotArriveAfterASegment(t *testing.T) {
 	<-slow.sent
 	r.awaitArchived(r.write(1))
 	<-slow.arrived
-	stop()
+	fail(t, stop())
 	r.checkAge(slow.Store)
 }
 

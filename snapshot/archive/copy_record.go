@@ -1,0 +1,81 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/sleep"
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+// record is a small object of a log that is replaced again and again, with its signature if it has one.
+type record struct {
+	keys     []string // the object first; empty if it does not exist
+	contents [][]byte
+}
+
+// readRecord reads a record of the source. It reads it again if it was being replaced.
+func (c *logCopier) readRecord(ctx context.Context, name string) (r record, err error) {
+	objects, err := c.From.List(ctx, Folder(c.ClusterID)+name)
+	if err != nil {
+		return r, err
+	}
+	for _, o := range objects {
+		r.keys = append(r.keys, o.Key)
+	}
+	r.contents, err = c.readUnchecked(ctx, r.keys)
+	for try := 1; try < idleTries && err == nil && !c.isConsistent(ctx, r); try++ {
+		if err = sleep.For(ctx, idlePause); err == nil {
+			r.contents, err = c.readUnchecked(ctx, r.keys)
+		}
+	}
+	if errors.Is(err, store.ErrNotExist) {
+		return record{}, nil
+	}
+	return r, err
+}
+
+// readUnchecked reads objects without checking their signatures.
+func (c *logCopier) readUnchecked(ctx context.Context, keys []string) (contents [][]byte, err error) {
+	contents = make([][]byte, len(keys))
+	for i, key := range keys {
+		if contents[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, key); err != nil {
+			return nil, err
+		}
+	}
+	return contents, nil
+}
+
+// isConsistent reports whether an object and its signature belong together. Only a trusted key can prove that.
+func (c *logCopier) isConsistent(ctx context.Context, r record) bool {
+	if len(r.keys) < 2 {
+		return true
+	}
+	if _, err := c.readManifest(ctx, r.keys[0]); err != nil {
+		return false
+	}
+	again, err := c.readUnchecked(ctx, r.keys)
+	return err == nil && slices.EqualFunc(r.contents, again, bytes.Equal)
+}
+
+// store stores the signature, and then the object.
+func (r record) store(ctx context.Context, repo store.Store) error {
+	for i, key := range slices.Backward(r.keys) {
+		if _, err := repo.Put(ctx, key, bytes.NewReader(r.contents[i]), store.PutOptions{Size: int64(len(r.contents[i]))}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isOutdated reports whether a later listing has a segment after the Idle in r.
+func (r record) isOutdated(clusterID string, objects []store.Object) bool {
+	var i Idle
+	if len(r.keys) == 0 || json.Unmarshal(r.contents[0], &i) != nil || !hasIdle(clusterID, objects) {
+		return true
+	}
+	return slices.ContainsFunc(spansIn(i.Lineage, spansOf(clusterID, objects)), func(s *span) bool { return s.listed && s.last > i.Until.Revision })
+}
