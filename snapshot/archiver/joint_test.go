@@ -113,7 +113,12 @@ func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 			replace := func() { rollBack(); r.create("new", 8) }
 			if tc.running {
 				during := r.holdUpload("/log/0")
-				r.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
+				first := r.bases()[0].Lineage
+				r.Saved = func(s *snapshot.Saved) {
+					if s.Manifest.Lineage != first { // the new recipient can cause a base before the rollback
+						r.report(archiver.Event{Text: "saved a base"})
+					}
+				}
 				start(t, r.Options)
 				during(replace)
 				etcdtest.Until(t, "a new base", func(context.Context) bool { return r.reported("saved a base") })

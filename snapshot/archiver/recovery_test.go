@@ -143,9 +143,10 @@ func TestADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
 			}
 			bases := r.bases()
 			r.Save.Supersede = bases[len(bases)-1].Apart
-			r.Save.Now = func() time.Time { return time.Now().Add(time.Second) } // two backups of the same second are both read
-			r.saveBackup()
-			r.once()
+			for i, save := range []func(){func() { r.saveBackup() }, r.once} { // two backups of the same second would both be read
+				r.Save.Now = func() time.Time { return time.Now().Add(time.Duration(i+1) * time.Second) }
+				save()
+			}
 			r.checkAge(r.Repository) // the names of the segments tell the lineages apart
 		})
 	}
