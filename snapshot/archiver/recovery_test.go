@@ -134,12 +134,12 @@ func TestADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
 				rollBack()
 				r.write(max(1, writes*i))
 				r.once()
-				end := r.write(20)
-				r.once()
-				r.checkEnd(end)
 				if lineages := repository.Lineages(r.bases()); len(lineages) != 2+i {
 					t.Fatalf("lineages %q, want %d: %q", lineages, 2+i, r.events)
 				}
+				end := r.write(20)
+				r.once()
+				r.checkEnd(end)
 			}
 			bases := r.bases()
 			r.Save.Supersede = bases[len(bases)-1].Apart
