@@ -147,6 +147,10 @@ func TestARestoredClusterBeginsANewLog(t *testing.T) {
 		all := others()
 		return len(all) > 1 && all[len(all)-1].Last > ended
 	})
+	end := r.revision()
+	etcdtest.Until(t, "the last change in the new log", func(context.Context) bool {
+		return slices.ContainsFunc(others(), func(m *archive.Manifest) bool { return m.Last >= end })
+	})
 	if !r.reported("another history") && !r.reported("does not continue the history") {
 		t.Errorf("nothing about the other history was reported: %q", r.events)
 	}

@@ -76,7 +76,9 @@ func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	first := r.servers.Members[0]
-	stopActive := start(t, r.Options)
+	active, stopActive := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func(opts archiver.Options) { ended <- archiver.Run(active, opts) }(r.Options)
 	r.awaitLog()
 	r.FollowMembers = true
 	stop := start(t, r.Options)
@@ -90,7 +92,8 @@ func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 		_, err := r.client.MemberRemove(ctx, old.Header.MemberId)
 		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
 	})
-	_ = stopActive() // it has lost its only member
+	stopActive()
+	<-ended // perhaps with an error, because it has lost its only member
 	r.awaitArchived(r.write(3))
 	fail(t, stop())
 }
