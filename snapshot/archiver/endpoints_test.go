@@ -93,7 +93,9 @@ func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)
 	})
 	stopActive()
-	<-ended // perhaps with an error, because it has lost its only member
+	if err := <-ended; err != nil {
+		t.Logf("the active run, which has lost its only member: %v", err)
+	}
 	r.awaitArchived(r.write(3))
 	fail(t, stop())
 }
