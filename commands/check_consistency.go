@@ -64,6 +64,7 @@ func consistencyView(c content.Consistency) output.Result {
 		Routine:  c.Result == health.HashesEqual || c.Result == health.HashesSingle,
 		Simple:   func(w io.Writer) { consistencyWords(w, c) },
 		Optional: []string{"compact revision", "endpoint", "revision", "error"},
+		Shared:   map[string]string{"revision": "revision", "compact revision": "compact revision"},
 		Table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, m := range c.Members {

@@ -37,6 +37,7 @@ func healthView(r health.Report, contextName string) output.Result {
 	view.WideOnly = []string{"endpoint", "lag", "fsync p99", "commit p99"}
 	view.Widens = true
 	view.Optional = []string{"in use", "version", "quota used", "reads", "db size"}
+	view.Shared = map[string]string{"version": "etcd"}
 	return view
 }
 

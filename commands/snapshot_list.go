@@ -138,13 +138,14 @@ func listResult(found *repository.Contents, location string, now time.Time) outp
 				writeBackupsByCluster(w, all, now)
 			} else { // a pipe has room for the name
 				header, rows := listTable(all, now)
-				output.Columns(w, header, rows, optionalInList(all)...)
+				output.Columns(w, header, rows, optionalInList()...)
 			}
 			writeWindows(w, found.Windows, location, now)
 		},
 		After:    func(w io.Writer) { writeWindows(w, found.Windows, location, now) },
 		WideOnly: wideInList(all),
-		Optional: optionalInList(all),
+		Optional: optionalInList(),
+		Shared:   map[string]string{"cluster": "cluster"},
 		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
 	}
 }
@@ -158,7 +159,7 @@ func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time)
 		rows[i] = slices.Delete(row, column, column+1)
 	}
 	header, rows = output.DefaultColumns(w, slices.Delete(header, column, column+1), rows, wideInList(all)...)
-	omitted := output.WithoutRoom(w, header, rows, optionalInList(all)...)
+	omitted := output.WithoutRoom(w, header, rows, optionalInList()...)
 	header, rows = output.DefaultColumns(w, header, rows, omitted...)
 	for i, cluster := range repository.Clusters(all) {
 		if i > 0 {
@@ -188,12 +189,8 @@ func wideInList(all []*repository.Backup) []string {
 }
 
 // optionalInList returns the columns that a narrow terminal omits.
-func optionalInList(all []*repository.Backup) []string {
-	optional := []string{"encrypted", "revision", "size", "labels", "created"}
-	if len(repository.Clusters(all)) == 1 {
-		return slices.Insert(optional, 0, "cluster")
-	}
-	return append(optional, "cluster")
+func optionalInList() []string {
+	return []string{"encrypted", "revision", "size", "labels", "created", "cluster"}
 }
 
 // withShortIDs adds a first column to a table that begins with the names of backups.

@@ -67,6 +67,7 @@ func verifyResult(results []*repository.Verification) output.Result {
 			}
 		},
 		Optional: []string{"took", "backup"},
+		Shared:   map[string]string{"backup": "backup"},
 		Table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, v := range results {

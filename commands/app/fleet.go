@@ -130,6 +130,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
 		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(fleet.own(row)) }),
 		Optional: fleet.Optional,
+		Shared:   map[string]string{"version": "etcd"},
 		After:    func(w io.Writer) { a.printProblems(w, fleet, runs) },
 	})
 	if code := worst(runs); err == nil && code != ExitOK {

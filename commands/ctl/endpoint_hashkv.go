@@ -199,7 +199,7 @@ func (t *tree) hashResult(all []endpointHash) result {
 	}
 	v := t.kvView()
 	return result{
-		json: all, table: table, optional: []string{},
+		json: all, table: table, optional: []string{}, shared: map[string]string{"hash_revision": "revision"},
 		simple: func(w io.Writer) {
 			_, rows := table()
 			for _, row := range rows {

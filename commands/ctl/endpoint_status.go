@@ -168,6 +168,7 @@ func (t *tree) statusResult(all []endpointStatus) result {
 			"downgrade enabled", "downgrade target version", "storage version", "percentage not in use", "raft applied index", "raft term", "quota",
 			"raft index", "in use", "version", "is learner", "errors",
 		},
+		shared: map[string]string{"version": "etcd", "storage version": "storage version", "quota": "quota", "raft term": "raft term"},
 		simple: func(w io.Writer) {
 			_, rows := table()
 			for _, row := range rows {
@@ -203,9 +204,13 @@ func (t *tree) statusTable(all []endpointStatus) ([]string, [][]string) {
 			continue
 		}
 		r := s.Status
+		quota := size(r.GetDbSizeQuota())
+		if r.GetDbSizeQuota() == 0 && !t.forScripts() { // etcd 3.5 does not report it
+			quota = ""
+		}
 		rows = append(rows, []string{
 			s.Endpoint, t.shownID("%x", r.GetHeader().GetMemberId()), r.GetVersion(), r.GetStorageVersion(),
-			size(r.GetDbSize()), size(r.GetDbSizeInUse()), unusedPercent(r), size(r.GetDbSizeQuota()),
+			size(r.GetDbSize()), size(r.GetDbSizeInUse()), unusedPercent(r), quota,
 			strconv.FormatBool(r.GetLeader() == r.GetHeader().GetMemberId()), strconv.FormatBool(r.GetIsLearner()),
 			fmt.Sprint(r.GetRaftTerm()), fmt.Sprint(r.GetRaftIndex()), fmt.Sprint(r.GetRaftAppliedIndex()), strings.Join(r.GetErrors(), ", "),
 			r.GetDowngradeInfo().GetTargetVersion(), strconv.FormatBool(r.GetDowngradeInfo().GetEnabled()),

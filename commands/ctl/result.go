@@ -22,9 +22,10 @@ type result struct {
 	proto          proto.Message
 	simple, fields func(io.Writer)
 	table          func() (header []string, rows [][]string)
-	routine        bool     // a success without news, which --quiet hides natively
-	optional       []string // columns that a narrow terminal omits natively, the least important first
-	empty          string   // note shown in place of an empty list; see ifEmpty
+	routine        bool              // a success without news, which --quiet hides natively
+	optional       []string          // columns that a narrow terminal omits natively, the least important first
+	shared         map[string]string // see output.Result
+	empty          string            // note shown in place of an empty list; see ifEmpty
 }
 
 // print shows r on standard output in the format asked for.
@@ -85,7 +86,10 @@ func (t *tree) shownID(upstream string, id uint64) string {
 // native returns the forms of r in the etcdkit tree. A result with optional columns is a
 // table for a person, and the lines of etcdctl for a script.
 func (t *tree) native(r result) output.Result {
-	native := output.Result{Proto: r.proto, Simple: r.simple, Fields: r.fields, Table: r.table, Optional: r.optional, Routine: r.routine, JSON: r.native, Exact: r.exact}
+	native := output.Result{
+		Proto: r.proto, Simple: r.simple, Fields: r.fields, JSON: r.native, Routine: r.routine, Exact: r.exact,
+		Table: r.table, Optional: r.optional, Shared: r.shared,
+	}
 	if r.optional != nil && !t.forScripts() {
 		native.Simple = nil
 	}

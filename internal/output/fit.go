@@ -10,13 +10,11 @@ import (
 type fitted struct {
 	header  []string
 	rows    [][]string
-	same    []string // "title value" of the columns that say the same in every row
 	omitted []string // titles of the columns without room
 }
 
 // fit returns the whole table if room is 0. Otherwise it removes optional columns: those
-// that are blank or name the same cluster or backup in every row, and as many others as
-// necessary, beginning with the first one of the list.
+// that are blank, and as many others as necessary, beginning with the first one of the list.
 func fit(header []string, rows [][]string, optional []string, room int) fitted {
 	f := fitted{header: header, rows: rows}
 	if room == 0 || len(rows) == 0 {
@@ -28,11 +26,7 @@ func fit(header []string, rows [][]string, optional []string, room int) fitted {
 		if isRareState(title) && slices.Contains(optional, title) && !slices.ContainsFunc(rows, func(row []string) bool { return row[i] == "true" }) {
 			optional = append([]string{title}, optional...)
 		}
-		empty := value == "" || value == "-" && isIdentity(title)
-		kept[i] = !same || !slices.Contains(optional, title) || !empty && !isIdentity(title)
-		if !kept[i] && !empty {
-			f.same = append(f.same, strings.ToLower(title)+" "+value)
-		}
+		kept[i] = !same || value != "" || !slices.Contains(optional, title)
 	}
 	columns := widths(header, rows)
 	if last := len(header) - 1; header[last] == "problem" || header[last] == "error" { // a message wraps, and the columns stay
@@ -63,10 +57,24 @@ func makeRoom(header []string, columns []int, kept []bool, optional []string, fi
 	return omitted
 }
 
-// isIdentity reports whether a column names what the whole table is about. Other values
-// that happen to be equal stay in their column, where a reader expects them.
-func isIdentity(title string) bool {
-	return strings.EqualFold(title, "cluster") || strings.EqualFold(title, "backup")
+// stateOnce writes the shared columns whose rows all agree above the table of a terminal, and returns the other columns.
+func stateOnce(w io.Writer, header []string, rows [][]string, shared map[string]string) ([]string, [][]string) {
+	if tableRoom(w) == 0 || len(rows) == 0 {
+		return header, rows
+	}
+	var facts []string
+	kept := make([]bool, len(header))
+	for i, title := range header {
+		value, same := commonValue(rows, i)
+		label := shared[title]
+		if kept[i] = !same || label == ""; !kept[i] && value != "" && value != "-" {
+			facts = append(facts, label+" "+value)
+		}
+	}
+	if len(facts) > 0 {
+		Remark(w, strings.Join(facts, ", "))
+	}
+	return onlyKept(header, kept), chosenCells(rows, kept)
 }
 
 // isRareState reports whether a column is the least important one unless it is true in some row.
@@ -125,13 +133,6 @@ func chosenCells(rows [][]string, kept []bool) [][]string {
 		some[i] = onlyKept(row, kept)
 	}
 	return some
-}
-
-// above writes what every row has in common.
-func (f fitted) above(w io.Writer) {
-	if len(f.same) > 0 {
-		Remark(w, strings.Join(f.same, ", "))
-	}
 }
 
 // columnsWidth is the width of a table that Columns writes.

@@ -17,6 +17,7 @@ func members() output.Result {
 			}
 		},
 		Optional: []string{"note", "cluster", "url", "lag"},
+		Shared:   map[string]string{"cluster": "cluster", "url": "URL"},
 		After:    func(w io.Writer) { output.Text(w, 0, "UNHEALTHY: m2") },
 	}
 }

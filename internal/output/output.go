@@ -64,7 +64,10 @@ type Result struct {
 	// Optional lists the columns of the table that a narrow terminal omits: first numbers that only etcd needs, then
 	// addresses, then measurements. Names, states, ages and reasons always remain, because people come for them.
 	Optional []string
-	After    func(io.Writer) // words below the table, in every form for people that has one
+	// Shared maps the titles of columns to labels. If all rows agree in such a column, a terminal shows its label and value once
+	// above the table. States and measurements do not belong here: their columns would come and go from run to run.
+	Shared map[string]string
+	After  func(io.Writer) // words below the table, in every form for people that has one
 
 	Routine bool // a success without news, whose words a quiet run omits
 	Exact   bool // the forms for people show stored bytes, which scripts take as they are
@@ -134,6 +137,7 @@ func (r Result) columns(w io.Writer) {
 		return
 	}
 	header, rows := r.Table()
+	header, rows = stateOnce(w, header, rows, r.Shared)
 	if !r.Widens || columnsWidth(widths(header, rows)) > tableRoom(w) {
 		header, rows = DefaultColumns(w, header, rows, r.WideOnly...)
 	}

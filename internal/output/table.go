@@ -49,11 +49,10 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 
 // Columns writes a table as plain columns, for people and for line-based tools
 // alike. Cells are made [Printable], and states are coloured. A [Screen] shows
-// optional columns, the least important first, only if it has room for them, and
-// a cluster or backup that all rows share once above the table. [Rows] describes how the rest is made to fit.
+// optional columns, the least important first, only if it has room for them.
+// [Rows] describes how the rest is made to fit.
 func Columns(w io.Writer, header []string, rows [][]string, optional ...string) {
 	f := fit(printableRow(header), printableRows(rows), optional, tableRoom(w))
-	f.above(w)
 	table := Rows{w: w, header: f.header, omitted: f.omitted}
 	_ = table.print(f.rows) // views ignore the errors of their writer
 	table.Footer("")
