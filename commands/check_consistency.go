@@ -68,8 +68,13 @@ func consistencyView(c content.Consistency) output.Result {
 		Table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, m := range c.Members {
-				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), fmt.Sprint(m.CompactRevision), m.Error})
+				compacted := "-"
+				if m.CompactRevision > 0 {
+					compacted = fmt.Sprint(m.CompactRevision)
+				}
+				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), compacted, m.Error})
 			}
+			slices.SortFunc(rows, slices.Compare)
 			return []string{"member", "endpoint", "hash", "revision", "compact revision", "error"}, rows
 		},
 	}

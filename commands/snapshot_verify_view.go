@@ -66,7 +66,7 @@ func verifyResult(results []*repository.Verification) output.Result {
 				output.Text(w, 2, verifiedTotal(results))
 			}
 		},
-		Optional: []string{"took", "backup"},
+		Optional: []string{"took"},
 		Shared:   map[string]string{"backup": "backup"},
 		Table: func() ([]string, [][]string) {
 			var rows [][]string

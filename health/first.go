@@ -1,9 +1,11 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -15,6 +17,7 @@ type firstCluster struct {
 	strangers []string // silent endpoints of the caller that belonged to no member; they may have the data
 	revision  int64    // the highest one that a linearizable read has returned
 	fellTo    int64    // a lower one that a later read has returned, else 0
+	latest    int64    // the one that the last read has returned
 }
 
 // keepFirst sets the first cluster. previous can be nil.
@@ -42,6 +45,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 	} else if first.fellTo == 0 {
 		first.revision = max(first.revision, revision)
 	}
+	first.latest = cmp.Or(revision, first.latest)
 	f.first = &first
 }
 
@@ -97,11 +101,23 @@ func (j *judge) sameCluster() {
 		j.find(Critical, "", KindMembers, next,
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {
-		j.find(Critical, "", KindMembers, "if the members have lost their disks, stop them, and restore a backup\nif you have restored the cluster, start this command again",
-			"DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
+		j.lostRevisions(first)
 	}
 	for _, o := range j.facts.others {
 		j.find(Critical, "", KindMembers, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",
 			"ANOTHER CLUSTER answers at %s: %s", o.URL, o.ClusterIDHex)
 	}
+}
+
+// lostRevisions reports a revision that has gone back. If it is high again, either the data has returned or new writes have replaced it.
+func (j *judge) lostRevisions(first *firstCluster) {
+	const again = "if the data is back, or if you have restored the cluster, start this command again"
+	find := "stop the members that lack the data, and find its newest copy: on a member that is down, on a volume that was not mounted, or in a backup; " +
+		"see \"Quorum is lost\" in:\n" + hint.Page("disaster-recovery.md")
+	if first.latest < first.revision {
+		j.find(Critical, "", KindMembers, find+"\n"+again, "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
+		return
+	}
+	j.find(Critical, "", KindMembers, again+"\notherwise, "+find,
+		"DATA MAY BE LOST: the revision went back from %d to %d, and has reached %d again", first.revision, first.fellTo, first.revision)
 }

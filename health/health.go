@@ -300,7 +300,8 @@ type Reads struct {
 	MedianSeconds float64 `json:"medianSeconds"`
 	Error         string  `json:"error,omitempty"` // of the read that failed
 
-	revision  int64 // of the last read; 0 if it was denied
+	byLearner bool  // the read failed because the member is a learner
+	revision  int64 // at the last read; 0 if it is unknown
 	byOther   bool  // another member answered, so this member's state is unknown
 	elsewhere bool  // the other member belongs to this cluster, which therefore has quorum
 }

@@ -221,6 +221,7 @@ func (j *judge) versions() {
 	}
 	var parts []string
 	for minor, who := range minors {
+		slices.Sort(who)
 		parts = append(parts, minor+" on "+strings.Join(who, ", "))
 	}
 	slices.Sort(parts)

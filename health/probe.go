@@ -66,6 +66,8 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	// A serializable list does not need quorum.
 	list, err := client.MemberList(ctx, clientv3.WithSerializable())
 	switch {
+	case err == nil && list.Header.GetClusterId() == 0:
+		err = errors.New("this is a gRPC proxy, which lists only itself; pass the endpoints of the members")
 	case err == nil && !p.identified: // the status was refused
 		p.identify(list.Header)
 	case err == nil: // behind a proxy, any member of the cluster can answer
@@ -208,6 +210,9 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	}
 	wg.Go(func() { certs, certFailures = p.handshakes(ctx, doors, opts) })
 	wg.Wait()
+	if reads != nil && reads.byLearner && !p.Listed { // it has refused its status, which would have shown that
+		p.Learner, reads = true, nil
+	}
 	p.Metrics, p.Reads, p.Certs = metrics, reads, certs
 	if scrapeErr != nil {
 		p.gap(KindMetrics, "%v", scrapeErr)

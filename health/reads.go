@@ -37,6 +37,7 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 		if err != nil {
 			reads.Error, reads.byOther = err.Error(), isOther
 			reads.elsewhere = isOther && other.Cluster == p.who.cluster
+			reads.byLearner = etcd.RefusedByLearner(err)
 			break // without quorum, every further read would time out too
 		}
 		took, reads.revision = append(took, time.Since(start)), revision
@@ -45,9 +46,23 @@ func (p *probe) read(ctx context.Context, opts Options) *Reads {
 	if len(took) == 0 {
 		return reads
 	}
+	if reads.revision == 0 && p.Listed {
+		reads.revision = p.revisionAfterRead(ctx, opts.timeout())
+	}
 	slices.Sort(took)
 	reads.MinSeconds, reads.MedianSeconds = took[0].Seconds(), took[len(took)/2].Seconds()
 	return reads
+}
+
+// revisionAfterRead returns the revision of a member that has confirmed a read and then denied it, or 0.
+func (p *probe) revisionAfterRead(ctx context.Context, timeout time.Duration) int64 {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := p.client.Status(ctx, p.Endpoint)
+	if err != nil || resp.Header.GetMemberId() != p.ID {
+		return 0
+	}
+	return resp.Header.GetRevision()
 }
 
 // confirmReads reads once more through a member that has served reads. A failure replaces the earlier result.

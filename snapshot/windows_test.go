@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -60,6 +61,47 @@ func TestAWeekIsListedWithTenRequests(t *testing.T) {
 	repo.requests.Store(0)
 	if err := found.FindUntimed(t.Context(), repo); err != nil || repo.requests.Load() > 1 {
 		t.Errorf("%v; %d requests for the times of one run, want 1", err, repo.requests.Load())
+	}
+}
+
+// A run that was paused stores revisions that its successor has stored, too.
+func TestOverlappingSegmentsCostNoRequest(t *testing.T) {
+	t.Parallel()
+	repo := &counted{Store: store.NewFolder(t.TempDir())}
+	l := newLogged(t, repo)
+	paused := l.at
+	last := l.write(30)
+	l.archive()
+	snapshottest.Archive(t, repo, paused, snapshottest.Changes(t, snapshottest.Take(t, l.client), paused.First+2)[:10], l.timeOf)
+	repo.requests.Store(0)
+	f, err := repository.Age(t.Context(), repo, "", time.Hour, 0, l.timeOf(last))
+	if n := repo.requests.Load(); err != nil || f.LogRevision != last || n > 3 {
+		t.Errorf("%+v, %v after %d requests; want revision %d after 3", f, err, n, last)
+	}
+}
+
+// The first backup is kept longer than its log. The Idle still knows how long the cluster was quiet after it.
+func TestAQuietTimeBeforeAPrunedLogMakesNoGap(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	quiet := archive.Mark{Revision: l.first.Revision, To: l.first.CompletedAt().Add(time.Second)}
+	if err := (archive.Idle{ClusterID: l.at.ClusterID, Lineage: l.at.Lineage, Since: quiet, Until: quiet}).Store(t.Context(), l.repo); err != nil {
+		t.Fatal(err)
+	}
+	l.write(10)
+	second := l.save()
+	l.at.First = second.Revision + 1
+	l.write(3)
+	l.archive()
+	for _, tc := range []struct {
+		pruned  int64
+		windows int
+	}{{l.first.Revision, 2}, {second.Revision, 1}} {
+		archive.RecordPruned(t.Context(), l.repo, l.at.ClusterID, tc.pruned, l.at.Lineage)
+		found, err := repository.ReadContents(t.Context(), l.repo, "")
+		if err != nil || len(found.Windows) != tc.windows || (found.Windows[tc.windows-1].MissingBefore > 0) != (tc.windows == 2) {
+			t.Errorf("pruned up to %d: %+v, %v; want %d windows", tc.pruned, found.Windows, err, tc.windows)
+		}
 	}
 }
 

@@ -193,7 +193,11 @@ func (t *tree) hashResult(all []endpointHash) result {
 			if h.Error != "" {
 				hash = h.Error
 			}
-			rows = append(rows, []string{h.Endpoint, hash, fmt.Sprint(h.Hash.GetHashRevision())})
+			revision := fmt.Sprint(h.Hash.GetHashRevision())
+			if revision == "0" && !t.forScripts() { // after an error, and with etcd 3.5
+				revision = "-"
+			}
+			rows = append(rows, []string{h.Endpoint, hash, revision})
 		}
 		return []string{"endpoint", "hash", "hash_revision"}, rows
 	}

@@ -381,8 +381,8 @@ func TestACheckRemembersThatDataWasLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	servers.Start()
-	for range 3 {
-		checkProblem(t, m, "the revision went back from 2 to 1")
+	for _, text := range []string{"DATA WAS LOST", "DATA MAY BE LOST", "DATA MAY BE LOST"} {
+		checkProblem(t, m, text+": the revision went back from 2 to 1")
 		healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "b", "1")
 	}
 }

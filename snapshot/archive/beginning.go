@@ -63,9 +63,11 @@ func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest Base
 // prunedUpTo returns the revision up to which the log of a window was pruned. If the record is unusable, it returns 0 and
 // stores the cause in the window.
 func (f *windowFinder) prunedUpTo(ctx context.Context, w *Window) int64 {
-	upTo, err := readPruned(ctx, f.repo, f.clusterID)
-	w.prunedErr = err
-	return upTo[w.Lineage]
+	if f.pruned == nil {
+		f.pruned, f.prunedErr = readPruned(ctx, f.repo, f.clusterID)
+	}
+	w.prunedErr = f.prunedErr
+	return f.pruned[w.Lineage]
 }
 
 // readPruned returns the revision up to which the log of each lineage was pruned. The result is empty if the record is missing

@@ -19,16 +19,16 @@ func IsDamage(err error) bool {
 	return errors.Is(err, ErrManifest) || errors.Is(err, ErrForeign) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrForked)
 }
 
-// Check returns the stored size of the revisions after one up to another. It returns an error unless their segments
+// Check returns the segments with the revisions after one up to another. It returns an error unless they
 // continue each other and their data is complete. It needs no identity, because it only compares sizes.
-func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err error) {
+func (l *Log) Check(ctx context.Context, after, upTo int64) ([]*Manifest, error) {
 	segments, err := l.Segments(ctx, after, upTo)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 	if err != nil {
-		return 0, fmt.Errorf("list the log: %w", err)
+		return nil, fmt.Errorf("list the log: %w", err)
 	}
 	listed := make(map[string]int64, len(objects))
 	for _, o := range objects {
@@ -44,18 +44,18 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (size int64, err err
 			key = m.pack
 		}
 		fits := func(stored int64) bool { return stored == end || stored > end && m.pack != "" }
-		if size += m.StoredBytes; fits(listed[key]) {
+		if fits(listed[key]) {
 			continue
 		}
 		stored, err := l.Repository.Stat(ctx, key) // the listing may be outdated
 		if err != nil && !errors.Is(err, store.ErrNotExist) {
-			return 0, err
+			return nil, err
 		}
 		if !fits(stored.Size) {
-			return 0, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
+			return nil, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
 		}
 	}
-	return size, nil
+	return segments, nil
 }
 
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.

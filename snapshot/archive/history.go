@@ -120,16 +120,27 @@ func (k *linker) follow() error {
 	return nil
 }
 
-// compare orders segments that contain the same revision. One that another segment continues is the
-// better choice, then the one that reaches further.
+// compare orders segments that contain the same revision. The best choice continues those that were found. Next is that of the
+// later run, because it has the keys of the present base; then one that another segment continues; then the one that reaches further.
 func (k *linker) compare(a, b *Manifest) int {
-	if k.continued[a.StoredSHA256] != k.continued[b.StoredSHA256] {
-		if k.continued[a.StoredSHA256] {
-			return 1
-		}
-		return -1
+	return cmp.Or(
+		trueLast(k.joins(a) == nil, k.joins(b) == nil),
+		cmp.Compare(a.Writer.Epoch, b.Writer.Epoch),
+		trueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
+		cmp.Compare(a.Last, b.Last),
+		cmp.Compare(a.Name, b.Name),
+	)
+}
+
+// trueLast compares two conditions like cmp.Compare.
+func trueLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
 	}
-	return cmp.Or(cmp.Compare(a.Last, b.Last), cmp.Compare(a.Name, b.Name))
+	return -1
 }
 
 // joins returns an error unless a segment continues those that were found. If both have common

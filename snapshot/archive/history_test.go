@@ -71,6 +71,29 @@ func TestSegmentsOfTwoWritersAreOneHistory(t *testing.T) {
 	}
 }
 
+// A paused run wakes up after a run with another recipient has taken over.
+func TestTheSegmentsOfTheLaterRunArePreferred(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	setEpoch := func(m *archive.Manifest, epoch int64) {
+		m.Writer.Epoch = epoch
+		raw, err := json.Marshal(m)
+		fail(t, err)
+		_, err = repo.Put(t.Context(), m.Key(), bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))})
+		fail(t, err)
+	}
+	later := stored(t, repo, "l")
+	for _, m := range later {
+		setEpoch(m, 2)
+	}
+	second(t, repo, 15, 42, 99)
+	setEpoch(second(t, repo, 21, 28, 99), 3) // does not continue the segment before it
+	found, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).Segments(t.Context(), 16, 40)
+	if err != nil || !slices.EqualFunc(found, later, func(a, b *archive.Manifest) bool { return a.Name == b.Name }) {
+		t.Errorf("%+v, %v; want %+v", found, err, later)
+	}
+}
+
 // Where the changes of two segments differ, nobody knows which ones the cluster had.
 func TestAHistoryEndsWhereTwoSegmentsDiffer(t *testing.T) {
 	t.Parallel()

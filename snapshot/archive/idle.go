@@ -72,6 +72,12 @@ func ResumableIdle(ctx context.Context, repo store.Store, clusterID string) *Idl
 	return nil
 }
 
+// IsPruned reports whether the log after the revision of i was pruned. Nothing then shows whether the log ended there.
+func (i *Idle) IsPruned(ctx context.Context, repo store.Store) bool {
+	upTo, _ := readPruned(ctx, repo, i.ClusterID) // an unusable record proves nothing
+	return upTo[i.Lineage] > i.Until.Revision
+}
+
 // LastIdle returns the last moment at which the log contained every change, or nil if that is unknown.
 func (l *Log) LastIdle(ctx context.Context) *Mark {
 	if i := readIdle(ctx, l.Repository, l.ClusterID); i != nil && i.Lineage == l.Lineage {

@@ -130,6 +130,8 @@ type windowFinder struct {
 	bases     []Base
 	idle      *Idle // nil if there is none
 	bad       []unreadable
+	pruned    map[string]int64 // nil until prunedUpTo has read it
+	prunedErr error
 }
 
 // stretch is a part of the log without a gap.
@@ -150,21 +152,15 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	for _, b := range f.bases {
 		lineages[b.Lineage] = nil
 	}
-	overlap := false
 	for lineage := range lineages {
-		own := withoutMerged(spansIn(lineage, f.spans))
-		overlap = overlap || overlaps(own)
-		for _, s := range own {
+		for _, s := range withoutMerged(spansIn(lineage, f.spans)) {
 			if s.listed {
 				lineages[lineage] = append(lineages[lineage], part{s.first, s.last, s.bytes, s, nil})
 			}
 		}
 	}
-	if !overlap {
-		all, err := f.windows(ctx, lineages)
-		if !IsDamage(err) && !isBroken(all) {
-			return all, err
-		}
+	if all, err := f.windows(ctx, lineages); !IsDamage(err) && !isBroken(all) {
+		return all, err
 	}
 	for lineage := range lineages {
 		lineages[lineage] = nil
@@ -173,21 +169,6 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 		return nil, err
 	}
 	return f.windows(ctx, lineages)
-}
-
-// overlaps reports whether two segments contain the same revision. They may belong to different histories.
-func overlaps(spans []*span) bool {
-	last := int64(0)
-	for _, s := range spans {
-		if !s.listed { // a killed run has left data without a manifest
-			continue
-		}
-		if s.first <= last {
-			return true
-		}
-		last = s.last
-	}
-	return false
 }
 
 // readLineages reads all manifests of the log, and adds their segments to their lineages.
@@ -285,6 +266,8 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			if err := f.complete(ctx, &w, used[i]); err != nil {
 				return nil, err
 			}
+		case idle != nil && i+1 < len(all) && f.prunedUpTo(ctx, &w) > w.Last:
+			continue // the backup was kept longer than its log
 		case idle != nil:
 			w.To = Later(w.To, idle.Until.To)
 		case i+1 == len(all) && f.idle != nil && f.idle.Lineage == lineage && f.idle.Until.Revision > w.Last: // its log is lost

@@ -29,12 +29,17 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	if err == nil && !a.checkSignature(ctx, base) {
 		return
 	}
-	size := int64(0)
+	var segments []*archive.Manifest
 	if err == nil {
-		size, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
+		segments, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
 	}
 	switch {
 	case err == nil:
+		size := int64(0)
+		for _, m := range segments {
+			size += m.StoredBytes
+			a.requireRecipients(m.Recipients)
+		}
 		a.state.setLogBytes(size)
 	case isUnusable(err), errors.Is(err, repository.ErrNoBackup):
 		a.warn("the end of the archive cannot be restored: %v", err)
@@ -70,17 +75,21 @@ func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Ma
 	if newest != nil {
 		used = append(used, newest.Recipients)
 	}
-	own := a.Save.RecipientNames()
-	if len(own) == 0 && len(slices.Concat(used...)) > 0 {
+	if len(a.Save.RecipientNames()) == 0 && len(slices.Concat(used...)) > 0 {
 		a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the archive are; to encrypt them, restart with --encrypt-to")
 	}
 	if base != nil && newest != nil && (newest.Lineage != base.Lineage || newest.Last <= revisionOf(base)) { // a restore needs only the base
 		used = used[:1]
 	}
 	for _, recipients := range used {
-		if slices.ContainsFunc(own, func(name string) bool { return !slices.Contains(recipients, name) }) {
-			a.state.renew("the archive is not encrypted to all recipients of this run")
-		}
+		a.requireRecipients(recipients)
+	}
+}
+
+// requireRecipients makes a new base due unless the recipients of a base or a segment include those of this run.
+func (a *archiver) requireRecipients(recipients []string) {
+	if slices.ContainsFunc(a.Save.RecipientNames(), func(name string) bool { return !slices.Contains(recipients, name) }) {
+		a.state.renew("the archive is not encrypted to all recipients of this run")
 	}
 }
 

@@ -33,6 +33,29 @@ func TestANewRecipientGetsANewBase(t *testing.T) {
 	r.checkBases("after that", 2)
 }
 
+// Two runs were stopped before their bases were stored, so only a segment in the middle has another recipient.
+func TestEverySegmentSinceTheBaseNeedsTheRecipient(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.checkBases("at first", 1)
+	first, own := r.bases()[0].Name, r.Save.Recipients
+	other, err := age.GenerateX25519Identity()
+	fail(t, err)
+	for _, r.Save.Recipients = range [][]age.Recipient{{other.Recipient()}, own} {
+		r.write(2)
+		r.once()
+		objects, err := r.Repository.List(t.Context(), "")
+		fail(t, err)
+		for _, o := range objects {
+			if name, ok := repository.ParseKey(o.Key); ok && name.Base != first {
+				fail(t, r.Repository.Delete(t.Context(), o.Key))
+			}
+		}
+	}
+	r.checkBases("with the first recipient", 2)
+	r.checkBases("after that", 2)
+}
+
 func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 	t.Parallel()
 	r := newEncryptedRig(t)

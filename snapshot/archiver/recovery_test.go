@@ -24,6 +24,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // once archives the changes up to now.
@@ -389,5 +390,37 @@ func TestABaseWithoutASegmentIsAGapBesideAnotherLineage(t *testing.T) {
 	r.create("new", 5)
 	if r.once(); !r.reported("no segment follows the base") {
 		t.Errorf("the gap is not reported: %q", r.events)
+	}
+}
+
+// The Idle is older than the segments that were pruned, so it is not the end of the log.
+func TestARunDoesNotContinueAPrunedLog(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo := r.Repository
+	stop := start(t, r.Options)
+	cluster := ""
+	etcdtest.Until(t, "an Idle", func(ctx context.Context) bool {
+		for _, b := range r.bases() {
+			cluster = b.ClusterID
+		}
+		return cluster != "" && archive.ResumableIdle(ctx, repo, cluster) != nil
+	})
+	fail(t, stop())
+	r.Repository = refusingIdle{repo}
+	r.create("kept/", 3)
+	r.once()
+	r.Repository = repo
+	compacted := r.write(2)
+	r.saveBackup()
+	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
+	fail(t, err)
+	if left := r.segments(); len(left) > 0 {
+		t.Fatalf("%d segments are left", len(left))
+	}
+	_, err = r.client.Compact(t.Context(), compacted)
+	fail(t, err)
+	if r.once(); r.reported("gap in the log") || r.reported("lacks") {
+		t.Errorf("a gap was reported: %q", r.events)
 	}
 }

@@ -116,6 +116,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest
 	switch {
 	case idle == nil, slices.Contains(latest.Apart, idle.Lineage):
 	case idle.Until.Revision > revisionOf(latest): // its segments are lost, or it belongs to newest
+	case newest == nil && idle.Until.Revision < revisionOf(latest) && idle.IsPruned(ctx, a.Repository):
 	case a.unsure, idle.Until.Revision > newest.Last, idle.Lineage == latest.Lineage && idle.Lineage != newest.Lineage:
 		a.end, a.unsure = new(follower.AfterIdle(idle)), false
 		if a.end.Origin == end.Origin {

@@ -1,0 +1,76 @@
+package live_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/process"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
+)
+
+// A denied read does not return the revision.
+func TestAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35})
+	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	client := healthtest.Connect(t, member.Endpoint)
+	healthtest.Put(t, client, "a", "1")
+	etcdtest.EnableAuth(t, client, "secret", etcdtest.User{Name: "monitor", Password: "secret", Prefix: "other/"})
+	m.Doors.Dial = func(_ context.Context, endpoint string) (health.Client, error) {
+		return clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Username: "monitor", Password: "secret"})
+	}
+	awaitAnswers(t, m, 1)
+	member.Kill()
+	if err := os.RemoveAll(member.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	servers.Start()
+	checkProblem(t, m, "the revision went back from 2 to 1")
+}
+
+// Without a user, the members refuse their status. A learner also refuses reads, which is no problem.
+func TestALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36})
+	client, learner := etcdtest.Client(t, servers.Members[0].Endpoint), servers.Join(t)
+	if _, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
+		t.Fatal(err)
+	}
+	learner.Start()
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1]}
+	awaitAnswers(t, m, 2)
+	etcdtest.EnableAuth(t, client, "secret")
+	var tick *live.Tick
+	etcdtest.Until(t, "the refusals", func(ctx context.Context) bool {
+		tick, _ = m.Measure(ctx) // nil after an error
+		return tick != nil && !slices.ContainsFunc(tick.Members, func(m health.Member) bool { return m.Status != nil })
+	})
+	if tick.Verdict != health.Unknown {
+		t.Errorf("%s with %+v", tick.Verdict, tick.Problems)
+	}
+}
+
+// A gRPC proxy returns a member list of its own.
+func TestAGRPCProxyIsNoMember(t *testing.T) {
+	t.Parallel()
+	servers, address, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.ReservePort(t), t.TempDir()
+	proxy := process.Start(t, process.Command{Path: reference.Path(t, reference.Etcd36), Log: filepath.Join(dir, "log"), Args: []string{
+		"grpc-proxy", "start", "--endpoints", servers.Endpoints()[0], "--listen-addr", address, "--advertise-client-url", address, "--data-dir", dir,
+	}})
+	proxy.Await(func(context.Context) bool { return strings.Contains(proxy.Log(), "started gRPC proxy") })
+	tick, err := (&live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{"http://" + address}}).Measure(t.Context())
+	if err != nil || tick.Verdict != health.Unknown || !strings.Contains(fmt.Sprint(tick.Gaps), "this is a gRPC proxy") {
+		t.Errorf("%+v, %v", tick, err)
+	}
+}
