@@ -89,7 +89,10 @@ func consistencyWords(w io.Writer, c content.Consistency) {
 		return
 	}
 	output.State(w, strings.ToUpper(string(c.Result)))
-	fmt.Fprintf(w, " at revision %d\n", c.Revision)
+	if c.Revision > 0 {
+		fmt.Fprintf(w, " at revision %d", c.Revision)
+	}
+	fmt.Fprintln(w)
 	if c.Ahead != "" {
 		output.Text(w, 0, c.Ahead)
 	}

@@ -67,7 +67,8 @@ func verifyResult(results []*repository.Verification) output.Result {
 			}
 		},
 		Optional: []string{"took"},
-		Shared:   map[string]string{"backup": "backup"},
+		WideOnly: []string{"backup"},
+		Shared:   map[string]string{"id": "backup"},
 		Table: func() ([]string, [][]string) {
 			var rows [][]string
 			for _, v := range results {
@@ -75,7 +76,7 @@ func verifyResult(results []*repository.Verification) output.Result {
 					rows = append(rows, []string{v.Name, c.Name, string(c.Result), c.Detail, output.Seconds(c.TookSeconds)})
 				}
 			}
-			return []string{"backup", "check", "result", "detail", "took"}, rows
+			return withShortIDs([]string{"backup", "check", "result", "detail", "took"}, rows)
 		},
 	}
 }

@@ -15,8 +15,8 @@ type firstCluster struct {
 	id        uint64
 	members   []Member // the last known ones
 	strangers []string // silent endpoints of the caller that belonged to no member; they may have the data
-	revision  int64    // the highest one that a linearizable read has returned
-	fellTo    int64    // a lower one that a later read has returned, else 0
+	revision  int64    // the highest one that a member has reported
+	fellTo    int64    // a lower one that a later linearizable read has returned, else 0
 	latest    int64    // the one that the last read has returned
 }
 
@@ -28,13 +28,16 @@ func (f *Facts) keepFirst(previous *Facts) {
 	if !f.Cluster.HasList() || f.displaced() != nil {
 		return
 	}
-	first, revision := firstCluster{id: f.Cluster.ID}, int64(0)
+	first, revision, applied := firstCluster{id: f.Cluster.ID}, int64(0), int64(0)
 	for _, m := range f.Members {
 		if !m.Listed && !m.Reachable {
 			first.strangers = append(first.strangers, m.Endpoint)
 		}
 		if m.Reads != nil {
 			revision = max(revision, m.Reads.revision)
+		}
+		if m.Listed && m.Status != nil { // also without quorum, because etcd applies only committed entries
+			applied = max(applied, m.Status.Revision)
 		}
 	}
 	if f.first != nil {
@@ -43,7 +46,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
 	} else if first.fellTo == 0 {
-		first.revision = max(first.revision, revision)
+		first.revision = max(first.revision, revision, applied)
 	}
 	first.latest = cmp.Or(revision, first.latest)
 	f.first = &first

@@ -282,8 +282,7 @@ func compareHashes(ctx context.Context, probes []*probe, voters int) (*Hashes, [
 	case h.Ahead+h.Behind != "":
 		gaps = append(gaps, Gap{Check: KindHash, Reason: h.Ahead + h.Behind})
 	default:
-		gaps = append(gaps, Gap{Check: KindHash, Reason: fmt.Sprintf(
-			"no two of %d members returned a hash for the same revision and compact revision", len(sources))})
+		gaps = append(gaps, Gap{Check: KindHash, Reason: "no two members returned a hash for the same revision and compact revision"})
 	}
 	return &h, gaps
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -49,6 +50,30 @@ func TestPruningKeepsTheLogOfKeptBackups(t *testing.T) {
 	for _, rev := range []int64{second.Revision + 1, l.at.First - 1} {
 		if _, value, err := l.restore(repository.Moment{Revision: rev}); err != nil || value != l.values[rev] {
 			t.Errorf("revision %d after pruning: %q, %v", rev, value, err)
+		}
+	}
+}
+
+// By its own time, the second backup is older than the log that must be kept.
+func TestABackupWithAWrongTimeDoesNotShortenTheLog(t *testing.T) {
+	t.Parallel()
+	for _, wrong := range []bool{false, true} {
+		l := newLogged(t, store.NewFolder(t.TempDir()))
+		l.write(30)
+		second := l.save()
+		l.write(10)
+		snapshottest.Archive(t, l.repo, l.at, snapshottest.Changes(t, snapshottest.Take(t, l.client), l.first.Revision), func(revision int64) time.Time {
+			if revision <= second.Revision && !wrong {
+				return second.CreatedAt
+			}
+			return l.timeOf(revision)
+		})
+		before := l.logObjects()
+		_, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{
+			Policy: retention.Policy{Last: 1, Log: time.Nanosecond}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
+		})
+		if kept := l.logObjects() == before; err != nil || kept != wrong {
+			t.Errorf("wrong time %t: %d of %d objects are left, %v", wrong, l.logObjects(), before, err)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -37,6 +38,25 @@ func TestAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
 	}
 	servers.Start()
 	checkProblem(t, m, "the revision went back from 2 to 1")
+}
+
+// The monitor is started without quorum, so no read ever returns the revision that is lost.
+func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	healthtest.Put(t, healthtest.Connect(t, servers.Members[0].Endpoint), "a", "1")
+	servers.Members[1].Kill()
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{Timeout: 2 * time.Second}}
+	checkProblem(t, m, "")
+	servers.Members[0].Kill()
+	for _, member := range servers.Members {
+		if err := os.RemoveAll(member.DataDir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	servers.Start()
+	m.Options.Timeout = time.Minute
+	checkProblem(t, m, "DATA WAS LOST")
 }
 
 // Without a user, the members refuse their status. A learner also refuses reads, which is no problem.

@@ -19,12 +19,15 @@ func IsDamage(err error) bool {
 	return errors.Is(err, ErrManifest) || errors.Is(err, ErrForeign) || errors.Is(err, ErrDamaged) || errors.Is(err, ErrForked)
 }
 
-// Check returns the segments with the revisions after one up to another. It returns an error unless they
+// Check returns the history after one revision up to another. It returns an error unless its segments
 // continue each other and their data is complete. It needs no identity, because it only compares sizes.
-func (l *Log) Check(ctx context.Context, after, upTo int64) ([]*Manifest, error) {
-	segments, err := l.Segments(ctx, after, upTo)
+func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
+	h, err := l.History(ctx, after, upTo)
 	if err != nil {
 		return nil, err
+	}
+	if h.Broken != nil {
+		return nil, h.Broken
 	}
 	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 	if err != nil {
@@ -35,7 +38,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) ([]*Manifest, error)
 		listed[o.Key] = o.Size
 	}
 	var merged mergedSegments
-	for i, m := range segments {
+	for i, m := range h.Segments {
 		if _, found := listed[m.DataKey()]; !found && m.pack == "" { // another run may have merged it
 			m = cmp.Or(merged.find(ctx, l, m.Name), m)
 		}
@@ -52,18 +55,23 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) ([]*Manifest, error)
 			return nil, err
 		}
 		if !fits(stored.Size) {
-			return nil, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, segments[:i]))
+			return nil, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, h.Segments[:i]))
 		}
 	}
-	return segments, nil
+	return h, nil
 }
 
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.
 // It returns false if this part of the log is missing, damaged or denied, because a base must make the log before it unnecessary.
 func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) (bool, error) {
 	h, err := l.History(ctx, last.Rev.Main-1, base+1)
-	if err != nil || h.Broken != nil || len(h.Segments) == 0 {
+	switch {
+	case err != nil:
 		return false, err
+	case errors.Is(h.Broken, ErrForked): // the log after the base may belong to the other history
+		return true, nil
+	case h.Broken != nil, len(h.Segments) == 0:
+		return false, nil
 	}
 	found := false
 	err = l.Each(ctx, last.Rev.Main-1, last.Rev.Main, func(r *mvccdb.Record) error {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -91,7 +92,9 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		}
 	}
 	var unusable []error
+	var forked error
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
+	others := onlyIn(spansOf(c.ClusterID, there), spans)
 	for i, s := range spans {
 		if slices.ContainsFunc(s.keys, func(key string) bool { return !have[key] }) {
 			segments, err := c.readSpan(ctx, s)
@@ -101,10 +104,16 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 			case errors.Is(err, store.ErrUnreachable):
 				return err
 			case err == nil:
-				err = c.copySpan(ctx, s, segments, have, i == len(spans)-1)
-				if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, store.ErrNotExist) {
+				if err = c.checkSameHistory(ctx, segments, spans, others); err == nil {
+					err = c.copySpan(ctx, s, segments, have, i == len(spans)-1)
+				}
+				if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrForked) && !errors.Is(err, store.ErrNotExist) {
 					return err
 				}
+			}
+			if errors.Is(err, ErrForked) {
+				forked = cmp.Or(forked, err) // once is enough
+				continue
 			}
 			if err != nil {
 				unusable = append(unusable, c.unlessDeleted(ctx, s, err))
@@ -113,7 +122,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		}
 		c.result.Revision = max(c.result.Revision, s.last)
 	}
-	return errors.Join(unusable...)
+	return errors.Join(append(unusable, forked)...)
 }
 
 // unlessDeleted returns store.ErrNotExist instead of cause if a segment was deleted while it was read.

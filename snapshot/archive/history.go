@@ -21,6 +21,8 @@ type History struct {
 	// Broken is the reason why the log does not continue after Last. It is nil if Last is the end
 	// of the log, or the requested end.
 	Broken error
+	// Uncompared means that segments overlap whose changes could not be compared, usually because they are encrypted.
+	Uncompared bool
 }
 
 // Auth returns the state of users and roles at the end of the history, if it is known.
@@ -225,6 +227,7 @@ func (l *Log) settle(ctx context.Context, h *History, d doubt) error {
 		var err error
 		switch sums[i], err = l.hashes(ctx, m, d.first, d.last); {
 		case errors.Is(err, codec.ErrNoIdentity), errors.Is(err, ErrDamaged), errors.Is(err, ErrForeign), errors.Is(err, store.ErrNotExist):
+			h.Uncompared = true
 			return nil
 		case err != nil:
 			return err

@@ -24,6 +24,8 @@ type Idle struct {
 	Lineage   string `json:"lineage"`
 	Since     Mark   `json:"since"` // the first mark of the last revision
 	Until     Mark   `json:"until"` // the newest mark of the same revision
+	// Previous is the StoredSHA256 of the segment that ends at the revision, or "" after a base.
+	Previous string `json:"previous,omitempty"`
 	// LastTransaction is that of the revision, as in a Manifest. It is "" if it is unknown.
 	LastTransaction string  `json:"lastTransaction,omitempty"`
 	Lock            string  `json:"lock,omitempty"`   // as in a Manifest

@@ -3,7 +3,10 @@ package archive
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // Written returns the period in which the last revision of a history was written. base is the backup before the history. An
@@ -59,4 +62,13 @@ func (l *Log) marksIn(ctx context.Context, m *Manifest) (all []Mark) {
 		return nil
 	}
 	return all
+}
+
+// MayBeWrittenAfter reports whether the log shows that a revision was written after a time, or cannot be read there. objects is
+// a listing of the log.
+func (l *Log) MayBeWrittenAfter(ctx context.Context, objects []store.Object, revision int64, t time.Time) bool {
+	spans := slices.DeleteFunc(spansIn(l.Lineage, spansOf(l.ClusterID, objects)), func(s *span) bool { return !s.listed || s.first > revision })
+	segments, bad, err := l.manifests(ctx, spans[max(0, len(spans)-2):], 0, revision) // the last one may have no earlier mark
+	isLater := func(m *Mark) bool { return m != nil && m.Revision < revision && m.From.After(t) }
+	return err != nil || len(bad) > 0 || slices.ContainsFunc(segments, func(m *Manifest) bool { return isLater(m.FirstMark) || isLater(m.LastMark) })
 }

@@ -29,18 +29,22 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 	if err == nil && !a.checkSignature(ctx, base) {
 		return
 	}
-	var segments []*archive.Manifest
+	var h *archive.History
 	if err == nil {
-		segments, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
+		h, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
 	}
 	switch {
 	case err == nil:
 		size := int64(0)
-		for _, m := range segments {
+		a.requireRecipients(base.Recipients)
+		for _, m := range h.Segments {
 			size += m.StoredBytes
 			a.requireRecipients(m.Recipients)
 		}
 		a.state.setLogBytes(size)
+		if h.Uncompared { // if they differ, a restore stops there
+			a.state.renew("two runs have archived the same revisions, and their segments cannot be compared")
+		}
 	case isUnusable(err), errors.Is(err, repository.ErrNoBackup):
 		a.warn("the end of the archive cannot be restored: %v", err)
 		a.state.lose()

@@ -7,6 +7,7 @@ import (
 	"aead.dev/minisign"
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -53,6 +54,46 @@ func TestEverySegmentSinceTheBaseNeedsTheRecipient(t *testing.T) {
 		}
 	}
 	r.checkBases("with the first recipient", 2)
+	r.checkBases("after that", 2)
+}
+
+// A backup with a forgotten recipient is newer than the base of the archive.
+func TestARestoreUsesABaseThatItsIdentityFits(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	forgotten := r.Save
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.Save.Recipients = []age.Recipient{id.Recipient()}
+	stop := start(t, r.Options)
+	r.awaitLog()
+	r.create("kept/", 3)
+	_, err = snapshot.Save(t.Context(), r.Source, r.Repository, forgotten)
+	fail(t, err)
+	last := r.write(3)
+	r.awaitArchived(last)
+	fail(t, stop())
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{
+		Moment: repository.Moment{Revision: last}, Identities: []age.Identity{id},
+	})
+	fail(t, err)
+	fail(t, o.Close())
+}
+
+// Nobody knows whether the segments of both runs have the same changes, so a restore of the end must not need them.
+func TestEncryptedSegmentsThatOverlapCauseABase(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.checkBases("at first", 1)
+	r.checkBases("before the overlap", 1)
+	all := r.segments()
+	m := *all[len(all)-1]
+	data, _, err := r.Repository.Get(t.Context(), m.DataKey())
+	fail(t, err)
+	defer data.Close()
+	m.Name, m.Writer.Run = m.Name[:len(m.Name)-8]+"22222222", "22222222"
+	fail(t, m.Store(t.Context(), r.Repository, data))
+	r.checkBases("after the overlap", 2)
 	r.checkBases("after that", 2)
 }
 

@@ -393,34 +393,58 @@ func TestABaseWithoutASegmentIsAGapBesideAnotherLineage(t *testing.T) {
 	}
 }
 
-// The Idle is older than the segments that were pruned, so it is not the end of the log.
-func TestARunDoesNotContinueAPrunedLog(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 1)
-	repo := r.Repository
-	stop := start(t, r.Options)
-	cluster := ""
-	etcdtest.Until(t, "an Idle", func(ctx context.Context) bool {
-		for _, b := range r.bases() {
-			cluster = b.ClusterID
-		}
-		return cluster != "" && archive.ResumableIdle(ctx, repo, cluster) != nil
-	})
-	fail(t, stop())
-	r.Repository = refusingIdle{repo}
+// pruneTheLog leaves a backup, and an Idle that is older than the last segment was. It returns the revision of the backup.
+func (r *rig) pruneTheLog() int64 {
+	t, repo := r.t, r.Repository
+	t.Helper()
 	r.create("kept/", 3)
 	r.once()
+	r.write(2)
+	r.awaitIdle()
+	r.Repository = refusingIdle{repo}
+	r.write(2)
+	r.once()
 	r.Repository = repo
-	compacted := r.write(2)
-	r.saveBackup()
+	r.write(2)
+	backup := r.saveBackup()
 	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now})
 	fail(t, err)
 	if left := r.segments(); len(left) > 0 {
 		t.Fatalf("%d segments are left", len(left))
 	}
-	_, err = r.client.Compact(t.Context(), compacted)
+	return backup.Revision
+}
+
+// awaitIdle runs an archiver until an Idle follows its last segment.
+func (r *rig) awaitIdle() {
+	r.t.Helper()
+	revision, stop := r.revision(), start(r.t, r.Options)
+	etcdtest.Until(r.t, "an Idle", func(ctx context.Context) bool {
+		idle := archive.ResumableIdle(ctx, r.Repository, r.bases()[0].ClusterID)
+		return idle != nil && idle.Until.Revision > revision
+	})
+	fail(r.t, stop())
+}
+
+// A copy may still have the segment before the new one.
+func TestAPrunedLogIsContinuedWithItsLink(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.pruneTheLog()
+	last := r.write(3)
+	if r.once(); r.reported("gap in the log") || r.segments()[0].Previous == "" {
+		t.Errorf("%+v, %q; want a link, and no gap", r.segments()[0], r.events)
+	}
+	r.checkEnd(last)
+}
+
+func TestPrunedRevisionsAreNoPartOfAGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	backup := r.pruneTheLog()
+	_, err := r.client.Compact(t.Context(), r.write(5))
 	fail(t, err)
-	if r.once(); r.reported("gap in the log") || r.reported("lacks") {
-		t.Errorf("a gap was reported: %q", r.events)
+	if r.once(); !r.reported(fmt.Sprintf("the log lacks revisions %d to", backup+1)) {
+		t.Errorf("no gap after revision %d: %q", backup, r.events)
 	}
 }

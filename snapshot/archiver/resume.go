@@ -85,9 +85,8 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.state.resume(*a.end, base)
 	if a.unsure {
 		a.state.forget()
-		if base.Writer.Base != "" && now.Header.GetRevision() > a.end.First {
-			a.warn("gap in the log: no segment follows the base of an earlier run at revision %d; the log continues after a new base", a.end.First-1)
-			a.skipped = true
+		if a.skipped = (a.skipped || base.Writer.Base != "") && now.Header.GetRevision() > a.end.First; a.skipped {
+			a.warn("gap in the log: no segment follows the base at revision %d; the log continues after a new base", a.end.First-1)
 			a.state.lose()
 		}
 		return nil
@@ -116,11 +115,13 @@ func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest
 	switch {
 	case idle == nil, slices.Contains(latest.Apart, idle.Lineage):
 	case idle.Until.Revision > revisionOf(latest): // its segments are lost, or it belongs to newest
-	case newest == nil && idle.Until.Revision < revisionOf(latest) && idle.IsPruned(ctx, a.Repository):
 	case a.unsure, idle.Until.Revision > newest.Last, idle.Lineage == latest.Lineage && idle.Lineage != newest.Lineage:
 		a.end, a.unsure = new(follower.AfterIdle(idle)), false
 		if a.end.Origin == end.Origin {
 			a.end.RaftOffset = end.RaftOffset
+		}
+		if newest == nil && a.end.First < end.First && idle.IsPruned(ctx, a.Repository) && !a.watchProvesEnd(ctx) {
+			a.end, a.unsure, a.skipped = &end, true, true // the pruned revisions are no part of the gap
 		}
 	}
 }

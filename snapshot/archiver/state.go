@@ -57,6 +57,7 @@ type state struct {
 	apart     string               // the last lineage whose log the cluster did not continue
 	lastTxn   string               // fingerprint of the transaction with which the log ends, "" if it is unknown
 	proof     archive.ContentProof // of the same transaction
+	previous  string               // SHA-256 of the segment with which the log ends, "" after a base
 	timing    *archive.Timing      // at the end of the log, nil if it is unknown
 	changed   chan struct{}        // has a value if a status report is due
 
@@ -100,7 +101,7 @@ func (s *state) resume(end follower.Position, base *repository.Manifest) {
 	s.cluster = end.ClusterID
 	s.lineage, s.auth, s.baseAuth, s.logBytes = end.Lineage, end.Auth, end.Auth, 0
 	s.status.Revision, s.lastTxn, s.proof, s.timing = end.First-1, end.LastTransaction, end.Proof, end.Timing
-	s.base = base
+	s.base, s.previous = base, end.Previous
 	if base != nil && base.Lineage != end.Lineage {
 		s.base = nil
 	}
@@ -127,7 +128,7 @@ func (s *state) begin(end follower.Position) {
 	if s.lineage != end.Lineage {
 		s.live, s.since, s.auth = archive.Mark{}, archive.Mark{}, mvccdb.Auth{}
 	}
-	s.lastTxn, s.proof, s.timing = end.LastTransaction, end.Proof, end.Timing
+	s.lastTxn, s.proof, s.timing, s.previous = end.LastTransaction, end.Proof, end.Timing, end.Previous
 	s.notify()
 	s.cluster, s.lineage, s.status.Revision = end.ClusterID, end.Lineage, end.First-1
 	if s.base != nil && (s.base.Lineage != end.Lineage || revisionOf(s.base) < end.First-1) {
@@ -168,6 +169,7 @@ func (s *state) stored(m *archive.Manifest) {
 	s.status.Bytes += m.StoredBytes
 	s.logBytes += m.StoredBytes
 	s.status.Revision, s.lastTxn, s.proof, s.timing = m.Last, m.LastTransaction, m.ContentProof, m.Timing
+	s.previous = m.StoredSHA256
 	s.notify()
 	if m.LastMark != nil {
 		s.status.CompleteUntil = m.LastMark.To
@@ -201,7 +203,7 @@ func (s *state) idle() *archive.Idle {
 	}
 	return &archive.Idle{
 		ClusterID: s.cluster, Lineage: s.lineage, Since: s.since, Until: s.live, LastTransaction: s.lastTxn, Lock: s.lock, Timing: s.timing,
-		ContentProof: s.proof, Auth: s.auth,
+		ContentProof: s.proof, Auth: s.auth, Previous: s.previous,
 	}
 }
 

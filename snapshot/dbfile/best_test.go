@@ -33,6 +33,8 @@ func TestADirectoryThatLacksCommittedWritesIsNeverTheBest(t *testing.T) {
 	withoutLog.Log = nil
 	withoutDatabase := damaged(member(t, "m1", 5, 5, 2, 2, 2, 2, 2), "no database")
 	withoutDatabase.Report = nil
+	purged := member(t, "m1", 5, 5, 2, 2, 2, 2, 2)
+	purged.Log.terms, purged.Log.First = []termRun{{4, 2}}, 4
 	logElsewhere := member(t, "m3", 2, 2, 2, 2)
 	logElsewhere.WALDir = "/wal/m3"
 	for name, tc := range map[string]struct {
@@ -46,6 +48,9 @@ func TestADirectoryThatLacksCommittedWritesIsNeverTheBest(t *testing.T) {
 		},
 		"one was started alone": {
 			[]*Candidate{member(t, "m1", 5, 1, 2, 2, 2, 2, 2), member(t, "m3", 3, 3, 2, 2, 3)}, 1, "entry 3 was committed in both", "--force-new-cluster",
+		},
+		"one was started with an empty disk, and the logs have no common entry": {
+			[]*Candidate{purged, member(t, "m3", 3, 3, 2, 2, 3)}, 1, "committed entries up to 5, but the second has a later term", "an empty disk",
 		},
 		"the newest has a damaged log": {
 			[]*Candidate{damaged(member(t, "m1", 5, 5, 2, 2, 2, 2, 2), "damaged"), member(t, "m3", 2, 2, 2, 2)}, 1, "m1 contains committed entries up to 5", "m1/member/snap/db --skip-hash-check",

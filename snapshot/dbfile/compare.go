@@ -88,12 +88,13 @@ func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Ca
 // writes: two directories have different histories, or one that cannot be used
 // contains committed entries that the best one lacks.
 func checkBest(all []*Candidate, best int) error {
+	const twoHistories = "one of them was probably started with an empty disk, or with --force-new-cluster; restore from another one. " +
+		"To compare them, list the keys of each:\n  etcdkit db keys DIR"
 	for i, a := range all {
 		for _, b := range all[i+1:] {
 			if index, differ := firstDifference(a, b); differ {
 				return hint.With(fmt.Errorf("%w: %s and %s have different histories: entry %d was committed in both, but with different terms",
-					ErrUndecided, a.DataDir, b.DataDir, index),
-					"one of them was probably started with --force-new-cluster; restore from another one. To compare them, list the keys of each:\n  etcdkit db keys DIR")
+					ErrUndecided, a.DataDir, b.DataDir, index), twoHistories)
 			}
 		}
 	}
@@ -102,8 +103,12 @@ func checkBest(all []*Candidate, best int) error {
 	}
 	_, end := all[best].LastEntry()
 	for _, c := range all {
-		if c.Usable() || c.committed() <= end {
+		if c.committed() <= end {
 			continue
+		}
+		if c.Usable() { // in one history, the leader of a later term has all committed entries
+			return hint.With(fmt.Errorf("%w: %s and %s have different histories: the first has committed entries up to %d, but the second has a later term and ends at entry %d",
+				ErrUndecided, c.DataDir, all[best].DataDir, c.committed(), end), twoHistories)
 		}
 		err := fmt.Errorf("%w: %s contains committed entries up to %d, but cannot be used as it is; the best of the others, %s, ends at entry %d",
 			ErrUndecided, c.DataDir, c.committed(), all[best].DataDir, end)

@@ -264,7 +264,7 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 // AfterIdle returns the position at the end of a log that has no segment after its base.
 func AfterIdle(i *archive.Idle) Position {
 	return Position{
-		Origin:          archive.Origin{ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1},
+		Origin:          archive.Origin{ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1, Previous: i.Previous},
 		LastTransaction: i.LastTransaction, LastContent: i.LastContent, Proof: i.ContentProof,
 	}
 }

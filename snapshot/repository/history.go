@@ -25,7 +25,7 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 		return err
 	}
 	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: revision %d differs", ErrBase, r.base.Name, last.Rev.Main),
-		"the cluster was probably rolled back after this backup; restore from another one:%s",
+		"the cluster was probably rolled back; restore this backup without the log, or restore the log from another backup:%s",
 		hint.Command("etcdkit", "snapshot", "restore", r.spare, "--to-revision", fmt.Sprint(r.revision)))
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -270,12 +271,23 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	return f.resolveTime(ctx, r, before, after)
 }
 
-// chooseBase sets the backup from which the log leads to the revision. A backup that was still being stored when the
-// revision was written is only chosen if no older one fits. Otherwise, a member that is restored later could get
-// another backup, and with it another cluster ID.
+// chooseBase sets the backup from which the log leads to the revision. It prefers those that the identities can decrypt.
 func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 	f.Revision = r.revision
 	bases := f.bases()
+	readable := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return codec.LocksOut(b.Recipients, f.identities) })
+	if len(readable) > 0 && len(readable) < len(bases) {
+		if err := f.chooseAmong(ctx, r, readable); err == nil || errors.Is(err, store.ErrUnreachable) {
+			return err
+		}
+	}
+	return f.chooseAmong(ctx, r, bases)
+}
+
+// chooseAmong is chooseBase for some backups. A backup that was still being stored when the
+// revision was written is only chosen if no older one fits. Otherwise, a member that is restored later could get
+// another backup, and with it another cluster ID.
+func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup) error {
 	var broken error
 	tries := 0
 	for _, b := range newestFirst(bases) {

@@ -19,8 +19,9 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		return 0, nil
 	}
 	since := d.now.Add(-d.Log)
+	isOld := d.olderThan(ctx, since)
 	enough := func(all []*repository.Backup) bool {
-		return slices.ContainsFunc(all, func(b *repository.Backup) bool { return d.covers(b) && b.Good() && !b.CompletedAt().After(since) })
+		return slices.ContainsFunc(all, func(b *repository.Backup) bool { return d.covers(b) && b.Good() && isOld(b) })
 	}
 	all, err := d.Newest(ctx, repository.Readers, enough)
 	if err != nil {
@@ -37,7 +38,7 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		}
 		first := w.Bases[0]
 		for _, b := range all { // oldest first
-			if slices.Contains(w.Bases, b.Name) && !b.CompletedAt().After(since) {
+			if slices.Contains(w.Bases, b.Name) && isOld(b) {
 				first = b.Name
 			}
 		}
@@ -48,7 +49,20 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		}
 		d.keepForLog(append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)...)
 	}
-	return d.keepBeforeGap(all, since, upTo), nil
+	return d.keepBeforeGap(all, isOld, upTo), nil
+}
+
+// olderThan returns a function that reports whether a backup was complete at a time. The log must agree: a backup from a clock
+// that is behind would make the newest part of the log look old.
+func (d *decider) olderThan(ctx context.Context, t time.Time) func(*repository.Backup) bool {
+	known := make(map[string]bool)
+	return func(b *repository.Backup) bool {
+		if _, found := known[b.Name]; !found {
+			log := &archive.Log{Repository: d.Repo, ClusterID: b.ClusterID, Lineage: b.Lineage}
+			known[b.Name] = !b.CompletedAt().After(t) && !log.MayBeWrittenAfter(ctx, d.Logs[b.ClusterID], b.EarliestRevision(), t)
+		}
+		return known[b.Name]
+	}
 }
 
 // keepUnread keeps the backups that the search for bases could not read. If the search ended early, it also keeps those that
@@ -63,12 +77,12 @@ func (d *decider) keepUnread(read []*repository.Backup, complete bool) {
 	}
 }
 
-// keepBeforeGap keeps the log before upTo, and its base, if the kept windows begin later than since. The gap before them
+// keepBeforeGap keeps the log before upTo, and its base, if the kept windows begin with a backup that is not old. The gap before them
 // may not exist: a base may be unreadable at the moment, or the listing may lack an object. It returns the new upTo.
-func (d *decider) keepBeforeGap(all []*repository.Backup, since time.Time, upTo int64) int64 {
+func (d *decider) keepBeforeGap(all []*repository.Backup, isOld func(*repository.Backup) bool, upTo int64) int64 {
 	var base *repository.Backup
 	for _, b := range all { // oldest first
-		if d.covers(b) && b.Good() && (base == nil || !b.CompletedAt().After(since)) {
+		if d.covers(b) && b.Good() && (base == nil || isOld(b)) {
 			base = b
 		}
 	}
@@ -76,7 +90,7 @@ func (d *decider) keepBeforeGap(all []*repository.Backup, since time.Time, upTo 
 		return upTo
 	}
 	d.keepForLog(base.Name)
-	if base.CompletedAt().After(since) {
+	if !isOld(base) {
 		return 1 // no segment ends with the first revision
 	}
 	return min(upTo, base.EarliestRevision())

@@ -1,0 +1,89 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// A repository can be rolled back with its cluster, for example on one virtual machine. It then continues its lineage with other
+// changes, and only a copy still has the earlier ones. Both histories in one log would make each of them impossible to restore.
+
+// onlyIn returns the complete segments and packs of one listing that another one lacks.
+func onlyIn(all, other []*span) []*span {
+	shared := make(map[string]bool, len(other))
+	for _, s := range other {
+		shared[s.key()] = true
+	}
+	return slices.DeleteFunc(all, func(s *span) bool { return !s.listed || shared[s.key()] })
+}
+
+// checkSameHistory returns ErrForked if the copy may have other changes for the revisions of some segments. source is the
+// log that is copied, and others are the parts that only the copy has.
+func (c *logCopier) checkSameHistory(ctx context.Context, segments []*Manifest, source, others []*span) error {
+	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
+	first, last := segments[0], segments[len(segments)-1]
+	for _, s := range others {
+		if s.tag != tagOf(first.Lineage) || s.last < first.First || s.first > last.Last || isAmong(s, segments) || c.isPacked(ctx, s, source) {
+			continue
+		}
+		earlier, _ := copied.readSpan(ctx, s) // a segment that cannot be read is no history
+		for _, a := range earlier {
+			for _, b := range segments {
+				if err := c.compare(ctx, copied, a, b); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func isAmong(s *span, segments []*Manifest) bool {
+	return !s.packed && slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Name == s.name })
+}
+
+// isPacked reports whether the source has merged a segment into one of its packs.
+func (c *logCopier) isPacked(ctx context.Context, segment *span, source []*span) bool {
+	return slices.ContainsFunc(source, func(p *span) bool {
+		if !p.mayContain(segment) {
+			return false
+		}
+		segments, _ := c.readSpan(ctx, p) // an unreadable pack proves nothing
+		return isAmong(segment, segments)
+	})
+}
+
+// compare returns ErrForked unless a segment in the copy and one in the source have the same changes for their common revisions.
+func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manifest) error {
+	first, last := max(earlier.First, m.First), min(earlier.Last, m.Last)
+	if first > last || earlier.StoredSHA256 == m.StoredSHA256 {
+		return nil
+	}
+	there, errThere := copied.hashes(ctx, earlier, first, last)
+	here, errHere := c.hashes(ctx, m, first, last)
+	problem := "has other changes"
+	switch err := errors.Join(errThere, errHere); {
+	case errors.Is(err, codec.ErrNoIdentity):
+		problem = "has another encrypted segment"
+	case IsDamage(errThere): // the source repairs it
+		return nil
+	case err != nil:
+		return err
+	case maps.Equal(there, here):
+		return nil
+	}
+	return hint.With(forkedCopyError(fmt.Sprintf("the copy %s for %s, so %s was not copied", problem, Revisions(first, last), m.Name)),
+		"the source was probably rolled back with its cluster; keep this copy, which has the lost changes, and copy the source to a new repository")
+}
+
+// forkedCopyError matches ErrForked.
+type forkedCopyError string
+
+func (e forkedCopyError) Error() string      { return string(e) }
+func (forkedCopyError) Is(target error) bool { return target == ErrForked }
