@@ -101,6 +101,9 @@ func copiedResult(copied []snapshot.CopiedBackup, logs []*archive.CopiedLog) out
 			rows = append(rows, []string{c.Name, how, output.Bytes(c.Bytes)})
 		}
 		for _, l := range logs {
+			if l.Revision == 0 { // an error follows, or the log has no segment yet
+				continue
+			}
 			how := "copied " + output.Count(l.Segments, "segment")
 			if l.Segments == 0 {
 				how = "already exists"

@@ -167,7 +167,7 @@ func (j *judge) leader() {
 			views = append(views, fmt.Sprintf("%s according to %s", output.ID(id), strings.Join(who, ", ")))
 		}
 		slices.Sort(views)
-		j.find(Critical, "", KindLeader, "check the network between the members (peer URLs)",
+		j.find(Critical, "", KindLeader, "check the network between the members (peer URLs); if one was started with --force-new-cluster, stop it or all others",
 			"the members follow different leaders: %s", strings.Join(views, "; "))
 	}
 }

@@ -60,8 +60,8 @@ func (f *Facts) hasMemberAt(endpoint string) bool {
 }
 
 // next returns the endpoints to ask in the check after this one: the members that answered, so that
-// repeated checks survive the member that the caller named. A given endpoint that answered stays even if it belongs
-// to no known member, because it may belong to another cluster. If nobody returned the member list, next returns all
+// repeated checks survive the member that the caller named. An endpoint that answered stays even if it belongs
+// to no known member, because a part of the cluster may have split off. If nobody returned the member list, next returns all
 // endpoints that are known.
 func (f *Facts) next(given []string) []string {
 	if f == nil {
@@ -70,7 +70,7 @@ func (f *Facts) next(given []string) []string {
 	var answered []string
 	all := slices.Clone(given)
 	for _, m := range f.Members {
-		if m.Reachable && (m.Listed || slices.Contains(given, m.Endpoint)) {
+		if m.Reachable {
 			answered = append(answered, m.Endpoint)
 		}
 		if m.Endpoint != "" && !slices.Contains(all, m.Endpoint) {

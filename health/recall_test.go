@@ -22,7 +22,8 @@ func TestTheNextCheckAsksWhoAnswered(t *testing.T) {
 	}{
 		"nothing yet":                      {nil, "http://m1"},
 		"one of two answered":              {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m1, down}}, "http://m1"},
-		"another one answered":             {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, down, stranger}}, "http://m4"},
+		"another one answered":             {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, down}}, "http://m4"},
+		"a member has split off":           {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, down, stranger}}, "http://m4 http://m3"},
 		"a stranger that the caller named": {&Facts{Cluster: Cluster{ID: 1}, Members: []Member{m4, named}}, "http://m4 http://m1"},
 		"nobody returned the list":         {&Facts{Members: []Member{m4, down}}, "http://m1 http://m4 http://m2"},
 		"nobody answered":                  {&Facts{Members: []Member{down}}, "http://m1 http://m2"},

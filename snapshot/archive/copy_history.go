@@ -70,6 +70,9 @@ func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manife
 	problem := "has other changes"
 	switch err := errors.Join(errThere, errHere); {
 	case errors.Is(err, codec.ErrNoIdentity):
+		if pruned, _ := readPruned(ctx, c.Repository, c.ClusterID); last <= pruned[m.Lineage] { // a later run has archived them again
+			return nil
+		}
 		problem = "has another encrypted segment"
 	case IsDamage(errThere): // the source repairs it
 		return nil

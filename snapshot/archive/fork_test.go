@@ -30,16 +30,21 @@ func TestACopyNeverGetsASecondHistory(t *testing.T) {
 	t.Parallel()
 	id, err := age.GenerateX25519Identity()
 	fail(t, err)
+	encrypted := func(from store.Store) {
+		m, data := segment(t, archive.Origin{ClusterID: cluster, Lineage: "l", First: 21}, 28, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
+		fail(t, m.Store(t.Context(), from, bytes.NewReader(data)))
+	}
 	for name, tc := range map[string]struct {
 		store  func(from store.Store)
 		copied bool
 	}{
-		"other changes":    {func(from store.Store) { second(t, from, 21, 28, 25) }, false},
-		"the same changes": {func(from store.Store) { second(t, from, 21, 28, 99) }, true},
-		"encrypted changes": {func(from store.Store) {
-			m, data := segment(t, archive.Origin{ClusterID: cluster, Lineage: "l", First: 21}, 28, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
-			fail(t, m.Store(t.Context(), from, bytes.NewReader(data)))
-		}, false},
+		"other changes":     {func(from store.Store) { second(t, from, 21, 28, 25) }, false},
+		"the same changes":  {func(from store.Store) { second(t, from, 21, 28, 99) }, true},
+		"encrypted changes": {encrypted, false},
+		"pruned changes that were archived again": {func(from store.Store) {
+			encrypted(from)
+			archive.RecordPruned(t.Context(), from, cluster, 28, "l")
+		}, true},
 		"another lineage": {func(from store.Store) { stored(t, from, "other") }, true},
 	} {
 		from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())

@@ -37,6 +37,7 @@ type Log struct {
 	Identities []age.Identity // not needed to find segments
 	Coarse     bool           // find times only in manifests, which contain the first and the last mark of a segment
 	CannotSign bool           // Merge skips signed segments, because their pack would be unsigned
+	CanLock    bool           // Merge also merges locked segments, and locks their pack for as long
 
 	mark func(Mark) // if set, Each calls it with each mark
 }

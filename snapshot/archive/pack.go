@@ -71,7 +71,8 @@ func parsePack(key string, raw []byte) ([]*Manifest, error) {
 // objects. It needs no identity. run identifies the caller, as in Writer. At every moment the log can be read,
 // also if Merge is killed: the next one finishes its work. The newest segment of the log always stays.
 //
-// Merge returns the number of segments that it has removed. Locked segments stay until their locks have ended.
+// Merge returns the number of segments that it has removed. Locked segments stay until their locks have ended, unless
+// l.CanLock is set. A bucket then keeps them as older versions.
 func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int, err error) {
 	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 	if err != nil {
@@ -89,9 +90,9 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	}
 	var damaged []error // a failure in one hour does not stop the other hours
 	for _, group := range hoursOf(newLinker(all, nil, 0, End).all, now) {
-		locked, err := l.isLocked(ctx, group, now)
-		if err == nil && !locked {
-			err = l.storePack(ctx, group, run)
+		lock, stays, err := l.lockOf(ctx, group, now)
+		if err == nil && !stays {
+			err = l.storePack(ctx, group, run, lock)
 		}
 		if IsDamage(err) || errors.Is(err, store.ErrNotExist) {
 			damaged = append(damaged, err)
@@ -100,7 +101,7 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 		if err != nil {
 			return removed, err
 		}
-		if locked {
+		if stays {
 			continue
 		}
 		n, err := l.removeSegments(ctx, spans, group)
@@ -147,22 +148,8 @@ func hoursOf(all []*Manifest, now time.Time) (groups [][]*Manifest) {
 	return groups
 }
 
-// isLocked reports whether a segment cannot be deleted yet.
-func (l *Log) isLocked(ctx context.Context, segments []*Manifest, now time.Time) (bool, error) {
-	for i, m := range segments {
-		if i > 0 && i < len(segments)-1 && segments[i+1].Writer.Run == m.Writer.Run { // the last segment of a run is locked the longest
-			continue
-		}
-		lock, err := l.Repository.Locked(ctx, m.DataKey())
-		if err != nil && !errors.Is(err, store.ErrNotExist) || lock.Active(now) {
-			return true, err
-		}
-	}
-	return false, nil
-}
-
-// storePack stores the data of segments as one object, then its manifest, and reads both back.
-func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string) error {
+// storePack stores the data of segments as one object, then its manifest, reads both back, and locks them.
+func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string, lock store.Lock) error {
 	raw, err := json.Marshal(pack{Schema: Schema, Segments: segments})
 	if err != nil {
 		return err
@@ -193,7 +180,10 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string) e
 	if err == nil && !bytes.Equal(stored, raw) {
 		err = fmt.Errorf("%s: %w: it has changed in the repository", path.Base(key), ErrManifest)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return l.lockPack(ctx, key, lock)
 }
 
 // checkPack reads the data of a pack and compares it with its segments, whose only copy it is about to become.
@@ -223,10 +213,14 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 		if len(copied) == 0 {
 			continue
 		}
-		if locked, err := l.isLocked(ctx, segments, now); locked {
+		lock, stays, err := l.lockOf(ctx, copied, now)
+		if stays {
 			return removed, err
 		}
 		if err := l.checkPack(ctx, segments[0].pack, segments); err != nil {
+			return removed, err
+		}
+		if err := l.lockPack(ctx, segments[0].pack, lock); err != nil {
 			return removed, err
 		}
 		n, err := l.removeSegments(ctx, spans, copied)

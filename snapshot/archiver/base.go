@@ -250,6 +250,12 @@ func (c *databaseCopy) close() {
 	c.file, c.size = nil, 0
 }
 
+// untilMerge returns the time until the next hour can be merged. A listing of a week then fits one request, even with signatures.
+func untilMerge(now time.Time) time.Duration {
+	const lastSegment = 2 * follower.DefaultInterval // of an hour is stored after its end
+	return now.Add(-lastSegment).Truncate(time.Hour).Add(time.Hour + lastSegment).Sub(now)
+}
+
 // merge merges the segments of hours that are over, so that the log consists of few objects.
 func (a *archiver) merge(ctx context.Context) {
 	cluster, lineage := a.state.log()
@@ -257,6 +263,7 @@ func (a *archiver) merge(ctx context.Context) {
 		return
 	}
 	log := repository.TrustedLog(a.Repository, cluster, lineage)
+	log.CanLock = a.Protect != nil && !a.Protect().Until.IsZero()
 	if _, err := log.Merge(ctx, a.Save.Now(), newRun()); err != nil && ctx.Err() == nil {
 		a.warn("merge the log: %v", err)
 	}
@@ -277,7 +284,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 		if time.Now().After(nextCheck) {
 			a.merge(ctx)
 			a.checkRestorable(ctx)
-			nextCheck = time.Now().Add(time.Hour)
+			nextCheck = time.Now().Add(untilMerge(a.Save.Now()))
 		}
 		if time.Since(failed) < wait {
 			continue

@@ -2,12 +2,14 @@ package archiver_test
 
 import (
 	"crypto/rand"
+	"strings"
 	"testing"
 
 	"aead.dev/minisign"
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -68,16 +70,20 @@ func TestARestoreUsesABaseThatItsIdentityFits(t *testing.T) {
 	stop := start(t, r.Options)
 	r.awaitLog()
 	r.create("kept/", 3)
+	r.awaitArchived(r.revision())
 	_, err = snapshot.Save(t.Context(), r.Source, r.Repository, forgotten)
 	fail(t, err)
-	last := r.write(3)
-	r.awaitArchived(last)
+	for _, writes := range []int{0, 3} { // at first, that backup has the last revision
+		r.awaitArchived(r.write(writes))
+		for _, optional := range []bool{false, true} {
+			o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{
+				Moment: repository.Moment{Revision: archive.End}, LogOptional: optional, Identities: []age.Identity{id},
+			})
+			fail(t, err)
+			fail(t, o.Close())
+		}
+	}
 	fail(t, stop())
-	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{
-		Moment: repository.Moment{Revision: last}, Identities: []age.Identity{id},
-	})
-	fail(t, err)
-	fail(t, o.Close())
 }
 
 // Nobody knows whether the segments of both runs have the same changes, so a restore of the end must not need them.
@@ -91,9 +97,12 @@ func TestEncryptedSegmentsThatOverlapCauseABase(t *testing.T) {
 	data, _, err := r.Repository.Get(t.Context(), m.DataKey())
 	fail(t, err)
 	defer data.Close()
-	m.Name, m.Writer.Run = m.Name[:len(m.Name)-8]+"22222222", "22222222"
+	m.Name, m.Data = strings.Replace(m.Name, m.Writer.Run, "22222222", 1), strings.Replace(m.Data, m.Writer.Run, "22222222", 1)
+	m.Writer.Run = "22222222"
 	fail(t, m.Store(t.Context(), r.Repository, data))
-	r.checkBases("after the overlap", 2)
+	if r.checkBases("after the overlap", 2); !r.reported("two runs have archived") {
+		t.Errorf("another reason: %q", r.events)
+	}
 	r.checkBases("after that", 2)
 }
 

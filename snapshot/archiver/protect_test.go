@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -48,6 +49,34 @@ func TestLockedSegmentsGetALockedBase(t *testing.T) {
 			t.Errorf("locks of %s: %d bases, the last one locked until %s; want %d", step.lock, len(all), lock.Until, step.bases)
 		}
 	}
+}
+
+// Otherwise, a week would be 40,000 objects.
+func TestLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	r.Protect = protectFor(48 * time.Hour)
+	last := int64(0)
+	for range 5 {
+		last = r.write(2)
+		r.once()
+	}
+	all := r.segments()
+	needed, err := r.Repository.Locked(t.Context(), all[len(all)-2].DataKey())
+	fail(t, err)
+	log := &archive.Log{Repository: r.Repository, ClusterID: all[0].ClusterID, CanLock: true}
+	if removed, err := log.Merge(t.Context(), time.Now().Add(2*time.Hour), "00000001"); err != nil || removed < 2 {
+		t.Fatalf("removed %d of %d segments: %v", removed, len(all), err)
+	}
+	objects, err := r.Repository.List(t.Context(), archive.Folder(log.ClusterID)+"0")
+	fail(t, err)
+	for _, o := range objects {
+		if lock, err := r.Repository.Locked(t.Context(), o.Key); err != nil || lock.Until.Before(needed.Until.Add(-time.Minute)) {
+			t.Errorf("%s is locked until %s, want %s: %v", o.Key, lock.Until, needed.Until, err)
+		}
+	}
+	r.checkEnd(last)
 }
 
 // A service manager restarts the run again and again.

@@ -41,3 +41,13 @@ func TestWhenABaseIsDue(t *testing.T) {
 		}
 	}
 }
+
+func TestAnHourIsMergedSoonAfterItsEnd(t *testing.T) {
+	t.Parallel()
+	hour := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	for past, want := range map[time.Duration]time.Duration{0: time.Minute, time.Minute: time.Hour, 40 * time.Minute: 21 * time.Minute} {
+		if got := untilMerge(hour.Add(past)); got != want {
+			t.Errorf("%s after the hour: %s, want %s", past, got, want)
+		}
+	}
+}

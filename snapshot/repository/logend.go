@@ -57,7 +57,7 @@ func roundedToEnd(at time.Time, h *archive.History, idle *archive.Mark) time.Tim
 func (f *routeFinder) followUsers(ctx context.Context, r *route, m Moment) {
 	for _, b := range f.bases() {
 		exact := b.EarliestRevision() == r.revision && b.LatestRevision() == r.revision
-		if exact && (m.Time.IsZero() || f.isBefore(b)) {
+		if exact && (m.Time.IsZero() || f.isBefore(b)) && !f.lockedOutOf(b) {
 			r.notes[len(r.notes)-1] = fmt.Sprintf("using backup %s, which contains revision %d", ShortID(b.Name), r.revision)
 			r.base, r.log = b, nil
 		}

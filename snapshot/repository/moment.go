@@ -162,7 +162,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 			return nil, err
 		}
 		maySkip := logOptional && !r.doubtful
-		if b, _ := NewestGood(f.all, f.choice.AnyQuorum); maySkip && b != nil && b.Lineage == f.lineage && b.LatestRevision() >= r.revision {
+		if b, _ := NewestGood(f.all, f.choice.AnyQuorum); maySkip && b != nil && b.Lineage == f.lineage && b.LatestRevision() >= r.revision && !f.lockedOutOf(b) {
 			return nil, nil
 		}
 	}
@@ -275,7 +275,7 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 	f.Revision = r.revision
 	bases := f.bases()
-	readable := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return codec.LocksOut(b.Recipients, f.identities) })
+	readable := slices.DeleteFunc(slices.Clone(bases), f.lockedOutOf)
 	if len(readable) > 0 && len(readable) < len(bases) {
 		if err := f.chooseAmong(ctx, r, readable); err == nil || errors.Is(err, store.ErrUnreachable) {
 			return err
@@ -283,6 +283,9 @@ func (f *routeFinder) chooseBase(ctx context.Context, r *route) error {
 	}
 	return f.chooseAmong(ctx, r, bases)
 }
+
+// lockedOutOf reports whether no identity can decrypt a backup.
+func (f *routeFinder) lockedOutOf(b *Backup) bool { return codec.LocksOut(b.Recipients, f.identities) }
 
 // chooseAmong is chooseBase for some backups. A backup that was still being stored when the
 // revision was written is only chosen if no older one fits. Otherwise, a member that is restored later could get

@@ -193,6 +193,7 @@ func (d *decider) oldestKept(ctx context.Context) (int64, error) {
 			kept = append(kept, o)
 		}
 	}
+	oldest := int64(0)
 	for len(kept) > 0 {
 		n := min(len(kept), repository.LeastBatch)
 		all, err := d.ReadEach(ctx, kept[:n])
@@ -203,11 +204,17 @@ func (d *decider) oldestKept(ctx context.Context) (int64, error) {
 			if b.Schema == 0 || b.Unread() != "" {
 				return 0, nil
 			}
-			if d.covers(b) {
-				return b.EarliestRevision(), nil
+			if !d.covers(b) {
+				continue
+			}
+			if oldest == 0 || b.EarliestRevision() < oldest {
+				oldest = b.EarliestRevision()
+			}
+			if b.Ordered.IsZero() { // else a wrong clock may have moved its name before those of older backups
+				return oldest, nil
 			}
 		}
 		kept = kept[n:]
 	}
-	return 0, nil
+	return oldest, nil
 }

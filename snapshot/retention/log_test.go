@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/repositorytest"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -23,5 +24,30 @@ func TestAKeptLogHasABaseForEachDay(t *testing.T) {
 	}
 	if got, want := laterBases(all, w, start.Add(30*time.Hour), 24*time.Hour), []string{"48", "78"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// The two newest backups come from a clock that is a year behind, so their names are the first.
+func TestTheLogBeginsAtTheLowestKeptRevision(t *testing.T) {
+	t.Parallel()
+	const year = 365 * 24 * time.Hour
+	repo := repositorytest.New()
+	for i, age := range []time.Duration{2 * time.Hour, time.Hour, year, year - time.Hour} {
+		repo.Add(t, age, func(m *repository.Manifest) {
+			if m.Revision, m.RevisionBefore, m.RevisionAfter = int64(10+i), int64(10+i), int64(10+i); i > 1 {
+				m.Ordered = time.Now().Add(time.Duration(i-10) * time.Minute)
+			}
+		})
+	}
+	l, err := repository.ReadListing(t.Context(), repo, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &decider{Listing: l, lineage: "l"}
+	for _, o := range l.Manifests {
+		d.decisions = append(d.decisions, &Decision{Backup: l.Assume(o, "l"), Keep: true})
+	}
+	if got, err := d.oldestKept(t.Context()); got != 10 || err != nil {
+		t.Errorf("got %d, %v; want 10", got, err)
 	}
 }
