@@ -66,7 +66,6 @@ func verifyResult(results []*repository.Verification) output.Result {
 				output.Text(w, 2, verifiedTotal(results))
 			}
 		},
-		Optional: []string{"took"},
 		WideOnly: []string{"backup"},
 		Shared:   map[string]string{"id": "backup"},
 		Table: func() ([]string, [][]string) {

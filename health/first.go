@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,11 +14,12 @@ import (
 // healthy cluster, so later checks are compared with this one.
 type firstCluster struct {
 	id        uint64
-	members   []Member // the last known ones
-	strangers []string // silent endpoints of the caller that belonged to no member; they may have the data
-	revision  int64    // the highest one that a member has reported
-	fellTo    int64    // a lower one that a later linearizable read has returned, else 0
-	latest    int64    // the one that the last read has returned
+	members   []Member          // the last known ones
+	strangers []string          // silent endpoints of the caller that belonged to no member; they may have the data
+	revision  int64             // the highest one that a member has reported
+	fellTo    int64             // a lower one that a later linearizable read has returned, else 0
+	seenAt    map[string]uint64 // the last member that has answered at each endpoint
+	latest    int64             // the one that the last read has returned
 }
 
 // keepFirst sets the first cluster. previous can be nil.
@@ -49,8 +51,27 @@ func (f *Facts) keepFirst(previous *Facts) {
 		first.revision = max(first.revision, revision, applied)
 	}
 	first.latest = cmp.Or(revision, first.latest)
-	f.first = &first
+	seenAt := make(map[string]uint64)
+	maps.Copy(seenAt, first.seenAt)
+	for _, m := range first.members {
+		if m.Reachable {
+			seenAt[WithoutScheme(m.Endpoint)] = m.ID
+		}
+	}
+	first.seenAt, f.first = seenAt, &first
 }
+
+// HasLeft reports whether the member that an earlier check has reached at an endpoint is no longer in the member list.
+func (f *Facts) HasLeft(endpoint string) bool {
+	if f.first == nil {
+		return false
+	}
+	id, seen := f.first.seenAt[WithoutScheme(endpoint)]
+	return seen && !slices.ContainsFunc(f.first.members, func(m Member) bool { return m.ID == id })
+}
+
+// IsFirstCluster reports whether the member list comes from the cluster that a repeated check has seen first.
+func (f *Facts) IsFirstCluster() bool { return f.first != nil && f.first.id == f.Cluster.ID }
 
 // displaced returns the members of the first cluster, unless it has returned the member list in this check.
 func (f *Facts) displaced() []Member {

@@ -24,10 +24,10 @@ const readingDefault = `db (?:diff|get|history|keys)|snapshot (?:age|list)`
 func (a *App) NextStep(text string) string { return a.nextStepVia(text, nil) }
 
 // AdviseNext applies NextStep to the problems of a report. If the member at the given
-// endpoints has stopped or is cut off, the commands name the members that still serve. The function that it returns does the same for other texts.
+// endpoints has stopped, is cut off or was removed, the commands name the members that still serve. The function that it returns does the same for other texts.
 func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(string) string) {
 	var serving, answering []string
-	lost, reached, alive := false, false, false
+	lost, reached, alive := slices.ContainsFunc(endpoints, r.HasLeft), false, false
 	for _, m := range r.Members {
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
 		lost, reached, alive = lost || !m.Reachable, reached || given && m.Reachable, alive || given && m.Life().Alive

@@ -33,7 +33,11 @@ func (d Data) withEndpoint(l line, width int) line {
 			return m.Reachable && health.WithoutScheme(m.Endpoint) == health.WithoutScheme(endpoint)
 		})
 	})
-	name := line{styled(health.WithoutScheme(all[max(0, at)]), faint)}
+	endpoint := all[max(0, at)]
+	if i := slices.IndexFunc(d.Tick.Members, func(m health.Member) bool { return m.Listed && m.Reachable }); at < 0 && i >= 0 && d.Tick.HasLeft(endpoint) {
+		endpoint = d.Tick.Members[i].Endpoint
+	}
+	name := line{styled(health.WithoutScheme(endpoint), faint)}
 	if d.Context != "" || l.width()+gap+name.width() > width {
 		return l
 	}

@@ -69,7 +69,11 @@ func (t *Tick) continueFrom(before *Tick) {
 	t.Events = slices.Clip(before.Events)
 	if t.clusterID = cmp.Or(t.clusterID, before.clusterID); before.clusterID != 0 && t.clusterID != before.clusterID {
 		t.Course = []Moment{now}
-		t.note(health.Critical, "ANOTHER CLUSTER answers now, as after a restore or an empty disk")
+		if t.IsFirstCluster() {
+			t.note(health.Info, "the first cluster answers again")
+		} else {
+			t.note(health.Critical, "ANOTHER CLUSTER answers now, as after a restore or an empty disk")
+		}
 		return
 	}
 	t.noteMembers(before)

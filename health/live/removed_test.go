@@ -1,0 +1,33 @@
+package live_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+)
+
+// The commands that a live view offers must then use other endpoints than the given one.
+func TestACheckKnowsThatTheGivenMemberHasLeft(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	given, other := servers.Endpoints()[0], servers.Endpoints()[1]
+	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: []string{given}}
+	awaitAnswers(t, m, 3)
+	status, err := etcdtest.Client(t, given).Status(t.Context(), given)
+	if err != nil {
+		t.Fatal(err)
+	}
+	servers.Members[0].Kill()
+	if tick, err := m.Measure(t.Context()); err != nil || tick.HasLeft(given) {
+		t.Fatalf("a member that is only down has left: %v", err)
+	}
+	client := etcdtest.Client(t, other)
+	etcdtest.Until(t, "the removal", func(ctx context.Context) bool {
+		_, _ = client.MemberRemove(ctx, status.Header.GetMemberId()) // the list shows the result
+		tick, err := m.Measure(ctx)
+		return err == nil && tick.HasLeft(given) && !tick.HasLeft(other)
+	})
+}
