@@ -66,7 +66,7 @@ func verifyResult(results []*repository.Verification) output.Result {
 				output.Text(w, 2, verifiedTotal(results))
 			}
 		},
-		WideOnly: []string{"backup"},
+		WideOnly: []string{"backup", "took"},
 		Shared:   map[string]string{"id": "backup"},
 		Table: func() ([]string, [][]string) {
 			var rows [][]string

@@ -76,6 +76,11 @@ func TestWhatAProblemSays(t *testing.T) {
 		"another cluster answers": {silent(func(m *Member) {
 			m.OtherAnswers = []OtherAnswer{{URL: "http://b:2379", MemberID: 9, MemberIDHex: "09", ClusterIDHex: "0c"}}
 		}), "b", "another member answers: member 09 of cluster 0c", "ANOTHER CLUSTER"},
+		"another answers at a load balancer": {func(f *Facts) {
+			silent(func(m *Member) {
+				m.Endpoint, m.OtherAnswers = "http://all", []OtherAnswer{{URL: "http://all", MemberID: 1, ClusterIDHex: f.Cluster.IDHex}}
+			})(f)
+		}, "b", "at http://all, another member answers now", "a load balancer"},
 		"a shared URL beside its own": {func(f *Facts) { f.Members[1].OtherAnswers = []OtherAnswer{{URL: "http://all", MemberID: 1}} }, "b", "at http://all, which this member advertises", "no action is needed"},
 
 		"too few voters seen": {func(f *Facts) { down(&f.Members[1]); down(&f.Members[2]) }, "", "reads succeed, but this host sees only 1 of 3 voters alive", ElsewhereNext},

@@ -22,6 +22,12 @@ func (j *judge) mayAwaitQuorum() bool {
 	return !j.facts.VoterAnswered() && slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.refused && !m.Learner })
 }
 
+// isBehindBalancer reports whether a member shares an endpoint that it does not advertise with another one of its cluster.
+func (j *judge) isBehindBalancer(m Member) bool {
+	o := m.OtherAnswers[0]
+	return len(m.ClientURLs) > 0 && !HasURL(m.ClientURLs, o.URL) && o.ClusterIDHex == j.facts.Cluster.IDHex
+}
+
 // reach judges which members answer.
 func (j *judge) reach() {
 	for _, m := range j.facts.Members {
@@ -43,6 +49,9 @@ func (j *judge) reach() {
 		case len(m.OtherAnswers) > 0 && !slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool { return WithoutScheme(o.URL) == WithoutScheme(m.Endpoint) }):
 			j.find(Critical, m.Label(), KindReach, m.Next(), "%s; at %s, which this member also advertises, another member answers: %s",
 				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
+		case len(m.OtherAnswers) > 0 && j.isBehindBalancer(m):
+			j.find(Critical, m.Label(), KindReach, "if this endpoint is a load balancer, pass the address of each member with --endpoints",
+				"not seen: at %s, another member answers now: %s", m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0:
 			o, next := m.OtherAnswers[0], "give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints"
 			if o.ClusterIDHex != "" && o.ClusterIDHex != j.facts.Cluster.IDHex {

@@ -70,9 +70,6 @@ func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manife
 	problem := "has other changes"
 	switch err := errors.Join(errThere, errHere); {
 	case errors.Is(err, codec.ErrNoIdentity):
-		if pruned, _ := readPruned(ctx, c.Repository, c.ClusterID); last <= pruned[m.Lineage] { // a later run has archived them again
-			return nil
-		}
 		problem = "has another encrypted segment"
 	case IsDamage(errThere): // the source repairs it
 		return nil
@@ -82,7 +79,7 @@ func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manife
 		return nil
 	}
 	return hint.With(forkedCopyError(fmt.Sprintf("the copy %s for %s, so %s was not copied", problem, Revisions(first, last), m.Name)),
-		"the source was probably rolled back with its cluster; keep this copy, which has the lost changes, and copy the source to a new repository")
+		"if the source was rolled back with its cluster, only this copy has the lost changes; keep it, and copy the source to a new repository")
 }
 
 // forkedCopyError matches ErrForked.

@@ -41,10 +41,6 @@ func TestACopyNeverGetsASecondHistory(t *testing.T) {
 		"other changes":     {func(from store.Store) { second(t, from, 21, 28, 25) }, false},
 		"the same changes":  {func(from store.Store) { second(t, from, 21, 28, 99) }, true},
 		"encrypted changes": {encrypted, false},
-		"pruned changes that were archived again": {func(from store.Store) {
-			encrypted(from)
-			archive.RecordPruned(t.Context(), from, cluster, 28, "l")
-		}, true},
 		"another lineage": {func(from store.Store) { stored(t, from, "other") }, true},
 	} {
 		from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())

@@ -332,6 +332,22 @@ func TestSegmentsWithTheSameEndAreCompared(t *testing.T) {
 	}
 }
 
+func TestAnHourWithALegalHoldIsNotMerged(t *testing.T) {
+	t.Parallel()
+	repo := repositorytest.New()
+	at := archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}
+	for i := range 5 {
+		m, data := segment(t, at, at.First+2, codec.Codec{})
+		fail(t, m.Store(t.Context(), repo, bytes.NewReader(data)))
+		repo.Locks[m.DataKey()] = store.Lock{LegalHold: i == 1}
+		at.First, at.Previous = m.Last+1, m.StoredSHA256
+	}
+	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l", CanLock: true}
+	if removed, err := log.Merge(t.Context(), start.Add(2*time.Hour), run); removed != 0 || err != nil {
+		t.Errorf("removed %d segments: %v", removed, err)
+	}
+}
+
 // Of three runs in one hour, only the second one locks its segments.
 func TestAnHourWithALockedRunIsNotMerged(t *testing.T) {
 	t.Parallel()

@@ -13,7 +13,8 @@ import (
 // lockOf returns the longest active lock of some segments, and whether they must stay unmerged. They stay after an error, too.
 func (l *Log) lockOf(ctx context.Context, segments []*Manifest, now time.Time) (longest store.Lock, stays bool, err error) {
 	for i, m := range segments {
-		if i > 0 && i < len(segments)-1 && segments[i+1].Writer.Run == m.Writer.Run { // the last segment of a run is locked the longest
+		// The last segment of a run is locked the longest. If locks are in use, somebody may have added a legal hold to another one.
+		if !l.CanLock && i > 0 && i < len(segments)-1 && segments[i+1].Writer.Run == m.Writer.Run {
 			continue
 		}
 		lock, err := l.Repository.Locked(ctx, m.DataKey())

@@ -250,7 +250,7 @@ func (c *databaseCopy) close() {
 	c.file, c.size = nil, 0
 }
 
-// untilMerge returns the time until the next hour can be merged. A listing of a week then fits one request, even with signatures.
+// untilMerge returns the time until the next hour can be merged. Few segments then wait for it, so listings stay short.
 func untilMerge(now time.Time) time.Duration {
 	const lastSegment = 2 * follower.DefaultInterval // of an hour is stored after its end
 	return now.Add(-lastSegment).Truncate(time.Hour).Add(time.Hour + lastSegment).Sub(now)
