@@ -16,6 +16,7 @@ type firstCluster struct {
 	id        uint64
 	members   []Member          // the last known ones
 	strangers []string          // silent endpoints of the caller that belonged to no member; they may have the data
+	splitOff  []string          // endpoints of voters that have left the list together, and may still run
 	revision  int64             // the highest one that a member has reported
 	fellTo    int64             // a lower one that a later linearizable read has returned, else 0
 	seenAt    map[string]uint64 // the last member that has answered at each endpoint
@@ -45,6 +46,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 	if f.first != nil {
 		first = *f.first
 	}
+	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
 	} else if first.fellTo == 0 {
@@ -59,6 +61,21 @@ func (f *Facts) keepFirst(previous *Facts) {
 		}
 	}
 	first.seenAt, f.first = seenAt, &first
+}
+
+// splitOff returns the endpoints of the voters that a list no longer has, if they were a quorum. etcd's
+// --force-new-cluster does that, and the others can then go on as a second cluster with the same ID.
+func splitOff(before, now []Member) (endpoints []string) {
+	voters := slices.DeleteFunc(slices.Clone(before), func(m Member) bool { return m.Learner })
+	for _, old := range voters {
+		if old.Endpoint != "" && !slices.ContainsFunc(now, func(m Member) bool { return m.ID == old.ID }) {
+			endpoints = append(endpoints, old.Endpoint)
+		}
+	}
+	if 2*len(endpoints) <= len(voters) {
+		return nil
+	}
+	return endpoints
 }
 
 // HasLeft reports whether the member that an earlier check has reached at an endpoint is no longer in the member list.

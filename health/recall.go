@@ -52,7 +52,9 @@ func (f *Facts) isStranger(m Member) bool {
 
 // withoutFormerMembers removes the silent endpoints of known members that have left the member list. f can be nil.
 func (f *Facts) withoutFormerMembers(probes []*probe) []*probe {
-	return slices.DeleteFunc(probes, func(p *probe) bool { return f != nil && !p.Listed && !p.Reachable && f.hasMemberAt(p.Endpoint) })
+	return slices.DeleteFunc(probes, func(p *probe) bool {
+		return f != nil && !p.Listed && !p.Reachable && (f.hasMemberAt(p.Endpoint) || f.first != nil && slices.Contains(f.first.splitOff, p.Endpoint))
+	})
 }
 
 func (f *Facts) hasMemberAt(endpoint string) bool {
@@ -79,6 +81,11 @@ func (f *Facts) next(given []string) []string {
 	}
 	if f.first != nil && len(answered) > 0 {
 		answered, all = append(answered, f.first.strangers...), append(all, f.first.strangers...)
+		for _, endpoint := range f.first.splitOff {
+			if !slices.Contains(answered, endpoint) {
+				answered = append(answered, endpoint)
+			}
+		}
 	}
 	for _, m := range f.displaced() { // they may return
 		if m.Endpoint != "" && !slices.Contains(all, m.Endpoint) {

@@ -60,3 +60,26 @@ func TestAMemberThatWaitsForQuorumIsNotRestarted(t *testing.T) {
 		t.Errorf("%+v", report.Problems)
 	}
 }
+
+// After --force-new-cluster, the other voters can return as a second cluster. A removed member cannot.
+func TestAQuorumThatHasLeftTheListIsStillAsked(t *testing.T) {
+	t.Parallel()
+	var all []Member
+	for i, name := range []string{"m1", "m2", "m3"} {
+		all = append(all, Member{ID: uint64(i + 1), Endpoint: name, Listed: true, Reachable: true})
+	}
+	for left, want := range map[int]string{1: "m1 m2 m3", 2: "m1 m2"} {
+		var last *Facts
+		for _, members := range [][]Member{all, all[:left], all[:left]} {
+			f := &Facts{Cluster: Cluster{ID: 1}, Members: members}
+			f.keepFirst(last)
+			last = f
+		}
+		if got := strings.Join(last.next([]string{"m1"}), " "); got != want {
+			t.Errorf("%d voters left: asked %s, want %s", left, got, want)
+		}
+		if silent := last.withoutFormerMembers([]*probe{{Member: Member{Endpoint: "m3"}}}); left == 1 && len(silent) > 0 {
+			t.Error("a silent former member is a problem")
+		}
+	}
+}

@@ -77,7 +77,7 @@ func statusFleet() app.Fleet {
 					output.ID(r.GetHeader().GetMemberId()),
 				})
 			}
-			slices.SortFunc(rows, slices.Compare)
+			slices.SortFunc(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 			return rows, nil
 		},
 		Optional: []string{"id", "raft index", "version", "db size"},
@@ -205,7 +205,7 @@ func (t *tree) statusTable(all []endpointStatus) ([]string, [][]string) {
 		}
 		r := s.Status
 		quota := size(r.GetDbSizeQuota())
-		if r.GetDbSizeQuota() == 0 && !t.forScripts() { // etcd 3.5 does not report it
+		if r.GetDbSizeQuota() <= 0 && !t.forScripts() { // there is none, or etcd is too old to report it
 			quota = ""
 		}
 		rows = append(rows, []string{
