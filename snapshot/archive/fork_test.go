@@ -41,7 +41,7 @@ func TestACopyNeverGetsASecondHistory(t *testing.T) {
 		"other changes":     {func(from store.Store) { second(t, from, 21, 28, 25) }, false},
 		"the same changes":  {func(from store.Store) { second(t, from, 21, 28, 99) }, true},
 		"encrypted changes": {encrypted, false},
-		"another lineage": {func(from store.Store) { stored(t, from, "other") }, true},
+		"another lineage":   {func(from store.Store) { stored(t, from, "other") }, true},
 	} {
 		from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
 		stored(t, to, "l")
