@@ -84,15 +84,16 @@ func TestOverlappingSegmentsCostNoRequest(t *testing.T) {
 func TestAQuietTimeBeforeAPrunedLogMakesNoGap(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
-	quiet := archive.Mark{Revision: l.first.Revision, To: l.first.CompletedAt().Add(time.Second)}
-	if err := (archive.Idle{ClusterID: l.at.ClusterID, Lineage: l.at.Lineage, Since: quiet, Until: quiet}).Store(t.Context(), l.repo); err != nil {
-		t.Fatal(err)
-	}
 	l.write(10)
 	second := l.save()
 	l.at.First = second.Revision + 1
 	l.write(3)
 	l.archive()
+	// An Idle from an earlier second than the last segment would not be read.
+	quiet := archive.Mark{Revision: l.first.Revision, To: l.first.CompletedAt().Add(time.Second)}
+	if err := (archive.Idle{ClusterID: l.at.ClusterID, Lineage: l.at.Lineage, Since: quiet, Until: quiet}).Store(t.Context(), l.repo); err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		pruned  int64
 		windows int
