@@ -63,7 +63,7 @@ func (f *Facts) hasMemberAt(endpoint string) bool {
 
 // next returns the endpoints to ask in the check after this one: the members that answered, so that
 // repeated checks survive the member that the caller named. An endpoint that answered stays even if it belongs
-// to no known member, because a part of the cluster may have split off. If nobody returned the member list, next returns all
+// to no known member, because some members may have formed a second cluster. If nobody returned the member list, next returns all
 // endpoints that are known.
 func (f *Facts) next(given []string) []string {
 	if f == nil {

@@ -59,7 +59,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 	checkProblem(t, m, "DATA WAS LOST")
 }
 
-// Without a user, the members refuse their status. A learner also refuses reads, which is no problem.
+// Without a user, the members refuse their status. A learner also refuses reads, as expected.
 func TestALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36})

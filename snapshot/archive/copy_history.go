@@ -32,7 +32,7 @@ func (c *logCopier) checkSameHistory(ctx context.Context, segments []*Manifest, 
 		if s.tag != tagOf(first.Lineage) || s.last < first.First || s.first > last.Last || isAmong(s, segments) || c.isPacked(ctx, s, source) {
 			continue
 		}
-		earlier, _ := copied.readSpan(ctx, s) // a segment that cannot be read is no history
+		earlier, _ := copied.readSpan(ctx, s) // an unreadable segment cannot be compared
 		for _, a := range earlier {
 			for _, b := range segments {
 				if err := c.compare(ctx, copied, a, b); err != nil {

@@ -121,7 +121,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest
 			a.end.RaftOffset = end.RaftOffset
 		}
 		if newest == nil && a.end.First < end.First && idle.IsPruned(ctx, a.Repository) && !a.watchProvesEnd(ctx) {
-			a.end, a.unsure, a.skipped = &end, true, true // the pruned revisions are no part of the gap
+			a.end, a.unsure, a.skipped = &end, true, true // the gap begins after the pruned revisions
 		}
 	}
 }

@@ -85,7 +85,7 @@ func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Ca
 }
 
 // checkBest returns ErrUndecided if a restore from the best directory may lose
-// writes: two directories have different histories, or one that cannot be used
+// writes: two directories have different histories, or another directory
 // contains committed entries that the best one lacks.
 func checkBest(all []*Candidate, best int) error {
 	const twoHistories = "one of them was probably started with an empty disk, or with --force-new-cluster; restore from another one. " +

@@ -261,7 +261,7 @@ func recordOf(e *mvccpb.Event, rev mvccdb.Revision) (*mvccdb.Record, error) {
 	return &r, err
 }
 
-// AfterIdle returns the position at the end of a log that has no segment after its base.
+// AfterIdle returns the position at the end of a log that has no segment after its base, or whose segments were pruned.
 func AfterIdle(i *archive.Idle) Position {
 	return Position{
 		Origin:          archive.Origin{ClusterID: i.ClusterID, Lineage: i.Lineage, First: i.Until.Revision + 1, Previous: i.Previous},
