@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -74,7 +75,7 @@ func consistencyView(c content.Consistency) output.Result {
 				}
 				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), compacted, m.Error})
 			}
-			slices.SortFunc(rows, slices.Compare)
+			order.Sort(rows, slices.Compare)
 			return []string{"member", "endpoint", "hash", "revision", "compact revision", "error"}, rows
 		},
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -138,7 +139,7 @@ func (j *judge) sameCluster() {
 		"if you have restored or reinstalled the cluster, start this command again"
 	first := j.facts.first
 	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
-		members = slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
+		members = order.Sorted(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
 		j.find(Critical, "", KindMembers, next,
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {

@@ -2,9 +2,10 @@ package health
 
 import (
 	"cmp"
-	"slices"
 
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // ByLabel returns the sums of a counter or gauge for each value of a label.
@@ -62,6 +63,6 @@ func sum(a, b *dto.Histogram) *dto.Histogram {
 		bound, n := bucket.GetUpperBound(), bucket.GetCumulativeCount()+below[bucket.GetUpperBound()]
 		total.Bucket = append(total.Bucket, &dto.Bucket{UpperBound: &bound, CumulativeCount: &n})
 	}
-	slices.SortFunc(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
+	order.Sort(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
 	return total
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // UnknownResourceError is an [ErrUnknownResource] of a keyspace.
@@ -53,7 +54,7 @@ func (r *Reader) Present(ctx context.Context) ([]Resource, error) {
 		found.Objects = counts[gr.String()]
 		all = append(all, found)
 	}
-	slices.SortFunc(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
+	order.Sort(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
 	return all, nil
 }
 
@@ -73,7 +74,7 @@ func (r *Reader) Resources(ctx context.Context, skipped func(error)) ([]Resource
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(a, b Resource) int {
+	order.Sort(all, func(a, b Resource) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
 	})
 	return all, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -117,7 +118,7 @@ func ownFirst(m *pb.Member, members []*pb.Member, endpoints []string) []string {
 		}
 	}
 	all := slices.Concat(given, urls)
-	slices.SortStableFunc(all, func(a, b string) int {
+	order.Sort(all, func(a, b string) int {
 		return min(advertisers(members, a), 2) - min(advertisers(members, b), 2)
 	})
 	return all

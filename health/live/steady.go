@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 const (
@@ -54,7 +55,7 @@ func (m *Monitor) steady(r *health.Report) {
 	}
 	r.Problems = append(r.Problems, m.recent(known, r.Time)...)
 	severities := []health.Severity{health.Critical, health.Warning, health.Info}
-	slices.SortStableFunc(r.Problems, func(a, b health.Problem) int {
+	order.Sort(r.Problems, func(a, b health.Problem) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
 	warns := slices.ContainsFunc(r.Problems, func(p health.Problem) bool { return p.Severity == health.Warning })

@@ -1,10 +1,11 @@
 package config
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // A Setting is the value that a flag has in this run, and where it came from.
@@ -31,6 +32,6 @@ func (f *Flags) Settings(fs *pflag.FlagSet) []Setting {
 	if namespace := f.File.Contexts[f.SelectedContext()].Namespace(); namespace != "" {
 		all = append(all, Setting{Name: NamespaceSetting, Value: namespace, Source: sourceFile})
 	}
-	slices.SortFunc(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
+	order.Sort(all, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }

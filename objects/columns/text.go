@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -69,7 +70,7 @@ func SelectorText(selector objects.Fields) string {
 		}
 		rules = append(rules, rule{label, text})
 	}
-	slices.SortStableFunc(rules, func(a, b rule) int { return strings.Compare(a.label, b.label) })
+	order.Sort(rules, func(a, b rule) int { return strings.Compare(a.label, b.label) })
 	texts := make([]string, len(rules))
 	for i, r := range rules {
 		texts[i] = r.text

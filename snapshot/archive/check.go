@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -103,7 +104,7 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest) {
 	l, found := &Log{Repository: repo, ClusterID: clusterID}, map[string]bool{}
 	spans := slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed || s.last <= revision })
-	slices.SortStableFunc(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
+	order.Sort(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
 	for _, s := range spans {
 		if found[s.tag] {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -341,6 +342,6 @@ func (f *routeFinder) bases() (bases []*Backup) {
 			bases = append(bases, b)
 		}
 	}
-	slices.SortStableFunc(bases, func(a, b *Backup) int { return cmp.Compare(b.LatestRevision(), a.LatestRevision()) })
+	order.Sort(bases, func(a, b *Backup) int { return cmp.Compare(b.LatestRevision(), a.LatestRevision()) })
 	return bases
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -83,7 +84,7 @@ func (v *Verification) faultDepth() int { return v.Level.depth() + 1 }
 // the deepest good verification counts, and the newest of those.
 func standing(all []*Verification) *Verification {
 	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b *Verification) int {
+	order.Sort(all, func(a, b *Verification) int {
 		// If two have the same time, the bad one counts.
 		switch {
 		case !a.At.Equal(b.At) || (a.Result == ResultBad) == (b.Result == ResultBad):

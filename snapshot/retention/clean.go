@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -129,7 +130,7 @@ func (c *cleaner) find(ctx context.Context) error {
 			c.consider(ctx, name, Leftover{Key: lone.Key, Since: lone.Modified})
 		}
 	}
-	slices.SortFunc(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
+	order.Sort(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
 	return nil
 }
 
