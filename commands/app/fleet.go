@@ -43,7 +43,8 @@ type Fleet struct {
 	Problems func(result []byte, failure Problem) []Problem
 	// Check refuses flags and arguments that make no sense for several contexts.
 	Check    func(cmd *cobra.Command, args []string) error
-	Optional []string // columns that a narrow terminal omits
+	Optional []string          // columns that a narrow terminal omits
+	Shared   map[string]string // see output.Result
 }
 
 // A Problem of a context is shown below the table, with its next step.
@@ -130,7 +131,7 @@ func (a *App) runFleet(ctx context.Context, cmd *cobra.Command, args []string) e
 		Table:    func() ([]string, [][]string) { return append([]string{"context", "status"}, fleet.Header...), table },
 		Routine:  fleet.Routine != nil && worst(runs) == ExitOK && !slices.ContainsFunc(table, func(row []string) bool { return !fleet.Routine(fleet.own(row)) }),
 		Optional: fleet.Optional,
-		Shared:   map[string]string{"version": "etcd"},
+		Shared:   fleet.Shared,
 		After:    func(w io.Writer) { a.printProblems(w, fleet, runs) },
 	})
 	if code := worst(runs); err == nil && code != ExitOK {

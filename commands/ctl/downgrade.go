@@ -76,7 +76,7 @@ func runDowngrade(ctx context.Context, t *tree, args []string, a downgradeAction
 			return err
 		}
 		r := (*pb.DowngradeResponse)(resp)
-		return t.print(result{json: r, proto: r, simple: lines(a.done + r.GetVersion())})
+		return t.print(result{json: r, proto: r, simple: lines(a.done + r.GetVersion()), routine: true})
 	})
 }
 

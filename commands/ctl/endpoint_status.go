@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -53,6 +54,7 @@ usage.`),
 // statusFleet shows the endpoints of several clusters.
 func statusFleet() app.Fleet {
 	return app.Fleet{
+		Shared:    map[string]string{"version": "etcd"},
 		Header:    []string{"endpoint", "version", "db size", "is leader", "raft index", "id"},
 		OwnStatus: true,
 		Problems:  statusProblems,
@@ -77,7 +79,7 @@ func statusFleet() app.Fleet {
 					output.ID(r.GetHeader().GetMemberId()),
 				})
 			}
-			slices.SortFunc(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
+			order.Sort(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 			return rows, nil
 		},
 		Optional: []string{"id", "raft index", "version", "db size"},

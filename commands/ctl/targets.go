@@ -99,7 +99,7 @@ func (t *tree) unreached() error {
 func (t *tree) rightMember(endpoint string, header *pb.ResponseHeader) error {
 	want, known := t.visited[endpoint]
 	if got := header.GetMemberId(); known && got != 0 && got != want {
-		return fmt.Errorf("%w: %s at %s, which is the URL of member %s", errWrongMember, output.ID(got), endpoint, output.ID(want))
+		return fmt.Errorf("%w: %s at %s, instead of member %s", errWrongMember, output.ID(got), endpoint, output.ID(want))
 	}
 	return nil
 }

@@ -35,6 +35,36 @@ func continueCommand(line string, room int) string {
 	return strings.Join(lines, continued+"\n")
 }
 
+// SplitWords returns the lines of a command for a full screen, which cannot let the terminal wrap them. It splits a line that
+// is too wide so that a shell still reads the same arguments.
+func SplitWords(command string, width int) (lines []string) {
+	const longestEnd = `'\`
+	var quote rune // that is open
+	for line := range strings.SplitSeq(command, "\n") {
+		part, escaped, fits := "", false, displaywidth.String(line) <= width
+		for at, r := range line {
+			full := displaywidth.String(part+string(r)+longestEnd) > width && len(part) > 1
+			if !fits && !escaped && full && displaywidth.String(part+line[at:]) > width {
+				if quote == '\'' { // in which a backslash has no effect
+					lines, part = append(lines, part+longestEnd), "'"
+				} else {
+					lines, part = append(lines, part+`\`), ""
+				}
+			}
+			switch part += string(r); {
+			case escaped || r == '\\' && quote != '\'':
+				escaped = !escaped
+			case r == quote:
+				quote = 0
+			case quote == 0 && (r == '\'' || r == '"'):
+				quote = r
+			}
+		}
+		lines = append(lines, part)
+	}
+	return lines
+}
+
 // canContinue reports whether text is certainly a command, because messages also indent lists.
 // It must have no comment or substitution, in which backslashes and quotes follow other rules.
 func canContinue(text string) bool {

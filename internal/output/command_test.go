@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/clipperhouse/displaywidth"
+
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -53,5 +55,32 @@ func TestABackslashStaysOnItsLine(t *testing.T) {
 	got := on(40, func(w io.Writer) { output.Command(w, "etcdkit put "+long+" value") })
 	if want := "etcdkit put \\\n " + long + " \\\n  value\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The shell is the oracle: it must read the same arguments.
+func TestAShellJoinsSplitWords(t *testing.T) {
+	t.Parallel()
+	for _, words := range []string{
+		"--endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \\\n  next", `'a long name in quotes, with \ and "' 'it'\''s 世界世界世界'`, `"double \" and ' quotes" \ \ \ \ \ \ \ end`,
+	} {
+		arguments := func(words string) string {
+			out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '<%s>' "+words).Output()
+			if err != nil {
+				t.Errorf("%v for\n%s", err, words)
+			}
+			return string(out)
+		}
+		for width := 8; width < 30; width += 3 {
+			lines := output.SplitWords(words, width)
+			if got, want := arguments(strings.Join(lines, "\n")), arguments(words); got != want {
+				t.Errorf("%q gives %s, want %s", lines, got, want)
+			}
+			for _, l := range lines {
+				if displaywidth.String(l) > width {
+					t.Errorf("%q is wider than %d", l, width)
+				}
+			}
+		}
 	}
 }
