@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -24,7 +25,7 @@ func healthView(r health.Report, contextName string) output.Result {
 		return view
 	}
 	view.Table = func() ([]string, [][]string) {
-		members := slices.SortedFunc(slices.Values(r.Members), func(a, b health.Member) int { return strings.Compare(a.Label(), b.Label()) })
+		members := order.Sorted(slices.Values(r.Members), func(a, b health.Member) int { return strings.Compare(a.Label(), b.Label()) })
 		rows := make([][]string, len(members))
 		for i, m := range members {
 			rows[i] = []string{
@@ -49,6 +50,7 @@ func foundNoCluster(r health.Report) bool {
 // healthFleet shows the health of several clusters.
 func healthFleet() app.Fleet {
 	return app.Fleet{
+		Shared:    map[string]string{"version": "etcd"},
 		Routine:   func(row []string) bool { return row[0] == string(health.Healthy) },
 		OwnStatus: true,
 		Header:    []string{"alive", "tolerates", "leader", "version"},
@@ -142,7 +144,7 @@ func healthSummary(r health.Report) string {
 	switch {
 	case lost != "":
 		return fmt.Sprintf("cluster %s, %s", c.IDHex, lost)
-	case c.Voters > 0 && !c.HasList(), c.Voters > 0 && c.Answering == 0 && asked == len(r.Members): // nothing is known about quorum
+	case c.Voters > 0 && !c.HasList(), c.Voters > 0 && c.Answering == 0 && asked == len(r.Members) && !r.HasBalancer(): // nothing is known about quorum
 		return fmt.Sprintf("%d of %d voters answer", c.Answering, c.Voters)
 	case asked < len(r.Members): // the number of tolerated failures is unknown
 		return fmt.Sprintf("cluster %s, %s, quorum is %d; checked only %d of %d members", c.IDHex, output.Count(c.Voters, "voter"), c.Quorum, asked, len(r.Members))
@@ -195,6 +197,8 @@ func role(r health.Report, m health.Member) string {
 	switch {
 	case !m.Reachable && !m.Learner:
 		return "-"
+	case m.Balancer:
+		return "load balancer"
 	case m.Learner:
 		return "learner"
 	case m.Status != nil && (m.Status.LeaderID == 0 || isLost(r)):

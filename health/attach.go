@@ -31,8 +31,8 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 		case opts.Only:
 		case !p.Reachable:
 			p.askEverywhere(ctx, doors, cluster, asked, opts)
-		case owners(list.Members, p.Endpoint) != 1 && p.isShared(ctx, opts):
-			p.moveToOwnURL(ctx, doors, cluster, asked, opts)
+		case owners(list.Members, p.Endpoint) != 1 && p.isShared(ctx, opts, quickTries):
+			p.shared = !p.moveToOwnURL(ctx, doors, cluster, asked, opts)
 		}
 	})
 	for _, p := range given {
@@ -40,7 +40,7 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 			out = append(out, p)
 		}
 	}
-	return out
+	return separateBalancers(ctx, doors, out, cluster, opts)
 }
 
 // endpointsOf returns the endpoints of probes, without schemes.
@@ -172,10 +172,12 @@ func (p *probe) askEverywhere(ctx context.Context, doors Doors, cluster uint64, 
 	}
 }
 
+// quickTries is the number of requests that look for a load balancer at an endpoint that its member does not advertise.
+const quickTries = 3
+
 // isShared reports whether other members answer at the endpoint too, for example behind a load
 // balancer.
-func (p *probe) isShared(ctx context.Context, opts Options) bool {
-	const tries = 3
+func (p *probe) isShared(ctx context.Context, opts Options, tries int) bool {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
 	for range tries {
@@ -199,6 +201,8 @@ func (p *probe) moveToOwnURL(ctx context.Context, doors Doors, cluster uint64, a
 		closeAll([]*probe{p})
 		p.gaps = nil
 		p.adopt(home)
+	} else {
+		p.home = home
 	}
 	return home.Reachable
 }

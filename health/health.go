@@ -145,6 +145,8 @@ type Member struct {
 	Reachable  bool     `json:"reachable"`
 	Error      string   `json:"error,omitempty"`                  // why the member is not reachable, or refused its status
 	FromList   bool     `json:"endpointFromMemberList,omitempty"` // the endpoint comes from the member list, not from the caller
+	// Balancer marks an endpoint at which several members answer. Status and Reads come from any of them.
+	Balancer bool `json:"loadBalancer,omitempty"`
 	// OtherAnswers are answers of other members at this member's URLs.
 	OtherAnswers []OtherAnswer `json:"otherAnswers,omitempty"`
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -89,6 +90,7 @@ func Judge(facts Facts, opts Options) Report {
 		j.find(Critical, "", KindQuorum, next, "%s", why)
 	}
 	j.hidden()
+	j.balancers()
 	j.reach()
 	j.quorum()
 	j.namesApart()
@@ -111,7 +113,7 @@ func Judge(facts Facts, opts Options) Report {
 
 // SortProblems puts the worst problems first.
 func SortProblems(problems []Problem) {
-	slices.SortStableFunc(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
+	order.Sort(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
 }
 
 func rank(s Severity) int { return slices.Index([]Severity{Critical, Warning, Info}, s) }

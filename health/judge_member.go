@@ -175,6 +175,7 @@ func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, ne
 // membership compares the member's own status with the member list (etcd-io/etcd#18347).
 func (j *judge) membership(m Member) {
 	switch {
+	case m.Balancer:
 	case len(j.facts.Members) > 0 && !m.Listed && j.facts.Cluster.Voters > 0:
 		j.find(Critical, m.Label(), KindMembers, "check --endpoints: "+oneLine(m.Endpoint)+" belongs to another cluster or to a removed member",
 			"%s answers as member %s, which is not in the member list", m.Endpoint, m.IDHex)

@@ -61,6 +61,10 @@ func (j *judge) reach() {
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 		case m.Listed && len(m.ClientURLs) == 0:
 			j.neverStarted(m)
+		case m.Error == errBalanced:
+			j.find(Warning, m.Label(), KindReach, balancerNext, "not seen: %s", m.Error)
+		case m.Listed && j.facts.HasBalancer():
+			j.find(Warning, m.Label(), KindReach, balancerNext, "%s", noAnswer(m))
 		case m.Listed && j.facts.Cluster.replacedBy(m) != "":
 			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "%s", noAnswer(m))
 		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused || MayLive(j.facts, m)):
@@ -149,7 +153,7 @@ func (j *judge) askedAll() bool {
 
 // hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
 func (j *judge) hidden() {
-	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() && !j.lacksList() {
+	if voting := VotingOf(j.facts.Members); voting.Voters > 0 && !voting.Serves() && ReadsServed(j.facts) && j.askedAll() && !j.lacksList() && !j.facts.HasBalancer() {
 		j.find(Warning, "", KindQuorum, ElsewhereNext, "linearizable reads succeed, but this host sees only %s", voting)
 	}
 }

@@ -26,6 +26,8 @@ func (m Member) Life() Life {
 		return Life{Evidence: "it was not asked"}
 	case !m.Reachable:
 		return Life{Evidence: m.Error}
+	case m.Balancer:
+		return Life{Evidence: "it is a load balancer, not a member"}
 	case m.Status == nil && !m.identified:
 		return Life{Evidence: "the answer does not identify the member, and the status was refused: " + m.Error}
 	case m.Status == nil && m.Learner:
@@ -67,7 +69,7 @@ func MayLive(facts Facts, m Member) bool {
 	if life := m.Life(); life.Alive || life.Seen || len(m.ClientURLs) == 0 {
 		return life.Alive
 	}
-	if m.Reads != nil && m.Reads.byOther {
+	if m.Reads != nil && m.Reads.byOther || facts.HasBalancer() {
 		return true
 	}
 	return !slices.ContainsFunc(facts.Members, func(o Member) bool {

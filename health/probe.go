@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,6 +27,9 @@ type probe struct {
 	list   *clientv3.MemberListResponse
 	gaps   []Gap
 	final  error // an error that ends the gathering
+
+	shared bool   // other members answer at the endpoint, too
+	home   *probe // the failed attempt to reach the member at its own URLs, or nil
 }
 
 // errNotWanted is the reason of a gap in evidence that was not requested.
@@ -104,7 +108,7 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 
 // identify stores the IDs of the member that answered.
 func (p *probe) identify(h *pb.ResponseHeader) {
-	if p.who.check(p.Endpoint, h) != nil || h.GetMemberId() == 0 {
+	if p.Balancer || p.who.check(p.Endpoint, h) != nil || h.GetMemberId() == 0 {
 		return
 	}
 	p.who, p.identified = identity{h.GetMemberId(), h.GetClusterId()}, true
@@ -129,7 +133,7 @@ func (p *probe) status(ctx context.Context) error {
 	}
 	p.Reachable = true
 	p.identify(resp.Header)
-	if !p.Listed {
+	if !p.Listed && !p.Balancer {
 		p.Learner = resp.IsLearner
 	}
 	quota := resp.DbSizeQuota
@@ -200,6 +204,9 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 		certFailures []error
 	)
 	// Before 3.6, etcd reports its quota only in the metrics.
+	if p.Balancer {
+		opts.Sample = 0 // two pages would come from different members
+	}
 	if opts.Sample > 0 || p.Status != nil && p.Status.QuotaBytes == 0 {
 		wg.Go(func() { metrics, scrapeErr = p.scrape(ctx, doors, opts) })
 	} else {
@@ -222,5 +229,9 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	}
 	if p.Status != nil && p.Status.QuotaBytes == 0 && p.Metrics != nil {
 		p.Status.QuotaBytes = p.Metrics.QuotaBytes
+	}
+	if p.Balancer {
+		p.Metrics, p.gaps = nil, slices.DeleteFunc(p.gaps, func(g Gap) bool { return g.Check == KindMetrics })
+		p.gap(KindMetrics, "each request to a load balancer can reach another member")
 	}
 }

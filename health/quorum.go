@@ -152,8 +152,11 @@ func Stalled(facts Facts) string {
 // may be behind a firewall, or may have returned just now. It returns "" for any other cluster.
 func Hidden(facts Facts) string {
 	v := VotingOf(facts.Members)
-	if v.Alive == 0 || v.Serves() || !ReadsServed(facts) {
+	if v.Alive == 0 && !facts.HasBalancer() || v.Serves() || !ReadsServed(facts) {
 		return ""
+	}
+	if v.Alive == 0 {
+		return "has quorum, but this host reaches only a load balancer"
 	}
 	return fmt.Sprintf("has quorum, but this host sees only %d of %d voters alive", v.Alive, v.Voters)
 }

@@ -64,10 +64,10 @@ func (t *Tick) Answered() bool {
 // ClusterID returns the ID of the cluster that has returned its member list last, or 0.
 func (t *Tick) ClusterID() uint64 { return cmp.Or(t.Cluster.ID, t.clusterID) }
 
-// FirstServing returns the lowest endpoint of the voters that are alive, or "".
+// FirstServing returns the lowest endpoint at which a client can read, or "".
 func (t *Tick) FirstServing() (endpoint string) {
 	for _, m := range t.Members {
-		if !m.Learner && m.Life().Alive && (endpoint == "" || m.Endpoint < endpoint) {
+		if m.Serves() && (endpoint == "" || m.Endpoint < endpoint) {
 			endpoint = m.Endpoint
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Load is what one member does. Rates are those since the last tick.
@@ -123,6 +124,8 @@ func state(c health.Cluster, m health.Member) string {
 		return "no answer"
 	case m.Metrics != nil && m.Metrics.Defragmenting:
 		return "defragmenting"
+	case m.Balancer:
+		return "load balancer"
 	case m.Learner:
 		return "learner"
 	case c.Leader == m.Label():
@@ -204,7 +207,7 @@ func (r rates) operations(begin health.Samples) []Operation {
 	if reads := r.last.Value("etcd_server_slow_read_indexes_total"); reads > 0 {
 		all = append(all, Operation{Name: "confirm a read", Slow: uint64(max(0, reads-begin.Value("etcd_server_slow_read_indexes_total")))})
 	}
-	slices.SortStableFunc(all, func(a, b Operation) int {
+	order.Sort(all, func(a, b Operation) int {
 		return cmp.Or(cmp.Compare(b.Slow, a.Slow), cmp.Compare(a.Name, b.Name)) // not by latency: rows would jump
 	})
 	return all

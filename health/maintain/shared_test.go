@@ -96,3 +96,34 @@ func TestALearnerCanBeReplaced(t *testing.T) {
 		}
 	})
 }
+
+// This host reaches only the load balancer. Whoever answers there, each check has the same result.
+func TestAClusterThatIsOnlyReachedThroughALoadBalancer(t *testing.T) {
+	for _, advertised := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, _ := soundWorld(3)
+			clear(w.urls)
+			w.urls["balancer"] = slices.Clone(w.members)
+			for _, s := range w.members {
+				if advertised {
+					s.m.ClientURLs = []string{"http://balancer"}
+				}
+			}
+			opts := health.Options{Reads: 3}
+			for i := range 200 {
+				report, err := health.Check(t.Context(), w.tools().Doors, []string{"http://balancer"}, opts)
+				if err != nil || report.Verdict != health.Degraded || len(report.Members) != 4 || health.Hidden(report.Facts) == "" {
+					t.Fatalf("%v, %s: %+v", err, report.Verdict, report.Problems)
+				}
+				for _, m := range report.Listed() {
+					if _, err := GuardRemove(report.Facts, m.ID); m.Reachable || !health.MayLive(report.Facts, m) || err == nil {
+						t.Fatalf("%s is seen, counts as dead, or may be removed: %+v", m.Name, m)
+					}
+				}
+				if opts.Previous = nil; i%10 > 0 {
+					opts.Previous = &report.Facts
+				}
+			}
+		})
+	}
+}

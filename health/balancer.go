@@ -1,0 +1,102 @@
+package health
+
+import (
+	"context"
+	"slices"
+)
+
+// balancerNext is the next step if this host reaches the members only through a load balancer.
+const balancerNext = "pass the address of each member with --endpoints, or run this command on a host that can reach the members directly"
+
+// separateBalancers finds the members that have only answered through a load balancer. The next request there can reach another
+// member, so the endpoint becomes a probe of its own, which represents the cluster. The member counts as not seen.
+func separateBalancers(ctx context.Context, doors Doors, probes []*probe, cluster uint64, opts Options) []*probe {
+	// Few members make it likely that the same one answers by chance. More requests are only worth it if no member has a URL of its own.
+	const tries = 12
+	ownersOf := func(endpoint string) (n int) {
+		for _, p := range probes {
+			if HasURL(p.ClientURLs, endpoint) {
+				n++
+			}
+		}
+		return n
+	}
+	if opts.Only || !slices.ContainsFunc(probes, func(p *probe) bool { return p.Listed && (p.shared || !p.Reachable && len(p.ClientURLs) > 0) }) &&
+		!opts.Previous.hadBalancer() {
+		return probes
+	}
+	direct := slices.ContainsFunc(probes, func(p *probe) bool {
+		return p.Reachable && HasURL(p.ClientURLs, p.Endpoint) && ownersOf(p.Endpoint) == 1
+	})
+	for i := range len(probes) {
+		p := probes[i]
+		if !p.Listed || p.Status == nil || ownersOf(p.Endpoint) == 1 ||
+			!p.shared && !opts.Previous.hasBalancerAt(p.Endpoint) && (direct || !p.isShared(ctx, opts, tries)) {
+			continue
+		}
+		probes[i] = p.elsewhere(ctx, doors, p.Endpoint, cluster, opts)
+		if probes[i].Reachable {
+			continue
+		}
+		for k, o := range probes {
+			if o.Listed && HasURL(o.ClientURLs, p.Endpoint) && k != i && (!o.Reachable || HasURL([]string{o.Endpoint}, p.Endpoint)) {
+				closeAll([]*probe{o})
+				probes[k] = o.elsewhere(ctx, doors, p.Endpoint, cluster, opts)
+			}
+		}
+		probes = append(probes, p.asBalancer(cluster))
+	}
+	return probes
+}
+
+// errBalanced is the error of a member that advertises only a load balancer.
+const errBalanced = "it advertises only the load balancer"
+
+// elsewhere returns the result of asking a member at its URLs, except that of a load balancer.
+func (p *probe) elsewhere(ctx context.Context, doors Doors, balancer string, cluster uint64, opts Options) *probe {
+	member := &probe{Member: Member{
+		Name: p.Name, ID: p.ID, IDHex: p.IDHex, PeerURLs: p.PeerURLs, ClientURLs: p.ClientURLs, Listed: true, Learner: p.Learner, label: p.label,
+	}}
+	if p.home != nil && p.home.Error != "" && !HasURL(p.ClientURLs, balancer) {
+		member.adopt(p.home)
+		return member
+	}
+	if member.askEverywhere(ctx, doors, cluster, []string{WithoutScheme(balancer)}, opts); member.Endpoint == "" {
+		member.Endpoint, member.Error = balancer, errBalanced
+	}
+	return member
+}
+
+// asBalancer returns a probe with the connection of p that accepts the answers of every member.
+func (p *probe) asBalancer(cluster uint64) *probe {
+	who, client := identity{cluster: cluster}, p.client
+	if own, ok := client.(*identifiedClient); ok {
+		client = &identifiedClient{own.Client, own.url, who}
+	}
+	return &probe{Member: Member{Endpoint: p.Endpoint, Balancer: true, Reachable: true, Status: p.Status}, who: who, client: client}
+}
+
+// hadBalancer reports whether a check has found a load balancer. f can be nil.
+func (f *Facts) hadBalancer() bool { return f != nil && f.HasBalancer() }
+
+// hasBalancerAt reports whether an endpoint was a load balancer. f can be nil.
+func (f *Facts) hasBalancerAt(endpoint string) bool {
+	return f != nil && slices.ContainsFunc(f.Members, func(m Member) bool { return m.Balancer && m.isAt(endpoint) })
+}
+
+// HasBalancer reports whether a member may answer through a load balancer although it is not seen.
+func (f Facts) HasBalancer() bool {
+	return slices.ContainsFunc(f.Members, func(m Member) bool { return m.Balancer && m.Reachable })
+}
+
+// Serves reports whether a client can read at the endpoint: it is that of a voter that is alive, or of a load balancer.
+func (m Member) Serves() bool { return !m.Learner && m.Life().Alive || m.Balancer && m.Reads.served() }
+
+// balancers reports the endpoints that lead to several members.
+func (j *judge) balancers() {
+	for _, m := range j.facts.Members {
+		if m.Balancer && m.Reachable {
+			j.find(Warning, "", KindReach, balancerNext, "%s is a load balancer: several members answer there, so none can be checked through it", m.Endpoint)
+		}
+	}
+}
