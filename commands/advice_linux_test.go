@@ -128,6 +128,7 @@ func TestTheCommandsOfTopWorkWhenTheyArePasted(t *testing.T) {
 	shows(t, term, "Enter runs the selected command")
 	shows(t, term, "show space used")
 	shows(t, term, "save a backup")
+	etcdtest.Until(t, "the whole page", func(context.Context) bool { return !strings.Contains(strings.Join(term.Screen(), "\n"), "--+") })
 	for _, m := range regexp.MustCompile(`(?:save a backup|show space used) +(.*)`).FindAllStringSubmatch(strings.Join(term.Screen(), "\n"), -1) {
 		if out, err := paste(t, "", dir, m[1]); err != nil {
 			t.Errorf("%s: %v\n%s", m[1], err, out)

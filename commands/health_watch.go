@@ -151,17 +151,12 @@ func (h healthWatch) page(r health.Report, columns, rows int) []string {
 }
 
 // continued breaks a command that is wider than the screen, so that a shell still reads it as one.
-func continued(line string, columns int) (lines []string) {
+func continued(line string, columns int) []string {
 	plain := regexp.MustCompile(`\x1b\[\d+m`).ReplaceAllString(line, "")
-	if columns < 3 || displaywidth.String(plain) <= columns {
+	if displaywidth.String(plain) <= columns {
 		return []string{line}
 	}
-	line = plain
-	for displaywidth.String(line) > columns {
-		part := displaywidth.TruncateString(line, columns-1, "")
-		lines, line = append(lines, part+`\`), line[len(part):]
-	}
-	return append(lines, line)
+	return output.SplitWords(plain, columns)
 }
 
 // stateOf returns what must change before a pipe gets another line. Measurements change all the time.

@@ -91,11 +91,7 @@ func (s *session) updateMenu(ctx context.Context, m *contextMenu) {
 // inBackground runs work in a goroutine, and then the function that it returns in the session.
 func (s *session) inBackground(ctx context.Context, work func() (finish func())) {
 	s.start(func() {
-		finish := work()
-		select {
-		case s.opened <- finish:
-		case <-ctx.Done():
-		}
+		s.display.post(ctx, work())
 	})
 }
 

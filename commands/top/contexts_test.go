@@ -12,7 +12,7 @@ func TestNothingOfAClusterRemainsAfterASwitch(t *testing.T) {
 	t.Parallel()
 	started := make(chan context.Context, 4)
 	feed := func(ctx context.Context, _ func(func(*Data))) error { started <- ctx; <-ctx.Done(); return nil }
-	s := &session{Program: &Program{}, stop: func() {}, leave: func() {}}
+	s := &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, leave: func() {}}
 	s.show(t.Context(), Source{Cluster: feed})
 	measuring := <-started
 	s.source.Panels = map[Panel]Feed{s.view.Panel: feed}
@@ -32,9 +32,9 @@ func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 		"object": {scope: &scope{}, object: &objects.Rate{}}, "menu": {menu: &contextMenu{names: []string{"a"}}},
 	} {
 		v.Panel = Writers
-		s := &session{Program: &Program{}, painter: newPainter(nil, DefaultBandwidth), stop: func() {}, view: v}
-		if _, err := s.press(t.Context(), "2", true); err != nil || !reflect.DeepEqual(s.view, View{Panel: Requests}) {
-			t.Errorf("%s: got %+v, %v", name, s.view, err)
+		s := &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, view: v}
+		if s.press(t.Context(), "2"); !reflect.DeepEqual(s.view, View{Panel: Requests}) {
+			t.Errorf("%s: got %+v", name, s.view)
 		}
 	}
 }
@@ -52,10 +52,10 @@ func TestTheMenuShowsEndpoints(t *testing.T) {
 func TestTheMenuFindsANewContext(t *testing.T) {
 	t.Parallel()
 	source := Source{Endpoints: "a:2379"}
-	s := &session{Program: &Program{Source: source}, source: source, opened: make(chan func())}
+	s := &session{Program: &Program{Source: source}, source: source, display: newDisplay(nil, nil, 0)}
 	s.ReadContexts = func() map[string]string { return map[string]string{"new": "n:2379"} }
 	s.pressInMenu(t.Context(), "c")
-	(<-s.opened)()
+	(<-s.display.events)()
 	if m := s.view.menu; !reflect.DeepEqual(m.names, []string{"a:2379", "new"}) || m.at != 0 {
 		t.Errorf("got %+v", m)
 	}
@@ -65,11 +65,11 @@ func TestTheMenuFindsANewContext(t *testing.T) {
 func TestAChangedContextIsOpenedAgain(t *testing.T) {
 	t.Parallel()
 	source := Source{Context: "prod"}
-	s := &session{Program: &Program{Source: source, Contexts: map[string]string{"prod": "old"}}, source: source, opened: make(chan func()), changed: map[string]bool{}}
+	s := &session{Program: &Program{Source: source, Contexts: map[string]string{"prod": "old"}}, source: source, display: newDisplay(nil, nil, 0), changed: map[string]bool{}}
 	s.ReadContexts = func() map[string]string { return map[string]string{"prod": "new"} }
 	s.Open = func(context.Context, string) (Source, error) { return Source{}, nil }
 	s.pressInMenu(t.Context(), "c")
-	(<-s.opened)()
+	(<-s.display.events)()
 	if s.pressInMenu(t.Context(), "enter"); s.view.menu == nil || !s.view.menu.opening {
 		t.Errorf("got %+v", s.view.menu)
 	}

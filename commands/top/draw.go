@@ -125,7 +125,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	}
 	rows := v.listed(list.items, inner)
 	v.offset = follow(list.items, v.cursor.key, v.offset, visible)
-	v.offset = list.show(rows, v.offset, visible, inner)
+	v.offset = list.show(rows, v.offset, visible)
 	left := room - borderRows - len(list.rows)
 	v.preview = v.previewOf(selected, previewed, left)
 	below := d.below(v, s, left, selected)
@@ -198,14 +198,14 @@ func (d Data) page(selected item, v View, s Screen, height int) ([]line, View) {
 	if !v.acting || v.help {
 		rows, v = v.searchIn(rows, room, s.Columns)
 	}
-	v.offset = p.show(rows, v.offset, room, s.Columns)
+	v.offset = p.show(rows, v.offset, room)
 	return p.lines(s, s.Columns, height), v
 }
 
 // show adds the rows from an offset for which there is room, and says which ones these are. It returns the limited offset.
-func (p *pane) show(rows []line, offset, room, width int) int {
+func (p *pane) show(rows []line, offset, room int) int {
 	offset = min(offset, max(0, len(rows)-room))
-	p.rows = slices.Concat(p.rows, clip(rows[offset:], room, width))
+	p.rows = slices.Concat(p.rows, rows[offset:min(len(rows), offset+room)])
 	if len(rows) > room && room > 0 {
 		p.right = text(fmt.Sprintf("%d-%d of %d", offset+1, offset+room, len(rows)))
 	}
@@ -233,19 +233,6 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 		v.opened, v.object = false, selected.object
 	}
 	return v, selected
-}
-
-// clip returns the lines for which there is room. If it breaks a line that goes on below, it marks
-// the end.
-func clip(rows []line, room, width int) []line {
-	if room >= len(rows) {
-		return rows
-	}
-	visible := slices.Clone(rows[:room])
-	if room > 0 && rows[room].isJoined() {
-		visible[room-1] = append(visible[room-1].shortened(width-1), piece{"…", plain})
-	}
-	return visible
 }
 
 // listed returns the lines of items, with the selected one highlighted.
@@ -277,20 +264,11 @@ func follow(items []item, key string, offset, room int) int {
 func (s Screen) fill(lines []line, last line) []string {
 	lines = lines[:min(len(lines), max(0, s.Rows-1))]
 	out := make([]string, s.Rows)
-	begin := 0
 	for i, l := range lines {
-		if l.isJoined() && i > 0 {
-			out[begin] += l[1:].render(s)
-			out[i] = continued
-			continue
-		}
-		begin, out[i] = i, l.cut(s.Columns).render(s)
+		out[i] = strings.TrimRight(l.cut(s.Columns).render(s), " ")
 	}
 	if s.Rows > 0 {
-		out[s.Rows-1] = last.cut(s.Columns).render(s)
-	}
-	for i := range out { // only now, because a space between two parts of a command matters
-		out[i] = strings.TrimRight(out[i], " ")
+		out[s.Rows-1] = strings.TrimRight(last.cut(s.Columns).render(s), " ")
 	}
 	return out
 }

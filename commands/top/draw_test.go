@@ -261,23 +261,18 @@ func TestScreens(t *testing.T) {
 
 const up, down = "\x1b[A", "\x1b[B"
 
-// onScreen returns what a terminal shows: it wraps a line that is too long for it. The selected row
-// is between » and «.
+// onScreen returns what a terminal shows. The selected row is between » and «.
 func onScreen(t *testing.T, lines []string, columns int) (shown []string) {
 	t.Helper()
-	rest := []rune(nil)
 	for _, l := range lines {
-		if l != continued {
-			rest = []rune(strings.NewReplacer("\x1b[7;1m", "", "\x1b[m", "").Replace(l))
+		row := strings.NewReplacer("\x1b[7;1m", "", "\x1b[m", "").Replace(l)
+		if len([]rune(row)) > columns {
+			t.Errorf("too wide: %s", l)
 		}
-		end := min(columns, len(rest))
-		row := string(rest[:end])
 		if strings.Contains(l, "\x1b[7;1m") {
 			row = "»" + row + "«"
 		}
-		if shown, rest = append(shown, row), rest[end:]; len(rest) > 0 && len(shown) < len(lines) && lines[len(shown)] != continued {
-			t.Errorf("too wide: %s", l)
-		}
+		shown = append(shown, row)
 	}
 	return shown
 }
@@ -291,7 +286,7 @@ func TestACommandIsBrokenBetweenWords(t *testing.T) {
 	for _, keys := range []string{"", "\r"} {
 		lines, _ := Draw(d, pressed(t, keys), Screen{Columns: 90, Rows: 24})
 		pasted := strings.ReplaceAll(strings.Join(onScreen(t, lines, 90), "\n"), "\\\n", "")
-		if slices.Contains(lines, continued) || !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
+		if !strings.Contains(strings.Join(strings.Fields(pasted), " "), command) {
 			t.Errorf("the command is broken:\n%s", strings.Join(lines, "\n"))
 		}
 	}
@@ -353,7 +348,7 @@ func TestAnEmptyPanelSaysWhy(t *testing.T) {
 // pressed returns the view after these keys.
 func pressed(t *testing.T, typed string) (v View) {
 	t.Helper()
-	keys, _ := decodeKeys(typed, true)
+	keys := keysIn(typed)
 	for _, key := range keys {
 		var quit bool
 		if v, quit = v.Press(key); quit {

@@ -105,7 +105,7 @@ func (s *session) watchJob(now time.Time) {
 	select {
 	case <-j.finished:
 		j.ended, took = true, now.Sub(j.began)
-		s.painter.link.wake(now)
+		s.display.wire.link.wake(now)
 	default:
 	}
 	if j.ended || j.console.wanted() != noInput {
@@ -185,7 +185,7 @@ func (s *session) roundTrip() time.Duration {
 	if s.Bandwidth > 0 && s.Bandwidth <= DefaultBandwidth {
 		return slowRoundTrip
 	}
-	return s.painter.link.roundTrip()
+	return s.display.wire.link.roundTrip()
 }
 
 // leaveJob handles a key after the end of a command.
@@ -261,7 +261,7 @@ func (d Data) jobPage(v View, s Screen) ([]string, View) {
 		v.offset = len(body)
 	}
 	body, v = v.searchIn(body, room, s.Columns)
-	v.offset = p.show(body, v.offset, room, s.Columns)
+	v.offset = p.show(body, v.offset, room)
 	j.visible = room > 0 && v.offset+room >= len(body)
 	return s.fill(append(all, p.lines(s, s.Columns, height)...), v.footer(s.Columns)), v
 }

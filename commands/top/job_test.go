@@ -3,7 +3,6 @@ package top
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -14,22 +13,18 @@ import (
 	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
-// quietTerminal accepts all output.
-type quietTerminal struct{ hangingTerminal }
-
-func (quietTerminal) Write(p []byte) (int, error) { return len(p), nil }
-
 // driver presses keys in a session. It needs the clock of synctest.
 type driver struct {
 	*session
 	t     *testing.T
 	ran   []string
+	rows  int
 	pause time.Duration // after each key
 }
 
 func drive(t *testing.T, command func(ctx context.Context, terminal cli.Terminal) int) *driver {
-	d := &driver{t: t, pause: readingTime, session: &session{Program: &Program{Terminal: quietTerminal{}}, painter: newPainter(io.Discard, 1<<20), stop: func() {}, fresh: cluster()}}
-	d.fresh.Tick.Cluster.ID = 0xc1
+	d := &driver{t: t, rows: 24, pause: readingTime, session: &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, fresh: cluster()}}
+	d.display.ctx, d.fresh.Tick.Cluster.ID = t.Context(), 0xc1
 	d.source.Run = func(ctx context.Context, args []string, clusterID string, terminal cli.Terminal, _ int) int {
 		d.ran = append(d.ran, clusterID+" "+strings.Join(args, " "))
 		return command(ctx, terminal)
@@ -40,11 +35,13 @@ func drive(t *testing.T, command func(ctx context.Context, terminal cli.Terminal
 
 // send types keys in one piece, and returns the screen after the command has reacted.
 func (d *driver) send(keys string) (screen string, quit bool) {
-	quit, err := d.press(d.t.Context(), keys, true)
-	synctest.Wait()
-	if d.watchJob(time.Now()); err != nil || d.paint() != nil {
-		d.t.Fatal(err)
+	for _, key := range keysIn(keys) {
+		quit = quit || d.press(d.t.Context(), key)
 	}
+	synctest.Wait()
+	d.watchJob(time.Now())
+	d.draw(d.t.Context(), 80, d.rows)
+	d.tick(time.Now(), true)
 	time.Sleep(d.pause)
 	lines, _ := Draw(d.shown, d.view, d.Screen)
 	return strings.Join(lines, "\n"), quit
@@ -148,7 +145,7 @@ func TestTheViewWaitsForItsCommand(t *testing.T) {
 		}
 		var after strings.Builder
 		time.AfterFunc(time.Minute, func() { close(step) })
-		d.end(t.Context())
+		d.end()
 		if code := d.Finish(&after); code != 130 || !strings.Contains(after.String(), "interrupted by signal") {
 			t.Errorf("got %q", after.String())
 		}
@@ -224,15 +221,11 @@ func TestACommandInTheTextOfANextStepIsNotTrusted(t *testing.T) {
 	})
 }
 
-type tinyTerminal struct{ quietTerminal }
-
-func (tinyTerminal) Size() (columns, rows int) { return 80, 6 }
-
 func TestAQuestionThatDoesNotFitCannotBeAnswered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		d := drive(t, succeeds)
-		d.Terminal = tinyTerminal{}
+		d.rows = 6
 		d.shows("B", "Run this command?")
 		d.shows("y", "Read the question first")
 		d.shows("G", "Press y to run it")
@@ -276,7 +269,7 @@ func TestANoticeEndsWhenTheVerdictChanges(t *testing.T) {
 		d.send("")
 		d.shows("U", "U needs a cluster with quorum")
 		d.unfollow = func() {}
-		d.receive(t.Context(), func(data *Data) { data.Tick = cluster().Tick })
+		d.receive(func(data *Data) { data.Tick = cluster().Tick })
 		d.shows("", "q quit")
 	})
 }

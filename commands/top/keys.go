@@ -1,73 +1,37 @@
 package top
 
 import (
-	"slices"
 	"strings"
-	"unicode/utf8"
+
+	tea "charm.land/bubbletea/v2"
 )
 
-// sequences are the keys that a terminal sends as several bytes.
-func sequences() map[string]string {
-	return map[string]string{
-		"\x1b[A": "up", "\x1b[B": "down", "\x1b[C": "right", "\x1b[D": "left", "\x1b[Z": "shift+tab",
-		"\x1bOA": "up", "\x1bOB": "down", "\x1bOC": "right", "\x1bOD": "left",
-		"\x1b[5~": "pgup", "\x1b[6~": "pgdown", "\x1b[H": "home", "\x1bOH": "home", "\x1b[1~": "home",
-		"\x1b[F": "end", "\x1bOF": "end", "\x1b[4~": "end", "\x1b[0n": statusKey,
-	}
-}
-
-// decodeKeys returns the keys in typed, and the bytes that may be the beginning of another key. If
-// final is set, no more bytes belong to them.
-func decodeKeys(typed string, final bool) (keys []string, rest string) {
-	for typed != "" {
-		key, size := decodeKey(typed)
-		if size == 0 && !final {
-			return keys, typed
+// keysOf returns the names by which the view knows a key: a character, or a name such as "up" or "ctrl+c". The result is empty for a key
+// that has no use. A terminal sends Alt and a key like Esc followed by that key, so both are returned.
+func keysOf(k tea.Key) (keys []string) {
+	if k.Mod.Contains(tea.ModAlt) {
+		keys, k.Mod = []string{"esc"}, k.Mod&^tea.ModAlt
+		if name := k.Keystroke(); strings.HasPrefix(name, "shift+") && k.ShiftedCode != 0 {
+			k.Text = string(k.ShiftedCode)
+		} else if name == string(k.Code) || k.Code == tea.KeySpace {
+			k.Text = string(k.Code)
 		}
-		if size == 0 {
-			key, size = "esc", len(typed)
-		}
-		if key != "" {
-			keys = append(keys, key)
-		}
-		typed = typed[size:]
 	}
-	return keys, ""
-}
-
-// decodeKey returns the first key and its size. The size is 0 if bytes are missing, and the key is "" if
-// it is unknown.
-func decodeKey(typed string) (key string, size int) {
-	const controls = "\x00\x02\x03\x06\x08\t\n\f\r\x15\x17\x1a\x7f"
-	names := []string{"", "pgup", "ctrl+c", "pgdown", "backspace", "tab", "enter", "ctrl+l", "enter", "ctrl+u", "ctrl+w", "ctrl+z", "backspace"}
-	if i := strings.IndexByte(controls, typed[0]); i >= 0 {
-		return names[i], 1
+	if k.Text != "" {
+		return append(keys, strings.Split(k.Text, "")...)
 	}
-	if typed[0] == '\x1b' {
-		return decodeSequence(typed)
+	switch name := k.Keystroke(); name {
+	case "ctrl+b":
+		return append(keys, "pgup")
+	case "ctrl+f":
+		return append(keys, "pgdown")
+	case "ctrl+h":
+		return append(keys, "backspace")
+	case "ctrl+j":
+		return append(keys, "enter")
+	case "up", "down", "left", "right", "pgup", "pgdown", "home", "end", "tab", "shift+tab", "enter", "esc", "backspace",
+		"ctrl+c", "ctrl+l", "ctrl+u", "ctrl+w", "ctrl+z":
+		return append(keys, name)
 	}
-	if !utf8.FullRuneInString(typed) {
-		return "", 0
-	}
-	r, size := utf8.DecodeRuneInString(typed)
-	if r == utf8.RuneError || r < ' ' {
-		return "", size
-	}
-	return typed[:size], size
-}
-
-// decodeSequence decodes a key that begins with an escape character.
-func decodeSequence(typed string) (key string, size int) {
-	switch {
-	case len(typed) == 1:
-		return "", 0
-	case typed[1] != '[' && typed[1] != 'O':
-		return "esc", 1
-	}
-	// Parameters come before the letter or ~ that ends the sequence.
-	end := slices.IndexFunc([]byte(typed[2:]), func(b byte) bool { return b >= '@' && b <= '~' })
-	if end < 0 {
-		return "", 0
-	}
-	return sequences()[typed[:end+3]], end + 3
+	return keys
 }

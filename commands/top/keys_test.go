@@ -1,54 +1,45 @@
 package top
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	tea "charm.land/bubbletea/v2"
+	uv "github.com/charmbracelet/ultraviolet"
 )
 
-func TestDecodeKeys(t *testing.T) {
+// keysIn returns the keys that a terminal sends as these bytes.
+func keysIn(typed string) (keys []string) {
+	var decoder uv.EventDecoder
+	for rest := []byte(typed); len(rest) > 0; {
+		n, event := decoder.Decode(rest)
+		if key, ok := event.(uv.KeyPressEvent); ok {
+			keys = append(keys, keysOf(tea.Key(key))...)
+		}
+		rest = rest[n:]
+	}
+	return keys
+}
+
+func TestKeysHaveTheirNames(t *testing.T) {
 	t.Parallel()
 	for typed, want := range map[string]string{
-		"q":             "q",
-		"2é\t\r\x7f":    "2 é tab enter backspace",
-		"\x1b[A\x1bOB":  "up down",
-		"\x1b[5~\x1b[Z": "pgup shift+tab",
-		"\x1b[24;5~x":   "x", // unknown
-		"\x1bq":         "esc q",
-		"a\x1b":         "a (1 more)",
-		"a\x1b[1":       "a (3 more)",
-		"\x1a\x03\x1d":  "ctrl+z ctrl+c",
-		"a\xc3":         "a (1 more)",
+		"q Q":              "q, ,Q",
+		"2é\t\r\n\x7f\b":   "2,é,tab,enter,enter,backspace,backspace",
+		"\x1b[A\x1bOB":     "up,down",
+		"\x1b[1~\x1b[4~":   "home,end",
+		"\x1b[5~\x1b[Z":    "pgup,shift+tab",
+		"\x06\x02":         "pgdown,pgup", // as in less
+		"\x1b[24;5~\x1dx":  "x",
+		"\x1bq\x1bD\x1b?":  "esc,q,esc,D,esc,?",
+		"\x1b\x1b[A\x1b\r": "esc,up,esc,enter",
+		"\x1b\x1b":         "esc,esc",
+		"\x1a\x03\x1b":     "ctrl+z,ctrl+c,esc",
 	} {
-		keys, rest := decodeKeys(typed, false)
-		if rest != "" {
-			keys = append(keys, "("+string('0'+rune(len(rest)))+" more)")
-		}
-		if got := strings.Join(keys, " "); got != want {
+		if got := strings.Join(keysIn(typed), ","); got != want {
 			t.Errorf("%q: got %q, want %q", typed, got, want)
 		}
 	}
-	if keys, rest := decodeKeys("a\x1b", true); !slices.Equal(keys, []string{"a", "esc"}) || rest != "" {
-		t.Errorf("the Esc key alone: got %q and %q", keys, rest)
-	}
-}
-
-func TestThePagerKeysOfLessTurnPages(t *testing.T) {
-	t.Parallel()
-	got, _ := decodeKeys("\x06\x02", true)
-	if want, _ := decodeKeys("\x1b[6~\x1b[5~", true); !slices.Equal(got, want) {
-		t.Errorf("Ctrl-F and Ctrl-B are %q, want %q", got, want)
-	}
-}
-
-func FuzzDecodeKeys(f *testing.F) {
-	f.Add("\x1b[A\x1b[5~é\x1b")
-	f.Fuzz(func(t *testing.T, typed string) {
-		if _, rest := decodeKeys(typed, true); rest != "" {
-			t.Errorf("%q: left %q", typed, rest)
-		}
-		decodeKeys(typed, false)
-	})
 }
 
 func TestAFilterIsTyped(t *testing.T) {

@@ -1,16 +1,12 @@
 package top
 
-import (
-	"context"
-	"slices"
-	"time"
-)
+import "time"
 
 const (
 	// askStatus makes a terminal answer when it has received everything before it (DSR 5 of ECMA-48).
 	askStatus = "\x1b[5n"
-	// statusKey stands for that answer among the keys.
-	statusKey = "terminal status"
+	// statusAnswer is that answer.
+	statusAnswer = "\x1b[0n"
 	// sampleBytes is the size of the smallest write that tells the speed of a link.
 	sampleBytes = 1500
 	// fastBandwidth is the least speed of a fast link, in bytes per second.
@@ -105,27 +101,4 @@ func (l *link) answered(now time.Time) {
 		l.fast = true
 	}
 	l.quickest, l.asked = max(1, min(l.quickest, now.Sub(l.asked))), time.Time{}
-}
-
-// awaitAnswer reads the answer to an open question, which would otherwise appear at the prompt of the shell. A signal shortens the
-// wait, and Ctrl-C ends it.
-func (s *session) awaitAnswer(ctx context.Context) {
-	for began := time.Now(); s.painter.link.expects(time.Now()) && (ctx.Err() == nil || time.Since(began) < firstAnswerTime); {
-		select {
-		case typed := <-s.keys:
-			if slices.Contains(s.decode(typed, false), "ctrl+c") { // the view has ended for other keys
-				return
-			}
-		case <-s.gone:
-			return
-		case <-time.After(frameTime):
-		}
-	}
-}
-
-// isEscapeKey reports whether the bytes that wait are the key Esc, and not the beginning of an answer or of another key.
-func (s *session) isEscapeKey(now time.Time) bool {
-	const usual, beforeAnswer = 30 * time.Millisecond, 500 * time.Millisecond
-	waited := now.Sub(s.typedAt)
-	return s.typed != "" && (waited >= beforeAnswer || waited >= usual && !s.painter.link.expects(now))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -114,8 +115,8 @@ func (d Data) shortened(words string) string {
 			names = append(names, m.Name)
 		}
 	}
-	slices.SortFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	const mostLabels = 4                                                     // of a domain name
+	order.Sort(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
+	const mostLabels = 4                                                // of a domain name
 	for labels := 1; labels <= mostLabels; labels++ {
 		if r := shortNames(names, func(name string) string { return firstLabels(name, labels) }); r != nil {
 			return r.Replace(words)
@@ -164,7 +165,7 @@ func (d Data) byName() []int {
 	for i := range all {
 		all[i] = i
 	}
-	slices.SortStableFunc(all, func(a, b int) int {
+	order.Sort(all, func(a, b int) int {
 		return strings.Compare(d.Tick.Members[a].Label(), d.Tick.Members[b].Label())
 	})
 	return all

@@ -13,81 +13,37 @@ type Page func(columns, rows int) []string
 func ShowPages(ctx context.Context, t Terminal, bandwidth int, feed func(ctx context.Context, show func(Page)) error) (key string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	program, typed, pages := &Program{Terminal: t}, make(chan string), make(chan Page)
-	program.start(func() { readKeys(ctx, t, typed) })
-	program.start(func() {
-		cancel(feed(ctx, func(p Page) {
-			select {
-			case pages <- p:
-			case <-ctx.Done():
-			}
-		}))
+	pages := &pageViewer{}
+	d := newDisplay(t, pages, bandwidth)
+	(&Program{Terminal: t}).start(func() {
+		cancel(feed(ctx, func(p Page) { d.post(ctx, func() { pages.page, pages.columns = p, 0 }) }))
 	})
-	frame := time.NewTicker(frameTime)
-	defer frame.Stop()
-	screen := &pageScreen{Terminal: t, painter: newPainter(impatient{ctx, t}, bandwidth)}
-	for {
-		select {
-		case <-ctx.Done():
-			return "", context.Cause(ctx)
-		case screen.page = <-pages:
-			screen.lines = nil
-		case keys := <-typed:
-			key, err = screen.press(keys)
-		case <-t.Continued():
-			err = t.Reopen()
-			screen.painter.forget()
-		case <-t.Resized():
-			screen.painter.forget()
-		case <-frame.C:
-		}
-		if key != "" || err != nil {
-			return key, err
-		}
-		if err := screen.paint(); err != nil {
-			return "", err
-		}
+	err = d.run(ctx)
+	return pages.quit, err
+}
+
+// pageViewer shows one page.
+type pageViewer struct {
+	page          Page
+	columns, rows int    // at which the page was drawn
+	quit          string // the key
+}
+
+func (v *pageViewer) press(_ context.Context, key string) (quit bool) {
+	if key == "q" || key == "ctrl+c" {
+		v.quit = key
 	}
+	return v.quit != ""
 }
 
-// pageScreen shows one page.
-type pageScreen struct {
-	Terminal
-	painter *painter
-	page    Page
-	lines   []string // of the page; nil if they are outdated
-	typed   string   // bytes that may be the beginning of a key
-}
-
-// press returns the key that quits.
-func (s *pageScreen) press(typed string) (quit string, err error) {
-	keys, rest := decodeKeys(s.typed+typed, false)
-	s.typed = rest
-	for _, key := range keys {
-		switch key {
-		case "q", "ctrl+c":
-			return key, nil
-		case "ctrl+l":
-			s.painter.forget()
-		case "ctrl+z":
-			s.painter.forget()
-			if err := s.Suspend(); err != nil {
-				return "", err
-			}
-		}
-	}
-	return "", nil
-}
-
-func (s *pageScreen) paint() error {
-	if s.page == nil {
+func (v *pageViewer) draw(_ context.Context, columns, rows int) []string {
+	if v.page == nil || columns == v.columns && rows == v.rows {
 		return nil
 	}
-	columns, rows := s.Size()
-	if s.lines == nil || columns != s.painter.columns || rows != s.painter.rows {
-		s.lines = make([]string, rows)
-		copy(s.lines, s.page(columns, rows))
-	}
-	_, err := s.painter.paint(s.lines, columns, rows)
-	return err
+	v.columns, v.rows = columns, rows
+	lines := make([]string, rows)
+	copy(lines, v.page(columns, rows))
+	return lines
 }
+
+func (*pageViewer) tick(time.Time, bool) {}

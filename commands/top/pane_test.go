@@ -51,16 +51,6 @@ func TestLongNamesLeaveRoomForTheProblem(t *testing.T) {
 	}
 }
 
-func TestTheVerdictIsSentBeforeTheCharts(t *testing.T) {
-	t.Parallel()
-	p := &painter{shown: make([]string, 40), next: 30}
-	lines, first := slices.Repeat([]string{"chart"}, 40), ""
-	lines[0] = "verdict"
-	if p.addChanges(lines, false, func(change string) bool { first = change; return false }); !strings.Contains(first, "verdict") {
-		t.Errorf("sent %q first", first)
-	}
-}
-
 func TestShortNamesStayDistinct(t *testing.T) {
 	t.Parallel()
 	d := cluster()

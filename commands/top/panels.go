@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -40,7 +41,7 @@ func (d Data) list(v View, s Screen) content {
 		inner = s.Columns
 	}
 	c := d.panel(v, inner)
-	if v.Panel == Overview && hasLine(c, func(l line) bool { return l.isJoined() || strings.HasSuffix(l.plain(), `\`) }) {
+	if v.Panel == Overview && hasLine(c, func(l line) bool { return strings.HasSuffix(l.plain(), `\`) }) {
 		c, open = d.panel(v, s.Columns), true
 	}
 	if c.open = open; c.title == nil {
@@ -280,7 +281,7 @@ func (d Data) peerTrips(i int) (all []trip) {
 			all = append(all, trip{peer, *t.TotalP99Seconds, faint})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
+	order.Sort(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
 	return all
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -124,7 +125,7 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 		all[places[kind]] = append(all[places[kind]], p)
 	}
 	for _, g := range all {
-		slices.SortStableFunc(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
+		order.Sort(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
 	}
 	return all
 }
@@ -269,16 +270,16 @@ func nextLines(next string, width int) (all []line) {
 }
 
 // commandLines breaks a command between words, with backslashes, so that a shell still reads it as one.
-// A word that is too long for the margin gets the whole width, and beyond that the terminal wraps it.
+// A word that is too long for the margin gets the whole width, and beyond that it is split.
 func commandLines(command string, margin, width int) (all []line) {
 	for _, margin := range []int{margin, 0} {
 		var broken strings.Builder
 		output.Command(output.Screen(&broken, width), strings.Repeat(" ", margin)+output.Printable(command))
 		all = nil
-		for l := range strings.Lines(broken.String()) {
-			all = append(all, unbroken(strings.TrimSuffix(l, "\n"), width)...)
+		for _, l := range output.SplitWords(strings.TrimSuffix(broken.String(), "\n"), width) {
+			all = append(all, line{{l, advised}})
 		}
-		if !slices.ContainsFunc(all, line.isJoined) {
+		if len(all) == strings.Count(broken.String(), "\n") {
 			break
 		}
 	}

@@ -46,7 +46,7 @@ func rowsWith(rows []line, text string) (found []int) {
 			whole = append(whole, strings.ToLower(rows[i][2:].plain())...)
 			ends = append(ends, len(whole))
 		}
-		if at := strings.Index(string(whole), strings.ToLower(text)); at >= 0 && !rows[first].isJoined() {
+		if at := strings.Index(string(whole), strings.ToLower(text)); at >= 0 {
 			found = append(found, first+slices.IndexFunc(ends, func(end int) bool { return end > at }))
 		}
 	}

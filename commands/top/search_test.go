@@ -17,7 +17,7 @@ func openedPod(t *testing.T, typed string) string {
 		d.Object.YAML += fmt.Sprintf("field%d: value\n", i)
 	}
 	v := View{object: &objects.Rate{Name: "pods shop/web", Object: &objects.Written{Key: "k"}}}
-	keys, _ := decodeKeys(typed, true)
+	keys := keysIn(typed)
 	lines, v := Draw(d, v, s)
 	for _, key := range keys {
 		v, _ = v.Press(key)

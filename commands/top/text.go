@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/charmbracelet/x/ansi"
 	"github.com/clipperhouse/displaywidth"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -31,8 +32,6 @@ const (
 
 	selected look = "7;1" // also without colours: nothing else shows it
 
-	// joined begins a line that continues the one above without a line break.
-	joined look = "joined"
 	// wrapped begins a line that continues a long one after a line break. A margin and the text follow.
 	wrapped look = "wrapped"
 )
@@ -122,9 +121,7 @@ func (l line) highlighted(width int) line {
 func (l line) dimmed() line {
 	l = slices.Clone(l)
 	for i := range l {
-		if l[i].look != joined {
-			l[i].look = faint
-		}
+		l[i].look = faint
 	}
 	return l
 }
@@ -145,7 +142,7 @@ func (l line) render(s Screen) string {
 		if s.ASCII && p.look != advised { // a command must stay as it is
 			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), " µs", " us")
 		}
-		p.text = withoutPiledMarks(p.text)
+		p.text = drawable(p.text)
 		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {
 			b.WriteString(p.text)
 			continue
@@ -155,43 +152,24 @@ func (l line) render(s Screen) string {
 	return b.String()
 }
 
-// withoutPiledMarks replaces a character that consists of very many bytes. It takes one cell, but could block a slow link for minutes.
-func withoutPiledMarks(s string) string {
+// drawable replaces the characters that would damage the screen with question marks: those whose width differs between
+// terminals, and those that consist of so many bytes that they could block a slow link for minutes.
+func drawable(s string) string {
 	const mostBytes = 40 // an emoji of a family has 25
-	if len(s) <= mostBytes {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
 		return s
 	}
+	isWiderInLibc := func(r rune) bool { return r >= 0x3248 && r <= 0x324f || r >= 0x4dc0 && r <= 0x4dff }
 	var b strings.Builder
 	for characters := displaywidth.StringGraphemes(s); characters.Next(); {
-		if c := characters.Value(); len(c) <= mostBytes {
-			b.WriteString(c)
-		} else {
-			b.WriteString(strings.Repeat("?", characters.Width()))
+		c := characters.Value()
+		if len(c) > mostBytes || ansi.StringWidthWc(c) != characters.Width() || strings.ContainsFunc(c, isWiderInLibc) {
+			c = strings.Repeat("?", characters.Width())
 		}
+		b.WriteString(c)
 	}
 	return b.String()
 }
-
-// unbroken returns text as one line for the terminal, which wraps it itself. A command that is
-// copied from the screen then has no line break.
-func unbroken(s string, width int) (all []line) {
-	for s = output.Printable(s); ; {
-		part := displaywidth.TruncateString(s, max(1, width), "")
-		if part == "" { // a single wide character
-			part = s
-		}
-		l := line{{part, advised}}
-		if len(all) > 0 {
-			l = append(line{{"", joined}}, l...)
-		}
-		all, s = append(all, l), s[len(part):]
-		if s == "" {
-			return all
-		}
-	}
-}
-
-func (l line) isJoined() bool { return len(l) > 0 && l[0].look == joined }
 
 // flow joins parts with a gap, and begins a new line when one is full.
 func flow(parts []line, width int) (all []line) {

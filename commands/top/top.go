@@ -4,28 +4,11 @@ package top
 
 import (
 	"context"
-	"io"
-	"os"
-	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/objects"
 )
-
-// Terminal is a terminal in raw mode.
-type Terminal interface {
-	io.ReadWriteCloser
-	Size() (columns, rows int)
-	// Suspend stops the process, as Ctrl-Z does. When it continues, the page is empty.
-	Suspend() error
-	// Continued receives a signal when the process continues after something else stopped it.
-	Continued() <-chan os.Signal
-	// Resized receives a signal when the size has changed, even if it has changed back since.
-	Resized() <-chan os.Signal
-	// Reopen shows an empty page.
-	Reopen() error
-}
 
 // Feed measures something until ctx ends or it fails. It hands each result to send.
 type Feed func(ctx context.Context, send func(change func(*Data))) error
@@ -63,26 +46,19 @@ type Program struct {
 }
 
 const (
-	frameTime  = 100 * time.Millisecond // between two looks at the size of the terminal
-	retryPause = 3 * time.Second        // before a feed that has failed starts again
-	lateAfter  = 3 * time.Second        // that a measurement may take before the view calls it late
+	retryPause = 3 * time.Second // before a feed that has failed starts again
+	lateAfter  = 3 * time.Second // that a measurement may take before the view calls it late
 )
 
 // session is the state of a running program. Only its own goroutine uses it.
 type session struct {
 	*Program
-	keys    chan string   // what the terminal sends
-	gone    chan struct{} // closed when the terminal sends nothing any more
-	changes chan func(*Data)
-	opened  chan func() // finishes what the menu of contexts has started
-	painter *painter
+	display *display
 	layout  layout
 	view    View
-	fresh   Data   // the newest data
-	shown   Data   // what the screen shows, which is older during a pause
-	typed   string // bytes that may be the beginning of a key
-	typedAt time.Time
-	stale   bool // the terminal does not show everything yet
+	fresh   Data // the newest data
+	shown   Data // what the screen shows, which is older during a pause
+	stale   bool // the lines must be drawn again
 
 	measured time.Time // when the last measurement arrived
 
@@ -104,79 +80,38 @@ type session struct {
 func (p *Program) Run(ctx context.Context) (command string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	s := &session{
-		Program: p, changes: make(chan func(*Data)), opened: make(chan func()), changed: map[string]bool{},
-		painter: newPainter(impatient{ctx, p.Terminal}, p.Bandwidth), stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel,
+	s := &session{Program: p, changed: map[string]bool{}, stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel}
+	if s.display = newDisplay(p.Terminal, s, p.Bandwidth); p.Bandwidth == 0 {
+		s.display.wire.link = &link{multiplexed: p.Multiplexed}
 	}
-	if s.keys, s.gone = make(chan string), make(chan struct{}); p.Bandwidth == 0 {
-		s.painter.link = &link{multiplexed: p.Multiplexed}
-	}
-	reading, endReading := context.WithCancel(context.WithoutCancel(ctx))
-	defer endReading()
-	defer s.end(ctx)
-	p.start(func() { readKeys(reading, p.Terminal, s.keys); close(s.gone) })
-	frame := time.NewTicker(frameTime)
-	defer frame.Stop()
+	defer s.end()
 	s.show(ctx, p.Source)
-	for {
-		if err := s.paint(); err != nil {
-			return "", err
-		}
-		quit, err := false, error(nil)
-		select {
-		case <-ctx.Done():
-			return "", context.Cause(ctx)
-		case change := <-s.changes:
-			s.receive(ctx, change)
-		case finish := <-s.opened:
-			finish()
-		case keys := <-s.keys:
-			quit, err = s.press(ctx, keys, false)
-		case <-p.Terminal.Continued():
-			err = p.Terminal.Reopen()
-			s.painter.forget()
-		case <-p.Terminal.Resized():
-			s.painter.forget()
-			s.painter.link.wake(time.Now())
-		case now := <-frame.C:
-			s.noteSilence(now)
-			s.watchJob(now)
-			if s.isEscapeKey(now) {
-				quit, err = s.press(ctx, "", true)
-			}
-		}
-		if quit {
-			err = s.painter.sendCopy(ctx)
-		}
-		if quit || err != nil {
-			return s.view.Command, err
-		}
-		s.followListing(ctx)
-		s.followObject(ctx)
+	if err := s.display.run(ctx); err != nil {
+		return "", err
 	}
+	return s.view.Command, nil
 }
 
-// end stops what still runs, and leaves no answer of the terminal for the shell.
-func (s *session) end(ctx context.Context) {
+// end stops what still runs.
+func (s *session) end() {
 	if s.stop(); s.view.job.isRunning() {
 		s.unfinished = s.view.job
 		s.unfinished.interrupt(time.Now())
 	}
-	s.awaitAnswer(ctx)
 }
 
 // receive applies new data. If other members serve now, the feeds start again, because they may be waiting for one that hangs.
-func (s *session) receive(ctx context.Context, change func(*Data)) {
+func (s *session) receive(change func(*Data)) {
 	before := s.fresh.Tick
 	if s.change(change, time.Now()); before == nil || before.Preview {
-		s.painter.link.wake(time.Now())
+		s.display.wire.link.wake(time.Now())
 	}
 	if before != nil && before.Verdict != s.fresh.Tick.Verdict && s.view.job == nil {
 		s.view.notice = "" // it may no longer be true
 	}
 	if before != nil && before.FirstServing() != s.fresh.Tick.FirstServing() {
-		s.startFeed(ctx)
-		s.startObjectFeed(ctx)
+		s.startFeed(s.display.ctx)
+		s.startObjectFeed(s.display.ctx)
 	}
 }
 
@@ -194,33 +129,14 @@ func (p *Program) start(fn func()) {
 	}()
 }
 
-func readKeys(ctx context.Context, r io.Reader, typed chan<- string) {
-	buffer := make([]byte, 256)
-	for {
-		n, err := r.Read(buffer)
-		if err != nil {
-			return // a terminal that is gone also sends a signal
-		}
-		select {
-		case typed <- string(buffer[:n]):
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
 // sender returns a function that hands changes to the session.
 func (s *session) sender(ctx context.Context) func(func(*Data)) {
 	return func(change func(*Data)) {
-		current := func(d *Data) {
+		s.display.post(ctx, func() {
 			if ctx.Err() == nil { // otherwise another panel or cluster is shown by now
-				change(d)
+				s.receive(change)
 			}
-		}
-		select {
-		case s.changes <- current:
-		case <-ctx.Done():
-		}
+		})
 	}
 }
 
@@ -246,34 +162,9 @@ func (s *session) noteSilence(now time.Time) {
 	}
 }
 
-// decode returns the keys in typed bytes, and notes the answers of the terminal among them.
-func (s *session) decode(typed string, final bool) (keys []string) {
-	s.typedAt = time.Now()
-	if keys, s.typed = decodeKeys(s.typed+typed, final); slices.Contains(keys, statusKey) {
-		s.painter.link.answered(time.Now())
-	}
-	return slices.DeleteFunc(keys, func(key string) bool { return key == statusKey })
-}
-
-// press handles typed bytes.
-func (s *session) press(ctx context.Context, typed string, final bool) (quit bool, err error) {
-	for _, key := range s.decode(typed, final) {
-		switch key {
-		case "ctrl+l":
-			s.painter.forget()
-		case "ctrl+z":
-			s.painter.forget()
-			s.awaitAnswer(ctx)
-			err = s.Terminal.Suspend()
-		default:
-			s.stale, s.painter.turned = true, true
-			quit = (s.view.job == nil || !s.pressInJob(ctx, key)) && s.pressInView(ctx, key)
-		}
-		if s.painter.link.wake(time.Now()); quit || err != nil {
-			break
-		}
-	}
-	return quit, err
+func (s *session) press(ctx context.Context, key string) (quit bool) {
+	s.stale = true
+	return (s.view.job == nil || !s.pressInJob(ctx, key)) && s.pressInView(ctx, key)
 }
 
 // pressInView handles a key that does not belong to the page of a command.
@@ -289,7 +180,7 @@ func (s *session) pressInView(ctx context.Context, key string) (quit bool) {
 		_, s.view = Draw(s.shown, v, s.Screen)
 	}
 	if key == "y" && s.view.menu == nil && s.view.acting && s.view.offer.copied {
-		s.painter.copied = s.view.offer.command
+		s.display.copy(s.view.offer.command)
 	}
 	if command := s.view.wanted; command != "" {
 		s.view.wanted = ""
@@ -332,21 +223,23 @@ func (s *session) keepFeeding(ctx context.Context, feed Feed, report func(*Data,
 	})
 }
 
-// paint draws the view if something has changed.
-func (s *session) paint() error {
+func (s *session) draw(ctx context.Context, columns, rows int) (lines []string) {
 	if !s.view.Paused || s.shown.Tick == nil {
 		s.shown = s.fresh
 	}
-	s.shown.layout = &s.layout
-	s.Screen.Columns, s.Screen.Rows = s.Terminal.Size()
-	if !s.stale && s.Screen.Columns == s.painter.columns && s.Screen.Rows == s.painter.rows {
-		return nil
+	if s.shown.layout = &s.layout; s.stale || columns != s.Screen.Columns || rows != s.Screen.Rows {
+		s.Screen.Columns, s.Screen.Rows, s.stale = columns, rows, false
+		lines, s.view = Draw(s.shown, s.view, s.Screen)
 	}
-	lines, view := Draw(s.shown, s.view, s.Screen)
-	s.view = view
-	done, err := s.painter.paint(lines, s.Screen.Columns, s.Screen.Rows)
-	if s.stale = !done; done && view.job != nil && view.job.visible && view.job.drawn.IsZero() {
-		view.job.drawn = time.Now()
+	s.followListing(ctx)
+	s.followObject(ctx)
+	return lines
+}
+
+func (s *session) tick(now time.Time, complete bool) {
+	if j := s.view.job; complete && !s.stale && j != nil && j.visible && j.drawn.IsZero() {
+		j.drawn = now
 	}
-	return err
+	s.noteSilence(now)
+	s.watchJob(now)
 }

@@ -23,6 +23,7 @@ func (t hangingTerminal) Write([]byte) (int, error) {
 	return 0, os.ErrClosed
 }
 
+func (hangingTerminal) Type() string                { return "xterm" }
 func (hangingTerminal) Close() error                { return nil }
 func (hangingTerminal) Size() (columns, rows int)   { return 80, 24 }
 func (hangingTerminal) Suspend() error              { return nil }

@@ -16,8 +16,10 @@ import (
 
 // These sequences open a second page of the terminal without a cursor, and go back to the first.
 const (
-	openPage  = "\x1b[?1049h\x1b[?25l\x1b[H\x1b[2J"
-	closePage = "\x1b[m\x1b[?7h\x1b[?25h\x1b[?1049l"
+	openPage  = "\x1b[?1049h\x1b[?25l" + resetModes + "\x1b[H\x1b[2J"
+	closePage = resetModes + "\x1b[?25h\x1b[?1049l"
+	// resetModes ends what an incomplete frame can leave behind: colours, a scrolling region, inserting, and lines that do not wrap.
+	resetModes = "\x1b[m\x1b[r\x1b[4l\x1b[?7h"
 )
 
 // rawTerminal is a [Terminal] that can send every key at once.
@@ -39,6 +41,7 @@ const closeTime = time.Second
 // FullScreen is the user's terminal on the alternate screen. The caller must Close it.
 type FullScreen struct {
 	rawTerminal
+	kind      string          // $TERM
 	ending    context.Context // ends with a signal
 	restore   func() error    // the settings from before the page was opened; nil while the page is closed
 	endRescue func()
@@ -57,7 +60,7 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	if !ok || e.Getenv("TERM") == "dumb" || raw.inBackground() {
 		return nil, errors.Join(ErrNoTerminal, t.Close())
 	}
-	f := &FullScreen{rawTerminal: raw, ending: cmp.Or(e.ending, context.Background()), endRescue: raw.startRescue()}
+	f := &FullScreen{rawTerminal: raw, kind: e.Getenv("TERM"), ending: cmp.Or(e.ending, context.Background()), endRescue: raw.startRescue()}
 	f.continued, f.resized = make(chan os.Signal, 1), make(chan os.Signal, 1)
 	f.close = sync.OnceValue(func() error {
 		signal.Stop(f.continued)
@@ -71,6 +74,9 @@ func (e *Env) OpenFullScreen() (*FullScreen, error) {
 	notifyResized(f.resized)
 	return f, nil
 }
+
+// Type returns the value of $TERM.
+func (f *FullScreen) Type() string { return f.kind }
 
 // Reopen shows an empty page. In the background, it first waits for fg, or for a signal that ends the program.
 func (f *FullScreen) Reopen() error {

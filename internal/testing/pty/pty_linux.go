@@ -25,16 +25,20 @@ type Terminal struct {
 	news *sync.Cond
 	text strings.Builder
 	done bool
+
+	screen   Emulator
+	emulated int // bytes of text
 }
 
 // Start runs cmd on a new terminal of so many columns, until the test ends.
 func Start(t testing.TB, columns int, cmd *exec.Cmd) *Terminal {
 	t.Helper()
-	ours, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: 50, Cols: uint16(columns)})
+	const rows = 50
+	ours, err := pty.StartWithSize(cmd, &pty.Winsize{Rows: rows, Cols: uint16(columns)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	term := &Terminal{t: t, file: ours}
+	term := &Terminal{t: t, file: ours, screen: NewEmulator(t, columns, rows)}
 	term.news = sync.NewCond(&term.mu)
 	read := make(chan struct{})
 	go func() { defer close(read); term.read() }()
