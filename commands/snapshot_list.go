@@ -56,7 +56,7 @@ usage or configuration.`,
 				return storeKind(err)
 			}
 			if err == nil {
-				err = found.FindUntimed(ctx, repo)
+				err = found.FindUntimed(ctx)
 			}
 			if len(found.Backups) == 0 {
 				a.Note("no backups in %s", location)

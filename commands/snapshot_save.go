@@ -300,7 +300,11 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 			return nil, err
 		}
 		f.destination = newDestination(repo, f.Target)
-		return snapshot.Save(ctx, src, repo, opts)
+		saved, err := snapshot.Save(ctx, src, repo, opts)
+		if err == nil {
+			repository.RefreshIndex(ctx, repo, saved.Manifest.ClusterID)
+		}
+		return saved, err
 	}
 	if info, err := os.Stat(target); err == nil && info.IsDir() {
 		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target), "write %s/ to store backups in that folder, or name a file", target))

@@ -217,7 +217,12 @@ func verifyEach(ctx context.Context, repo store.Store, chosen []*repository.Back
 		}
 		errs = append(errs, err)
 		if ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) {
-			break // the other backups would fail, too
+			return results, errors.Join(errs...) // the other backups would fail, too
+		}
+	}
+	for _, cluster := range repository.Clusters(chosen) {
+		if !opts.NoRecord {
+			repository.RefreshIndex(ctx, repo, cluster)
 		}
 	}
 	return results, errors.Join(errs...)

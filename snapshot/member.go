@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -102,7 +103,7 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		err := fmt.Errorf("save snapshot: the endpoints belong to different clusters: %s", describeClusters(clusters))
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
-	slices.SortStableFunc(usable, compareCandidates)
+	order.Sort(usable, compareCandidates)
 	return usable, failed, nil
 }
 
@@ -122,24 +123,13 @@ func describeClusters(clusters map[string]string) string {
 func compareCandidates(a, b *candidate) int {
 	leads := func(c *candidate) bool { return c.quorum && c.status.Leader == c.status.Header.GetMemberId() }
 	return cmp.Or(
-		compareBools(b.quorum, a.quorum),
-		compareBools(a.status.IsLearner, b.status.IsLearner),
-		compareBools(a.quorum && a.busy, b.quorum && b.busy),
-		compareBools(leads(a), leads(b)),
+		order.TrueLast(b.quorum, a.quorum),
+		order.TrueLast(a.status.IsLearner, b.status.IsLearner),
+		order.TrueLast(a.quorum && a.busy, b.quorum && b.busy),
+		order.TrueLast(leads(a), leads(b)),
 		cmp.Compare(b.revision, a.revision),
 		cmp.Compare(b.status.RaftAppliedIndex, a.status.RaftAppliedIndex),
 	)
-}
-
-// compareBools sorts false before true.
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case b:
-		return -1
-	}
-	return 1
 }
 
 func closeAll(all []*candidate) error {

@@ -59,7 +59,7 @@ func TestAWeekIsListedWithTenRequests(t *testing.T) {
 		t.Errorf("%d requests, want at most 10", n)
 	}
 	repo.requests.Store(0)
-	if err := found.FindUntimed(t.Context(), repo); err != nil || repo.requests.Load() > 1 {
+	if err := found.FindUntimed(t.Context()); err != nil || repo.requests.Load() > 1 {
 		t.Errorf("%v; %d requests for the times of one run, want 1", err, repo.requests.Load())
 	}
 }

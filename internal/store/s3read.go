@@ -114,7 +114,9 @@ func (s *S3) ListAfter(ctx context.Context, prefix, after string) ([]Object, err
 			if !strings.HasPrefix(o.Key, s.prefix+prefix) { // some stores ignore the prefix
 				continue
 			}
-			objects = append(objects, Object{Key: o.Key[len(s.prefix):], Size: o.Size, Modified: o.LastModified})
+			objects = append(objects, Object{
+				Key: o.Key[len(s.prefix):], Size: o.Size, Modified: o.LastModified, ETag: strings.Trim(o.ETag, `"`), Class: o.StorageClass,
+			})
 		}
 		return ctx.Err()
 	})

@@ -39,6 +39,8 @@ type Object struct {
 	Key      string
 	Size     int64
 	Modified time.Time
+	// ETag and Class, the storage class, are only set in the listing of a bucket.
+	ETag, Class string
 }
 
 // Upload is an unfinished upload: neither completed nor aborted.

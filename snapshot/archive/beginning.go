@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"path"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -21,6 +22,9 @@ const (
 
 // prunedName is the object that contains, for each lineage, the revision up to which its log was pruned.
 const prunedName = "pruned" + manifestSuffix
+
+// IsPrunedRecord reports whether a key is that of the record of pruning.
+func IsPrunedRecord(key string) bool { return path.Base(key) == prunedName }
 
 // missingBeforeFirst returns the number of revisions that are missing before the first window of a lineage. It is 0
 // if the log is proven to be complete since it was started, or since it was pruned. Without this proof, its first segments may

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -90,7 +91,7 @@ type linker struct {
 }
 
 func newLinker(all []*Manifest, bad []unreadable, after, upTo int64) *linker {
-	slices.SortFunc(all, func(a, b *Manifest) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Name, b.Name)) })
+	order.Sort(all, func(a, b *Manifest) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Name, b.Name)) })
 	// A segment can also be in a pack.
 	all = slices.CompactFunc(all, func(a, b *Manifest) bool { return a.Name == b.Name && a.StoredSHA256 == b.StoredSHA256 })
 	k := &linker{all: all, bad: bad, after: after, upTo: upTo, continued: make(map[string]bool)}
@@ -126,23 +127,12 @@ func (k *linker) follow() error {
 // later run, because it has the keys of the present base; then one that another segment continues; then the one that reaches further.
 func (k *linker) compare(a, b *Manifest) int {
 	return cmp.Or(
-		trueLast(k.joins(a) == nil, k.joins(b) == nil),
+		order.TrueLast(k.joins(a) == nil, k.joins(b) == nil),
 		cmp.Compare(a.Writer.Epoch, b.Writer.Epoch),
-		trueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
+		order.TrueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
 		cmp.Compare(a.Last, b.Last),
 		cmp.Compare(a.Name, b.Name),
 	)
-}
-
-// trueLast compares two conditions like cmp.Compare.
-func trueLast(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }
 
 // joins returns an error unless a segment continues those that were found. If both have common

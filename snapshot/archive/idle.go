@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -103,6 +104,9 @@ const (
 	idleTries = 3
 	idlePause = 300 * time.Millisecond
 )
+
+// IsIdle reports whether a key is that of an Idle.
+func IsIdle(key string) bool { return path.Base(key) == idleName }
 
 // Store replaces the object of the cluster.
 func (i Idle) Store(ctx context.Context, repo store.Store) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -77,10 +78,18 @@ func (l *Log) segment(ctx context.Context, key string) (*Manifest, error) {
 // manifestsIn returns the manifests in a listing, the one that was stored last at the end.
 func manifestsIn(objects []store.Object) []store.Object {
 	all := slices.DeleteFunc(slices.Clone(objects), func(o store.Object) bool { return lastIn(o.Key) == 0 })
-	slices.SortStableFunc(all, func(a, b store.Object) int {
+	order.Sort(all, func(a, b store.Object) int {
 		return cmp.Or(a.Modified.Compare(b.Modified), cmp.Compare(a.Key, b.Key))
 	})
 	return all
+}
+
+// NewestManifest returns the key of the manifest of the segment that was stored last, or "".
+func NewestManifest(objects []store.Object) string {
+	if all := manifestsIn(objects); len(all) > 0 {
+		return all[len(all)-1].Key
+	}
+	return ""
 }
 
 // reach returns the last revision of a segment, or 0 if the cluster has not reached it.

@@ -115,6 +115,9 @@ type archiver struct {
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
+	indexDue    chan struct{} // has a value after a base
+	indexFailed bool          // the last time; only used by updateIndex
+
 	lockOwner string // random; the value of each lock of this run begins with it
 
 	endpoints *endpoints
@@ -154,7 +157,7 @@ func (a *archiver) warn(format string, args ...any) {
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
-	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), turn: make(chan struct{}, 1)}
+	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), turn: make(chan struct{}, 1), indexDue: make(chan struct{}, 1)}
 	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
 	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
@@ -173,6 +176,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	wg.Go(func() { a.keepSurveying(background) })
 	wg.Go(func() { a.observe(background) })
 	wg.Go(func() { a.out.upload(background) })
+	if !a.Once {
+		wg.Go(func() { a.keepIndex(background) })
+	}
 
 	retry := pause{}
 	for {
@@ -180,6 +186,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		err := a.archiveWithLock(ctx)
 		if ctx.Err() != nil && (err == nil || errors.Is(err, ErrLost)) { // it would end anyway
 			return a.unstored()
+		}
+		if a.Once && err == nil { // without the lock, which the next run may need
+			a.updateIndex(ctx)
 		}
 		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
 		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early || errors.Is(err, snapshot.ErrNotLocked) {

@@ -94,6 +94,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 		defer a.Saved(saved)
 	}
 	a.state.setBase(saved.Manifest)
+	a.requestIndex()
 	return saved.Manifest, nil
 }
 

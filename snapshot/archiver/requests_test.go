@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// A week has 8 bases, and the archiver was stopped before each one. A proxy counts the requests to the bucket.
+// A week has 15 bases, and the archiver was stopped before each one. A proxy counts the requests to the bucket.
 func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -43,9 +43,9 @@ func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 	list := func(repo store.Store) {
 		found, err := repository.ReadContents(t.Context(), repo, "")
 		fail(t, err)
-		fail(t, found.FindUntimed(t.Context(), repo))
-		if w := found.Windows; len(w) != 1 || len(w[0].Bases) != 8 || len(w[0].Untimed) != 7 {
-			t.Errorf("%+v; want one window with 8 bases and 7 periods without times", w)
+		fail(t, found.FindUntimed(t.Context()))
+		if w := found.Windows; len(w) != 1 || len(w[0].Bases) != 15 || len(w[0].Untimed) != 14 {
+			t.Errorf("%+v; want one window with 15 bases and 14 periods without times", w)
 		}
 	}
 	for _, cluster := range []string{"idle", "busy"} {
@@ -203,13 +203,14 @@ func TestSegmentsDoNotQueueBehindAnIdleThatHangs(t *testing.T) {
 	}
 }
 
-// archiveAWeek runs an archiver once on each of 8 days. The last run was an hour ago.
+// archiveAWeek runs an archiver every 12 hours of a week. The last run was an hour ago.
 func (r *rig) archiveAWeek() {
 	etcdtest.Fill(r.t, r.client, "old/", 20, 10)
 	opts := r.Options
 	opts.Once, opts.Interval, opts.Repository = true, time.Hour, clockless{r.Repository}
-	for day := range time.Duration(8) {
-		opts.Save.Now = func() time.Time { return time.Now().Add((day-7)*24*time.Hour - time.Hour) }
+	opts.BaseEvery = 11 * time.Hour
+	for run := range time.Duration(15) {
+		opts.Save.Now = func() time.Time { return time.Now().Add((run-14)*12*time.Hour - time.Hour) }
 		r.write(2)
 		fail(r.t, archiver.Run(r.t.Context(), opts))
 	}

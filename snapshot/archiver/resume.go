@@ -85,7 +85,8 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.state.resume(*a.end, base)
 	if a.unsure {
 		a.state.forget()
-		if a.skipped = (a.skipped || base.Writer.Base != "") && now.Header.GetRevision() > a.end.First; a.skipped {
+		a.skipped = (a.skipped || base.Writer.Base != "") && now.Header.GetRevision() > a.end.First
+		if a.skipped {
 			a.warn("gap in the log: no segment follows the base at revision %d; the log continues after a new base", a.end.First-1)
 			a.state.lose()
 		}

@@ -255,6 +255,12 @@ func (s *state) setActive(active bool) {
 	s.notify()
 }
 
+func (s *state) isActive() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.status.Active
+}
+
 func (s *state) setStandby() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,16 +16,22 @@ type Contents struct {
 	Backups []*Backup
 	Windows []archive.Window // spans of revisions, each of which can be restored
 
+	repo store.Store
 	logs map[string][]store.Object // by cluster
 }
 
 // ReadContents returns the backups of a repository like List, and the windows of its logs. If only a log cannot be
-// read, it returns the backups with the error.
+// read, it returns the backups with the error. It uses the indexes of a bucket, so the result must not decide what is
+// restored or deleted.
 func ReadContents(ctx context.Context, repo store.Store, cluster string) (*Contents, error) {
-	l, err := ReadListing(ctx, repo, cluster)
+	l, err := ReadListing(ctx, withIndex(repo), cluster)
 	if err != nil {
 		return nil, err
 	}
+	return l.contents(ctx)
+}
+
+func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	l.Brief = true
 	all, err := l.Backups(ctx)
 	if err != nil {
@@ -35,14 +41,14 @@ func ReadContents(ctx context.Context, repo store.Store, cluster string) (*Conte
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows, logs: l.Logs}, err
+	return &Contents{Backups: all, Windows: windows, repo: l.Repo, logs: l.Logs}, err
 }
 
 // FindUntimed finds the periods of each window in which only revisions are exact.
-func (c *Contents) FindUntimed(ctx context.Context, repo store.Store) error {
+func (c *Contents) FindUntimed(ctx context.Context) error {
 	for i := range c.Windows {
 		w := &c.Windows[i]
-		if err := w.FindUntimed(ctx, repo, c.logs[w.ClusterID], basesOf(c.Backups, w.ClusterID)); err != nil {
+		if err := w.FindUntimed(ctx, c.repo, c.logs[w.ClusterID], basesOf(c.Backups, w.ClusterID)); err != nil {
 			return fmt.Errorf("find the times in the log: %w", err)
 		}
 	}

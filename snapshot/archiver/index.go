@@ -1,0 +1,52 @@
+package archiver
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// indexEvery is the longest time until the index has what other programs have stored.
+const indexEvery = 5 * time.Minute
+
+// keepIndex updates the index as soon as the log has its first object, after each base, and once per indexEvery, until ctx is done.
+func (a *archiver) keepIndex(ctx context.Context) {
+	timer := time.NewTimer(min(indexEvery, a.Interval+2*time.Second))
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-timer.C:
+			timer.Reset(indexEvery)
+		case <-a.indexDue:
+			timer.Reset(min(indexEvery, a.Interval+2*time.Second)) // the log after the base changes what a reader needs
+		}
+		if a.state.isActive() {
+			a.updateIndex(ctx)
+		}
+	}
+}
+
+// requestIndex makes keepIndex update the index soon.
+func (a *archiver) requestIndex() {
+	select {
+	case a.indexDue <- struct{}{}:
+	default:
+	}
+}
+
+// updateIndex reports each failure once. Without an index, readers only send more requests.
+func (a *archiver) updateIndex(ctx context.Context) {
+	base := a.state.latestBase()
+	if base == nil {
+		return
+	}
+	err := repository.UpdateIndex(ctx, a.Repository, base.ClusterID)
+	failed := err != nil && ctx.Err() == nil
+	if failed && !a.indexFailed {
+		a.note("%v; the archive is not affected", err)
+	}
+	a.indexFailed = failed
+}

@@ -1,0 +1,216 @@
+package repository
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// An index contains copies of the records of a cluster, so that one request replaces one for each backup.
+const (
+	indexName = "index.zst" // in the folder of the log
+	// maxIndex is the most bytes that an index has without compression. Records that do not fit are read one by one.
+	maxIndex = 16 << 20
+	// indexedBackups is the number of the newest backups that an index covers.
+	indexedBackups = 1000
+	// Everything works without an index, so nothing waits long for it: for one request, and for a whole update.
+	indexRequestTime, indexUpdateTime = 5 * time.Second, time.Minute
+)
+
+var errBadIndex = errors.New("the index is damaged")
+
+func indexKey(cluster string) string { return archive.Folder(cluster) + indexName }
+
+// copied is one line of an index.
+type copied struct {
+	Key     string `json:"key"`
+	Version string `json:"version"`
+	Content []byte `json:"content"`
+}
+
+// copies contains each copy under its key.
+type copies map[string]copied
+
+func versionOf(o store.Object) string {
+	return fmt.Sprintf("%s %d %s", o.ETag, o.Modified.UnixMilli(), o.Class)
+}
+
+// isOf reports whether c is a copy of a listed object.
+func (c copied) isOf(o store.Object) bool {
+	return c.Content != nil && c.Version == versionOf(o) && int64(len(c.Content)) == o.Size
+}
+
+// matchesETag reports whether the listing proves the content of an object. With some kinds of encryption, an ETag is no checksum.
+func matchesETag(content []byte, o store.Object) bool {
+	sum := md5.Sum(content)
+	return strings.EqualFold(hex.EncodeToString(sum[:]), o.ETag)
+}
+
+// readIndex returns the copies in an index. One that differs from the listing, or fails a check, has no content. The caller holds the lock.
+func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, error) {
+	ctx, cancel := context.WithTimeout(ctx, indexRequestTime)
+	defer cancel()
+	raw, err := readObject(ctx, x.Store, index.Key, maxIndex)
+	if err != nil && !errors.Is(err, ErrManifest) && !errors.Is(err, store.ErrNotExist) {
+		return nil, err
+	}
+	plain, compressed, err := codec.Decode(bytes.NewReader(raw), nil)
+	if err != nil || !compressed { // a plain file has no checksum
+		return nil, errBadIndex
+	}
+	defer plain.Close()
+	all, checksums := copies{}, matchesETag(raw, index)
+	cluster, _, _ := strings.Cut(index.Key, "/")
+	for lines, n := json.NewDecoder(io.LimitReader(plain, maxIndex)), 0; ; n++ {
+		var c copied
+		if err := lines.Decode(&c); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil || n > 100*indexedBackups || !strings.HasPrefix(c.Key, cluster+"/") {
+			return nil, errBadIndex
+		}
+		if o := x.listed[c.Key]; !c.isOf(o) || checksums && !matchesETag(c.Content, o) {
+			c.Content = nil
+		}
+		all[c.Key] = c
+	}
+	x.dropForged(all)
+	return all, nil
+}
+
+// dropForged removes the content of the records that fail their signature, unless the listing proves it. A forged copy
+// would hide the real record, which may report damage.
+func (x *indexed) dropForged(all copies) {
+	isProven := func(c copied) bool { return matchesETag(c.Content, x.listed[c.Key]) }
+	for key, record := range all {
+		signature := all[key+SignatureSuffix]
+		if _, isSigned := x.listed[key+SignatureSuffix]; !x.signing.Trusting() || !isSigned || isProven(record) && isProven(signature) {
+			continue
+		}
+		if x.signing.check(path.Base(key), record.Content, signature.Content) != nil {
+			all[key], all[key+SignatureSuffix] = copied{}, copied{}
+		}
+	}
+	for key, signature := range all {
+		if record, ok := strings.CutSuffix(key, SignatureSuffix); ok && all[record].Content == nil && !isProven(signature) {
+			all[key] = copied{}
+		}
+	}
+}
+
+// RefreshIndex calls UpdateIndex if a cluster has an index. It ignores a failure, because the index only saves requests.
+func RefreshIndex(ctx context.Context, repo store.Store, cluster string) {
+	if !store.IsS3(repo.URL()) {
+		return
+	}
+	asking, cancel := context.WithTimeout(ctx, indexRequestTime)
+	defer cancel()
+	if _, err := repo.Stat(asking, indexKey(cluster)); err == nil {
+		_ = UpdateIndex(ctx, repo, cluster)
+	}
+}
+
+// UpdateIndex stores the index of a cluster that has a log, if the stored one lacks a record. It does nothing in a folder,
+// where reading a record costs no request.
+func UpdateIndex(ctx context.Context, repo store.Store, cluster string) error {
+	if !store.IsS3(repo.URL()) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, indexUpdateTime)
+	defer cancel()
+	x := newIndexed(repo)
+	x.building = true
+	if err := x.update(ctx, cluster); err != nil {
+		return fmt.Errorf("update the index: %w", err)
+	}
+	return nil
+}
+
+func (x *indexed) update(ctx context.Context, cluster string) error {
+	l, err := ReadListing(ctx, x, cluster)
+	if err != nil || len(l.Logs[cluster]) == 0 {
+		return err
+	}
+	if x.find(ctx, indexKey(cluster)); x.indexes[cluster] != nil && !errors.Is(x.indexes[cluster], errBadIndex) {
+		return x.indexes[cluster]
+	}
+	l.Manifests = l.Manifests[max(0, len(l.Manifests)-indexedBackups):]
+	for _, x.withoutIdle = range []bool{false, true} { // a reader does not use the Idle if a segment is newer
+		found, err := l.contents(ctx)
+		if err == nil {
+			err = found.FindUntimed(ctx)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := x.readSignatures(ctx); err != nil {
+		return err
+	}
+	return x.save(ctx, cluster, archive.NewestManifest(l.Logs[cluster]))
+}
+
+// readSignatures reads the signatures of all copies.
+func (x *indexed) readSignatures(ctx context.Context) error {
+	var g errgroup.Group
+	g.SetLimit(Readers)
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(x.stored)), maps.Keys(x.fetched))
+	for _, key := range slices.DeleteFunc(keys, func(key string) bool { return x.listed[key+SignatureSuffix].Key == "" }) {
+		g.Go(func() error {
+			if _, err := readSmall(ctx, x, key+SignatureSuffix); err != nil && isFatal(ctx, err) {
+				return err
+			}
+			return nil // a reader reports other errors
+		})
+	}
+	return g.Wait()
+}
+
+// save stores the copies that are still valid, if one is new or was deleted. The Idle and the newest manifest of the log are left out, because
+// the next ones follow soon.
+func (x *indexed) save(ctx context.Context, cluster, newest string) error {
+	all := maps.Clone(x.stored)
+	maps.Copy(all, x.fetched)
+	var lines []byte
+	news := false
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(all))) {
+		record := strings.TrimSuffix(key, SignatureSuffix)
+		line, err := json.Marshal(all[key])
+		if err == nil && all[key].isOf(x.listed[key]) && record != newest && !archive.IsIdle(record) && len(lines)+len(line) < maxIndex {
+			lines, news = append(append(lines, line...), '\n'), news || x.fetched[key].Content != nil
+		}
+		_, exists := x.listed[key]
+		news = news || !exists
+	}
+	if !news {
+		return nil
+	}
+	compressed, err := codec.Codec{Compression: "zstd"}.Encode(bytes.NewReader(lines))
+	if err != nil {
+		return err
+	}
+	defer compressed.Close()
+	raw, err := io.ReadAll(compressed)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*indexRequestTime)
+	defer cancel()
+	_, err = x.Put(ctx, indexKey(cluster), bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))})
+	return err
+}

@@ -1,0 +1,190 @@
+package repository_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"reflect"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"aead.dev/minisign"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const indexedCluster = "00000000000000c1"
+
+// indexedWeek is a bucket with 30 signed and verified backups, and their index.
+type indexedWeek struct {
+	t               *testing.T
+	plain, trusting store.Store
+	proxy           *faultproxy.HTTP
+	trust           []minisign.PublicKey
+	keys            []string // of the manifests
+}
+
+func newIndexedWeek(t *testing.T) *indexedWeek {
+	server := s3test.Start(t, s3test.Options{})
+	server.Setenv(t)
+	w := &indexedWeek{t: t, proxy: faultproxy.NewHTTP(t, server.URL)}
+	public, private, err := minisign.GenerateKey(nil)
+	w.must(err)
+	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.S3Options{Endpoint: w.proxy.URL})
+	w.must(err)
+	w.trust = []minisign.PublicKey{public}
+	w.trusting = repository.Signing{Key: &private, Trust: w.trust}.Repository(w.plain)
+	for i := range 30 {
+		at, sum := time.Date(2026, 1, 1, 5*i, 0, 0, 0, time.UTC), strings.Repeat("0", 64)
+		m := repository.Manifest{
+			Schema: repository.Schema, Name: repository.BaseName(at, 1, fmt.Sprintf("%08d", i)), ClusterID: indexedCluster, CreatedAt: at, Lineage: "a",
+			Quorum: true, Revision: int64(i + 1), StoredBytes: 1, SnapshotBytes: 1, StoredSHA256: sum, SnapshotSHA256: sum,
+		}
+		m.Data, w.keys = m.Name+".db", append(w.keys, indexedCluster+"/"+m.Name+".json")
+		v := repository.Verification{Name: m.Name, At: at, Result: repository.ResultOK, OK: true, Level: repository.LevelDecoded}
+		w.put(indexedCluster+"/"+m.Data, "x")
+		w.must(repository.WriteRecord(t.Context(), w.trusting, w.keys[i], m))
+		w.must(repository.WriteRecord(t.Context(), w.trusting, indexedCluster+"/"+v.RecordName(), v))
+	}
+	w.must(archive.Idle{ClusterID: indexedCluster, Lineage: "a"}.Store(t.Context(), w.trusting))
+	w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster))
+	return w
+}
+
+func (w *indexedWeek) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *indexedWeek) put(key, content string) {
+	_, err := w.plain.Put(w.t.Context(), key, strings.NewReader(content), store.PutOptions{})
+	w.must(err)
+}
+
+// forge changes the revision in the copy of a manifest.
+func (w *indexedWeek) forge(index, key string) {
+	body, _, err := w.plain.Get(w.t.Context(), index)
+	w.must(err)
+	defer body.Close()
+	plain, _, err := codec.Decode(body, nil)
+	w.must(err)
+	defer plain.Close()
+	var forged bytes.Buffer
+	for lines := json.NewDecoder(plain); lines.More(); {
+		var line struct {
+			Key, Version string
+			Content      []byte
+		}
+		if w.must(lines.Decode(&line)); line.Key == key {
+			line.Content = regexp.MustCompile(`"revision": \d`).ReplaceAll(line.Content, []byte(`"revision": 9`))
+		}
+		w.must(json.NewEncoder(&forged).Encode(line))
+	}
+	compressed, err := codec.Codec{Compression: "zstd"}.Encode(&forged)
+	w.must(err)
+	defer compressed.Close()
+	_, err = w.plain.Put(w.t.Context(), index, compressed, store.PutOptions{})
+	w.must(err)
+}
+
+// withoutChecksums is a bucket in which the ETag of the index is no checksum.
+type withoutChecksums struct{ store.Store }
+
+func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	objects, err := s.Store.List(ctx, prefix)
+	for i, o := range objects {
+		if strings.HasSuffix(o.Key, "index.zst") {
+			objects[i].ETag += "-1"
+		}
+	}
+	return objects, err
+}
+
+// lyingOnce is a bucket that changes its first answer for an object.
+type lyingOnce struct {
+	store.Store
+	key  string
+	lied *atomic.Bool
+}
+
+func (s lyingOnce) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	body, size, err := s.Store.Get(ctx, key)
+	if err == nil && key == s.key && !s.lied.Swap(true) {
+		return io.NopCloser(strings.NewReader(strings.Repeat("x", int(size)))), size, body.Close()
+	}
+	return body, size, err
+}
+
+// list compares the contents with the backups that are read without an index, and returns the number of its requests.
+func (w *indexedWeek) list(repo store.Store) int {
+	w.t.Helper()
+	want, err := repository.List(w.t.Context(), repo, "")
+	w.must(err)
+	before := len(w.proxy.Requests())
+	found, err := repository.ReadContents(w.t.Context(), repo, "")
+	w.must(err)
+	if !reflect.DeepEqual(found.Backups, want) {
+		w.t.Errorf("the index changes the result: got %+v, want %+v", found.Backups, want)
+	}
+	return len(w.proxy.Requests()) - before
+}
+
+func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
+	t.Parallel()
+	w, index := newIndexedWeek(t), archive.Folder(indexedCluster)+"index.zst"
+	if plain, trusting := w.list(w.plain), w.list(w.trusting); plain > 10 || trusting > 10 {
+		t.Errorf("%d requests, and %d with signatures; want at most 10", plain, trusting)
+	}
+
+	before := len(w.proxy.Requests())
+	if f, err := repository.Age(t.Context(), w.plain, "", 0, 0, time.Now()); err != nil || f.Verified == "" || len(w.proxy.Requests())-before > 3 {
+		t.Errorf("%+v, %v after %d requests; want a verified backup after 3", f, err, len(w.proxy.Requests())-before)
+	}
+
+	before = len(w.proxy.Requests())
+	w.must(repository.UpdateIndex(t.Context(), w.plain, indexedCluster))
+	for _, r := range w.proxy.Requests()[before:] {
+		if r.Method != "GET" {
+			t.Errorf("%s %s, although nothing has changed", r.Method, r.URL)
+		}
+	}
+
+	w.forge(index, w.keys[7])
+	w.list(w.plain)
+	w.list(w.trusting)
+	w.list(repository.Signing{Trust: w.trust}.Repository(withoutChecksums{w.plain}))
+
+	w.put(w.keys[3], "damaged")
+	w.must(w.plain.Delete(t.Context(), w.keys[4]))
+	w.must(w.plain.Delete(t.Context(), w.keys[5]+repository.SignatureSuffix))
+	w.put(w.keys[6]+repository.SignatureSuffix, "forged")
+	for _, change := range []func(){
+		func() {},
+		func() { w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster)) },
+		func() {
+			w.put(index, "damaged")
+			w.must(repository.UpdateIndex(t.Context(), lyingOnce{withoutChecksums{w.plain}, w.keys[8], new(atomic.Bool)}, indexedCluster))
+			w.list(withoutChecksums{w.plain})
+		},
+		func() { w.put(index, "damaged") },
+	} {
+		change()
+		w.list(w.plain)
+		w.list(w.trusting)
+	}
+	if w.must(repository.UpdateIndex(t.Context(), w.plain, indexedCluster)); w.list(w.plain) > 10 {
+		t.Error("a damaged index was not replaced")
+	}
+}
