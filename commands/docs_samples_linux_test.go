@@ -37,8 +37,7 @@ func TestTheSampleOutputsOfTheGuidesAreCurrent(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "sh", "-c", sh.here(c.line))
 			cmd.Dir, cmd.Env = sh.dir, sh.env
 			got := onTerminal(t, 200, cmd) // at 80 columns, the data decides which columns fit
-			// The data also decides which columns are stated above a table.
-			words, labels := strings.Fields(got+strings.ToUpper(regexp.MustCompile(`in all rows: .*`).FindString(got))), labelsIn(c.output)
+			words, labels := strings.Fields(got), labelsIn(c.output)
 			compared += len(labels)
 			if missing := slices.DeleteFunc(labels, func(label string) bool { return slices.Contains(words, label) }); len(missing) > 0 {
 				t.Errorf("%s: the sample has %q, but the command prints:%s", c.where, missing, got)
@@ -57,9 +56,6 @@ func labelsIn(output []string) (labels []string) {
 	label := regexp.MustCompile(`^(?: *ok +)?([a-z]+)  |^([A-Z][a-z]+ed|[a-z][a-z ]*:) `)
 	flag := regexp.MustCompile(`--[a-z-]+\b`)
 	for _, line := range output {
-		if strings.HasPrefix(line, "in all rows:") {
-			continue
-		}
 		if titles.MatchString(line) {
 			labels = append(labels, strings.Fields(line)...)
 		} else if m := label.FindStringSubmatch(line); m != nil {

@@ -190,7 +190,7 @@ func wideInList(all []*repository.Backup) []string {
 
 // optionalInList returns the columns that a narrow terminal omits.
 func optionalInList() []string {
-	return []string{"encrypted", "revision", "size", "labels", "created", "cluster"}
+	return []string{"revision", "size", "encrypted", "labels", "created", "cluster"}
 }
 
 // withShortIDs adds a first column to a table that begins with the names of backups.

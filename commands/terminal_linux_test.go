@@ -33,7 +33,7 @@ func TestTablesFitRealTerminals(t *testing.T) {
 		args         string
 		narrow, wide string // what shows the form at 80 columns, and at 200
 	}{
-		"health":               {"health --sample 0 --max-latency 1m", "\nMEMBER  ROLE  ", "\nMEMBER  ENDPOINT  "},
+		"health":               {"health --sample 0 --max-latency 1m", "\nMEMBER  STATUS  ", "  QUOTA USED  READS"},
 		"snapshot list":        {"snapshot list " + repo, "\nID        CREATED  ", "  REVISION  SIZE  "},
 		"member list -w table": {"member list -w table", "NAME  PEER ADDRS", "  PEER ADDRS  "},
 		"db du":                {"db du --depth 3 " + file, "-o wide also shows: keys", "customresourcedefinitions/  59 B "},

@@ -4,8 +4,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/clipperhouse/displaywidth"
 )
 
 // fitted is the part of a table that a terminal has room for.
@@ -59,11 +57,12 @@ func makeRoom(header []string, columns []int, kept []bool, optional []string, fi
 	return omitted
 }
 
-// withoutShared removes the columns of a terminal that have a label in shared and the same cell in all rows, and returns them in words.
-func withoutShared(w io.Writer, header []string, rows [][]string, shared map[string]string) (_ []string, _ [][]string, facts []string) {
+// stateOnce writes the shared columns whose rows all agree above the table of a terminal, and returns the other columns.
+func stateOnce(w io.Writer, header []string, rows [][]string, shared map[string]string) ([]string, [][]string) {
 	if tableRoom(w) == 0 || len(rows) == 0 {
-		return header, rows, nil
+		return header, rows
 	}
+	var facts []string
 	kept := make([]bool, len(header))
 	for i, title := range header {
 		value, same := commonValue(rows, i)
@@ -72,51 +71,8 @@ func withoutShared(w io.Writer, header []string, rows [][]string, shared map[str
 			facts = append(facts, label+" "+value)
 		}
 	}
-	return onlyKept(header, kept), chosenCells(rows, kept), facts
-}
-
-// stateOnce writes the printable columns that are the same in all of several rows above the table of a terminal, and returns the
-// other columns. A table whose rows are all equal stays as it is.
-func stateOnce(w io.Writer, header []string, rows [][]string) ([]string, [][]string) {
-	room := tableRoom(w)
-	if room == 0 || !slices.ContainsFunc(rows, func(row []string) bool { return !slices.Equal(row, rows[0]) }) {
-		return header, rows
-	}
-	const lead, indent = "in all rows: ", "  "
-	var c canvas
-	kept, column := make([]bool, len(header)), 0
-	for i, title := range header {
-		value, same := commonValue(rows, i)
-		if kept[i] = !same; kept[i] || value == "" {
-			continue
-		}
-		title = strings.ToLower(title) + " "
-		switch {
-		case column == 0:
-			c.paint(Faint, lead)
-			column = len(lead)
-		case column+displaywidth.String(", "+title+value+",") > room:
-			c.paint(Faint, ",")
-			c.WriteString("\n" + indent)
-			column = len(indent)
-		default:
-			c.paint(Faint, ", ")
-			column += len(", ")
-		}
-		c.paint(Faint, title)
-		column += displaywidth.String(title)
-		for n, line := range Wrap(value, room-column-len(","), room-len(indent+",")) {
-			if n > 0 || column+displaywidth.String(line) >= room {
-				c.WriteString("\n" + indent)
-				column = len(indent)
-			}
-			c.paint(toneOfCell(header[i], value), line)
-			column += displaywidth.String(line)
-		}
-	}
-	if column > 0 {
-		c.WriteByte('\n')
-		c.flush(w)
+	if len(facts) > 0 {
+		Remark(w, strings.Join(facts, ", "))
 	}
 	return onlyKept(header, kept), chosenCells(rows, kept)
 }

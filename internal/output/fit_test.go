@@ -117,24 +117,19 @@ func TestALongNameIsShortenedInItsMiddle(t *testing.T) {
 	}
 }
 
-func TestAColumnThatIsTheSameInEveryRowIsStatedOnce(t *testing.T) {
-	const long = "the connection to the member was closed before it had answered"
-	for want, rows := range map[string][][]string{
-		"NAME  STATUS  NOTE\nm1    ok      a\n":                                                                                 {{"m1", "ok", "a", "u"}},
-		"NAME  STATUS  NOTE\nm1    ok      a\nm1    ok      a\n":                                                                {{"m1", "ok", "a", "u"}, {"m1", "ok", "a", "u"}},
-		"in all rows: status ok\nNAME  NOTE\nm1    a\nm2    b\n":                                                                {{"m1", "ok", "a", "u"}, {"m2", "ok", "b", "u"}},
-		"in all rows: name m1\nSTATUS\nok\nfailed\n":                                                                            {{"m1", "ok", "", "u"}, {"m1", "failed", "", "u"}},
-		"in all rows: status failed,\n  note the connection to the member was\n  closed before it had answered\nNAME\nm1\nm2\n": {{"m1", "failed", long, "u"}, {"m2", "failed", long, "u"}},
+func TestColumnsDoNotDependOnMeasurements(t *testing.T) {
+	for _, rows := range [][][]string{
+		{{"m1", "3.7.3", "-", "a"}},
+		{{"m1", "3.7.3", "-", "a"}, {"m2", "3.7.3", "-", "b"}},
+		{{"m1", "3.7.3", "1", "a"}, {"m2", "-", "-", "b"}},
 	} {
-		r := output.Result{Table: func() ([]string, [][]string) { return []string{"name", "status", "note", "url"}, rows }, WideOnly: []string{"url"}}
-		if got := on(40, func(w io.Writer) { _ = output.Simple.Print(w, r) }); got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
+		r := output.Result{
+			Table:    func() ([]string, [][]string) { return []string{"name", "version", "lag", "url"}, rows },
+			Optional: []string{"version", "lag"}, WideOnly: []string{"url"},
 		}
-		var pipe strings.Builder
-		_ = output.Simple.Print(&pipe, r)
-		for _, got := range []string{pipe.String(), on(40, func(w io.Writer) { _ = output.Wide.Print(w, r) })} {
-			if strings.Join(strings.Fields(got)[:4], " ") != "NAME STATUS NOTE URL" {
-				t.Errorf("a pipe or -o wide lacks a column:\n%s", got)
+		for format, want := range map[output.Format]string{output.Simple: "NAME  VERSION  LAG\n", output.Wide: "NAME  VERSION  LAG  URL\n"} {
+			if got := on(80, func(w io.Writer) { _ = format.Print(w, r) }); !strings.HasPrefix(got, want) || strings.Contains(got, "wide") {
+				t.Errorf("%s: got\n%s", format, got)
 			}
 		}
 	}

@@ -64,8 +64,8 @@ type Result struct {
 	// Optional lists the columns of the table that a narrow terminal omits: first numbers that only etcd needs, then
 	// addresses, then measurements. Names, states, ages and reasons always remain, because people come for them.
 	Optional []string
-	// Shared maps the titles of columns that describe the whole result to labels. If all rows agree in such a column, a terminal shows
-	// its label and value as a heading, even above a single row. [Columns] states other equal columns below that.
+	// Shared maps the titles of columns to labels. If all rows agree in such a column, a terminal shows its label and value once
+	// above the table. States and measurements do not belong here: their columns would come and go from run to run.
 	Shared map[string]string
 	After  func(io.Writer) // words below the table, in every form for people that has one
 
@@ -137,10 +137,7 @@ func (r Result) columns(w io.Writer) {
 		return
 	}
 	header, rows := r.Table()
-	header, rows, facts := withoutShared(w, header, rows, r.Shared)
-	if len(facts) > 0 {
-		Remark(w, strings.Join(facts, ", "))
-	}
+	header, rows = stateOnce(w, header, rows, r.Shared)
 	if !r.Widens || columnsWidth(widths(header, rows)) > tableRoom(w) {
 		header, rows = DefaultColumns(w, header, rows, r.WideOnly...)
 	}

@@ -48,12 +48,11 @@ func Box(w io.Writer, header []string, rows [][]string) error {
 }
 
 // Columns writes a table as plain columns, for people and for line-based tools
-// alike. Cells are made [Printable], and states are coloured. A [Screen] states a column
-// that is the same in all rows once, above the table. It shows optional columns, the least important first, only if it has room for them.
+// alike. Cells are made [Printable], and states are coloured. A [Screen] shows
+// optional columns, the least important first, only if it has room for them.
 // [Rows] describes how the rest is made to fit.
 func Columns(w io.Writer, header []string, rows [][]string, optional ...string) {
-	header, rows = stateOnce(w, printableRow(header), printableRows(rows))
-	f := fit(header, rows, optional, tableRoom(w))
+	f := fit(printableRow(header), printableRows(rows), optional, tableRoom(w))
 	table := Rows{w: w, header: f.header, omitted: f.omitted}
 	_ = table.print(f.rows) // views ignore the errors of their writer
 	table.Footer("")
