@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
@@ -103,11 +104,11 @@ func readableChanges(head []byte, latest int64) (all []*mvccpb.KeyValue) {
 			}
 		}
 	})
-	order := func(a, b mvccdb.Record) int {
+	byRevision := func(a, b mvccdb.Record) int {
 		return cmp.Or(cmp.Compare(b.Rev.Main, a.Rev.Main), bytes.Compare(a.Key, b.Key))
 	}
-	slices.SortFunc(records, func(a, b mvccdb.Record) int { return cmp.Or(order(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
-	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return order(a, b) == 0 }) {
+	order.Sort(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
+	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return byRevision(a, b) == 0 }) {
 		if !r.Tombstone {
 			all = append(all, &mvccpb.KeyValue{
 				Key: r.Key, Value: r.Value, CreateRevision: r.CreateRevision, ModRevision: r.ModRevision, Version: r.Version, Lease: r.Lease,
