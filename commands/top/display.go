@@ -40,6 +40,8 @@ type viewer interface {
 
 const (
 	frameTime = 100 * time.Millisecond // between two calls of tick
+	// drawPause is the least time between two drawings. A pasted text would otherwise be drawn once for each character.
+	drawPause = 20 * time.Millisecond
 	// keyShare says which part of the budget updates leave for the answer to the next key: one in so many bytes.
 	keyShare = 8
 	// Bubble Tea ignores a larger terminal.
@@ -54,13 +56,14 @@ type display struct {
 	wire     *wire
 	pacer    pacer
 
-	ctx           context.Context // of run
-	columns, rows int
-	erased        time.Time // Bubble Tea then draws the whole screen, a moment later
-	garbled       bool      // the terminal may not show what was sent
-	writing       bool      // a write to the terminal has not returned yet
-	copying       bool      // the wire may contain a text for the clipboard
-	pressed       bool      // since the last call of draw
+	ctx               context.Context // of run
+	columns, rows     int
+	erased            time.Time // Bubble Tea then draws the whole screen, a moment later
+	garbled           bool      // the terminal may not show what was sent
+	writing           bool      // a write to the terminal has not returned yet
+	copying           bool      // the wire may contain a text for the clipboard
+	pressed           bool      // since the last call of draw
+	lastKey, nextDraw time.Time
 
 	leaving     time.Time // since when the shell waits for the terminal; zero while the view is shown
 	suspending  bool      // the view returns after that
@@ -185,7 +188,7 @@ func (d *display) press(key string, now time.Time) {
 	case d.viewer.press(d.ctx, key):
 		d.leaving = now
 	default:
-		d.pressed = true
+		d.pressed, d.lastKey = true, now
 		d.wire.link.wake(now)
 	}
 }
@@ -211,18 +214,21 @@ func (d *display) size() (columns, rows int) {
 // isIdle reports whether everything that Bubble Tea has written was sent.
 func (d *display) isIdle() bool { return !d.writing && d.wire.isEmpty() }
 
-// isComplete reports whether the terminal has got all lines.
+// isComplete reports whether the terminal has got all lines. While keys arrive, the rest of a pasted text may still be waiting.
 func (d *display) isComplete() bool {
-	return d.isIdle() && d.pacer.isDone() && !d.garbled && d.columns > 0 && d.leaving.IsZero() && time.Since(d.erased) >= frameTime
+	settled := time.Since(d.erased) >= frameTime && time.Since(d.lastKey) >= frameTime/2
+	return settled && d.isIdle() && d.pacer.isDone() && !d.garbled && d.columns > 0 && d.leaving.IsZero()
 }
 
 // draw updates the lines that View returns. They stay as they are until the last frame is sent, so frames never pile up.
 func (d *display) draw(now time.Time) tea.Cmd {
-	if d.columns == 0 {
+	if d.columns == 0 || now.Before(d.nextDraw) {
 		return nil
 	}
 	if lines := d.viewer.draw(d.ctx, d.columns, d.rows); lines != nil {
 		d.pacer.want(lines, d.pressed)
+		d.nextDraw = time.Now().Add(drawPause)
+		time.AfterFunc(drawPause, d.wire.signal)
 	}
 	d.pressed = false
 	if !d.isIdle() {

@@ -27,9 +27,10 @@ type stage struct {
 	answer  time.Duration // after which the terminal answers askStatus; 0 means never
 
 	// Only the goroutine of the display uses these.
-	lines   []string
-	changed bool
-	onKey   func(key string) []string
+	lines                 []string
+	changed               bool
+	drawings, completions int
+	onKey                 func(key string) []string
 
 	mu        sync.Mutex
 	screen    pty.Emulator
@@ -93,12 +94,16 @@ func (s *stage) draw(_ context.Context, _, rows int) []string {
 		return nil
 	}
 	s.changed = false
+	s.drawings++
 	return slices.Clone(s.lines)
 }
 
 func (s *stage) tick(_ time.Time, complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if complete {
+		s.completions++
+	}
 	if last := len(s.lines) - 1; s.suspended > 0 && complete && !slices.Contains(s.screen.Lines(), s.lines[last]) {
 		s.t.Error("after Ctrl-Z, the page counts as complete before it is shown")
 	}
@@ -230,14 +235,14 @@ func randomLine(random *rand.Rand, columns int) string {
 func TestChartsDelayNeitherTheVerdictNorAKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, lastChart := newStage(t, 200, 60, nil), ""
-		for second := range 12 {
+		s, lastCharts := newStage(t, 200, 60, nil), map[string]bool{}
+		for second := range 20 {
 			lines := noise(second, 200, 60)
 			clear(lines[:urgentLines])
 			lines[0], lines[59] = fmt.Sprint("verdict ", second), "filter:"
 			s.update(lines)
 			screen, _ := s.after(budgetPeriod + 2*frameTime)
-			if lastChart = screen[58]; second > 3 && screen[0] != lines[0] { // the first page is sent as a whole
+			if lastCharts[screen[58]] = true; second > 3 && screen[0] != lines[0] { // the first page is sent as a whole
 				t.Fatalf("second %d: the first row is %q", second, screen[0])
 			}
 			lines[59] = "filter: typed"
@@ -246,8 +251,8 @@ func TestChartsDelayNeitherTheVerdictNorAKey(t *testing.T) {
 				t.Fatalf("second %d: the last row is %q", second, screen[59])
 			}
 		}
-		if lastChart == "" {
-			t.Error("the last chart was never drawn")
+		if len(lastCharts) < 4 {
+			t.Error("the other charts hold up the last one")
 		}
 	})
 }
@@ -331,11 +336,29 @@ func TestThePageIsDrawnAgainAndNoModeIsChanged(t *testing.T) {
 	})
 }
 
-func TestCharactersOfDisputedWidthAreReplaced(t *testing.T) {
+func TestCharactersOfDisputedWidthAreEscaped(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]string{"é世─…": "é世─…", "a👍🏽b": "a??b", "a㉈b": "a?b"} {
-		if got := text(name).render(Screen{}); got != want {
-			t.Errorf("%s: got %s, want %s", name, got, want)
+	for name, want := range map[string]string{"é世─…": "é世─…", "a👍🏽b": `a\U0001f44d\U0001f3fdb`, "a㉈b": `a\u3248b`} {
+		if got := text(name).render(Screen{}); got != want || styled(name, advised).text != name {
+			t.Errorf("%s: got %s, want %s, but no change in a command", name, got, want)
 		}
 	}
+}
+
+// A y at the end of a long paste must not count as the answer to a question that its beginning has opened.
+func TestAPasteIsNotDrawnForEachKeyAndCompletesNoPage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(t, 80, 24, nil)
+		s.turn(noise(1, 10, 24))
+		for range 100 {
+			s.keys <- strings.Repeat("x", 50)
+			time.Sleep(frameTime / 10)
+		}
+		s.do(func() {
+			if s.drawings > 100 || s.completions > 0 {
+				t.Errorf("%d drawings; complete %d times", s.drawings, s.completions)
+			}
+		})
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -46,7 +47,31 @@ type piece struct {
 type line []piece
 
 // styled returns text, which may come from outside, as a printable piece.
-func styled(text string, l look) piece { return piece{output.Printable(text), l} }
+func styled(text string, l look) piece {
+	if l == advised { // a command must stay as it is
+		return piece{output.Printable(text), l}
+	}
+	return piece{printable(text), l}
+}
+
+// printable is output.Printable, and also escapes the characters whose width differs between terminals. They would shift their row.
+func printable(s string) string {
+	if s = output.Printable(s); !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
+		return s
+	}
+	differsInLibc := func(r rune) bool {
+		return r >= 0x3248 && r <= 0x324f || r >= 0x4dc0 && r <= 0x4dff || r >= 0xd7b0 && r <= 0xd7ff
+	}
+	var b strings.Builder
+	for characters := displaywidth.StringGraphemes(s); characters.Next(); {
+		c := characters.Value()
+		if ansi.StringWidthWc(c) != characters.Width() || strings.ContainsFunc(c, differsInLibc) {
+			c = strings.Trim(strconv.QuoteToASCII(c), `"`)
+		}
+		b.WriteString(c)
+	}
+	return b.String()
+}
 
 // text returns a line without highlights.
 func text(s string) line { return line{styled(s, plain)} }
@@ -142,7 +167,7 @@ func (l line) render(s Screen) string {
 		if s.ASCII && p.look != advised { // a command must stay as it is
 			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), " µs", " us")
 		}
-		p.text = drawable(p.text)
+		p.text = withoutPiledMarks(p.text)
 		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {
 			b.WriteString(p.text)
 			continue
@@ -152,21 +177,19 @@ func (l line) render(s Screen) string {
 	return b.String()
 }
 
-// drawable replaces the characters that would damage the screen with question marks: those whose width differs between
-// terminals, and those that consist of so many bytes that they could block a slow link for minutes.
-func drawable(s string) string {
+// withoutPiledMarks replaces a character that consists of very many bytes. It takes one cell, but could block a slow link for minutes.
+func withoutPiledMarks(s string) string {
 	const mostBytes = 40 // an emoji of a family has 25
-	if !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
+	if len(s) <= mostBytes {
 		return s
 	}
-	isWiderInLibc := func(r rune) bool { return r >= 0x3248 && r <= 0x324f || r >= 0x4dc0 && r <= 0x4dff }
 	var b strings.Builder
 	for characters := displaywidth.StringGraphemes(s); characters.Next(); {
-		c := characters.Value()
-		if len(c) > mostBytes || ansi.StringWidthWc(c) != characters.Width() || strings.ContainsFunc(c, isWiderInLibc) {
-			c = strings.Repeat("?", characters.Width())
+		if c := characters.Value(); len(c) <= mostBytes {
+			b.WriteString(c)
+		} else {
+			b.WriteString(strings.Repeat("?", characters.Width()))
 		}
-		b.WriteString(c)
 	}
 	return b.String()
 }
@@ -195,7 +218,7 @@ func flow(parts []line, width int) (all []line) {
 // wrap breaks text between words. The lines after the first one are indented.
 func wrap(s string, l look, indent, width int) (all []line) {
 	width = max(width, 2*indent)
-	words := strings.Join(strings.Fields(output.Printable(s)), " ")
+	words := strings.Join(strings.Fields(printable(s)), " ")
 	for i, part := range output.Wrap(words, width, width-indent) {
 		if i > 0 {
 			part = strings.Repeat(" ", indent) + part
@@ -209,7 +232,7 @@ func wrap(s string, l look, indent, width int) (all []line) {
 // more than its beginning.
 func textLines(s string, l look, width int) (all []line) {
 	for rest := range strings.Lines(s) {
-		rest = output.Printable(strings.TrimRight(rest, " \n"))
+		rest = printable(strings.TrimRight(rest, " \n"))
 		indent := min(width/2, len(rest)-len(strings.TrimLeft(rest, " "))+2*gap)
 		for margin := ""; ; margin = strings.Repeat(" ", indent) {
 			part := cmp.Or(displaywidth.TruncateString(rest, max(1, width-len(margin)), ""), rest)

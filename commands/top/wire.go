@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 )
 
-// wire carries the output of Bubble Tea to the terminal, within a budget. Only Write may be called by another goroutine.
+// wire carries the output of Bubble Tea to the terminal, within a budget. Only Write and signal may be called by another goroutine.
 type wire struct {
 	budget budget
 	link   *link         // nil if the budget always applies
-	filled chan struct{} // has a value after a Write
+	filled chan struct{} // has a value after signal
 
 	mu     sync.Mutex
 	unsent string
@@ -47,11 +47,16 @@ func (w *wire) Write(frame []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.unsent += strings.ReplaceAll(text, "\n", "\r\n") // a terminal in raw mode does not do this
+	w.signal()
+	return len(frame), nil
+}
+
+// signal makes the display look for work.
+func (w *wire) signal() {
 	select {
 	case w.filled <- struct{}{}:
 	default:
 	}
-	return len(frame), nil
 }
 
 // room returns how many bytes may be sent now.
