@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -272,8 +273,12 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 		return src, fmt.Errorf("list members: %w", err)
 	}
 	src.Endpoints = nil
+	reached := false
 	for _, v := range a.Visits(ctx, conn, members) {
-		src.Endpoints = append(src.Endpoints, v.Endpoint)
+		src.Endpoints, reached = append(src.Endpoints, v.Endpoint), reached || v.Seen || slices.Contains(endpoints, v.Endpoint)
+	}
+	if !reached { // a load balancer serves a snapshot, whoever answers there
+		src.Endpoints = append(src.Endpoints, endpoints...)
 	}
 	return src, nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -26,12 +28,18 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 	nameApart(out)
 	cluster := list.Header.GetClusterId()
 	asked := endpointsOf(given) // read before the goroutines below move probes to other endpoints
+	common := commonURLs(list.Members)
 	each(out, func(p *probe) {
-		switch {
-		case opts.Only:
-		case !p.Reachable:
+		if opts.Only {
+			return
+		}
+		wasGiven := p.Reachable
+		if !wasGiven {
 			p.askEverywhere(ctx, doors, cluster, asked, opts)
-		case owners(list.Members, p.Endpoint) != 1 && p.isShared(ctx, opts, quickTries):
+		}
+		switch {
+		case p.Reachable && owners(list.Members, p.Endpoint) > 1 && p.moveToOwnURL(ctx, doors, cluster, common, opts):
+		case wasGiven && owners(list.Members, p.Endpoint) != 1 && p.isShared(ctx, opts, quickTries):
 			p.shared = !p.moveToOwnURL(ctx, doors, cluster, asked, opts)
 		}
 	})
@@ -91,6 +99,18 @@ func owners(members []*pb.Member, endpoint string) (n int) {
 		}
 	}
 	return n
+}
+
+// commonURLs returns the URLs that several members advertise, without schemes.
+func commonURLs(members []*pb.Member) (urls []string) {
+	for _, m := range members {
+		for _, url := range m.GetClientURLs() {
+			if owners(members, url) > 1 {
+				urls = append(urls, WithoutScheme(url))
+			}
+		}
+	}
+	return urls
 }
 
 // speaksFor reports whether the result of the probe is about the listed member.
@@ -180,16 +200,19 @@ const quickTries = 3
 func (p *probe) isShared(ctx context.Context, opts Options, tries int) bool {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
-	for range tries {
-		_, err := p.client.Status(ctx, p.Endpoint)
-		if _, other := errors.AsType[*OtherMemberError](err); other {
-			return true
-		}
-		if err != nil {
-			return false
-		}
+	var shared atomic.Bool
+	var wg sync.WaitGroup
+	for range tries { // at the same time, because one of the members may hang
+		wg.Go(func() {
+			_, err := p.client.Status(ctx, p.Endpoint)
+			if _, other := errors.AsType[*OtherMemberError](err); other {
+				shared.Store(true)
+				cancel()
+			}
+		})
 	}
-	return false
+	wg.Wait()
+	return shared.Load()
 }
 
 // moveToOwnURL switches the probe to one of the member's own URLs, and reports whether the member

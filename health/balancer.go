@@ -76,12 +76,12 @@ func (p *probe) asBalancer(cluster uint64) *probe {
 	return &probe{Member: Member{Endpoint: p.Endpoint, Balancer: true, Reachable: true, Status: p.Status}, who: who, client: client}
 }
 
-// hadBalancer reports whether a check has found a load balancer. f can be nil.
-func (f *Facts) hadBalancer() bool { return f != nil && f.HasBalancer() }
+// hadBalancer reports whether an earlier check has found a load balancer. f can be nil.
+func (f *Facts) hadBalancer() bool { return f != nil && f.first != nil && len(f.first.balancers) > 0 }
 
 // hasBalancerAt reports whether an endpoint was a load balancer. f can be nil.
 func (f *Facts) hasBalancerAt(endpoint string) bool {
-	return f != nil && slices.ContainsFunc(f.Members, func(m Member) bool { return m.Balancer && m.isAt(endpoint) })
+	return f.hadBalancer() && HasURL(f.first.balancers, endpoint)
 }
 
 // HasBalancer reports whether a member may answer through a load balancer although it is not seen.

@@ -18,6 +18,7 @@ type firstCluster struct {
 	members   []Member          // the last known ones
 	strangers []string          // silent endpoints of the caller that belonged to no member; they may have the data
 	splitOff  []string          // endpoints of voters that have left the list together, and may still run
+	balancers []string          // endpoints at which several members have answered
 	revision  int64             // the highest one that a member has reported
 	fellTo    int64             // a lower one that a later linearizable read has returned, else 0
 	seenAt    map[string]uint64 // the last member that has answered at each endpoint
@@ -46,6 +47,11 @@ func (f *Facts) keepFirst(previous *Facts) {
 	}
 	if f.first != nil {
 		first = *f.first
+	}
+	for _, m := range f.Members {
+		if m.Balancer && !slices.Contains(first.balancers, m.Endpoint) {
+			first.balancers = append(slices.Clip(first.balancers), m.Endpoint)
+		}
 	}
 	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {

@@ -94,7 +94,14 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 	return maintain.Tools{
 		Doors: doors,
 		Operate: func(_ context.Context, endpoint string) (maintain.Operator, error) {
-			return a.Dial(lasting, conn.At(endpoint))
+			client, err := a.Dial(lasting, conn.At(endpoint))
+			if err != nil {
+				return nil, err
+			}
+			// The library would open a connection for each request. Behind a load balancer, Defragment could then reach another
+			// member than the status that has identified it.
+			client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(client, client.ActiveConnection()), client)
+			return client, nil
 		},
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {
 			client, err := a.Dial(lasting, conn)

@@ -127,3 +127,27 @@ func TestAClusterThatIsOnlyReachedThroughALoadBalancer(t *testing.T) {
 		})
 	}
 }
+
+// The members also advertise a load balancer, which sends all requests to one of them at the moment.
+func TestAMemberIsNotAddressedThroughAURLThatOthersAdvertise(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := soundWorld(3)
+		w.urls["balancer"] = w.members[:1]
+		for _, s := range w.members {
+			s.m.ClientURLs = append(s.m.ClientURLs, "http://balancer")
+		}
+		facts, err := health.Gather(t.Context(), w.tools().Doors, []string{"http://balancer", w.members[0].m.ClientURLs[0]}, health.Options{Reads: 1})
+		if err != nil || facts.Cluster.Alive != 3 || slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Endpoint == "http://balancer" }) {
+			t.Errorf("%v: %+v", err, facts.Members)
+		}
+	})
+}
+
+// Only the first member answers at a URL of its own. The others may be behind the load balancer.
+func TestAMemberBehindALoadBalancerDoesNotCountAsDead(t *testing.T) {
+	own, hidden := []string{"http://a"}, health.Member{ID: 2, Listed: true, ClientURLs: []string{"http://b"}, Error: "timeout"}
+	facts := health.Facts{Members: []health.Member{{ID: 1, Listed: true, Reachable: true, Endpoint: own[0], ClientURLs: own}, hidden, {Balancer: true, Reachable: true}}}
+	if !health.MayLive(facts, hidden) {
+		t.Error("it counts as dead")
+	}
+}
