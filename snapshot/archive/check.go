@@ -56,7 +56,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 			return nil, err
 		}
 		if !fits(stored.Size) {
-			return nil, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, lastGood(after, h.Segments[:i]))
+			return nil, fmt.Errorf("%s: %w: it is missing or has the wrong size%s", path.Base(key), ErrDamaged, l.lastGood(after, h.Segments[:i]))
 		}
 	}
 	return h, nil

@@ -68,6 +68,7 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 		return nil, err
 	}
 	k := newLinker(all, bad, after, upTo)
+	k.log = l
 	h := &History{Broken: k.follow(), Last: after}
 	if h.Segments = k.found; len(k.found) > 0 {
 		h.Last = min(upTo, k.found[len(k.found)-1].Last)
@@ -82,6 +83,7 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 
 // linker finds segments that continue each other.
 type linker struct {
+	log         *Log        // for the errors of follow
 	all         []*Manifest // sorted by revision
 	bad         []unreadable
 	after, upTo int64
@@ -115,7 +117,7 @@ func (k *linker) follow() error {
 		}
 		m := slices.MaxFunc(open, k.compare)
 		if err := k.joins(m); err != nil {
-			return fmt.Errorf("%w%s", err, lastGood(k.after, k.found))
+			return fmt.Errorf("%w%s", err, k.log.lastGood(k.after, k.found))
 		}
 		k.found = append(k.found, m)
 		next = m.Last + 1
@@ -153,16 +155,16 @@ func (k *linker) joins(m *Manifest) error {
 func (k *linker) missing(rev int64, later []*Manifest) error {
 	for _, b := range k.bad {
 		if b.first <= rev && rev <= b.last {
-			return fmt.Errorf("%w%s", b.err, lastGood(k.after, k.found))
+			return fmt.Errorf("%w%s", b.err, k.log.lastGood(k.after, k.found))
 		}
 	}
 	switch {
 	case len(later) > 0:
-		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, later[0].First-1, later[0].Name, lastGood(k.after, k.found))
+		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, later[0].First-1, later[0].Name, k.log.lastGood(k.after, k.found))
 	case k.upTo == End:
 		return nil
 	}
-	return fmt.Errorf("%w %d%s", errEnded, k.upTo, lastGood(k.after, k.found))
+	return fmt.Errorf("%w %d%s", errEnded, k.upTo, k.log.lastGood(k.after, k.found))
 }
 
 // errEnded means that a revision is after the end of the log. It also matches ErrGap.

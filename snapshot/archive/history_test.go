@@ -301,8 +301,8 @@ func TestADamagedFirstSegmentNamesTheRevisionOfTheBase(t *testing.T) {
 	first := stored(t, repo, "l")[0]
 	for _, key := range []string{first.DataKey(), first.Key()} {
 		fail(t, repo.Delete(t.Context(), key))
-		_, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}, 12, 38)
-		if !strings.Contains(fmt.Sprint(err), "the backup before it has revision 12") {
+		_, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l", Base: &archive.Mark{Revision: 12, To: start}}, 12, 38)
+		if !strings.Contains(fmt.Sprint(err), "the backup before it has revision 12 ("+archive.FormatTime(start)) {
 			t.Errorf("without %s: %v; want revision 12", key, err)
 		}
 	}

@@ -38,6 +38,8 @@ type Log struct {
 	Coarse     bool           // find times only in manifests, which contain the first and the last mark of a segment
 	CannotSign bool           // Merge skips signed segments, because their pack would be unsigned
 	CanLock    bool           // Merge also merges locked segments, and locks their pack for as long
+	// Base, if set, is the revision and the time of the backup that the log continues. Errors name them.
+	Base *Mark
 
 	mark func(Mark) // if set, Each calls it with each mark
 }
@@ -128,8 +130,11 @@ func (l *Log) readManifest(ctx context.Context, key string) ([]byte, error) {
 }
 
 // lastGood returns the end of the undamaged log after the revision of a base, as the end of an error.
-func lastGood(base int64, found []*Manifest) string {
+func (l *Log) lastGood(base int64, found []*Manifest) string {
 	if len(found) == 0 {
+		if l.Base != nil && l.Base.Revision == base {
+			return "; the backup before it has " + Dated(base, l.Base)
+		}
 		return fmt.Sprintf("; the backup before it has revision %d", base)
 	}
 	last := found[len(found)-1]
@@ -184,7 +189,7 @@ func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manife
 			err = fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 		if errors.Is(err, ErrDamaged) || errors.Is(err, ErrForeign) {
-			err = &SegmentError{fmt.Errorf("%w%s", err, lastGood(after, done)), after}
+			err = &SegmentError{fmt.Errorf("%w%s", err, l.lastGood(after, done)), after}
 		}
 		return err
 	}

@@ -215,3 +215,31 @@ func (r *rig) archiveAWeek() {
 		fail(r.t, archiver.Run(r.t.Context(), opts))
 	}
 }
+
+// garbledOnce is a repository that answers the first request for the manifest of a segment with the page of a proxy.
+type garbledOnce struct {
+	store.Store
+	done *atomic.Bool
+}
+
+func (s garbledOnce) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.Contains(key, "/log/0") && strings.HasSuffix(key, ".json") && !s.done.Swap(true) {
+		return io.NopCloser(strings.NewReader("<html>")), 6, nil
+	}
+	return s.Store.Get(ctx, key)
+}
+
+func TestOneWrongAnswerMakesNoGap(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	etcdtest.Fill(t, r.client, "old/", 20, 10)
+	r.once()
+	r.write(2)
+	r.once()
+	r.write(2)
+	garbled := garbledOnce{r.Repository, new(atomic.Bool)}
+	r.Repository = garbled
+	if r.once(); len(r.bases()) != 1 || !garbled.done.Load() {
+		t.Errorf("%d bases, want 1; got the wrong answer: %t", len(r.bases()), garbled.done.Load())
+	}
+}

@@ -35,6 +35,9 @@ func (a *archiver) resume(ctx context.Context) error {
 		defer cancel()
 	}
 	base, newest, err := a.findEnd(finding, cluster, now.Header.GetRevision())
+	if isUnusable(err) { // one wrong answer must not make a gap
+		base, newest, err = a.findEnd(finding, cluster, now.Header.GetRevision())
+	}
 	if err != nil && !isUnusable(err) && a.canKeepEnd(ctx) {
 		a.warn("%v; continuing the log in the spool after revision %d", err, a.end.First-1)
 		a.writer.Epoch++

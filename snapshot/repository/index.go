@@ -29,8 +29,8 @@ const (
 	maxIndex = 16 << 20
 	// indexedBackups is the number of the newest backups that an index covers.
 	indexedBackups = 1000
-	// Everything works without an index, so nothing waits long for it: for one request, and for a whole update.
-	indexRequestTime, indexUpdateTime = 5 * time.Second, time.Minute
+	// Everything works without an index, so nothing waits long for it: for one request, and for all reads of an update.
+	indexRequestTime, indexUpdateTime = 5 * time.Second, 20 * time.Second
 )
 
 var errBadIndex = errors.New("the index is damaged")
@@ -42,6 +42,8 @@ type copied struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
 	Content []byte `json:"content"`
+	// Unchecked means that the ETag is no checksum of the content.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // copies contains each copy under its key.
@@ -67,7 +69,7 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 	ctx, cancel := context.WithTimeout(ctx, indexRequestTime)
 	defer cancel()
 	raw, err := readObject(ctx, x.Store, index.Key, maxIndex)
-	if err != nil && !errors.Is(err, ErrManifest) && !errors.Is(err, store.ErrNotExist) {
+	if err != nil && !errors.Is(err, ErrManifest) && !errors.Is(err, store.ErrNotExist) && !errors.Is(err, store.ErrArchived) {
 		return nil, err
 	}
 	plain, compressed, err := codec.Decode(bytes.NewReader(raw), nil)
@@ -75,7 +77,7 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 		return nil, errBadIndex
 	}
 	defer plain.Close()
-	all, checksums := copies{}, matchesETag(raw, index)
+	all := copies{}
 	cluster, _, _ := strings.Cut(index.Key, "/")
 	for lines, n := json.NewDecoder(io.LimitReader(plain, maxIndex)), 0; ; n++ {
 		var c copied
@@ -84,7 +86,7 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 		} else if err != nil || n > 100*indexedBackups || !strings.HasPrefix(c.Key, cluster+"/") {
 			return nil, errBadIndex
 		}
-		if o := x.listed[c.Key]; !c.isOf(o) || checksums && !matchesETag(c.Content, o) {
+		if o := x.listed[c.Key]; !c.isOf(o) || !c.Unchecked && !matchesETag(c.Content, o) {
 			c.Content = nil
 		}
 		all[c.Key] = c
@@ -131,21 +133,32 @@ func UpdateIndex(ctx context.Context, repo store.Store, cluster string) error {
 	if !store.IsS3(repo.URL()) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, indexUpdateTime)
-	defer cancel()
 	x := newIndexed(repo)
-	x.building = true
+	if x.building = true; IsSigning(repo) {
+		x.signing = Trusted(repo).(*signed).Signing
+	}
 	if err := x.update(ctx, cluster); err != nil {
 		return fmt.Errorf("update the index: %w", err)
 	}
 	return nil
 }
 
+// update stores what it has read even if the time is up, so that the next update gets further.
 func (x *indexed) update(ctx context.Context, cluster string) error {
-	l, err := ReadListing(ctx, x, cluster)
+	reading, cancel := context.WithTimeout(ctx, indexUpdateTime)
+	defer cancel()
+	l, err := ReadListing(reading, x, cluster)
 	if err != nil || len(l.Logs[cluster]) == 0 {
 		return err
 	}
+	if err := x.readAll(reading, l, cluster); err != nil && (reading.Err() == nil || ctx.Err() != nil) {
+		return err
+	}
+	return x.save(ctx, cluster, archive.NewestManifest(l.Logs[cluster]))
+}
+
+// readAll reads the records that snapshot list and snapshot age need.
+func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error {
 	if x.find(ctx, indexKey(cluster)); x.indexes[cluster] != nil && !errors.Is(x.indexes[cluster], errBadIndex) {
 		return x.indexes[cluster]
 	}
@@ -159,10 +172,10 @@ func (x *indexed) update(ctx context.Context, cluster string) error {
 			return err
 		}
 	}
-	if err := x.readSignatures(ctx); err != nil {
+	if _, err := l.lastSeen(ctx, time.Now()); err != nil && isFatal(ctx, err) {
 		return err
 	}
-	return x.save(ctx, cluster, archive.NewestManifest(l.Logs[cluster]))
+	return x.readSignatures(ctx)
 }
 
 // readSignatures reads the signatures of all copies.
@@ -181,8 +194,8 @@ func (x *indexed) readSignatures(ctx context.Context) error {
 	return g.Wait()
 }
 
-// save stores the copies that are still valid, if one is new or was deleted. The Idle and the newest manifest of the log are left out, because
-// the next ones follow soon.
+// save stores the copies that are still valid, if one is new or was deleted. The newest manifest of the log is left out, because
+// the next one follows soon.
 func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	all := maps.Clone(x.stored)
 	maps.Copy(all, x.fetched)
@@ -191,7 +204,7 @@ func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(all))) {
 		record := strings.TrimSuffix(key, SignatureSuffix)
 		line, err := json.Marshal(all[key])
-		if err == nil && all[key].isOf(x.listed[key]) && record != newest && !archive.IsIdle(record) && len(lines)+len(line) < maxIndex {
+		if err == nil && all[key].isOf(x.listed[key]) && record != newest && len(lines)+len(line) < maxIndex {
 			lines, news = append(append(lines, line...), '\n'), news || x.fetched[key].Content != nil
 		}
 		_, exists := x.listed[key]

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -74,7 +75,7 @@ func (w *indexedWeek) put(key, content string) {
 }
 
 // forge changes the revision in the copy of a manifest.
-func (w *indexedWeek) forge(index, key string) {
+func (w *indexedWeek) forge(index, key string, unchecked bool) {
 	body, _, err := w.plain.Get(w.t.Context(), index)
 	w.must(err)
 	defer body.Close()
@@ -86,9 +87,11 @@ func (w *indexedWeek) forge(index, key string) {
 		var line struct {
 			Key, Version string
 			Content      []byte
+			Unchecked    bool
 		}
 		if w.must(lines.Decode(&line)); line.Key == key {
 			line.Content = regexp.MustCompile(`"revision": \d`).ReplaceAll(line.Content, []byte(`"revision": 9`))
+			line.Unchecked = unchecked
 		}
 		w.must(json.NewEncoder(&forged).Encode(line))
 	}
@@ -97,19 +100,6 @@ func (w *indexedWeek) forge(index, key string) {
 	defer compressed.Close()
 	_, err = w.plain.Put(w.t.Context(), index, compressed, store.PutOptions{})
 	w.must(err)
-}
-
-// withoutChecksums is a bucket in which the ETag of the index is no checksum.
-type withoutChecksums struct{ store.Store }
-
-func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	objects, err := s.Store.List(ctx, prefix)
-	for i, o := range objects {
-		if strings.HasSuffix(o.Key, "index.zst") {
-			objects[i].ETag += "-1"
-		}
-	}
-	return objects, err
 }
 
 // lyingOnce is a bucket that changes its first answer for an object.
@@ -161,10 +151,12 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 		}
 	}
 
-	w.forge(index, w.keys[7])
+	w.forge(index, w.keys[7], false)
 	w.list(w.plain)
+	w.forge(index, w.keys[7], true)
 	w.list(w.trusting)
-	w.list(repository.Signing{Trust: w.trust}.Repository(withoutChecksums{w.plain}))
+	w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster))
+	w.list(w.plain)
 
 	w.put(w.keys[3], "damaged")
 	w.must(w.plain.Delete(t.Context(), w.keys[4]))
@@ -175,8 +167,7 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 		func() { w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster)) },
 		func() {
 			w.put(index, "damaged")
-			w.must(repository.UpdateIndex(t.Context(), lyingOnce{withoutChecksums{w.plain}, w.keys[8], new(atomic.Bool)}, indexedCluster))
-			w.list(withoutChecksums{w.plain})
+			w.must(repository.UpdateIndex(t.Context(), lyingOnce{w.plain, w.keys[8], new(atomic.Bool)}, indexedCluster))
 		},
 		func() { w.put(index, "damaged") },
 	} {
@@ -187,4 +178,30 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	if w.must(repository.UpdateIndex(t.Context(), w.plain, indexedCluster)); w.list(w.plain) > 10 {
 		t.Error("a damaged index was not replaced")
 	}
+}
+
+// The archiver replaces the Idle after a reader has got the old one, but before it asks for the signature.
+func TestAnIdleThatIsReplacedIsReadAgain(t *testing.T) {
+	t.Parallel()
+	w := newIndexedWeek(t)
+	end := archive.Mark{Revision: 30, To: time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC)}
+	replace := sync.OnceFunc(func() {
+		w.must(archive.Idle{ClusterID: indexedCluster, Lineage: "a", Since: end, Until: end}.Store(t.Context(), w.trusting))
+	})
+	f, err := repository.Age(t.Context(), repository.Signing{Trust: w.trust}.Repository(beforeIdleSignature{w.plain, replace}), "", time.Hour, 0, end.To)
+	if !f.LogEnd.Equal(end.To) {
+		t.Errorf("%+v, %v; want the end of the new Idle", f, err)
+	}
+}
+
+type beforeIdleSignature struct {
+	store.Store
+	run func()
+}
+
+func (s beforeIdleSignature) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.HasSuffix(key, "idle.json"+repository.SignatureSuffix) {
+		s.run()
+	}
+	return s.Store.Get(ctx, key)
 }

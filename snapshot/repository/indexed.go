@@ -16,7 +16,7 @@ import (
 // indexed is a store that answers from the indexes of its clusters, and reads each record only once. It serves one command.
 type indexed struct {
 	store.Store
-	signing Signing // of the reader
+	signing Signing // whose signatures a copy must have
 	// building makes it keep everything that it reads, for a new index. withoutIdle hides the Idle.
 	building, withoutIdle bool
 
@@ -57,12 +57,14 @@ func (x *indexed) List(ctx context.Context, prefix string) ([]store.Object, erro
 // Get implements store.Store.
 func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	record := strings.TrimSuffix(key, SignatureSuffix)
-	if !isRecord(record) {
+	if isIdle := archive.IsIdle(record); isIdle && x.withoutIdle {
+		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
+	} else if isIdle || !isRecord(record) { // an Idle can be replaced between two attempts to read it with its signature
 		return x.Store.Get(ctx, key)
 	}
 	o, content, absent := x.find(ctx, key)
 	switch {
-	case absent || x.withoutIdle && archive.IsIdle(record):
+	case absent:
 		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
 	case content != nil:
 	case o.Key == "" || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
@@ -110,9 +112,9 @@ func (x *indexed) fetch(ctx context.Context, o store.Object) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := copied{o.Key, versionOf(o), content}
 	certain := matchesETag(content, o)
-	if !certain && c.isOf(o) && !archive.IsIdle(strings.TrimSuffix(o.Key, SignatureSuffix)) { // only an Idle is replaced all the time
+	c := copied{o.Key, versionOf(o), content, !certain}
+	if !certain && c.isOf(o) {
 		if certain = true; x.building {
 			again, err := readOnce(ctx, x.Store, o.Key)
 			certain = err == nil && bytes.Equal(again, content)

@@ -257,7 +257,8 @@ func (f *routeFinder) newestBefore() (before, after *Backup) {
 }
 
 func (f *routeFinder) logOf(b *Backup) *archive.Log {
-	return &archive.Log{Repository: f.Repo, ClusterID: b.ClusterID, Lineage: b.Lineage, Identities: f.identities}
+	base := &archive.Mark{Revision: b.LatestRevision(), To: b.CompletedAt()}
+	return &archive.Log{Repository: f.Repo, ClusterID: b.ClusterID, Lineage: b.Lineage, Identities: f.identities, Base: base}
 }
 
 // resolve finds the revision of a moment, and adds a note about it.
