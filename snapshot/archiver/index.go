@@ -46,7 +46,7 @@ func (a *archiver) updateIndex(ctx context.Context) {
 	err := repository.UpdateIndex(ctx, a.Repository, base.ClusterID)
 	failed := err != nil && ctx.Err() == nil
 	if failed && !a.indexFailed {
-		a.note("%v; only snapshot list and snapshot age use it, and you can delete it", err)
+		a.note("%v; it only saves requests, and you can delete it", err)
 	}
 	a.indexFailed = failed
 }

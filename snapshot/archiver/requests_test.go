@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -58,6 +59,20 @@ func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 		t.Errorf("resumed with %d requests, want at most 3: %q", len(all), all)
 	}
 	r.checkEnd(r.revision() - 1)
+
+	r.write(1)
+	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	fail(t, err)
+	repository.RefreshIndex(t.Context(), r.Repository, saved.Manifest.ClusterID)
+	opts, before, resumed := r.Options, len(proxy.Requests()), 0
+	opts.Once, opts.Report = true, func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "continuing the log") {
+			resumed = len(proxy.Requests()) - before
+		}
+	}
+	if fail(t, archiver.Run(t.Context(), opts)); resumed == 0 || resumed > 3 {
+		t.Errorf("after another backup, resumed with %d requests, want at most 3", resumed)
+	}
 }
 
 // recording is a repository that notes its listings and downloads.

@@ -173,13 +173,14 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 }
 
 // findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
-// nil. It sends 3 requests: one for a listing, and one for each manifest.
+// nil. It sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
+// manifests, which leaves a request for the Idle.
 func (a *archiver) findEnd(ctx context.Context, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
-	listing, err := repository.ReadListing(ctx, a.Repository, cluster)
+	listing, err := repository.ReadListing(ctx, repository.WithExactIndex(a.Repository), cluster)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the end of the log: %w", err)
 	}
-	log := archive.Log{Repository: a.Repository, ClusterID: cluster}
+	log := archive.Log{Repository: listing.Repo, ClusterID: cluster}
 	if base = listing.LatestBase(ctx); base != nil {
 		log.Lineage = base.Lineage
 	}

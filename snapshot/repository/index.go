@@ -194,7 +194,7 @@ func (x *indexed) readSignatures(ctx context.Context) error {
 	return g.Wait()
 }
 
-// save stores the copies that are still valid, if one is new or was deleted. The newest manifest of the log is left out, because
+// save stores the copies that are still valid, if one is new or was deleted. The newest manifest of the log does not count as new, because
 // the next one follows soon.
 func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	all := maps.Clone(x.stored)
@@ -204,8 +204,8 @@ func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(all))) {
 		record := strings.TrimSuffix(key, SignatureSuffix)
 		line, err := json.Marshal(all[key])
-		if err == nil && all[key].isOf(x.listed[key]) && record != newest && len(lines)+len(line) < maxIndex {
-			lines, news = append(append(lines, line...), '\n'), news || x.fetched[key].Content != nil
+		if err == nil && all[key].isOf(x.listed[key]) && len(lines)+len(line) < maxIndex {
+			lines, news = append(append(lines, line...), '\n'), news || x.fetched[key].Content != nil && record != newest
 		}
 		_, exists := x.listed[key]
 		news = news || !exists

@@ -19,6 +19,8 @@ type indexed struct {
 	signing Signing // whose signatures a copy must have
 	// building makes it keep everything that it reads, for a new index. withoutIdle hides the Idle.
 	building, withoutIdle bool
+	// exact makes it use only copies that the listing proves, and only an index that is not older than any record.
+	exact bool
 
 	mu      sync.Mutex
 	listed  map[string]store.Object // by key, as the last listings show them
@@ -28,8 +30,18 @@ type indexed struct {
 }
 
 // withIndex returns a repository that uses indexes. What it returns must not decide what is restored or deleted.
-func withIndex(repo store.Store) store.Store {
+func withIndex(repo store.Store) store.Store { return newIndexed(repo).as(repo) }
+
+// WithExactIndex returns a repository for one search that answers from an index only where the checksums in the listing prove
+// its copies.
+func WithExactIndex(repo store.Store) store.Store {
 	x := newIndexed(repo)
+	x.exact = true
+	return x.as(repo)
+}
+
+// as returns x with the signing of a repository.
+func (x *indexed) as(repo store.Store) store.Store {
 	if s, ok := repo.(*signed); ok {
 		x.signing = s.Signing
 		return &signed{x, s.Signing}
@@ -67,7 +79,7 @@ func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, er
 	case absent:
 		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
 	case content != nil:
-	case o.Key == "" || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
+	case o.Key == "" || x.exact || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
 		return x.Store.Get(ctx, key)
 	default:
 		var err error
@@ -85,7 +97,7 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 	defer x.mu.Unlock()
 	cluster, _, _ := strings.Cut(key, "/")
 	err, read := x.indexes[cluster]
-	if index, exists := x.listed[indexKey(cluster)]; exists && !read {
+	if index, exists := x.listed[indexKey(cluster)]; exists && !read && (!x.exact || x.isComplete(index)) {
 		var found copies
 		found, err = x.readIndex(ctx, index)
 		x.indexes[cluster], read = err, true
@@ -95,14 +107,24 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 	if !isListed {
 		record, isSignature := strings.CutSuffix(key, SignatureSuffix)
 		_, wasListed := x.stored[key]
-		return o, nil, read && err == nil && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
+		return o, nil, read && err == nil && !x.exact && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
 	}
 	for _, c := range []copied{x.stored[key], x.fetched[key]} {
-		if c.isOf(o) {
+		if c.isOf(o) && (!x.exact || !c.Unchecked) {
 			return o, c.Content, false
 		}
 	}
 	return o, nil, false
+}
+
+// isComplete reports whether an index was stored after all records. Otherwise, reading it may cost a request instead of saving one.
+func (x *indexed) isComplete(index store.Object) bool {
+	for key, o := range x.listed {
+		if isRecord(key) && !archive.IsIdle(key) && o.Modified.After(index.Modified) {
+			return false
+		}
+	}
+	return true
 }
 
 // fetch reads a listed object. It keeps the content if that certainly belongs to the listed version: one wrong answer must not
