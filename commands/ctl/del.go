@@ -116,7 +116,7 @@ func (t *tree) delResult(r *pb.DeleteRangeResponse) result {
 	return result{
 		json: r, proto: r,
 		simple: func(w io.Writer) { v.delSimple(w, r) },
-		exact:  true,
+		exact:  true, routine: len(r.GetPrevKvs()) == 0,
 		fields: func(w io.Writer) { v.delFields(w, r) },
 	}
 }

@@ -362,3 +362,11 @@ func TestAPasteIsNotDrawnForEachKeyAndCompletesNoPage(t *testing.T) {
 		})
 	})
 }
+
+func TestASelectedCommandStaysAsItIsInASCII(t *testing.T) {
+	t.Parallel()
+	const command = "etcdkit get 'a…b µs'"
+	if got := commandLines(command, 0, 40)[0].highlighted(40).render(Screen{ASCII: true}); !strings.HasPrefix(got, "\x1b[7;1m"+command) {
+		t.Errorf("got %q", got)
+	}
+}

@@ -32,6 +32,8 @@ const (
 	heading look = "1;36"
 
 	selected look = "7;1" // also without colours: nothing else shows it
+	// selectedCommand looks like selected. Its text is never adapted to the terminal.
+	selectedCommand look = "selected command"
 
 	// wrapped begins a line that continues a long one after a line break. A margin and the text follow.
 	wrapped look = "wrapped"
@@ -139,7 +141,11 @@ func (l line) broken(width int) (all []line) {
 
 // highlighted returns the line as that of the selected row.
 func (l line) highlighted(width int) line {
-	return line{{l.shortened(width).pad(width, false).plain(), selected}}
+	look := selected
+	if slices.ContainsFunc(l, func(p piece) bool { return p.look == advised }) {
+		look = selectedCommand
+	}
+	return line{{l.shortened(width).pad(width, false).plain(), look}}
 }
 
 // dimmed returns the line in the look of old values.
@@ -164,7 +170,9 @@ func (l line) pad(width int, right bool) line {
 func (l line) render(s Screen) string {
 	var b strings.Builder
 	for _, p := range l {
-		if s.ASCII && p.look != advised { // a command must stay as it is
+		if p.look == selectedCommand {
+			p.look = selected
+		} else if s.ASCII && p.look != advised { // a command must stay as it is
 			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), " µs", " us")
 		}
 		p.text = withoutPiledMarks(p.text)
