@@ -104,6 +104,7 @@ func (c *fakeClient) MemberList(ctx context.Context, opts ...clientv3.OpOption) 
 }
 
 func (c *fakeClient) Status(ctx context.Context, _ string) (*clientv3.StatusResponse, error) {
+	c = &fakeClient{c.w, c.s, c.behind} // several of these requests can run at the same time
 	if err := c.reach(ctx); err != nil {
 		return nil, err
 	}
