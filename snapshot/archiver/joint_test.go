@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -119,7 +120,13 @@ func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 						r.report(archiver.Event{Text: "saved a base"})
 					}
 				}
-				start(t, r.Options)
+				done := make(chan error, 1)
+				go func() { done <- archiver.Run(t.Context(), r.Options) }()
+				t.Cleanup(func() { // the test can end while the archiver still needs a base
+					if err := <-done; err != nil && !errors.Is(err, archiver.ErrNoBase) {
+						t.Errorf("the archiver failed: %v", err)
+					}
+				})
 				during(replace)
 				etcdtest.Until(t, "a new base", func(context.Context) bool { return r.reported("saved a base") })
 			} else {
