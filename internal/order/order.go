@@ -1,7 +1,7 @@
 // Package order sorts slices with little machine code.
 //
 // The compiler copies slices.SortFunc for each element type, which adds about 25 KB to the program each time. These
-// functions share one copy and are about half as fast. Code that sorts all keys of a database uses package slices.
+// functions share one copy, but are slower. Code that sorts all keys of a database uses package slices.
 package order
 
 import (

@@ -42,7 +42,7 @@ type copied struct {
 	Key     string `json:"key"`
 	Version string `json:"version"`
 	Content []byte `json:"content"`
-	// Unchecked means that the ETag is no checksum of the content.
+	// Unchecked means that the ETag is not a checksum of the content.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
 
@@ -58,7 +58,7 @@ func (c copied) isOf(o store.Object) bool {
 	return c.Content != nil && c.Version == versionOf(o) && int64(len(c.Content)) == o.Size
 }
 
-// matchesETag reports whether the listing proves the content of an object. With some kinds of encryption, an ETag is no checksum.
+// matchesETag reports whether the listing proves the content of an object. With some kinds of encryption, an ETag is not a checksum.
 func matchesETag(content []byte, o store.Object) bool {
 	sum := md5.Sum(content)
 	return strings.EqualFold(hex.EncodeToString(sum[:]), o.ETag)
