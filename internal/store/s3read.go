@@ -42,7 +42,7 @@ func (s *S3) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) 
 		return nil, 0, errors.Join(fmt.Errorf("get object %s: the store did not return the size of the object", s.URL()+key), body.Close())
 	}
 	d := &download{S3: s, ctx: ctx, key: key, info: info, body: body}
-	return &exact{ReadCloser: d, left: info.Size, name: s.URL() + key}, info.Size, nil
+	return &exact{ReadCloser: d, left: info.Size, name: s.URL() + key, metadata: info.UserMetadata}, info.Size, nil
 }
 
 func (s *S3) stat(ctx context.Context, key string) (minio.ObjectInfo, error) {

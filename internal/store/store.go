@@ -233,6 +233,17 @@ type exact struct {
 	io.ReadCloser
 	left int64
 	name string
+
+	metadata map[string]string
+}
+
+// Metadata returns a value of PutOptions.Metadata from a body that Get has returned. name has the case of an HTTP header. The
+// result is "" if the store does not keep metadata.
+func Metadata(body io.Reader, name string) string {
+	if e, ok := body.(*exact); ok {
+		return e.metadata[name]
+	}
+	return ""
 }
 
 func (e *exact) Read(p []byte) (int, error) {

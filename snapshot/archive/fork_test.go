@@ -3,6 +3,8 @@ package archive_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,5 +75,70 @@ func TestMergedSegmentsAreNoSecondHistory(t *testing.T) {
 	second(t, from, 15, 25, 99)
 	if copied, err := log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: later}); err != nil || copied.Segments != 3 {
 		t.Errorf("%+v, %v; want 3 segments", copied, err)
+	}
+}
+
+// The first log has the revisions 11 to 40. A restore is the oracle for the end of each window.
+func TestAWindowEndsAtAFork(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		first, last, differs int64 // of the second log
+		bases                []int64
+		want                 string
+	}{
+		"the same changes":       {15, 28, 99, []int64{10}, "10-40"},
+		"at the end":             {35, 45, 38, []int64{10}, "10-37 until 45"},
+		"in the first segment":   {11, 15, 13, []int64{10}, "10-12 until 40"},
+		"right after the base":   {11, 15, 11, []int64{10}, "10-10 until 40"},
+		"across two segments":    {15, 28, 18, []int64{10}, "10-17 until 40"},
+		"before a later base":    {21, 28, 25, []int64{10, 35}, "10-24, fork, 35-40"},
+		"up to the latest base":  {21, 28, 25, []int64{10, 28}, "10-24, fork, 28-28 until 40"},
+		"before the oldest base": {11, 15, 13, []int64{20}, "20-40"},
+	} {
+		repo := store.NewFolder(t.TempDir())
+		stored(t, repo, "l")
+		second(t, repo, tc.first, tc.last, tc.differs)
+		objects, err := repo.List(t.Context(), "")
+		fail(t, err)
+		var bases []archive.Base
+		for _, revision := range tc.bases {
+			bases = append(bases, archive.Base{Name: fmt.Sprint(revision), Lineage: "l", Revision: revision, At: start})
+		}
+		windows, err := archive.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{})
+		fail(t, err)
+		var got []string
+		for _, w := range windows {
+			if strings.Contains(w.GapBefore().String(), "different changes") {
+				got = append(got, "fork")
+			}
+			text := fmt.Sprintf("%d-%d", w.First, w.Last)
+			if strings.Contains(w.Break(), "different changes") {
+				text += fmt.Sprint(" until ", w.BrokenUpTo)
+			}
+			got = append(got, text)
+		}
+		if strings.Join(got, ", ") != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+		h, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).History(t.Context(), tc.bases[0], archive.End)
+		if fail(t, err); h.Last != windows[0].Last {
+			t.Errorf("%s: the window ends at %d, but a restore at %d", name, windows[0].Last, h.Last)
+		}
+	}
+}
+
+// Another machine, whose clock is a day behind, has saved a backup of the same cluster.
+func TestABackupWithAWrongClockDoesNotMoveTheStartOfAWindow(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	objects, err := repo.List(t.Context(), "")
+	fail(t, err)
+	windows, err := archive.Windows(t.Context(), repo, cluster, objects, []archive.Base{
+		{Name: "base", Lineage: "l", Revision: 10, At: start, Role: archive.FirstBase},
+		{Name: "backup", Lineage: "l", Revision: 20, At: start.Add(-24 * time.Hour)},
+	}, nil)
+	if err != nil || len(windows) != 1 || !windows[0].From.Equal(start) {
+		t.Errorf("%+v, %v; want one window from %s", windows, err, start)
 	}
 }

@@ -8,7 +8,7 @@ type Gap struct {
 	// Restorable is the number of revisions at its end that the next backup contains: a backup has the history since its
 	// last compaction.
 	Restorable int64
-	// Doubt is "", or says that the revisions may have been pruned and why that is unknown.
+	// Doubt is "", or says that the log has two histories, or that the revisions may have been pruned and why that is unknown.
 	Doubt string
 }
 
@@ -23,7 +23,7 @@ func GapBefore(b Base, first int64) Gap {
 
 // GapBefore returns the revisions that are missing before the window.
 func (w Window) GapBefore() Gap {
-	g := Gap{First: w.First - w.MissingBefore, Last: w.First - 1, Restorable: w.RestorableBefore}
+	g := Gap{First: w.First - w.MissingBefore, Last: w.First - 1, Restorable: w.RestorableBefore, Doubt: w.ForkBefore}
 	if w.prunedErr != nil {
 		g.Doubt = "the gap may have been pruned, but the record of pruning is unusable: " + w.prunedErr.Error()
 	}

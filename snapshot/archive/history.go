@@ -214,27 +214,46 @@ func (l *Log) settle(ctx context.Context, h *History, d doubt) error {
 	if d.first > h.Last {
 		return nil
 	}
-	var sums [2]map[int64][sha256.Size]byte
-	for i, m := range []*Manifest{d.a, d.b} {
+	pair := min(d.a.Name, d.b.Name) + " " + max(d.a.Name, d.b.Name)
+	differs, known := l.overlaps[pair]
+	if !known {
 		var err error
-		switch sums[i], err = l.hashes(ctx, m, d.first, d.last); {
+		switch differs, err = l.firstDifference(ctx, d); {
 		case errors.Is(err, codec.ErrNoIdentity), errors.Is(err, ErrDamaged), errors.Is(err, ErrForeign), errors.Is(err, store.ErrNotExist):
 			h.Uncompared = true
 			return nil
 		case err != nil:
 			return err
+		case l.overlaps != nil:
+			l.overlaps[pair] = differs
 		}
 	}
-	for rev := d.first; rev <= min(d.last, h.Last); rev++ {
-		if sums[0][rev] == sums[1][rev] {
-			continue
-		}
-		h.Last = rev - 1
+	if d.first <= differs && differs <= h.Last {
+		h.Last = differs - 1
 		h.Segments = slices.DeleteFunc(h.Segments, func(m *Manifest) bool { return m.First > h.Last })
 		h.Broken = fmt.Errorf("%w: %s and %s have different changes from revision %d on; the log is certain up to revision %d",
-			ErrForked, d.a.Name, d.b.Name, rev, h.Last)
+			ErrForked, d.a.Name, d.b.Name, differs, h.Last)
 	}
 	return nil
+}
+
+// firstDifference returns the first common revision for which two segments have different changes, or 0.
+func (l *Log) firstDifference(ctx context.Context, d doubt) (revision int64, err error) {
+	if len(l.Identities) == 0 && len(d.a.Recipients)+len(d.b.Recipients) > 0 {
+		return 0, codec.ErrNoIdentity
+	}
+	var sums [2]map[int64][sha256.Size]byte
+	for i, m := range []*Manifest{d.a, d.b} {
+		if sums[i], err = l.hashes(ctx, m, d.first, d.last); err != nil {
+			return 0, err
+		}
+	}
+	for rev := d.first; rev <= d.last; rev++ {
+		if sums[0][rev] != sums[1][rev] {
+			return rev, nil
+		}
+	}
+	return 0, nil
 }
 
 // hashes returns a hash of all changes for each revision in a part of a segment.

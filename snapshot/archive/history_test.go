@@ -212,7 +212,7 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	windows := func(repo store.Store, bases ...archive.Base) string {
 		objects, err := repo.List(t.Context(), archive.Folder(cluster))
 		fail(t, err)
-		found, err := archive.Windows(t.Context(), repo, cluster, objects, bases)
+		found, err := archive.Windows(t.Context(), repo, cluster, objects, bases, nil)
 		fail(t, err)
 		var text []string
 		for _, w := range found {

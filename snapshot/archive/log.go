@@ -41,7 +41,8 @@ type Log struct {
 	// Base, if set, is the revision and the time of the backup that the log continues. Errors name them.
 	Base *Mark
 
-	mark func(Mark) // if set, Each calls it with each mark
+	mark     func(Mark) // if set, Each calls it with each mark
+	overlaps Overlaps   // can be nil
 }
 
 // Segments returns the segments that contain the revisions after one up to another. Each begins

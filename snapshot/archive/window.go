@@ -47,6 +47,9 @@ type Window struct {
 	// BrokenUpTo is the end of the log, if a missing or damaged segment follows the window and no backup follows that.
 	// The revisions after Last were archived, but cannot be restored.
 	BrokenUpTo int64 `json:"brokenUpTo,omitempty"`
+	// ForkBefore and ForkAfter describe the cause of MissingBefore and of BrokenUpTo, if that is a second history in the log.
+	ForkBefore string `json:"forkBefore,omitempty"`
+	ForkAfter  string `json:"forkAfter,omitempty"`
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
 
@@ -62,7 +65,8 @@ func (w Window) End() *Mark { return &Mark{Revision: w.Last - w.unmarked, From: 
 
 // Break describes the revisions up to BrokenUpTo.
 func (w Window) Break() string {
-	return fmt.Sprintf("the revisions %d to %d cannot be restored, because a log segment is missing or damaged", w.Last+1, w.BrokenUpTo)
+	return fmt.Sprintf("the revisions %d to %d cannot be restored, because %s", w.Last+1, w.BrokenUpTo,
+		cmp.Or(w.ForkAfter, "a log segment is missing or damaged"))
 }
 
 // FirstSecond returns the first whole second in the window. Rounding From down would give a time outside the window.
@@ -75,11 +79,12 @@ func (w Window) FirstSecond() time.Time {
 
 // Windows returns what can be restored from the bases and the log of a cluster, oldest first. objects is a listing
 // of the repository. Windows reads few manifests: it trusts the names of segments, and restores check the rest. If it
-// finds a gap, it lists the log again.
-func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base) ([]Window, error) {
+// finds a gap, it lists the log again. Unless overlaps is nil, it compares the segments that have common revisions, adds the
+// results to overlaps, and ends a window before the first difference.
+func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base, overlaps Overlaps) ([]Window, error) {
 	var before *Idle // was read before the listing, so the listing contains its revision
 	for try := 1; ; try++ {
-		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases}
+		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases, overlaps: overlaps}
 		for _, s := range spansOf(clusterID, objects) {
 			if s.listed && s.bytes == 0 {
 				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // only its manifest is left
@@ -133,6 +138,8 @@ type windowFinder struct {
 	bad       []unreadable
 	pruned    map[string]int64 // nil until prunedUpTo has read it
 	prunedErr error
+	overlaps  Overlaps // nil if forks are ignored
+	forks     []fork
 }
 
 // stretch is a part of the log without a gap.
@@ -150,11 +157,18 @@ type part struct {
 
 func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	lineages := make(map[string][]part)
+	oldest := int64(End)
 	for _, b := range f.bases {
-		lineages[b.Lineage] = nil
+		lineages[b.Lineage], oldest = nil, min(oldest, b.Revision)
 	}
 	for lineage := range lineages {
-		for _, s := range withoutMerged(spansIn(lineage, f.spans)) {
+		spans := withoutMerged(spansIn(lineage, f.spans))
+		if f.overlaps != nil {
+			if err := f.findForks(ctx, lineage, spans, oldest-1); err != nil {
+				return nil, err
+			}
+		}
+		for _, s := range spans {
 			if s.listed {
 				lineages[lineage] = append(lineages[lineage], part{s.first, s.last, s.bytes, s, nil})
 			}
@@ -185,7 +199,7 @@ func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]p
 // windows returns the windows of all lineages.
 func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) (all []Window, err error) {
 	for lineage, parts := range lineages {
-		some, err := f.windowsOf(ctx, lineage, stretchesOf(parts))
+		some, err := f.windowsOf(ctx, lineage, f.withoutForks(lineage, stretchesOf(parts)))
 		if err != nil {
 			return nil, err
 		}
@@ -245,7 +259,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 			used = append(used, nil)
 		}
 		w := &all[len(all)-1]
-		if b.At.Before(w.From) { // the clock was ahead when the earlier bases were taken
+		if b.At.Before(w.From) && b.Role != "" { // the clock of the archiver was ahead when the earlier bases were taken
 			w.From, w.To = b.At, b.At
 		}
 		w.Bases, w.Bytes = append(w.Bases, b.Name), w.Bytes+b.Bytes
@@ -283,6 +297,7 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		}
 		first := bases[slices.IndexFunc(bases, func(b Base) bool { return b.Revision == w.First })]
 		w.RestorableBefore = GapBefore(first, w.First-w.MissingBefore).Restorable
+		w.ForkBefore, w.ForkAfter = f.forkIn(lineage, w.First-w.MissingBefore, w.First-1), f.forkIn(lineage, w.Last+1, w.BrokenUpTo)
 		some = append(some, w)
 	}
 	if len(some) > 0 {
@@ -318,6 +333,10 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 				last = p
 			}
 		}
+	}
+	if last.last == 0 { // the log forks in its first segment
+		w.unmarked = w.Last - w.First
+		return nil
 	}
 	if idle := f.idle.endOf(w.Lineage, last.last); idle != nil {
 		if idle.Timing != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"aead.dev/minisign"
+
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
@@ -20,18 +22,30 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// A week has 15 bases, and the archiver was stopped before each one. A proxy counts the requests to the bucket.
 func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 	t.Parallel()
+	public, private, err := minisign.GenerateKey(nil)
+	fail(t, err)
+	for name, signing := range map[string]repository.Signing{"unsigned": {}, "signed": {Key: &private, Trust: []minisign.PublicKey{public}}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			countRequestsOfAWeek(t, signing)
+		})
+	}
+}
+
+// countRequestsOfAWeek archives a week with 15 bases, and stops the archiver before each one. A proxy counts the requests to the bucket.
+func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	r := newRig(t, 1)
 	server := s3test.Start(t, s3test.Options{})
 	bucket, proxy := server.Bucket(t), faultproxy.NewHTTP(t, server.URL)
 	r.useS3(server, bucket)
+	r.Repository = signing.Repository(r.Repository)
 	requestsOf := func(command func(store.Store)) (all []string) {
 		before := len(proxy.Requests())
 		repo, err := store.Open(t.Context(), r.Repository.URL(), store.S3Options{Endpoint: proxy.URL})
 		fail(t, err)
-		command(repo)
+		command(signing.Repository(repo))
 		for _, request := range proxy.Requests()[before:] {
 			if request.Method == http.MethodPut { // the log continues
 				break

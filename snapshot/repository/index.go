@@ -29,6 +29,8 @@ const (
 	maxIndex = 16 << 20
 	// indexedBackups is the number of the newest backups that an index covers.
 	indexedBackups = 1000
+	// indexedOverlaps is the most comparisons of segments that an index has.
+	indexedOverlaps = 1000
 	// Everything works without an index, so nothing waits long for it: for one request, and for all reads of an update.
 	indexRequestTime, indexUpdateTime = 5 * time.Second, 20 * time.Second
 )
@@ -44,6 +46,8 @@ type copied struct {
 	Content []byte `json:"content"`
 	// Unchecked means that the ETag is not a checksum of the content.
 	Unchecked bool `json:"unchecked,omitempty"`
+	// Overlaps is only set in the line with the key of the index itself.
+	Overlaps archive.Overlaps `json:"overlaps,omitempty"`
 }
 
 // copies contains each copy under its key.
@@ -92,6 +96,9 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 		all[c.Key] = c
 	}
 	x.dropForged(all)
+	if own := all[index.Key]; len(own.Overlaps) <= indexedOverlaps { // else most of them were pruned, and the others are compared again
+		maps.Copy(x.overlaps, own.Overlaps)
+	}
 	return all, nil
 }
 
@@ -133,10 +140,11 @@ func UpdateIndex(ctx context.Context, repo store.Store, cluster string) error {
 	if !store.IsS3(repo.URL()) {
 		return nil
 	}
-	x := newIndexed(repo)
-	if x.building = true; IsSigning(repo) {
-		x.signing = Trusted(repo).(*signed).Signing
+	if !IsSigning(repo) {
+		repo = WithoutSigning(repo)
 	}
+	x := newIndexed(Trusted(repo))
+	x.building = true
 	if err := x.update(ctx, cluster); err != nil {
 		return fmt.Errorf("update the index: %w", err)
 	}
@@ -159,11 +167,13 @@ func (x *indexed) update(ctx context.Context, cluster string) error {
 
 // readAll reads the records that snapshot list and snapshot age need.
 func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error {
-	if x.find(ctx, indexKey(cluster)); x.indexes[cluster] != nil && !errors.Is(x.indexes[cluster], errBadIndex) {
-		return x.indexes[cluster]
+	if _, err := x.load(ctx, cluster); err != nil && !errors.Is(err, errBadIndex) {
+		return err
 	}
 	l.Manifests = l.Manifests[max(0, len(l.Manifests)-indexedBackups):]
-	for _, x.withoutIdle = range []bool{false, true} { // a reader does not use the Idle if a segment is newer
+	withoutIdle := slices.DeleteFunc(slices.Clone(l.Logs[cluster]), func(o store.Object) bool { return archive.IsIdle(o.Key) })
+	for _, log := range [][]store.Object{l.Logs[cluster], withoutIdle} { // a reader does not use the Idle if a segment is newer
+		l.Logs[cluster] = log
 		found, err := l.contents(ctx)
 		if err == nil {
 			err = found.FindUntimed(ctx)
@@ -199,8 +209,12 @@ func (x *indexed) readSignatures(ctx context.Context) error {
 func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	all := maps.Clone(x.stored)
 	maps.Copy(all, x.fetched)
-	var lines []byte
-	news := false
+	own := copied{Key: indexKey(cluster), Overlaps: x.overlaps}
+	lines, err := json.Marshal(own)
+	if err != nil {
+		return err
+	}
+	lines, news := append(lines, '\n'), !maps.Equal(own.Overlaps, all[own.Key].Overlaps)
 	for _, key := range slices.Backward(slices.Sorted(maps.Keys(all))) {
 		record := strings.TrimSuffix(key, SignatureSuffix)
 		line, err := json.Marshal(all[key])

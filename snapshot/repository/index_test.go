@@ -203,5 +203,45 @@ func (s beforeIdleSignature) Get(ctx context.Context, key string) (io.ReadCloser
 	if strings.HasSuffix(key, "idle.json"+repository.SignatureSuffix) {
 		s.run()
 	}
-	return s.Store.Get(ctx, key)
+	body, size, err := s.Store.Get(ctx, key)
+	return struct{ io.ReadCloser }{body}, size, err // as if the store kept no metadata
+}
+
+// withoutChecksums is a bucket with server-side encryption, whose ETags are not the MD5 of the objects. Its listing shows
+// the object late as stored an hour later.
+type withoutChecksums struct {
+	store.Store
+	late string
+}
+
+func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	all, err := s.Store.List(ctx, prefix)
+	for i := range all {
+		if all[i].ETag += "-1"; all[i].Key == s.late {
+			all[i].Modified = all[i].Modified.Add(time.Hour)
+		}
+	}
+	return all, err
+}
+
+// A restore reads the object with the signature, so its copy in the metadata of a record must not hide damage.
+func TestAnAttachedSignatureOnlySavesARequest(t *testing.T) {
+	t.Parallel()
+	w := newIndexedWeek(t)
+	w.must(w.plain.Delete(t.Context(), archive.Folder(indexedCluster)+"index.zst"))
+	signature := w.keys[3] + repository.SignatureSuffix
+	trusting := repository.Signing{Trust: w.trust}.Repository
+	for _, repo := range []store.Store{w.plain, withoutChecksums{w.plain, ""}} {
+		if plain, signed := w.list(repo), w.list(trusting(repo)); signed != plain {
+			t.Errorf("%T: %d requests with signatures, want %d", repo, signed, plain)
+		}
+	}
+	stored, err := w.plain.Stat(t.Context(), signature)
+	w.must(err)
+	w.put(signature, strings.Repeat("x", int(stored.Size)))
+	w.list(w.trusting)
+	w.list(trusting(withoutChecksums{w.plain, signature}))
+	w.must(w.plain.Delete(t.Context(), signature))
+	w.list(w.trusting)
+	w.list(trusting(withoutChecksums{w.plain, ""}))
 }

@@ -16,11 +16,12 @@ import (
 // indexed is a store that answers from the indexes of its clusters, and reads each record only once. It serves one command.
 type indexed struct {
 	store.Store
-	signing Signing // whose signatures a copy must have
-	// building makes it keep everything that it reads, for a new index. withoutIdle hides the Idle.
-	building, withoutIdle bool
+	signing  Signing // whose signatures a copy must have
+	building bool    // keep everything that is read, for a new index
 	// exact makes it use only copies that the listing proves, and only an index that is not older than any record.
 	exact bool
+
+	overlaps archive.Overlaps // from the indexes, and from this command
 
 	mu      sync.Mutex
 	listed  map[string]store.Object // by key, as the last listings show them
@@ -43,14 +44,28 @@ func WithExactIndex(repo store.Store) store.Store {
 // as returns x with the signing of a repository.
 func (x *indexed) as(repo store.Store) store.Store {
 	if s, ok := repo.(*signed); ok {
-		x.signing = s.Signing
 		return &signed{x, s.Signing}
 	}
 	return x
 }
 
 func newIndexed(repo store.Store) *indexed {
-	return &indexed{Store: WithoutSigning(repo), listed: map[string]store.Object{}, indexes: map[string]error{}, stored: copies{}, fetched: copies{}}
+	x := &indexed{
+		Store: WithoutSigning(repo), overlaps: archive.Overlaps{},
+		listed: map[string]store.Object{}, indexes: map[string]error{}, stored: copies{}, fetched: copies{},
+	}
+	if s, ok := repo.(*signed); ok && s.Trusting() {
+		x.signing = s.Signing
+		x.Store = &attached{Store: s.Store, signing: s.Signing, listed: x.object, signatures: map[string][]byte{}}
+	}
+	return x
+}
+
+// object returns an object as the last listings show it.
+func (x *indexed) object(key string) store.Object {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.listed[key]
 }
 
 // List implements store.Store.
@@ -69,9 +84,7 @@ func (x *indexed) List(ctx context.Context, prefix string) ([]store.Object, erro
 // Get implements store.Store.
 func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	record := strings.TrimSuffix(key, SignatureSuffix)
-	if isIdle := archive.IsIdle(record); isIdle && x.withoutIdle {
-		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
-	} else if isIdle || !isRecord(record) { // an Idle can be replaced between two attempts to read it with its signature
+	if archive.IsIdle(record) || !isRecord(record) { // an Idle can be replaced between two attempts to read it with its signature
 		return x.Store.Get(ctx, key)
 	}
 	o, content, absent := x.find(ctx, key)
@@ -87,27 +100,35 @@ func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, er
 			return nil, 0, err
 		}
 	}
-	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
+	return bodyOf(content)
+}
+
+// load reads the index of a cluster, unless that was tried before. It reports whether the index is in use.
+func (x *indexed) load(ctx context.Context, cluster string) (loaded bool, err error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	err, tried := x.indexes[cluster]
+	if index, exists := x.listed[indexKey(cluster)]; exists && !tried && (!x.exact || x.isComplete(index)) {
+		var found copies
+		found, err = x.readIndex(ctx, index)
+		x.indexes[cluster], tried = err, true
+		maps.Copy(x.stored, found)
+	}
+	return tried && err == nil, err
 }
 
 // find returns an object as it is listed, and its content if that is known. A listing can be wrong, so an object
 // only counts as absent if the index lacks it, too.
 func (x *indexed) find(ctx context.Context, key string) (o store.Object, content []byte, absent bool) {
+	cluster, _, _ := strings.Cut(key, "/")
+	loaded, _ := x.load(ctx, cluster) // without the index, each object is read
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	cluster, _, _ := strings.Cut(key, "/")
-	err, read := x.indexes[cluster]
-	if index, exists := x.listed[indexKey(cluster)]; exists && !read && (!x.exact || x.isComplete(index)) {
-		var found copies
-		found, err = x.readIndex(ctx, index)
-		x.indexes[cluster], read = err, true
-		maps.Copy(x.stored, found)
-	}
 	o, isListed := x.listed[key]
 	if !isListed {
 		record, isSignature := strings.CutSuffix(key, SignatureSuffix)
 		_, wasListed := x.stored[key]
-		return o, nil, read && err == nil && !x.exact && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
+		return o, nil, loaded && !x.exact && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
 	}
 	for _, c := range []copied{x.stored[key], x.fetched[key]} {
 		if c.isOf(o) && (!x.exact || !c.Unchecked) {
@@ -135,7 +156,7 @@ func (x *indexed) fetch(ctx context.Context, o store.Object) ([]byte, error) {
 		return nil, err
 	}
 	certain := matchesETag(content, o)
-	c := copied{o.Key, versionOf(o), content, !certain}
+	c := copied{Key: o.Key, Version: versionOf(o), Content: content, Unchecked: !certain}
 	if !certain && c.isOf(o) {
 		if certain = true; x.building {
 			again, err := readOnce(ctx, x.Store, o.Key)

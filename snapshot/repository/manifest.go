@@ -167,6 +167,16 @@ func readObject(ctx context.Context, s store.Store, key string, limit int64) ([]
 	if err != nil {
 		return nil, err
 	}
+	return readBody(body, size, key, limit)
+}
+
+// bodyOf returns content like Store.Get.
+func bodyOf(content []byte) (io.ReadCloser, int64, error) {
+	return io.NopCloser(bytes.NewReader(content)), int64(len(content)), nil
+}
+
+// readBody reads and closes an object of at most limit bytes.
+func readBody(body io.ReadCloser, size int64, key string, limit int64) ([]byte, error) {
 	if size > limit {
 		return nil, errors.Join(tooLarge(key, limit), body.Close())
 	}

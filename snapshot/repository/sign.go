@@ -3,10 +3,12 @@ package repository
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -213,7 +215,7 @@ func (s *signed) Trusted() store.Store {
 func isRecord(key string) bool { return strings.HasSuffix(key, ManifestSuffix) }
 
 // Put stores the signature of a record, then the record. A signature without its record has
-// no effect.
+// no effect. The metadata of the record gets a copy of the signature, which saves readers a request.
 func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
 	if s.Key == nil || !isRecord(key) {
 		return s.Store.Put(ctx, key, src, opts)
@@ -234,6 +236,9 @@ func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.
 			return 0, fmt.Errorf("check the stored signature: %w", err)
 		}
 	}
+	metadata := map[string]string{signatureMetadata: base64.StdEncoding.EncodeToString(signature)}
+	maps.Copy(metadata, opts.Metadata)
+	opts.Metadata = metadata
 	return s.Store.Put(ctx, key, bytes.NewReader(raw), opts)
 }
 
@@ -251,5 +256,5 @@ func (s *signed) Get(ctx context.Context, key string) (io.ReadCloser, int64, err
 	if err := s.checkRead(path.Base(key), raw, signature, err); err != nil {
 		return nil, 0, err
 	}
-	return io.NopCloser(bytes.NewReader(raw)), int64(len(raw)), nil
+	return bodyOf(raw)
 }

@@ -55,10 +55,15 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 	return nil
 }
 
-// Windows returns what the logs and some backups can restore, oldest first for each cluster.
+// Windows returns what the logs and some backups can restore, oldest first for each cluster. Only for the listings of
+// ReadContents and Age, a window ends at a fork. A restore finds forks by itself, and pruning keeps both histories.
 func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive.Window, err error) {
+	var overlaps archive.Overlaps
+	if x, ok := WithoutSigning(l.Repo).(*indexed); ok {
+		overlaps = x.overlaps
+	}
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], basesOf(all, cluster))
+		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], basesOf(all, cluster), overlaps)
 		if err != nil {
 			return nil, err
 		}

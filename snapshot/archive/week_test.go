@@ -1,0 +1,153 @@
+package archive_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"aead.dev/minisign"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// week is a signed archive in a bucket, with one revision in each segment.
+type week struct {
+	t           *testing.T
+	plain, repo store.Store
+	proxy       *faultproxy.HTTP
+
+	next   archive.Origin
+	timing archive.Timing
+	now    time.Time
+}
+
+func newWeek(t *testing.T) *week {
+	server := s3test.Start(t, s3test.Options{})
+	server.Setenv(t)
+	w := &week{t: t, proxy: faultproxy.NewHTTP(t, server.URL), now: start.Truncate(time.Hour)}
+	public, private, err := minisign.GenerateKey(nil)
+	fail(t, err)
+	w.plain, err = store.Open(t.Context(), "s3://"+server.Bucket(t)+"/", store.S3Options{Endpoint: w.proxy.URL})
+	fail(t, err)
+	w.repo = repository.Signing{Key: &private, Trust: []minisign.PublicKey{public}}.Repository(w.plain)
+	w.next, w.timing.After = archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}, 10
+	return w
+}
+
+// addSegments continues the log in a repository, with a pause after each segment.
+func (w *week) addSegments(repo store.Store, n int, pause time.Duration) {
+	for range n {
+		var data bytes.Buffer
+		s, err := archive.NewSegment(&data, w.next, archive.Writer{Run: run}, codec.Codec{})
+		fail(w.t, err)
+		fail(w.t, s.Event(change(w.t, w.next.First, 0, fmt.Sprint("key ", w.next.First), "a secret value")))
+		fail(w.t, s.Event(change(w.t, w.next.First, 1, "gone", "")))
+		mark := archive.Mark{Revision: w.next.First, From: w.now, To: w.now}
+		fail(w.t, s.Mark(mark))
+		m, err := s.Seal()
+		fail(w.t, err)
+		w.timing = w.timing.With(mark)
+		m.Timing = new(w.timing)
+		fail(w.t, m.Store(w.t.Context(), repo, &data))
+		w.next.First, w.next.Previous, w.now = m.Last+1, m.StoredSHA256, w.now.Add(pause)
+	}
+}
+
+// addBase adds a verified backup at the end of the log.
+func (w *week) addBase(role archive.Role) {
+	sum := strings.Repeat("0", 64)
+	m := repository.Manifest{
+		Schema: repository.Schema, Name: repository.BaseName(w.now, 1, run), ClusterID: cluster, CreatedAt: w.now, Lineage: "l", Writer: repository.Writer{Base: role},
+		Quorum: true, Revision: w.next.First - 1, StoredBytes: 1, SnapshotBytes: 1, StoredSHA256: sum, SnapshotSHA256: sum,
+	}
+	m.Data = m.Name + ".db"
+	v := repository.Verification{Name: m.Name, At: w.now, Result: repository.ResultOK, OK: true, Level: repository.LevelDecoded}
+	_, err := w.repo.Put(w.t.Context(), cluster+"/"+m.Data, strings.NewReader("x"), store.PutOptions{})
+	fail(w.t, err)
+	fail(w.t, repository.WriteRecord(w.t.Context(), w.repo, cluster+"/"+m.Name+".json", m))
+	fail(w.t, repository.WriteRecord(w.t.Context(), w.repo, cluster+"/"+v.RecordName(), v))
+}
+
+// addDays adds a base for each day, and a pack for each hour.
+func (w *week) addDays(n int) {
+	folder, role := store.NewFolder(w.t.TempDir()), archive.FirstBase
+	for range n {
+		w.addBase(role)
+		w.addSegments(folder, 48, 30*time.Minute)
+		role = archive.LaterBase
+	}
+	w.addBase(role)
+	w.addSegments(folder, 1, 30*time.Second) // the last segment is never merged
+	_, err := (&archive.Log{Repository: folder, ClusterID: cluster}).Merge(w.t.Context(), w.now, run)
+	fail(w.t, err)
+	objects, err := folder.List(w.t.Context(), "")
+	fail(w.t, err)
+	for _, o := range objects {
+		_, err := store.Copy(w.t.Context(), folder, w.repo, o.Key, nil)
+		fail(w.t, err)
+	}
+}
+
+// check runs the commands that read an archive, and counts their requests. want is the end of the last window.
+func (w *week) check(when string, repo store.Store, want int64) {
+	w.t.Helper()
+	count := func(command string, most int, run func(ctx context.Context) (end int64)) {
+		before := len(w.proxy.Requests())
+		if end, n := run(w.t.Context()), len(w.proxy.Requests())-before; end != want || n > most {
+			w.t.Errorf("%s: %s found revision %d with %d requests; want %d with at most %d", when, command, end, n, want, most)
+		}
+	}
+	count("list", 10, func(ctx context.Context) int64 {
+		found, err := repository.ReadContents(ctx, repo, "")
+		fail(w.t, err)
+		fail(w.t, found.FindUntimed(ctx))
+		return found.Windows[len(found.Windows)-1].Last
+	})
+	count("age", 3, func(ctx context.Context) int64 {
+		f, err := repository.Age(ctx, repo, "", 0, 0, w.now)
+		fail(w.t, err)
+		return f.LogRevision
+	})
+}
+
+// The listing is longest just before an hour is merged.
+func TestASignedWeekNeedsFewRequests(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addDays(7)
+	w.addSegments(w.repo, 118, 30*time.Second)
+	for back := range int64(3) { // a paused run has stored some revisions again
+		second(t, w.repo, w.next.First-10*back-9, w.next.First-10*back-6, archive.End)
+	}
+	fail(t, repository.UpdateIndex(t.Context(), w.repo, cluster))
+	w.addSegments(w.repo, 4, 30*time.Second)
+	w.check("with signatures", w.repo, w.next.First-1)
+	w.check("without signatures", w.plain, w.next.First-1)
+}
+
+func TestListAndAgeShowAFork(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addBase(archive.FirstBase)
+	w.addSegments(w.repo, 10, time.Second)
+	second(t, w.repo, 13, 17, 15)
+	for _, index := range []string{"without", "with"} {
+		found, err := repository.ReadContents(t.Context(), w.repo, "")
+		if err != nil || len(found.Windows) != 1 || found.Windows[0].Last != 14 || found.Windows[0].ForkAfter == "" {
+			t.Fatalf("%s an index: %+v, %v; want a window that ends at a fork after revision 14", index, found, err)
+		}
+		f, err := repository.Age(t.Context(), w.repo, "", 3*time.Second, 0, w.now)
+		if err == nil || f.LogRevision != 14 || !strings.Contains(fmt.Sprint(f.Notes), "different changes from revision 15") {
+			t.Errorf("%s an index: %+v, %v; want an archive that is too old", index, f, err)
+		}
+		fail(t, repository.UpdateIndex(t.Context(), w.repo, cluster))
+	}
+}

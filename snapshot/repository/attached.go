@@ -1,0 +1,63 @@
+package repository
+
+import (
+	"context"
+	"encoding/base64"
+	"io"
+	"path"
+	"sync"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+)
+
+// signatureMetadata is the name under which the metadata of a record has a copy of its signature, in Base64.
+const signatureMetadata = "Etcdkit-Signature"
+
+// attached is a store that answers a request for a signature with the copy in the metadata of its record. It serves one command.
+type attached struct {
+	store.Store
+	signing Signing
+	listed  func(key string) store.Object
+
+	mu         sync.Mutex
+	signatures map[string][]byte // by key
+}
+
+// Get implements store.Store.
+func (s *attached) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if signature := s.signature(key); signature != nil {
+		return bodyOf(signature)
+	}
+	body, size, err := s.Store.Get(ctx, key)
+	if err != nil || !isRecord(key) {
+		return body, size, err
+	}
+	signature, _ := base64.StdEncoding.DecodeString(store.Metadata(body, signatureMetadata)) // a damaged copy fails the check
+	record, err := readBody(body, size, key, MaxManifest)
+	if err != nil {
+		return nil, 0, err
+	}
+	if !s.isListed(key, record, signature) || s.signing.check(path.Base(key), record, signature) != nil {
+		signature = nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.signatures[key+SignatureSuffix] = signature
+	return bodyOf(record)
+}
+
+func (s *attached) signature(key string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.signatures[key]
+}
+
+// isListed reports whether the listing shows that the signature of a record is still stored, because a restore reads that object.
+// If ETags are not checksums, the signature must not be newer than the record.
+func (s *attached) isListed(key string, record, signature []byte) bool {
+	listedRecord, listedSignature := s.listed(key), s.listed(key+SignatureSuffix)
+	if matchesETag(record, listedRecord) {
+		return matchesETag(signature, listedSignature)
+	}
+	return listedSignature.Size == int64(len(signature)) && !listedSignature.Modified.After(listedRecord.Modified)
+}
