@@ -37,10 +37,13 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 		if !wasGiven {
 			p.askEverywhere(ctx, doors, cluster, asked, opts)
 		}
-		switch {
-		case p.Reachable && owners(list.Members, p.Endpoint) > 1 && p.moveToOwnURL(ctx, doors, cluster, common, opts):
-		case wasGiven && owners(list.Members, p.Endpoint) != 1 && p.isShared(ctx, opts, quickTries):
-			p.shared = !p.moveToOwnURL(ctx, doors, cluster, asked, opts)
+		advertisers := owners(list.Members, p.Endpoint)
+		triedOwnURLs := p.Reachable && advertisers > 1
+		if triedOwnURLs && p.moveToOwnURL(ctx, doors, cluster, common, opts) {
+			return
+		}
+		if wasGiven && advertisers != 1 && p.isShared(ctx, opts, quickTries) {
+			p.shared = triedOwnURLs || !p.moveToOwnURL(ctx, doors, cluster, asked, opts)
 		}
 	})
 	for _, p := range given {
@@ -48,7 +51,7 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 			out = append(out, p)
 		}
 	}
-	return separateBalancers(ctx, doors, out, cluster, opts)
+	return separateBalancers(ctx, doors, out, list, opts)
 }
 
 // endpointsOf returns the endpoints of probes, without schemes.

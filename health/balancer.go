@@ -3,6 +3,8 @@ package health
 import (
 	"context"
 	"slices"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
 // balancerNext is the next step if this host reaches the members only through a load balancer.
@@ -10,28 +12,24 @@ const balancerNext = "pass the address of each member with --endpoints, or run t
 
 // separateBalancers finds the members that have only answered through a load balancer. The next request there can reach another
 // member, so the endpoint becomes a probe of its own, which represents the cluster. The member counts as not seen.
-func separateBalancers(ctx context.Context, doors Doors, probes []*probe, cluster uint64, opts Options) []*probe {
+func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *clientv3.MemberListResponse, opts Options) []*probe {
 	// Few members make it likely that the same one answers by chance. More requests are only worth it if no member has a URL of its own.
 	const tries = 12
-	ownersOf := func(endpoint string) (n int) {
-		for _, p := range probes {
-			if HasURL(p.ClientURLs, endpoint) {
-				n++
-			}
-		}
-		return n
-	}
-	if opts.Only || !slices.ContainsFunc(probes, func(p *probe) bool { return p.Listed && (p.shared || !p.Reachable && len(p.ClientURLs) > 0) }) &&
-		!opts.Previous.hadBalancer() {
+	suspected := opts.Previous.hadBalancer() || slices.ContainsFunc(probes, func(p *probe) bool {
+		return p.Listed && (p.shared || !p.Reachable && len(p.ClientURLs) > 0)
+	})
+	if opts.Only || !suspected {
 		return probes
 	}
-	direct := slices.ContainsFunc(probes, func(p *probe) bool {
-		return p.Reachable && HasURL(p.ClientURLs, p.Endpoint) && ownersOf(p.Endpoint) == 1
-	})
+	hasOneOwner := func(p *probe) bool { return owners(list.Members, p.Endpoint) == 1 }
+	anyAtOwnURL := slices.ContainsFunc(probes, func(p *probe) bool { return p.Reachable && HasURL(p.ClientURLs, p.Endpoint) && hasOneOwner(p) })
+	isBalanced := func(p *probe) bool {
+		return p.shared || opts.Previous.hasBalancerAt(p.Endpoint) || !anyAtOwnURL && p.isShared(ctx, opts, tries)
+	}
+	cluster := list.Header.GetClusterId()
 	for i := range len(probes) {
 		p := probes[i]
-		if !p.Listed || p.Status == nil || ownersOf(p.Endpoint) == 1 ||
-			!p.shared && !opts.Previous.hasBalancerAt(p.Endpoint) && (direct || !p.isShared(ctx, opts, tries)) {
+		if !p.Listed || p.Status == nil || hasOneOwner(p) || !isBalanced(p) {
 			continue
 		}
 		probes[i] = p.elsewhere(ctx, doors, p.Endpoint, cluster, opts)

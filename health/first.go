@@ -23,6 +23,9 @@ type firstCluster struct {
 	fellTo    int64             // a lower one that a later linearizable read has returned, else 0
 	seenAt    map[string]uint64 // the last member that has answered at each endpoint
 	latest    int64             // the one that the last read has returned
+	// raftOffset is the applied index minus the revision. One entry creates at most one revision, so only a restore makes it fall.
+	raftOffset *int64
+	bumpedFrom int64 // the revision before a restore that has bumped it, else 0
 }
 
 // keepFirst sets the first cluster. previous can be nil.
@@ -53,6 +56,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 			first.balancers = append(slices.Clip(first.balancers), m.Endpoint)
 		}
 	}
+	first.findBump(f.Listed())
 	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
@@ -68,6 +72,25 @@ func (f *Facts) keepFirst(previous *Facts) {
 		}
 	}
 	first.seenAt, f.first = seenAt, &first
+}
+
+// findBump notices a revision that has risen by more than the log of raft. It must be called before the revision is updated.
+func (first *firstCluster) findBump(members []Member) {
+	const inFlight = 10_000 // a status does not read the revision and the indexes at the same time
+	var lowest *int64
+	for _, m := range members {
+		s := m.Status
+		if s == nil || s.Applied == 0 {
+			continue
+		}
+		if first.raftOffset != nil && s.Revision > first.revision && int64(max(s.Index, s.Applied))-s.Revision < *first.raftOffset-inFlight {
+			first.bumpedFrom = cmp.Or(first.bumpedFrom, first.revision)
+		}
+		if offset := int64(s.Applied) - s.Revision; lowest == nil || offset < *lowest {
+			lowest = &offset
+		}
+	}
+	first.raftOffset = cmp.Or(lowest, first.raftOffset)
 }
 
 // splitOff returns the endpoints of the voters that a list no longer has, if they were a quorum. etcd's
@@ -150,6 +173,9 @@ func (j *judge) sameCluster() {
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {
 		j.lostRevisions(first)
+	} else if first != nil && first.bumpedFrom > 0 {
+		j.find(Warning, "", KindMembers, "if you have restored the cluster, start this command again",
+			"the cluster was restored from a backup after revision %d: its revision was bumped, and changes after the backup are lost", first.bumpedFrom)
 	}
 	for _, o := range j.facts.others {
 		j.find(Critical, "", KindMembers, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",

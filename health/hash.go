@@ -3,11 +3,11 @@ package health
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -204,20 +204,20 @@ func findStuck(members []HashSource, first, now []state) string {
 func hashOnce(ctx context.Context, members []HashSource, states []state) Hashes {
 	target := int64(0)
 	out := make([]MemberHash, len(members))
-	order := make([]int, 0, len(members))
+	turns := make([]int, 0, len(members))
 	for i, s := range states {
 		out[i] = MemberHash{Member: members[i].Member, Endpoint: members[i].Endpoint}
 		if s.err != nil {
 			out[i].Error = s.err.Error()
 			continue
 		}
-		order = append(order, i)
+		turns = append(turns, i)
 		if target == 0 || s.Revision < target {
 			target = s.Revision
 		}
 	}
-	slices.SortStableFunc(order, func(a, b int) int { return btoi(states[a].Leads) - btoi(states[b].Leads) })
-	for _, i := range order {
+	order.Sort(turns, func(a, b int) int { return order.TrueLast(states[a].Leads, states[b].Leads) })
+	for _, i := range turns {
 		h, err := members[i].Hash(ctx, target)
 		h.Member, h.Endpoint, h.Revision = members[i].Member, members[i].Endpoint, target
 		if err != nil {
@@ -226,13 +226,6 @@ func hashOnce(ctx context.Context, members []HashSource, states []state) Hashes 
 		out[i] = h
 	}
 	return judgeHashes(target, out)
-}
-
-func btoi(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }
 
 // judgeHashes compares the members that share a compact revision.

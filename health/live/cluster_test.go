@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -384,6 +386,43 @@ func TestACheckRemembersThatDataWasLost(t *testing.T) {
 	for _, text := range []string{"DATA WAS LOST", "DATA MAY BE LOST", "DATA MAY BE LOST"} {
 		checkProblem(t, m, text+": the revision went back from 2 to 1")
 		healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "b", "1")
+	}
+}
+
+// Upstream's programs restore the member under the same IDs.
+func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
+	run := func(p reference.Program, args ...string) {
+		if out, err := exec.CommandContext(t.Context(), reference.Path(t, p), args...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v", out, err)
+		}
+	}
+	isReported := func() bool {
+		tick, err := m.Measure(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Evidence, "restored from a backup after revision 2") })
+	}
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	run(reference.Etcdctl, "--endpoints", member.Endpoint, "snapshot", "save", backup)
+	awaitAnswers(t, m, 1)
+	healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "1")
+	if isReported() {
+		t.Error("a write counts as a restore")
+	}
+	member.Kill()
+	if err := os.RemoveAll(member.DataDir); err != nil {
+		t.Fatal(err)
+	}
+	run(reference.Etcdutl, "snapshot", "restore", backup, "--data-dir", member.DataDir, "--bump-revision", "1000000", "--mark-compacted",
+		"--name", member.Name, "--initial-cluster", servers.InitialCluster(), "--initial-advertise-peer-urls", member.PeerURL,
+		"--initial-cluster-token", filepath.Dir(member.DataDir))
+	servers.Start()
+	if !isReported() || !isReported() {
+		t.Error("the restore is not reported in every check")
 	}
 }
 

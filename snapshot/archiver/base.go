@@ -150,7 +150,7 @@ func (a *archiver) checkSameCluster(ctx context.Context, member snapshot.Client)
 
 // reportRejoinedLog reports the gap before a base that belongs to an older log than the one with which the repository ended.
 func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manifest) {
-	_, newest, err := a.findEnd(ctx, base.ClusterID, revisionOf(base))
+	_, newest, err := findEnd(ctx, a.Repository, base.ClusterID, revisionOf(base))
 	if err != nil || newest == nil || newest.Lineage != base.Lineage {
 		return
 	}

@@ -40,12 +40,7 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	server := s3test.Start(t, s3test.Options{})
 	bucket, proxy := server.Bucket(t), faultproxy.NewHTTP(t, server.URL)
 	r.useS3(server, bucket)
-	r.Repository = signing.Repository(r.Repository)
-	requestsOf := func(command func(store.Store)) (all []string) {
-		before := len(proxy.Requests())
-		repo, err := store.Open(t.Context(), r.Repository.URL(), store.S3Options{Endpoint: proxy.URL})
-		fail(t, err)
-		command(signing.Repository(repo))
+	requestsAfter := func(before int) (all []string) {
 		for _, request := range proxy.Requests()[before:] {
 			if request.Method == http.MethodPut { // the log continues
 				break
@@ -54,7 +49,14 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 		}
 		return all
 	}
-	r.archiveAWeek()
+	requestsOf := func(command func(store.Store)) []string {
+		before := len(proxy.Requests())
+		repo, err := store.Open(t.Context(), r.Repository.URL(), store.S3Options{Endpoint: proxy.URL})
+		fail(t, err)
+		command(signing.Repository(repo))
+		return requestsAfter(before)
+	}
+	r.archiveAWeek(signing.Repository(clockless{r.Repository}))
 	list := func(repo store.Store) {
 		found, err := repository.ReadContents(t.Context(), repo, "")
 		fail(t, err)
@@ -63,9 +65,16 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 			t.Errorf("%+v; want one window with 15 bases and 14 periods without times", w)
 		}
 	}
+	age := func(repo store.Store) {
+		_, err := repository.Age(t.Context(), repo, "", 0, 0, time.Now())
+		fail(t, err)
+	}
 	for _, cluster := range []string{"idle", "busy"} {
 		if all := requestsOf(list); len(all) > 10 {
 			t.Errorf("%s: listed with %d requests, want at most 10: %q", cluster, len(all), all)
+		}
+		if all := requestsOf(age); len(all) > 3 {
+			t.Errorf("%s: found the age with %d requests, want at most 3: %q", cluster, len(all), all)
 		}
 		fail(t, r.Repository.Delete(t.Context(), archive.Folder(r.bases()[0].ClusterID)+"idle.json"))
 	}
@@ -78,14 +87,14 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
 	repository.RefreshIndex(t.Context(), r.Repository, saved.Manifest.ClusterID)
-	opts, before, resumed := r.Options, len(proxy.Requests()), 0
+	opts, before, resumed := r.Options, len(proxy.Requests()), []string(nil)
 	opts.Once, opts.Report = true, func(e archiver.Event) {
 		if strings.HasPrefix(e.Text, "continuing the log") {
-			resumed = len(proxy.Requests()) - before
+			resumed = requestsAfter(before)
 		}
 	}
-	if fail(t, archiver.Run(t.Context(), opts)); resumed == 0 || resumed > 3 {
-		t.Errorf("after another backup, resumed with %d requests, want at most 3", resumed)
+	if fail(t, archiver.Run(t.Context(), opts)); len(resumed) == 0 || len(resumed) > 3 {
+		t.Errorf("after another backup, resumed with %d requests, want at most 3: %q", len(resumed), resumed)
 	}
 }
 
@@ -233,10 +242,10 @@ func TestSegmentsDoNotQueueBehindAnIdleThatHangs(t *testing.T) {
 }
 
 // archiveAWeek runs an archiver every 12 hours of a week. The last run was an hour ago.
-func (r *rig) archiveAWeek() {
+func (r *rig) archiveAWeek(repo store.Store) {
 	etcdtest.Fill(r.t, r.client, "old/", 20, 10)
 	opts := r.Options
-	opts.Once, opts.Interval, opts.Repository = true, time.Hour, clockless{r.Repository}
+	opts.Once, opts.Interval, opts.Repository = true, time.Hour, repo
 	opts.BaseEvery = 11 * time.Hour
 	for run := range time.Duration(15) {
 		opts.Save.Now = func() time.Time { return time.Now().Add((run-14)*12*time.Hour - time.Hour) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -34,9 +35,10 @@ func (a *archiver) resume(ctx context.Context) error {
 		finding, cancel = context.WithTimeout(ctx, findTimeout)
 		defer cancel()
 	}
-	base, newest, err := a.findEnd(finding, cluster, now.Header.GetRevision())
+	repo := repository.WithExactIndex(a.Repository)
+	base, newest, err := findEnd(finding, repo, cluster, now.Header.GetRevision())
 	if isUnusable(err) { // one wrong answer must not make a gap
-		base, newest, err = a.findEnd(finding, cluster, now.Header.GetRevision())
+		base, newest, err = findEnd(finding, repo, cluster, now.Header.GetRevision())
 	}
 	if err != nil && !isUnusable(err) && a.canKeepEnd(ctx) {
 		a.warn("%v; continuing the log in the spool after revision %d", err, a.end.First-1)
@@ -72,7 +74,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.writer.Epoch, a.end = newest.Writer.Epoch+1, &end
 	}
 	if base != nil {
-		a.resumeAtBase(ctx, base, newest)
+		a.resumeAtBase(ctx, repo, base, newest)
 	}
 	if damaged && (a.end == nil || a.unsure || base != nil && a.end.First <= revisionOf(base)) {
 		a.warn("gap in the log: %v", err)
@@ -107,7 +109,7 @@ func (a *archiver) canKeepEnd(ctx context.Context) bool {
 }
 
 // resumeAtBase moves the end of the log if its last part has a base, but no segment yet. newest can be nil.
-func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest, newest *archive.Manifest) {
+func (a *archiver) resumeAtBase(ctx context.Context, repo store.Store, latest *repository.Manifest, newest *archive.Manifest) {
 	if newest != nil && newest.Lineage == latest.Lineage && newest.Last >= revisionOf(latest) {
 		return
 	}
@@ -115,7 +117,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, latest *repository.Manifest
 	if newest == nil || slices.Contains(latest.Apart, newest.Lineage) {
 		a.end, a.unsure = &end, true
 	}
-	idle := archive.ResumableIdle(ctx, a.Repository, latest.ClusterID)
+	idle := archive.ResumableIdle(ctx, repo, latest.ClusterID)
 	switch {
 	case idle == nil, slices.Contains(latest.Apart, idle.Lineage):
 	case idle.Until.Revision > revisionOf(latest): // its segments are lost, or it belongs to newest
@@ -173,14 +175,14 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 }
 
 // findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
-// nil. It sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
+// nil. With repository.WithExactIndex, it sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
 // manifests, which leaves a request for the Idle.
-func (a *archiver) findEnd(ctx context.Context, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
-	listing, err := repository.ReadListing(ctx, repository.WithExactIndex(a.Repository), cluster)
+func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
+	listing, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the end of the log: %w", err)
 	}
-	log := archive.Log{Repository: listing.Repo, ClusterID: cluster}
+	log := archive.Log{Repository: repo, ClusterID: cluster}
 	if base = listing.LatestBase(ctx); base != nil {
 		log.Lineage = base.Lineage
 	}
