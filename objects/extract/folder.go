@@ -140,7 +140,7 @@ func (f *folder) steps(definitions bool) (all []string) {
 
 // place returns the folder and the file of an object.
 func place(k kube.Key, custom bool) (step, file string) {
-	number, step := order(k, custom), clusterStep
+	number, step := applyOrder(k, custom), clusterStep
 	switch {
 	case k.Namespace != "":
 		step = fileName(namespaceStep + k.Namespace)
@@ -152,8 +152,8 @@ func place(k kube.Key, custom bool) (step, file string) {
 	return step, fileName(fmt.Sprintf("%02d-%s-%s", number, k.GroupResource(), k.Name)) + ".yaml"
 }
 
-// order returns when kubectl applies an object, compared with the others in its folder.
-func order(k kube.Key, custom bool) int {
+// applyOrder returns when kubectl applies an object, compared with the others in its folder.
+func applyOrder(k kube.Key, custom bool) int {
 	if custom {
 		return 50
 	}
