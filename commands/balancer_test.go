@@ -2,10 +2,17 @@ package commands_test
 
 import (
 	"context"
+	"io"
+	"net"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -42,5 +49,70 @@ func TestAMemberIsDefragmentedOverTheConnectionThatHasIdentifiedIt(t *testing.T)
 	root.SetArgs([]string{"--endpoints", proxy.Addr()})
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+// startBalancer returns the address of a load balancer that sends each connection to the next endpoint.
+func startBalancer(t *testing.T, endpoints []string) string {
+	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for n := 0; ; n++ {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer client.Close()
+				if member, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", strings.TrimPrefix(endpoints[n%len(endpoints)], "http://")); err == nil {
+					go func() { _, _ = io.Copy(member, client); member.Close() }()
+					_, _ = io.Copy(client, member)
+				}
+			}()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func TestDefragReportsTheSizesOfTheMemberThatItHasDefragmented(t *testing.T) {
+	t.Parallel()
+	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
+	client := etcdtest.Client(t, endpoints...)
+	etcdtest.Fill(t, client, "k/", 200, 10_000)
+	deleted, err := client.Delete(t.Context(), "k/", clientv3.WithPrefix())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Compact(t.Context(), deleted.Header.Revision); err != nil {
+		t.Fatal(err)
+	}
+	etcdtest.Until(t, "unused space on all members", func(ctx context.Context) bool {
+		_, _ = client.Put(ctx, "other", "") // a commit frees the pages
+		return !slices.ContainsFunc(endpoints, func(endpoint string) bool {
+			s, err := client.Status(ctx, endpoint)
+			return err != nil || 2*s.DbSizeInUse > s.DbSize
+		})
+	})
+	code, out, errs := run(t, "etcdkit", "defrag", "--endpoints", startBalancer(t, endpoints), "-w", "json")
+	var sizes []int
+	for _, match := range regexp.MustCompile(`"dbSizeBytes\w+": ?(\d+)`).FindAllStringSubmatch(out, -1) {
+		size, _ := strconv.Atoi(match[1])
+		sizes = append(sizes, size)
+	}
+	if code != 0 || len(sizes) != 2 || 2*sizes[1] > sizes[0] {
+		t.Errorf("exit code %d, want 0 and half the size: %s%s", code, out, errs)
+	}
+}
+
+// The members advertise a port at which nothing listens.
+func TestASaveOfTheClusterFallsBackToTheLoadBalancer(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2"}})
+	file := filepath.Join(t.TempDir(), "backup.db")
+	if code, _, errs := run(t, "etcdkit", "snapshot", "save", file, "--cluster", "--endpoints", startBalancer(t, servers.Endpoints())); code != 0 {
+		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -14,18 +14,17 @@ import (
 // firstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a
 // healthy cluster, so later checks are compared with this one.
 type firstCluster struct {
-	id        uint64
-	members   []Member          // the last known ones
-	strangers []string          // silent endpoints of the caller that belonged to no member; they may have the data
-	splitOff  []string          // endpoints of voters that have left the list together, and may still run
-	balancers []string          // endpoints at which several members have answered
-	revision  int64             // the highest one that a member has reported
-	fellTo    int64             // a lower one that a later linearizable read has returned, else 0
-	seenAt    map[string]uint64 // the last member that has answered at each endpoint
-	latest    int64             // the one that the last read has returned
-	// raftOffset is the applied index minus the revision. One entry creates at most one revision, so only a restore makes it fall.
-	raftOffset *int64
-	bumpedFrom int64 // the revision before a restore that has bumped it, else 0
+	id         uint64
+	members    []Member          // the last known ones
+	strangers  []string          // silent endpoints of the caller that belonged to no member; they may have the data
+	splitOff   []string          // endpoints of voters that have left the list together, and may still run
+	balancers  []string          // endpoints at which several members have answered
+	revision   int64             // the highest one that a member has reported
+	fellTo     int64             // a lower one that a later linearizable read has returned, else 0
+	seenAt     map[string]uint64 // the last member that has answered at each endpoint
+	latest     int64             // the one that the last read has returned
+	slowest    *Status           // of the member that had applied the fewest entries
+	bumpedFrom int64             // the revision before a restore that has bumped it, else 0
 }
 
 // keepFirst sets the first cluster. previous can be nil.
@@ -77,20 +76,23 @@ func (f *Facts) keepFirst(previous *Facts) {
 // findBump notices a revision that has risen by more than the log of raft. It must be called before the revision is updated.
 func (first *firstCluster) findBump(members []Member) {
 	const inFlight = 10_000 // a status does not read the revision and the indexes at the same time
-	var lowest *int64
+	var slowest *Status
 	for _, m := range members {
-		s := m.Status
-		if s == nil || s.Applied == 0 {
+		now, before := m.Status, first.slowest
+		if now == nil || now.Applied == 0 {
 			continue
 		}
-		if first.raftOffset != nil && s.Revision > first.revision && int64(max(s.Index, s.Applied))-s.Revision < *first.raftOffset-inFlight {
-			first.bumpedFrom = cmp.Or(first.bumpedFrom, first.revision)
+		if before != nil && now.Revision > first.revision {
+			entries := int64(max(now.Index, now.Applied)) - int64(before.Applied)
+			if entries < 0 || now.Revision-before.Revision > entries+inFlight { // one entry creates at most one revision
+				first.bumpedFrom = cmp.Or(first.bumpedFrom, first.revision)
+			}
 		}
-		if offset := int64(s.Applied) - s.Revision; lowest == nil || offset < *lowest {
-			lowest = &offset
+		if slowest == nil || now.Applied < slowest.Applied {
+			slowest = now
 		}
 	}
-	first.raftOffset = cmp.Or(lowest, first.raftOffset)
+	first.slowest = cmp.Or(slowest, first.slowest)
 }
 
 // splitOff returns the endpoints of the voters that a list no longer has, if they were a quorum. etcd's

@@ -98,9 +98,7 @@ func (a *App) Tools(ctx context.Context, metricsURLs []string) (maintain.Tools, 
 			if err != nil {
 				return nil, err
 			}
-			// The library would open a connection for each request. Behind a load balancer, Defragment could then reach another
-			// member than the status that has identified it.
-			client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(client, client.ActiveConnection()), client)
+			etcd.KeepConnection(client)
 			return client, nil
 		},
 		Lock: func(ctx context.Context, ttl time.Duration) (maintain.Lock, error) {

@@ -143,6 +143,7 @@ func (t *tree) defragment(ctx, running context.Context, client *clientv3.Client,
 	if t.upstream() {
 		return t.bounded(ctx, ask)
 	}
+	etcd.KeepConnection(client)
 	before, err := t.sizeOf(ctx, client, d.Endpoint)
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return err

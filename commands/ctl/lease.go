@@ -138,7 +138,8 @@ func newLeaseListCmd(t *tree) *cobra.Command {
 		Annotations: app.ChangesNothing(),
 		Use:         "list", Short: "List all active leases",
 		Long: t.long("", `Lists all leases, with their TTL, the remaining time and the number of their
-keys. In a pipe, the simple format prints only the IDs.
+keys. The lease that expires next comes first. In a pipe, the simple format
+prints only the IDs, in etcd's order.
 
   etcdkit lease list
   etcdkit lease list -o json`),

@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -114,6 +116,7 @@ type leaseDetail struct {
 
 // detailedLeases is leasesResult with the details of each lease.
 func detailedLeases(r *clientv3.LeaseLeasesResponse, leases []leaseDetail) result {
+	order.Sort(leases, func(a, b leaseDetail) int { return cmp.Or(cmp.Compare(a.TTL, b.TTL), cmp.Compare(a.ID, b.ID)) })
 	return result{
 		json: struct {
 			*pb.ResponseHeader

@@ -3,6 +3,7 @@ package live_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -392,6 +393,12 @@ func TestACheckRemembersThatDataWasLost(t *testing.T) {
 // Upstream's programs restore the member under the same IDs.
 func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
 	t.Parallel()
+	checkBump(t, 1, 1_000_000) // the log of raft is longer than before
+	checkBump(t, 30, 100)
+}
+
+// checkBump restores a backup after some more writes.
+func checkBump(t *testing.T, writes, bump int) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
 	run := func(p reference.Program, args ...string) {
@@ -404,12 +411,17 @@ func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return slices.ContainsFunc(tick.Problems, func(p health.Problem) bool { return strings.Contains(p.Evidence, "restored from a backup after revision 2") })
+		return slices.ContainsFunc(tick.Problems, func(p health.Problem) bool {
+			return strings.Contains(p.Evidence, fmt.Sprintf("restored from a backup after revision %d:", 1+writes))
+		})
 	}
 	backup := filepath.Join(t.TempDir(), "backup.db")
 	run(reference.Etcdctl, "--endpoints", member.Endpoint, "snapshot", "save", backup)
 	awaitAnswers(t, m, 1)
-	healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "1")
+	client := healthtest.Connect(t, member.Endpoint)
+	for range writes {
+		healthtest.Put(t, client, "a", "1")
+	}
 	if isReported() {
 		t.Error("a write counts as a restore")
 	}
@@ -417,12 +429,15 @@ func TestACheckNoticesARestoreThatBumpsTheRevision(t *testing.T) {
 	if err := os.RemoveAll(member.DataDir); err != nil {
 		t.Fatal(err)
 	}
-	run(reference.Etcdutl, "snapshot", "restore", backup, "--data-dir", member.DataDir, "--bump-revision", "1000000", "--mark-compacted",
+	run(reference.Etcdutl, "snapshot", "restore", backup, "--data-dir", member.DataDir, "--bump-revision", fmt.Sprint(bump), "--mark-compacted",
 		"--name", member.Name, "--initial-cluster", servers.InitialCluster(), "--initial-advertise-peer-urls", member.PeerURL,
 		"--initial-cluster-token", filepath.Dir(member.DataDir))
 	servers.Start()
-	if !isReported() || !isReported() {
-		t.Error("the restore is not reported in every check")
+	for range 5 {
+		healthtest.Put(t, healthtest.Connect(t, member.Endpoint), "a", "2")
+	}
+	if first, second := isReported(), isReported(); !first || !second {
+		t.Errorf("bumped by %d: reported: %t, and in the next check: %t", bump, first, second)
 	}
 }
 

@@ -166,3 +166,9 @@ func Dial(ctx context.Context, c Config) (*clientv3.Client, error) {
 	}
 	return client, nil
 }
+
+// KeepConnection makes a client of one endpoint send maintenance requests over its own connection. The library would open one for
+// each request. Behind a load balancer, Defragment could then reach another member than the status that has identified it.
+func KeepConnection(client *clientv3.Client) {
+	client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(client, client.ActiveConnection()), client)
+}

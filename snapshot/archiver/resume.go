@@ -35,7 +35,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		finding, cancel = context.WithTimeout(ctx, findTimeout)
 		defer cancel()
 	}
-	repo := repository.WithExactIndex(a.Repository)
+	repo := repository.WithCurrentIndex(a.Repository)
 	base, newest, err := findEnd(finding, repo, cluster, now.Header.GetRevision())
 	if isUnusable(err) { // one wrong answer must not make a gap
 		base, newest, err = findEnd(finding, repo, cluster, now.Header.GetRevision())
@@ -175,7 +175,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 }
 
 // findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
-// nil. With repository.WithExactIndex, it sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
+// nil. With repository.WithCurrentIndex, it sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
 // manifests, which leaves a request for the Idle.
 func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
 	listing, err := repository.ReadListing(ctx, repo, cluster)

@@ -245,3 +245,15 @@ func TestAnAttachedSignatureOnlySavesARequest(t *testing.T) {
 	w.list(w.trusting)
 	w.list(trusting(withoutChecksums{w.plain, ""}))
 }
+
+func TestResumingUsesTheIndexOfABucketWithoutChecksums(t *testing.T) {
+	t.Parallel()
+	w := newIndexedWeek(t)
+	repo := withoutChecksums{w.plain, ""}
+	w.must(repository.UpdateIndex(t.Context(), repo, indexedCluster))
+	before := len(w.proxy.Requests())
+	l, err := repository.ReadListing(t.Context(), repository.WithCurrentIndex(repo), indexedCluster)
+	if w.must(err); l.LatestBase(t.Context()) == nil || len(w.proxy.Requests())-before != 2 {
+		t.Errorf("%d requests, want the latest base after 2", len(w.proxy.Requests())-before)
+	}
+}

@@ -18,8 +18,8 @@ type indexed struct {
 	store.Store
 	signing  Signing // whose signatures a copy must have
 	building bool    // keep everything that is read, for a new index
-	// exact makes it use only copies that the listing proves, and only an index that is not older than any record.
-	exact bool
+	// resuming makes it use only an index that is not older than any record, and ask the store for every other object.
+	resuming bool
 
 	overlaps archive.Overlaps // from the indexes, and from this command
 
@@ -33,11 +33,11 @@ type indexed struct {
 // withIndex returns a repository that uses indexes. What it returns must not decide what is restored or deleted.
 func withIndex(repo store.Store) store.Store { return newIndexed(repo).as(repo) }
 
-// WithExactIndex returns a repository for one search that answers from an index only where the checksums in the listing prove
-// its copies.
-func WithExactIndex(repo store.Store) store.Store {
+// WithCurrentIndex returns a repository for one search for the end of a log. It uses an index only if that is newer than
+// all records, and only for the objects that the listing shows unchanged.
+func WithCurrentIndex(repo store.Store) store.Store {
 	x := newIndexed(repo)
-	x.exact = true
+	x.resuming = true
 	return x.as(repo)
 }
 
@@ -92,7 +92,7 @@ func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, er
 	case absent:
 		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
 	case content != nil:
-	case o.Key == "" || x.exact || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
+	case o.Key == "" || x.resuming || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
 		return x.Store.Get(ctx, key)
 	default:
 		var err error
@@ -108,7 +108,7 @@ func (x *indexed) load(ctx context.Context, cluster string) (loaded bool, err er
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	err, tried := x.indexes[cluster]
-	if index, exists := x.listed[indexKey(cluster)]; exists && !tried && (!x.exact || x.isComplete(index)) {
+	if index, exists := x.listed[indexKey(cluster)]; exists && !tried && (!x.resuming || x.isComplete(index)) {
 		var found copies
 		found, err = x.readIndex(ctx, index)
 		x.indexes[cluster], tried = err, true
@@ -128,10 +128,10 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 	if !isListed {
 		record, isSignature := strings.CutSuffix(key, SignatureSuffix)
 		_, wasListed := x.stored[key]
-		return o, nil, loaded && !x.exact && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
+		return o, nil, loaded && !x.resuming && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
 	}
 	for _, c := range []copied{x.stored[key], x.fetched[key]} {
-		if c.isOf(o) && (!x.exact || !c.Unchecked) {
+		if c.isOf(o) {
 			return o, c.Content, false
 		}
 	}
