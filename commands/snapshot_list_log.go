@@ -111,6 +111,9 @@ func (t *periodTable) addWindow(w archive.Window) {
 		restorable = "every revision"
 	}
 	t.add(w.FirstSecond(), w.To, revisionSpan(w.First, w.Last), restorable)
+	if w.Doubt != "" {
+		t.notes = append(t.notes, w.Doubt)
+	}
 	untimed, text := w.Untimed, "only by revision, not by time"
 	if n := len(untimed); n > maxUntimedLines {
 		untimed, text = []archive.Period{{From: untimed[0].From, To: untimed[n-1].To}}, fmt.Sprintf("only by revision in %d periods", n)

@@ -120,7 +120,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 		ClusterID: output.ID(c.status.Header.GetClusterId()), MemberID: output.ID(c.status.Header.GetMemberId()), MemberName: c.name(ctx),
 		Endpoint: c.endpoint, Quorum: c.quorum, EtcdVersion: c.status.Version, StorageVersion: c.status.StorageVersion,
 		RevisionBefore: c.revision, Compression: opts.Compression, Recipients: opts.RecipientNames(), Labels: maps.Clone(opts.Labels), Keep: opts.Keep,
-		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run, Base: opts.Base}, ToolVersion: opts.ToolVersion,
+		Writer: repository.Writer{Host: opts.Host, Context: opts.Context, Run: run, Base: opts.Base, Required: opts.Required}, ToolVersion: opts.ToolVersion,
 		RaftTerm: c.status.RaftTerm, AppliedIndex: c.status.RaftAppliedIndex,
 	}
 	m.Name = repository.BaseName(start, c.status.Header.GetMemberId(), run)

@@ -77,3 +77,19 @@ func TestAChainWithAnUnreadableBaseIsUnknown(t *testing.T) {
 		}
 	}
 }
+
+// The segment after the second backup continues one that the repository lacks.
+func TestTheLinkAtABackupIsChecked(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	second := l.save()
+	next := snapshottest.Archive(t, l.repo, l.at, snapshottest.Changes(t, snapshottest.Take(t, l.client), l.first.Revision), l.timeOf)
+	l.write(3)
+	next.Previous = strings.Repeat("0", 64)
+	snapshottest.Archive(t, l.repo, next, snapshottest.Changes(t, snapshottest.Take(t, l.client), second.Revision), l.timeOf)
+	links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || len(links) != 2 || links[0].Result != repository.ResultOK || links[1].Result != repository.ResultBad {
+		t.Errorf("%+v, %v; want that only the log after the second backup is bad", links, err)
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -88,5 +89,44 @@ func TestTheCleanupIgnoresLogs(t *testing.T) {
 	left, err := clean(t.Context(), l.repo, retention.CleanOptions{StaleAfter: 1, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
 	if err != nil || len(left) > 0 || l.logObjects() != before {
 		t.Errorf("%+v, %v; %d of %d objects are left", left, err, l.logObjects(), before)
+	}
+}
+
+// No rule keeps the second of three backups of one day, but the log may not lead to it.
+func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		truncated, required, kept bool
+	}{"a sound log": {}, "a truncated segment": {truncated: true, kept: true}, "a required base": {required: true, kept: true}} {
+		l := newLogged(t, store.NewFolder(t.TempDir()))
+		l.write(10)
+		second, err := snapshot.Save(t.Context(), source(l.client.Endpoints()[0]), l.repo, snapshot.SaveOptions{Required: tc.required})
+		if err != nil {
+			t.Fatal(err)
+		}
+		after := l.write(10)
+		l.write(1)
+		l.save()
+		l.archive()
+		if objects, err := l.repo.List(t.Context(), archive.Folder(l.first.ClusterID)); err != nil {
+			t.Fatal(err)
+		} else if tc.truncated { // the manifest of the first segment comes before its data
+			if _, err := l.repo.Put(t.Context(), objects[1].Key, strings.NewReader("x"), store.PutOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{
+			Policy: retention.Policy{Last: 1, Log: 7 * 24 * time.Hour}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		beginsADay := second.Manifest.CompletedAt().Truncate(24 * time.Hour).After(l.first.CompletedAt())
+		if d := pruned.Decisions[1]; d.Backup.Name != second.Manifest.Name || d.Keep != (tc.kept || beginsADay) {
+			t.Errorf("%s: %+v, want kept: %t", name, d, tc.kept)
+		}
+		if _, value, err := l.restore(repository.Moment{Revision: after}); err != nil || value != l.values[after] {
+			t.Errorf("%s: after pruning: %q, %v", name, value, err)
+		}
 	}
 }

@@ -75,8 +75,9 @@ type SaveOptions struct {
 	Continues func(logged string) string
 	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
 	Confirm func(context.Context, Client) error
-	// Base is set by an archiver.
-	Base archive.Role
+	// Base and Required are set by an archiver, as in repository.Writer.
+	Base     archive.Role
+	Required bool
 
 	examineFile bool // examine the stored file instead of the stream
 

@@ -64,22 +64,6 @@ func TestAWeekIsListedWithTenRequests(t *testing.T) {
 	}
 }
 
-// A run that was paused stores revisions that its successor has stored, too.
-func TestOverlappingSegmentsCostNoRequest(t *testing.T) {
-	t.Parallel()
-	repo := &counted{Store: store.NewFolder(t.TempDir())}
-	l := newLogged(t, repo)
-	paused := l.at
-	last := l.write(30)
-	l.archive()
-	snapshottest.Archive(t, repo, paused, snapshottest.Changes(t, snapshottest.Take(t, l.client), paused.First+2)[:10], l.timeOf)
-	repo.requests.Store(0)
-	f, err := repository.Age(t.Context(), repo, "", time.Hour, 0, l.timeOf(last))
-	if n := repo.requests.Load(); err != nil || f.LogRevision != last || n > 3 {
-		t.Errorf("%+v, %v after %d requests; want revision %d after 3", f, err, n, last)
-	}
-}
-
 // The first backup is kept longer than its log. The Idle still knows how long the cluster was quiet after it.
 func TestAQuietTimeBeforeAPrunedLogMakesNoGap(t *testing.T) {
 	t.Parallel()

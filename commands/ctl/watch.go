@@ -146,7 +146,7 @@ func runWatchInteractive(ctx context.Context, t *tree, envKey, envRange string) 
 				return nil // Ctrl-D
 			}
 			if s.typed && errors.Is(err, cli.ErrUsage) {
-				fmt.Fprintf(t.Err, "%v\n", err)
+				output.Text(t.Err, 2, output.Printable(t.inDialect(err).Error()))
 				continue
 			}
 			if err != nil {
@@ -202,6 +202,8 @@ func (s *session) handle(ctx context.Context, in input) (done bool, err error) {
 		fmt.Fprintf(s.t.Err, "unknown command %q; type watch KEY, or progress\n", words[0])
 	case words[0] != "watch":
 		fmt.Fprintf(s.t.Err, "Invalid command %s (only support watch)\n", line)
+	case len(words) < 2 && s.envKey == "" && !s.t.upstream():
+		fmt.Fprintln(s.t.Err, "missing argument <key>: want a key, or a prefix with --prefix")
 	case len(words) < 2 && s.envKey == "":
 		fmt.Fprintf(s.t.Err, "Invalid command %s (command type or key is not provided)\n", line)
 	default:
@@ -224,7 +226,15 @@ func (s *session) watch(ctx context.Context, line string, words []string) error 
 	events := s.client.Watch(clientv3.WithRequireLeader(ctx), key, watchOpts...)
 	view := &watchView{t: s.t, exec: target.exec}
 	go func() {
-		if err := view.show(ctx, events); err != nil {
+		err := view.show(ctx, events)
+		if err == nil && !s.t.upstream() && ctx.Err() == nil {
+			err = view.cancelled
+		}
+		if s.typed && err != nil && errors.Is(err, view.cancelled) { // the user can start another watch
+			s.t.printing.Lock()
+			defer s.t.printing.Unlock()
+			s.t.Warn("%s", strings.TrimSuffix(fmt.Sprintf("%v; %s", err, hint.Of(err)), "; "))
+		} else if err != nil {
 			select {
 			case s.failed <- err:
 			default:

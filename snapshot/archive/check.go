@@ -62,6 +62,29 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 	return h, nil
 }
 
+// Connects reports whether a restore from a base at one revision can certainly reach a later one. It reads no data, except that of overlaps.
+func (l *Log) Connects(ctx context.Context, base, later int64) bool {
+	if later <= base {
+		return true
+	}
+	h, err := l.Check(ctx, base, later)
+	return err == nil && !h.Uncompared && l.CheckJoint(ctx, base) == nil
+}
+
+// hasSecondHistory reports whether the history ends because the log after it may belong to another one.
+func (h *History) hasSecondHistory() bool {
+	return errors.Is(h.Broken, ErrForked) || errors.Is(h.Broken, errOtherPrevious)
+}
+
+// CheckJoint returns an error if the log has two histories at the revision of a base. A restore then refuses to continue this base.
+func (l *Log) CheckJoint(ctx context.Context, base int64) error {
+	h, err := l.History(ctx, base-1, base+1)
+	if err == nil && h.hasSecondHistory() {
+		return h.Broken
+	}
+	return err
+}
+
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.
 // It returns false if this part of the log is missing, damaged or denied, because a base must make the log before it unnecessary.
 func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) (bool, error) {
@@ -69,7 +92,7 @@ func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) 
 	switch {
 	case err != nil:
 		return false, err
-	case errors.Is(h.Broken, ErrForked): // the log after the base may belong to the other history
+	case h.hasSecondHistory():
 		return true, nil
 	case h.Broken != nil, len(h.Segments) == 0:
 		return false, nil

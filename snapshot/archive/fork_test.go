@@ -120,6 +120,9 @@ func TestAWindowEndsAtAFork(t *testing.T) {
 		if strings.Join(got, ", ") != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
+		if w := windows[0]; w.To.After(start.Add(time.Duration(w.Last) * time.Second)) {
+			t.Errorf("%s: the window ends at %s, after its last revision", name, w.To)
+		}
 		h, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).History(t.Context(), tc.bases[0], archive.End)
 		if fail(t, err); h.Last != windows[0].Last {
 			t.Errorf("%s: the window ends at %d, but a restore at %d", name, windows[0].Last, h.Last)
@@ -140,5 +143,86 @@ func TestABackupWithAWrongClockDoesNotMoveTheStartOfAWindow(t *testing.T) {
 	}, nil)
 	if err != nil || len(windows) != 1 || !windows[0].From.Equal(start) {
 		t.Errorf("%+v, %v; want one window from %s", windows, err, start)
+	}
+}
+
+// windowsWith returns the windows as snapshot list shows them, for one base.
+func windowsWith(t *testing.T, repo store.Store, base archive.Base) []archive.Window {
+	t.Helper()
+	objects, err := repo.List(t.Context(), "")
+	fail(t, err)
+	base.Name, base.Lineage = "base", "l"
+	windows, err := archive.Windows(t.Context(), repo, cluster, objects, []archive.Base{base}, archive.Overlaps{})
+	fail(t, err)
+	return windows
+}
+
+// Both runs have stored the revisions 21 to 30, and only the first of them differs.
+func TestAnEqualLastTransactionDoesNotJoinTwoHistories(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	secondWith(t, repo, 21, 30, func(revision int64) bool { return revision == 21 })
+	h, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).History(t.Context(), 10, archive.End)
+	if err != nil || h.Last != 20 || !errors.Is(h.Broken, archive.ErrForked) {
+		t.Errorf("%+v, %v; want a fork after revision 20", h, err)
+	}
+}
+
+// The base has the history of the second run. The segment after it belongs to the first run.
+func TestTheLogAfterABaseMustContinueTheSegmentBeforeIt(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(store.Store, []*archive.Manifest){
+		"the segment of the first run is lost": func(repo store.Store, all []*archive.Manifest) { fail(t, repo.Delete(t.Context(), all[1].Key())) },
+		"the log before the base is pruned": func(repo store.Store, _ []*archive.Manifest) {
+			objects, err := repo.List(t.Context(), "")
+			fail(t, err)
+			_, err = archive.Trim(t.Context(), repo, cluster, objects, archive.TrimOptions{UpTo: 30, Lineages: []string{"l"}, Now: time.Now()})
+			fail(t, err)
+		},
+	} {
+		repo := store.NewFolder(t.TempDir())
+		all := stored(t, repo, "l")
+		second(t, repo, 21, 30, 25)
+		lose(repo, all)
+		log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+		if differs, err := log.Contradicts(t.Context(), change(t, 30, 1, "gone", ""), 30); err != nil || !differs {
+			t.Errorf("%s: got %t, %v; want a contradiction", name, differs, err)
+		}
+		if err := log.CheckJoint(t.Context(), 30); !archive.IsDamage(err) {
+			t.Errorf("%s: got %v, want damage", name, err)
+		}
+		fail(t, log.CheckJoint(t.Context(), 35))
+	}
+}
+
+// The cluster was rolled back to revision 12. Its backup at revision 25 is an hour later than the end of the first history.
+func TestTheRestOfAnotherHistoryDoesNotContinueALaterBackup(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	later := archive.Base{Revision: 25, Began: start.Add(time.Hour), At: start.Add(time.Hour)}
+	if w := windowsWith(t, repo, later); len(w) != 1 || w[0].Last != 40 {
+		t.Errorf("%+v; without a fork, want that a wrong clock has no effect", w)
+	}
+	second(t, repo, 11, 15, 13)
+	if w := windowsWith(t, repo, later); len(w) != 1 || w[0].Last != 25 || w[0].BrokenUpTo != 40 || w[0].ForkAfter == "" {
+		t.Errorf("%+v; want a window that ends at its base", w)
+	}
+}
+
+func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
+	t.Parallel()
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	m, data := segment(t, archive.Origin{ClusterID: cluster, Lineage: "l", First: 22}, 24, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
+	fail(t, m.Store(t.Context(), repo, bytes.NewReader(data)))
+	if w := windowsWith(t, repo, archive.Base{Revision: 10}); len(w) != 1 || w[0].Last != 40 || !strings.Contains(w[0].Doubt, "revisions 22 to 24") {
+		t.Errorf("%+v; want a doubt", w)
+	}
+	if w := windowsWith(t, repo, archive.Base{Revision: 24}); len(w) != 1 || w[0].Doubt != "" {
+		t.Errorf("%+v; want no doubt after a later base", w)
 	}
 }

@@ -46,8 +46,8 @@ type unreadable struct {
 // one.
 //
 // Several archivers may have written the same revisions. Such segments are one history if they have the
-// same changes. Otherwise, the history ends at the last revision on which they agree. Their data is only read
-// if their manifests do not prove this, and if an identity fits.
+// same changes. Otherwise, the history ends at the last revision on which they agree. Encrypted ones are only
+// compared if an identity fits.
 func (l *Log) History(ctx context.Context, after, upTo int64) (*History, error) {
 	for try := 1; ; try++ {
 		objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
@@ -175,8 +175,8 @@ type ended struct{}
 func (ended) Error() string        { return "the log ends before revision" }
 func (ended) Is(target error) bool { return target == ErrGap }
 
-// doubt is a pair of segments with common revisions, whose manifests do not prove that they have the same
-// changes.
+// doubt is a pair of segments with common revisions. Their manifests never prove that they have the same changes: two
+// histories can end with the same transaction.
 type doubt struct {
 	a, b        *Manifest
 	first, last int64
@@ -189,16 +189,15 @@ func (k *linker) doubts() (all []doubt) {
 			all = append(all, d)
 		}
 	}
-	ends := make(map[int64]string, len(k.found)) // last transactions by their revision
 	used := make(map[*Manifest]bool, len(k.found))
 	for i, m := range k.found {
-		ends[m.Last], used[m] = m.LastTransaction+m.LastContent, true
+		used[m] = true
 		if i > 0 {
 			add(k.found[i-1], m)
 		}
 	}
 	for _, m := range k.all {
-		if used[m] || m.LastContent != "" && ends[m.Last] == m.LastTransaction+m.LastContent {
+		if used[m] {
 			continue
 		}
 		for _, other := range k.found {

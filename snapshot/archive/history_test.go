@@ -34,12 +34,17 @@ func changes(ctx context.Context, log *archive.Log, after, upTo int64) (all []st
 // second stores a segment of a second archiver. Its values differ from a revision on.
 func second(t *testing.T, repo store.Store, first, last, differs int64) *archive.Manifest {
 	t.Helper()
+	return secondWith(t, repo, first, last, func(revision int64) bool { return revision >= differs })
+}
+
+func secondWith(t *testing.T, repo store.Store, first, last int64, differs func(revision int64) bool) *archive.Manifest {
+	t.Helper()
 	var data bytes.Buffer
 	w, err := archive.NewSegment(&data, archive.Origin{ClusterID: cluster, Lineage: "l", First: first}, archive.Writer{Run: "22222222"}, codec.Codec{})
 	fail(t, err)
 	for rev := first; rev <= last; rev++ {
 		value := "a secret value"
-		if rev >= differs {
+		if differs(rev) {
 			value = "another value"
 		}
 		fail(t, w.Event(change(t, rev, 0, fmt.Sprint("key ", rev), value)))
@@ -264,7 +269,7 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 		lineage string
 		upTo    int64
 		want    string
-	}{{"other", 33, "33-40 c 0 27 0"}, {"l", 20, "33-40 c 0 12 0"}, {"l", 33, "33-40 c 0 0 0"}} {
+	}{{"other", 33, "33-40 c 0 27 0"}, {"l", 21, "33-40 c 0 11 0"}, {"l", 33, "33-40 c 0 0 0"}} {
 		objects, err := repo.List(t.Context(), archive.Folder(cluster))
 		fail(t, err)
 		_, err = archive.Trim(t.Context(), repo, cluster, objects, archive.TrimOptions{UpTo: tc.upTo, Lineages: []string{tc.lineage}, Now: time.Now().Add(time.Hour)})

@@ -190,6 +190,8 @@ func isHex(s string, digits int) bool {
 	return len(s) == digits && strings.Trim(s, "0123456789abcdef") == ""
 }
 
+var errOtherPrevious = errors.New("it continues another segment")
+
 // Follows returns an error unless m continues the log directly after another segment.
 func (m *Manifest) Follows(before *Manifest) error {
 	switch {
@@ -198,6 +200,8 @@ func (m *Manifest) Follows(before *Manifest) error {
 			m.Name, ErrForeign, m.Lineage, m.ClusterID, before.Name, before.Lineage, before.ClusterID)
 	case m.First > before.Last+1:
 		return fmt.Errorf("%s: %w: the revisions %d to %d are missing after %s", m.Name, ErrGap, before.Last+1, m.First-1, before.Name)
+	case m.First > before.Last && m.Previous != before.StoredSHA256 && m.Previous != "":
+		return fmt.Errorf("%s: %w: %w, not %s", m.Name, ErrForeign, errOtherPrevious, before.Name)
 	case m.First <= before.Last, m.Previous != before.StoredSHA256:
 		return fmt.Errorf("%s: %w: it does not continue %s", m.Name, ErrForeign, before.Name)
 	}

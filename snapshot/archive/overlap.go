@@ -23,26 +23,26 @@ func (k fork) String() string {
 	return fmt.Sprintf("two runs have archived different changes from revision %d on", k.first)
 }
 
-// findForks compares the segments of a lineage whose names show common revisions after the given one. spans are sorted by revision.
-func (f *windowFinder) findForks(ctx context.Context, lineage string, spans []*span, after int64) error {
+// findForks compares the segments of a lineage whose names show common revisions. spans are sorted by revision.
+func (f *windowFinder) findForks(ctx context.Context, lineage string, spans []*span) error {
 	log := &Log{Repository: f.repo, ClusterID: f.clusterID, Lineage: lineage, overlaps: f.overlaps}
 	for i, a := range spans {
 		for _, b := range spans[i+1:] {
 			if b.first > a.last {
 				break
 			}
-			last := min(a.last, b.last)
-			if last <= after || !a.listed || !b.listed {
+			if !a.listed || !b.listed {
 				continue
 			}
-			h, err := log.history(ctx, []*span{a, b}, b.first-1, last)
-			switch {
-			case err == nil && errors.Is(h.Broken, ErrForked):
-				f.forks = append(f.forks, fork{lineage, h.Last + 1, last})
-			case err == nil:
-			case ctx.Err() != nil, errors.Is(err, store.ErrUnreachable), errors.Is(err, store.ErrNotExist):
+			common := fork{lineage, b.first, min(a.last, b.last)}
+			switch h, err := log.history(ctx, []*span{a, b}, common.first-1, common.last); {
+			case err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNotExist)):
 				return err
-			} // other errors do not hide the log: a monitor may only have the permission to read manifests
+			case err != nil || h.Uncompared: // a monitor may only have the permission to read manifests
+				f.uncompared = append(f.uncompared, common)
+			case errors.Is(h.Broken, ErrForked):
+				f.forks = append(f.forks, fork{lineage, h.Last + 1, common.last})
+			}
 		}
 	}
 	return nil
@@ -79,4 +79,25 @@ func (f *windowFinder) forkIn(lineage string, first, last int64) string {
 		}
 	}
 	return ""
+}
+
+// noteUncompared sets the doubt of a window whose log has overlaps that could not be compared.
+func (f *windowFinder) noteUncompared(w *Window) {
+	first, last := int64(End), int64(0)
+	for _, k := range f.uncompared {
+		if k.lineage == w.Lineage && k.last > w.First && k.first <= w.Last {
+			first, last = min(first, k.first), max(last, k.last)
+		}
+	}
+	if last > 0 {
+		w.Doubt = "two runs have archived parts of " + Revisions(first, last) + "; to compare their changes, run snapshot verify --chain with the identity"
+	}
+}
+
+// isOtherHistory reports whether the last segment of a window belongs to the other history of an earlier fork. That is so if
+// it was written before the first base began, although it has later revisions.
+func (f *windowFinder) isOtherHistory(w *Window, last *Manifest) bool {
+	i := slices.IndexFunc(f.bases, func(b Base) bool { return b.Name == w.Bases[0] })
+	mark := last.NewestMark()
+	return f.forkIn(w.Lineage, 1, w.First) != "" && mark != nil && mark.Revision > w.First && mark.To.Before(f.bases[i].Began)
 }

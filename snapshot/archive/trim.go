@@ -22,7 +22,7 @@ type Trimmed struct {
 
 // TrimOptions says which part of a log is deleted.
 type TrimOptions struct {
-	UpTo       int64         // delete segments that contain no later revision
+	UpTo       int64         // the revision of a base; segments that end before it are deleted
 	Lineages   []string      // to which the segments must belong
 	StaleAfter time.Duration // age from which data without a manifest is a leftover
 	Now        time.Time     // by the clock of the store
@@ -81,7 +81,7 @@ func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Tim
 		_, err := l.Repository.Stat(ctx, s.key()) // the listing may lack it
 		return errors.Is(err, store.ErrNotExist), ctx.Err()
 	}
-	if s.last > opts.UpTo {
+	if s.last >= opts.UpTo { // a restore compares the last change of a base with the log
 		return false, nil
 	}
 	segments, err := l.readSpan(ctx, s)
@@ -93,5 +93,5 @@ func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Tim
 
 // HasPartUpTo reports whether a listing contains a segment that Trim could delete up to a revision.
 func HasPartUpTo(clusterID string, objects []store.Object, revision int64) bool {
-	return slices.ContainsFunc(spansOf(clusterID, objects), func(s *span) bool { return s.last <= revision })
+	return slices.ContainsFunc(spansOf(clusterID, objects), func(s *span) bool { return s.last < revision })
 }

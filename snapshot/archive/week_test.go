@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -149,5 +150,65 @@ func TestListAndAgeShowAFork(t *testing.T) {
 			t.Errorf("%s an index: %+v, %v; want an archive that is too old", index, f, err)
 		}
 		fail(t, repository.UpdateIndex(t.Context(), w.repo, cluster))
+	}
+}
+
+func TestAWindowEndsBeforeASegmentThatIsNotSigned(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addBase(archive.FirstBase)
+	w.addSegments(w.repo, 2, time.Second)
+	w.addSegments(w.plain, 1, time.Second)
+	w.addSegments(w.repo, 2, time.Second)
+	for repo, want := range map[store.Store][2]int64{w.repo: {12, 15}, w.plain: {15, 0}} {
+		found, err := repository.ReadContents(t.Context(), repo, "")
+		if err != nil || len(found.Windows) != 1 || [2]int64{found.Windows[0].Last, found.Windows[0].BrokenUpTo} != want {
+			t.Errorf("%T: %+v, %v; want the end of the window and of the broken log at %d", repo, found, err, want)
+		}
+	}
+}
+
+// storeIdle ends the log with a quiet minute.
+func (w *week) storeIdle() {
+	since := archive.Mark{Revision: w.next.First - 1, To: w.now}
+	w.now = w.now.Add(time.Minute)
+	until := archive.Mark{Revision: since.Revision, To: w.now}
+	fail(w.t, archive.Idle{ClusterID: cluster, Lineage: "l", Since: since, Until: until}.Store(w.t.Context(), w.repo))
+}
+
+// A run was killed after it had stored the signature of the next Idle.
+func TestAnIdleKeepsItsSignatureIfItsSuccessorIsLost(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addBase(archive.FirstBase)
+	w.addSegments(w.repo, 2, time.Second)
+	w.storeIdle()
+	want := w.now
+	w.proxy.Add(faultproxy.Rule{Method: http.MethodPut, Path: "idle.json", Skip: 1, Status: http.StatusForbidden})
+	if err := (archive.Idle{ClusterID: cluster}).Store(t.Context(), w.repo); err == nil {
+		t.Fatal("the next Idle was stored")
+	}
+	if end := (&archive.Log{Repository: w.repo, ClusterID: cluster, Lineage: "l"}).LastIdle(t.Context()); end == nil || !end.To.Equal(want) {
+		t.Errorf("a restore ends at %v, want %s", end, want)
+	}
+	if f, err := repository.Age(t.Context(), w.repo, "", 0, 0, w.now); err != nil || !f.LogEnd.Equal(want) {
+		t.Errorf("%+v, %v; want the end at %s", f, err, want)
+	}
+}
+
+func TestACopyAttachesTheSignatureOfTheIdle(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addSegments(w.repo, 1, time.Second)
+	w.storeIdle()
+	to, err := store.Open(t.Context(), w.plain.URL()+"copy/", store.S3Options{Endpoint: w.proxy.URL})
+	fail(t, err)
+	_, err = (&archive.Log{Repository: w.repo, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: w.plain, To: to, Now: w.now})
+	fail(t, err)
+	body, _, err := to.Get(t.Context(), archive.Folder(cluster)+"idle.json")
+	fail(t, err)
+	defer body.Close()
+	if len(archive.AttachedSignature(body)) == 0 {
+		t.Error("the copy has no signature in its metadata")
 	}
 }

@@ -18,6 +18,7 @@ type Base struct {
 	Lineage  string
 	Revision int64
 	Oldest   int64     // the first revision that can be restored from it, 0 if that is unknown
+	Began    time.Time // when the backup was started
 	At       time.Time // when the cluster had certainly reached Revision
 	Bytes    int64     // of its stored data
 	Role     Role
@@ -50,6 +51,8 @@ type Window struct {
 	// ForkBefore and ForkAfter describe the cause of MissingBefore and of BrokenUpTo, if that is a second history in the log.
 	ForkBefore string `json:"forkBefore,omitempty"`
 	ForkAfter  string `json:"forkAfter,omitempty"`
+	// Doubt names the revisions that two runs have archived, if their changes could not be compared.
+	Doubt string `json:"doubt,omitempty"`
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
 
@@ -65,8 +68,8 @@ func (w Window) End() *Mark { return &Mark{Revision: w.Last - w.unmarked, From: 
 
 // Break describes the revisions up to BrokenUpTo.
 func (w Window) Break() string {
-	return fmt.Sprintf("the revisions %d to %d cannot be restored, because %s", w.Last+1, w.BrokenUpTo,
-		cmp.Or(w.ForkAfter, "a log segment is missing or damaged"))
+	return fmt.Sprintf("%s cannot be restored, because %s", Revisions(w.Last+1, w.BrokenUpTo),
+		cmp.Or(w.ForkAfter, "a log segment is missing, damaged or not trusted"))
 }
 
 // FirstSecond returns the first whole second in the window. Rounding From down would give a time outside the window.
@@ -80,14 +83,16 @@ func (w Window) FirstSecond() time.Time {
 // Windows returns what can be restored from the bases and the log of a cluster, oldest first. objects is a listing
 // of the repository. Windows reads few manifests: it trusts the names of segments, and restores check the rest. If it
 // finds a gap, it lists the log again. Unless overlaps is nil, it compares the segments that have common revisions, adds the
-// results to overlaps, and ends a window before the first difference.
+// results to overlaps, and ends a window before the first difference. It then also ends a window before a segment that lacks a required signature.
 func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base, overlaps Overlaps) ([]Window, error) {
 	var before *Idle // was read before the listing, so the listing contains its revision
+	trusting, _ := repo.(interface{ Trusting() bool })
+	needsSignatures := overlaps != nil && trusting != nil && trusting.Trusting()
 	for try := 1; ; try++ {
 		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases, overlaps: overlaps}
 		for _, s := range spansOf(clusterID, objects) {
-			if s.listed && s.bytes == 0 {
-				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // only its manifest is left
+			if s.listed && (s.bytes == 0 || needsSignatures && !s.isSigned()) {
+				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // its data or its signature is missing
 			} else {
 				f.spans = append(f.spans, s)
 			}
@@ -130,16 +135,17 @@ func isBroken(all []Window) bool {
 
 // windowFinder finds the windows of a cluster.
 type windowFinder struct {
-	repo      store.Store
-	clusterID string
-	spans     []*span
-	bases     []Base
-	idle      *Idle // nil if there is none
-	bad       []unreadable
-	pruned    map[string]int64 // nil until prunedUpTo has read it
-	prunedErr error
-	overlaps  Overlaps // nil if forks are ignored
-	forks     []fork
+	repo       store.Store
+	clusterID  string
+	spans      []*span
+	bases      []Base
+	idle       *Idle // nil if there is none
+	bad        []unreadable
+	pruned     map[string]int64 // nil until prunedUpTo has read it
+	prunedErr  error
+	overlaps   Overlaps // nil if forks are ignored
+	forks      []fork
+	uncompared []fork // overlaps that may be forks
 }
 
 // stretch is a part of the log without a gap.
@@ -157,14 +163,13 @@ type part struct {
 
 func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	lineages := make(map[string][]part)
-	oldest := int64(End)
 	for _, b := range f.bases {
-		lineages[b.Lineage], oldest = nil, min(oldest, b.Revision)
+		lineages[b.Lineage] = nil
 	}
 	for lineage := range lineages {
 		spans := withoutMerged(spansIn(lineage, f.spans))
 		if f.overlaps != nil {
-			if err := f.findForks(ctx, lineage, spans, oldest-1); err != nil {
+			if err := f.findForks(ctx, lineage, spans); err != nil {
 				return nil, err
 			}
 		}
@@ -297,7 +302,8 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		}
 		first := bases[slices.IndexFunc(bases, func(b Base) bool { return b.Revision == w.First })]
 		w.RestorableBefore = GapBefore(first, w.First-w.MissingBefore).Restorable
-		w.ForkBefore, w.ForkAfter = f.forkIn(lineage, w.First-w.MissingBefore, w.First-1), f.forkIn(lineage, w.Last+1, w.BrokenUpTo)
+		w.ForkBefore, w.ForkAfter = f.forkIn(lineage, w.First-w.MissingBefore, w.First-1), cmp.Or(w.ForkAfter, f.forkIn(lineage, w.Last+1, w.BrokenUpTo))
+		f.noteUncompared(&w)
 		some = append(some, w)
 	}
 	if len(some) > 0 {
@@ -351,6 +357,11 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		if segments, err = (&Log{Repository: f.repo, ClusterID: f.clusterID}).readSpan(ctx, last.name); err != nil {
 			return err
 		}
+	}
+	if f.isOtherHistory(w, segments[len(segments)-1]) {
+		w.BrokenUpTo, w.ForkAfter = max(w.BrokenUpTo, w.Last), f.forkIn(w.Lineage, 1, w.First)
+		w.Last, w.Bases = w.First, w.Bases[:1]
+		return nil
 	}
 	end := &Mark{Revision: w.First, To: w.To}
 	for _, m := range segments {

@@ -30,8 +30,12 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 		return
 	}
 	var h *archive.History
+	log := repository.TrustedLog(a.Repository, cluster, lineage)
+	if err == nil && end > base.LatestRevision() {
+		err = log.CheckJoint(ctx, base.LatestRevision())
+	}
 	if err == nil {
-		h, err = repository.TrustedLog(a.Repository, cluster, lineage).Check(ctx, base.LatestRevision(), end)
+		h, err = log.Check(ctx, base.LatestRevision(), end)
 	}
 	switch {
 	case err == nil:

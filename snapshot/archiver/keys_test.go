@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"strings"
 	"testing"
+	"time"
 
 	"aead.dev/minisign"
 	"filippo.io/age"
@@ -138,4 +139,19 @@ func TestARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
 	r.checkBases("after unsigned changes", 3)
 	sign()
 	r.checkBases("with another key", 4)
+}
+
+func TestOnlyABaseThatTheLogCannotReplaceIsRequired(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.checkBases("at first", 1)
+	r.BaseEvery = time.Nanosecond
+	r.checkBases("on schedule", 2)
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	r.BaseEvery, r.Save.Recipients = 0, []age.Recipient{id.Recipient()}
+	r.checkBases("with another recipient", 3)
+	if all := r.bases(); all[1].Writer.Required || !all[2].Writer.Required {
+		t.Errorf("%+v and %+v; want that only the last base is required", all[1].Writer, all[2].Writer)
+	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
@@ -87,6 +88,8 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
 	repository.RefreshIndex(t.Context(), r.Repository, saved.Manifest.ClusterID)
+	_, err = retention.Prune(t.Context(), r.Repository, retention.PruneOptions{Policy: retention.Policy{Last: 3}, Now: time.Now, Force: true})
+	fail(t, err)
 	opts, before, resumed := r.Options, len(proxy.Requests()), []string(nil)
 	opts.Once, opts.Report = true, func(e archiver.Event) {
 		if strings.HasPrefix(e.Text, "continuing the log") {
@@ -94,7 +97,7 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 		}
 	}
 	if fail(t, archiver.Run(t.Context(), opts)); len(resumed) == 0 || len(resumed) > 3 {
-		t.Errorf("after another backup, resumed with %d requests, want at most 3: %q", len(resumed), resumed)
+		t.Errorf("after another backup and pruning, resumed with %d requests, want at most 3: %q", len(resumed), resumed)
 	}
 }
 

@@ -126,7 +126,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, repo store.Store, latest *r
 		if a.end.Origin == end.Origin {
 			a.end.RaftOffset = end.RaftOffset
 		}
-		if newest == nil && a.end.First < end.First && idle.IsPruned(ctx, a.Repository) && !a.watchProvesEnd(ctx) {
+		if newest == nil && a.end.First < end.First && idle.IsPruned(ctx, repo) && !a.watchProvesEnd(ctx) {
 			a.end, a.unsure, a.skipped = &end, true, true // the gap begins after the pruned revisions
 		}
 	}

@@ -94,6 +94,13 @@ func (s *state) due(now time.Time, every time.Duration) string {
 	return ""
 }
 
+// requiresBase reports whether the latest base and the log cannot replace a new base.
+func (s *state) requiresBase() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.why != "" || s.auth.ChangedSince(s.baseAuth)
+}
+
 // resume sets the end of the log, and the latest base.
 func (s *state) resume(end follower.Position, base *repository.Manifest) {
 	s.mu.Lock()

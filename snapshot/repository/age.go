@@ -132,6 +132,9 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 			if w.BrokenUpTo > 0 {
 				f.Notes = append(f.Notes, w.Break())
 			}
+			if w.Doubt != "" {
+				f.Notes = append(f.Notes, w.Doubt)
+			}
 		}
 	}
 }

@@ -2,16 +2,13 @@ package repository
 
 import (
 	"context"
-	"encoding/base64"
 	"io"
 	"path"
 	"sync"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
-
-// signatureMetadata is the name under which the metadata of a record has a copy of its signature, in Base64.
-const signatureMetadata = "Etcdkit-Signature"
 
 // attached is a store that answers a request for a signature with the copy in the metadata of its record. It serves one command.
 type attached struct {
@@ -32,12 +29,12 @@ func (s *attached) Get(ctx context.Context, key string) (io.ReadCloser, int64, e
 	if err != nil || !isRecord(key) {
 		return body, size, err
 	}
-	signature, _ := base64.StdEncoding.DecodeString(store.Metadata(body, signatureMetadata)) // a damaged copy fails the check
+	signature := archive.AttachedSignature(body)
 	record, err := readBody(body, size, key, MaxManifest)
 	if err != nil {
 		return nil, 0, err
 	}
-	if !s.isListed(key, record, signature) || s.signing.check(path.Base(key), record, signature) != nil {
+	if !archive.IsIdle(key) && !s.isListed(key, record, signature) || s.signing.check(path.Base(key), record, signature) != nil {
 		signature = nil
 	}
 	s.mu.Lock()

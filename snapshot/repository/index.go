@@ -182,6 +182,14 @@ func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error
 			return err
 		}
 	}
+	for _, o := range withoutIdle {
+		if !archive.IsPrunedRecord(o.Key) {
+			continue
+		}
+		if _, err := readSmall(ctx, x, o.Key); err != nil && isFatal(ctx, err) { // a run that starts may need it
+			return err
+		}
+	}
 	if _, err := l.lastSeen(ctx, time.Now()); err != nil && isFatal(ctx, err) {
 		return err
 	}

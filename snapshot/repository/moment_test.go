@@ -311,7 +311,7 @@ func TestTheLogCountsForTheAge(t *testing.T) {
 		"a complete log":             {nil, 40, ""},
 		"older backups are not read": {func(l *timeline) { l.failToRead(20) }, 40, ""},
 		"idle since its end":         {func(l *timeline) { l.idleUntil(55) }, 55, ""},
-		"a gap after the backup":     {func(l *timeline) { l.loseSegments(31) }, 30, "the revisions 31 to 40 cannot be restored"},
+		"a gap after the backup":     {func(l *timeline) { l.loseSegments(31) }, 30, "revisions 31 to 40 cannot be restored"},
 		"a log of another lineage":   {func(l *timeline) { l.backup(30).Lineage = "new" }, 30, ""},
 		"an unreadable end":          {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the log could not be read"},
 	} {

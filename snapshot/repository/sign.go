@@ -3,12 +3,10 @@ package repository
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -236,10 +234,7 @@ func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.
 			return 0, fmt.Errorf("check the stored signature: %w", err)
 		}
 	}
-	metadata := map[string]string{signatureMetadata: base64.StdEncoding.EncodeToString(signature)}
-	maps.Copy(metadata, opts.Metadata)
-	opts.Metadata = metadata
-	return s.Store.Put(ctx, key, bytes.NewReader(raw), opts)
+	return s.Store.Put(ctx, key, bytes.NewReader(raw), archive.AttachSignature(opts, signature))
 }
 
 // Get opens an object. It reads a record and its signature completely, and returns the
@@ -248,9 +243,17 @@ func (s *signed) Get(ctx context.Context, key string) (io.ReadCloser, int64, err
 	if !s.Trusting() || !isRecord(key) {
 		return s.Store.Get(ctx, key)
 	}
-	raw, err := readObject(ctx, s.Store, key, MaxManifest)
+	body, size, err := s.Store.Get(ctx, key)
 	if err != nil {
 		return nil, 0, err
+	}
+	raw, err := readBody(body, size, key, MaxManifest)
+	if err != nil {
+		return nil, 0, err
+	}
+	// A run that is killed while it replaces the Idle leaves the old one beside the new signature.
+	if archive.IsIdle(key) && s.check(path.Base(key), raw, archive.AttachedSignature(body)) == nil {
+		return bodyOf(raw)
 	}
 	signature, err := readObject(ctx, s.Store, key+SignatureSuffix, maxSignature)
 	if err := s.checkRead(path.Base(key), raw, signature, err); err != nil {

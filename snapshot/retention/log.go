@@ -48,8 +48,26 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 			}
 		}
 		d.keepForLog(append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)...)
+		d.keepIrreplaceable(ctx, all, w, first)
 	}
-	return d.keepBeforeGap(all, isOld, upTo), nil
+	return d.keepBeforeGap(all, isOld, upTo), context.Cause(ctx)
+}
+
+// keepIrreplaceable keeps each backup after the first kept one of a window, unless the kept backup before it and the log can replace it.
+// A window only shows that the names of the segments continue each other.
+func (d *decider) keepIrreplaceable(ctx context.Context, all []*repository.Backup, w archive.Window, first string) {
+	log := &archive.Log{Repository: d.Repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
+	var kept *repository.Backup
+	for _, name := range w.Bases[slices.Index(w.Bases, first):] { // sorted by revision
+		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
+		isDoomed := slices.ContainsFunc(d.decisions, func(decision *Decision) bool { return decision.Backup.Name == name && !decision.Keep })
+		if isDoomed && kept != nil && !b.Writer.Required && log.Connects(ctx, kept.EarliestRevision(), b.LatestRevision()) {
+			continue
+		}
+		if kept = b; isDoomed {
+			d.keepForLog(name)
+		}
+	}
 }
 
 // olderThan returns a function that reports whether a backup was complete at a time. The log must agree: a backup from a clock

@@ -86,6 +86,11 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 			return p, err
 		}
 	}
+	for _, trimmed := range p.Logs {
+		if trimmed.Deleted {
+			repository.RefreshIndex(ctx, repo, trimmed.ClusterID)
+		}
+	}
 	left, _, err := Clean(ctx, l, CleanOptions{Runs: opts.Runs, StaleAfter: opts.StaleAfter, Now: opts.Now, DryRun: opts.DryRun, Force: opts.Force, own: opts.Own})
 	p.Leftovers = append(p.Leftovers, left...)
 	return p, err

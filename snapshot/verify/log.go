@@ -130,10 +130,18 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	start := v.opts.Now()
 	link := &Link{From: from.Name, Revision: revision}
 	var err error
-	if to == nil {
+	if to != nil {
+		link.To = to.Name
+	}
+	if revision > from.LatestRevision() {
+		err = v.log.CheckJoint(ctx, from.LatestRevision())
+	}
+	switch {
+	case err != nil:
+	case to == nil:
 		link.Detail, err = v.readToEnd(ctx, from, revision)
-	} else {
-		link.To, v.read = to.Name, to
+	default:
+		v.read = to
 		link.Detail, err = v.compare(ctx, from, to, revision)
 	}
 	switch {
