@@ -10,15 +10,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
+	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 )
 
 // A load balancer could send another connection to another member.
@@ -108,11 +111,45 @@ func TestDefragReportsTheSizesOfTheMemberThatItHasDefragmented(t *testing.T) {
 }
 
 // The members advertise a port at which nothing listens.
-func TestASaveOfTheClusterFallsBackToTheLoadBalancer(t *testing.T) {
+func TestASaveOfTheClusterWorksThroughALoadBalancer(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2"}})
 	file := filepath.Join(t.TempDir(), "backup.db")
 	if code, _, errs := run(t, "etcdkit", "snapshot", "save", file, "--cluster", "--endpoints", startBalancer(t, servers.Endpoints())); code != 0 {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
+}
+
+// The members advertise ports at which nothing listens. Upstream's client is the oracle for the quorum.
+func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}})
+	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, health.Options{Timeout: 3 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
+	check := func() health.Report {
+		report, _ := health.Check(t.Context(), healthtest.Doors(), endpoints, opts)
+		opts.Previous = &report.Facts
+		return report
+	}
+	if report := check(); !report.HasBalancer() {
+		t.Fatalf("no load balancer: %+v", report.Problems)
+	}
+	servers.Members[2].Pause()
+	client := etcdtest.Client(t, servers.Endpoints()[0])
+	etcdtest.Until(t, "a write without the third member", func(ctx context.Context) bool {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_, err := client.Put(ctx, "a", "1")
+		return err == nil
+	})
+	for range 4 {
+		if report := check(); report.Verdict != health.Degraded || health.Hidden(report.Facts) == "" {
+			t.Fatalf("%s, want a degraded cluster with quorum: %+v", report.Verdict, report.Problems)
+		}
+	}
+	servers.Members[1].Kill()
+	servers.Members[2].Kill()
+	etcdtest.Until(t, "the loss of quorum", func(context.Context) bool {
+		report := check()
+		return report.Verdict == health.Unhealthy && strings.Contains(health.Stalled(report.Facts), "quorum is probably lost")
+	})
 }

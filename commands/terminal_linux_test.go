@@ -139,6 +139,35 @@ func TestCtrlCOfAWatchIsNoError(t *testing.T) {
 	}
 }
 
+// A person can start another watch. A script must not wait for events that never come.
+func TestAnInteractiveWatchReportsThatItWasCancelled(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for _, line := range []string{"put a 1", "put a seen", "compaction 3"} {
+		if err := program(t, "etcdkit", endpoint, line).Run(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	script := program(t, "etcdkit", endpoint, "watch -i")
+	script.Stdin = strings.NewReader("watch a --rev 1\n")
+	if out, _ := script.CombinedOutput(); script.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "--rev 3") {
+		t.Errorf("in a pipe: exit code %d:\n%s", script.ProcessState.ExitCode(), out)
+	}
+	cmd := program(t, "etcdkit", endpoint, "watch -i")
+	term := pty.Start(t, 200, cmd)
+	term.Wait("> ")
+	for line, answer := range map[string]string{"watch": "missing argument <key>", "watch a --rev x": "whole number", "watch a --rev 1": "watch from there with --rev 3"} {
+		term.Type(line + "\r")
+		term.Wait(answer)
+	}
+	term.Type("watch a --rev 3\r")
+	term.Wait("seen")
+	term.Type("\x04")
+	if text, err := term.End(), cmd.Wait(); err != nil {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
+
 // program returns a command line of one of the programs, as a process.
 func program(t *testing.T, name, endpoints, line string) *exec.Cmd {
 	t.Helper()

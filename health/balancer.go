@@ -7,6 +7,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+// behindBalancerNext is the next step if a member behind a load balancer fails.
+const behindBalancerNext = "check on each host that etcd runs and reaches the other members; to find the failed ones, pass the address of each member with --endpoints"
+
 // balancerNext is the next step if this host reaches the members only through a load balancer.
 const balancerNext = "pass the address of each member with --endpoints, or run this command on a host that can reach the members directly"
 
@@ -72,6 +75,17 @@ func (p *probe) asBalancer(cluster uint64) *probe {
 		client = &identifiedClient{own.Client, own.url, who}
 	}
 	return &probe{Member: Member{Endpoint: p.Endpoint, Balancer: true, Reachable: true, Status: p.Status}, who: who, client: client}
+}
+
+// markBalancers keeps the answer of a known load balancer from counting as that of a member, in a check without a member list. f can be nil.
+func (f *Facts) markBalancers(probes []*probe) []*probe {
+	probes = slices.Clone(probes)
+	for i, p := range probes {
+		if p.Reachable && f.hasBalancerAt(p.Endpoint) {
+			probes[i] = p.asBalancer(p.who.cluster)
+		}
+	}
+	return probes
 }
 
 // hadBalancer reports whether an earlier check has found a load balancer. f can be nil.

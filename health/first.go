@@ -55,7 +55,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 			first.balancers = append(slices.Clip(first.balancers), m.Endpoint)
 		}
 	}
-	first.findBump(f.Listed())
+	first.findBump(f.Members)
 	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
@@ -79,13 +79,13 @@ func (first *firstCluster) findBump(members []Member) {
 	var slowest *Status
 	for _, m := range members {
 		now, before := m.Status, first.slowest
-		if now == nil || now.Applied == 0 {
+		if now == nil || now.Applied == 0 || !m.Listed && !m.Balancer {
 			continue
 		}
-		if before != nil && now.Revision > first.revision {
+		if before != nil && now.Revision > max(first.revision, before.Revision) {
 			entries := int64(max(now.Index, now.Applied)) - int64(before.Applied)
 			if entries < 0 || now.Revision-before.Revision > entries+inFlight { // one entry creates at most one revision
-				first.bumpedFrom = cmp.Or(first.bumpedFrom, first.revision)
+				first.bumpedFrom = cmp.Or(first.bumpedFrom, max(first.revision, before.Revision))
 			}
 		}
 		if slowest == nil || now.Applied < slowest.Applied {

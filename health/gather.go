@@ -122,6 +122,8 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	list := newestList(given)
 	if list != nil {
 		probes = opts.Previous.withoutFormerMembers(attach(ctx, doors, given, list, opts))
+	} else {
+		probes = opts.Previous.markBalancers(given)
 	}
 	if i := slices.IndexFunc(slices.Concat(given, probes), func(p *probe) bool { return p.final != nil }); i >= 0 {
 		return facts, slices.Concat(given, probes)[i].final

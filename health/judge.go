@@ -155,13 +155,14 @@ func (j *judge) leader() {
 		if m.Status == nil {
 			continue
 		}
-		if m.Status.LeaderID == 0 {
-			if !j.lost {
-				j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
-			}
-			continue
+		switch {
+		case m.Status.LeaderID != 0:
+			leaders[m.Status.LeaderID] = append(leaders[m.Status.LeaderID], m.Label())
+		case m.Balancer && m.Reads.served():
+			j.find(Warning, m.Label(), KindLeader, behindBalancerNext, "a member behind this load balancer has no leader: its clients get errors or old data")
+		case !j.lost && !m.Balancer: // the reads of a load balancer have a problem of their own
+			j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
 		}
-		leaders[m.Status.LeaderID] = append(leaders[m.Status.LeaderID], m.Label())
 	}
 	if len(leaders) > 1 {
 		var views []string

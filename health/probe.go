@@ -44,7 +44,7 @@ func (p *probe) gap(c Kind, format string, args ...any) {
 func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
-	client, err := doors.Dial(ctx, p.Endpoint)
+	client, err := p.dial(ctx, doors, opts)
 	if other, ok := errors.AsType[*UnexpectedClusterError](err); ok && (p.FromList || opts.Previous != nil && opts.Previous.first != nil) {
 		err = &OtherMemberError{URL: p.Endpoint, Cluster: other.Got}
 	}
@@ -86,6 +86,14 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 		return
 	}
 	p.list = list
+}
+
+// dial opens a client. An endpoint of the caller may be a load balancer, unless an earlier check has found a member there.
+func (p *probe) dial(ctx context.Context, doors Doors, opts Options) (Client, error) {
+	if before := opts.Previous; p.FromList || before != nil && before.hasMemberAt(p.Endpoint) && !before.hasBalancerAt(p.Endpoint) {
+		return doors.Dial(ctx, p.Endpoint)
+	}
+	return dialHedged(ctx, doors, p.Endpoint, opts.timeout())
 }
 
 // explain stores the cause of a failed answer, and the next step.

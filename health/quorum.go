@@ -136,12 +136,15 @@ func LostQuorum(facts Facts) (why, next string) {
 }
 
 // Stalled describes a cluster in which enough voters answer but too few serve reads, as during an
-// election. The number of voters that are alive would suggest that the others have stopped. It
-// returns "" for any other cluster.
+// election. The number of voters that are alive would suggest that the others have stopped. It also
+// describes a load balancer that serves no reads. It returns "" for any other cluster.
 func Stalled(facts Facts) string {
 	v := VotingOf(facts.Members)
 	answering := v.Voters - v.Unseen
 	failed := slices.ContainsFunc(facts.Members, func(m Member) bool { return m.Reads != nil && m.Reads.Error != "" })
+	if failed && facts.HasBalancer() && !ReadsServed(facts) {
+		return "quorum is probably lost: reads through the load balancer fail"
+	}
 	if v.Serves() || answering < v.Quorum() || !failed {
 		return ""
 	}

@@ -35,6 +35,9 @@ func recall(members []Member, gaps []Gap, previous *Facts) []Member {
 
 // answersAs reports whether the result of asking an endpoint is about m. Without an ID in the result, the endpoint decides.
 func (m Member) answersAs(result Member) bool {
+	if result.Balancer {
+		return false
+	}
 	if result.Reachable && result.ID != 0 {
 		return result.ID == m.ID
 	}
@@ -47,7 +50,7 @@ func (m Member) isAt(endpoint string) bool {
 
 // isStranger reports whether an endpoint has answered, but not as a member in the list of f.
 func (f *Facts) isStranger(m Member) bool {
-	return m.Reachable && !slices.ContainsFunc(f.Listed(), func(old Member) bool { return old.answersAs(m) })
+	return m.Reachable && !m.Balancer && !slices.ContainsFunc(f.Listed(), func(old Member) bool { return old.answersAs(m) })
 }
 
 // withoutFormerMembers removes the silent endpoints of known members that have left the member list. f can be nil.

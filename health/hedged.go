@@ -1,0 +1,136 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// hedgedTries is the most connections over which one request is sent. They are spread over its time limit.
+const hedgedTries = 5
+
+// hedged is a client of an endpoint that may be a load balancer. If an answer is late, it repeats the request over a new connection,
+// which can lead to a member that does not hang.
+type hedged struct {
+	dial  func(context.Context) (Client, error)
+	delay time.Duration // between two tries
+
+	mu     sync.Mutex
+	client Client   // the last one that has answered; nil before the first
+	opened []Client // nil after Close
+}
+
+// dialHedged is doors.Dial for an endpoint that may be a load balancer.
+func dialHedged(ctx context.Context, doors Doors, endpoint string, timeout time.Duration) (Client, error) {
+	h := &hedged{delay: timeout / hedgedTries, opened: []Client{}}
+	h.dial = func(ctx context.Context) (Client, error) { return doors.Dial(ctx, endpoint) }
+	if _, err := h.send(ctx, func(context.Context, Client) (any, error) { return nil, nil }); err != nil { //nolint:nilnil // only connects
+		_ = h.Close() // no request was sent
+		return nil, err
+	}
+	return h, nil
+}
+
+// send returns the first answer, or the failure of the first try. A refusal is an answer.
+func (h *hedged) send(ctx context.Context, request func(context.Context, Client) (any, error)) (any, error) {
+	type answer struct {
+		client Client
+		value  any
+		err    error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	answers := make(chan answer, hedgedTries)
+	try := func(client Client, isFirst bool) {
+		a := answer{client: client}
+		if client == nil {
+			a.client, a.err = h.open(ctx)
+		}
+		if a.err == nil {
+			a.value, a.err = request(ctx, a.client)
+		}
+		if isFirst || a.err == nil || a.client != nil && Denied(a.err) {
+			answers <- a
+		}
+	}
+	go try(h.current(nil), true)
+	for tries := 1; ; tries++ {
+		var next <-chan time.Time
+		if tries < hedgedTries {
+			next = time.After(h.delay)
+		}
+		select {
+		case a := <-answers:
+			h.current(a.client)
+			return a.value, a.err
+		case <-next:
+			go try(nil, false)
+		}
+	}
+}
+
+// current returns the client for the next request. It first replaces it, unless the argument is nil.
+func (h *hedged) current(replacement Client) Client {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if replacement != nil {
+		h.client = replacement
+	}
+	return h.client
+}
+
+// open returns a new client, which Close closes.
+func (h *hedged) open(ctx context.Context) (Client, error) {
+	client, err := h.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.opened == nil {
+		return nil, errors.Join(context.Canceled, client.Close())
+	}
+	h.opened = append(h.opened, client)
+	return client, nil
+}
+
+func (h *hedged) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	answer, err := h.send(ctx, func(ctx context.Context, c Client) (any, error) { return c.Get(ctx, key, opts...) })
+	r, _ := answer.(*clientv3.GetResponse)
+	return r, err
+}
+
+func (h *hedged) MemberList(ctx context.Context, opts ...clientv3.OpOption) (*clientv3.MemberListResponse, error) {
+	answer, err := h.send(ctx, func(ctx context.Context, c Client) (any, error) { return c.MemberList(ctx, opts...) })
+	r, _ := answer.(*clientv3.MemberListResponse)
+	return r, err
+}
+
+func (h *hedged) Status(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	answer, err := h.send(ctx, func(ctx context.Context, c Client) (any, error) { return c.Status(ctx, endpoint) })
+	r, _ := answer.(*clientv3.StatusResponse)
+	return r, err
+}
+
+// HashKV is never repeated, because it blocks writes.
+func (h *hedged) HashKV(ctx context.Context, endpoint string, revision int64) (*clientv3.HashKVResponse, error) {
+	return h.current(nil).HashKV(ctx, endpoint, revision)
+}
+
+// AlarmList is never repeated, because it adds an entry to the log of raft.
+func (h *hedged) AlarmList(ctx context.Context) (*clientv3.AlarmResponse, error) {
+	return h.current(nil).AlarmList(ctx)
+}
+
+func (h *hedged) Close() (err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, client := range h.opened {
+		err = errors.Join(err, client.Close())
+	}
+	h.opened = nil
+	return err
+}
