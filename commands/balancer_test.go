@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"path/filepath"
@@ -152,4 +153,15 @@ func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 		report := check()
 		return report.Verdict == health.Unhealthy && strings.Contains(health.Stalled(report.Facts), "quorum is probably lost")
 	})
+}
+
+// Each request of the check reaches the next member.
+func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
+	t.Parallel()
+	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
+	opts := health.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
+	report, _ := health.Check(t.Context(), healthtest.Doors(), []string{"http://" + startBalancer(t, endpoints)}, opts)
+	if report.Verdict != health.Degraded || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {
+		t.Errorf("%s, want a warning about the load balancer: %+v", report.Verdict, report.Problems)
+	}
 }

@@ -14,17 +14,17 @@ import (
 // firstCluster is the cluster that a repeated check has seen first. A member that has lost its disk can look like a
 // healthy cluster, so later checks are compared with this one.
 type firstCluster struct {
-	id         uint64
-	members    []Member          // the last known ones
-	strangers  []string          // silent endpoints of the caller that belonged to no member; they may have the data
-	splitOff   []string          // endpoints of voters that have left the list together, and may still run
-	balancers  []string          // endpoints at which several members have answered
-	revision   int64             // the highest one that a member has reported
-	fellTo     int64             // a lower one that a later linearizable read has returned, else 0
-	seenAt     map[string]uint64 // the last member that has answered at each endpoint
-	latest     int64             // the one that the last read has returned
-	slowest    *Status           // of the member that had applied the fewest entries
-	bumpedFrom int64             // the revision before a restore that has bumped it, else 0
+	id            uint64
+	members       []Member          // the last known ones
+	strangers     []string          // silent endpoints of the caller that belonged to no member; they may have the data
+	splitOff      []string          // endpoints of voters that have left the list together, and may still run
+	balancers     []string          // endpoints at which several members have answered
+	revision      int64             // the highest one that a member has reported
+	fellTo        int64             // a lower one that a later linearizable read has returned, else 0
+	seenAt        map[string]uint64 // the last member that has answered at each endpoint
+	latest        int64             // the one that the last read has returned
+	slowest       *Status           // of the member that had applied the fewest entries
+	restoredAfter int64             // the last revision before a restore that did not lower it, else 0
 }
 
 // keepFirst sets the first cluster. previous can be nil.
@@ -55,7 +55,7 @@ func (f *Facts) keepFirst(previous *Facts) {
 			first.balancers = append(slices.Clip(first.balancers), m.Endpoint)
 		}
 	}
-	first.findBump(f.Members)
+	first.findRestore(f.Members)
 	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
 	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
@@ -73,8 +73,8 @@ func (f *Facts) keepFirst(previous *Facts) {
 	first.seenAt, f.first = seenAt, &first
 }
 
-// findBump notices a revision that has risen by more than the log of raft. It must be called before the revision is updated.
-func (first *firstCluster) findBump(members []Member) {
+// findRestore notices a revision that has risen by more than the log of raft, as after a restore with a bump. It must be called before the revision is updated.
+func (first *firstCluster) findRestore(members []Member) {
 	const inFlight = 10_000 // a status does not read the revision and the indexes at the same time
 	var slowest *Status
 	for _, m := range members {
@@ -85,7 +85,7 @@ func (first *firstCluster) findBump(members []Member) {
 		if before != nil && now.Revision > max(first.revision, before.Revision) {
 			entries := int64(max(now.Index, now.Applied)) - int64(before.Applied)
 			if entries < 0 || now.Revision-before.Revision > entries+inFlight { // one entry creates at most one revision
-				first.bumpedFrom = cmp.Or(first.bumpedFrom, max(first.revision, before.Revision))
+				first.restoredAfter = cmp.Or(first.restoredAfter, max(first.revision, before.Revision))
 			}
 		}
 		if slowest == nil || now.Applied < slowest.Applied {
@@ -175,9 +175,9 @@ func (j *judge) sameCluster() {
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {
 		j.lostRevisions(first)
-	} else if first != nil && first.bumpedFrom > 0 {
+	} else if first != nil && first.restoredAfter > 0 {
 		j.find(Warning, "", KindMembers, "if you have restored the cluster, start this command again",
-			"the cluster was restored from a backup after revision %d: its revision was bumped, and changes after the backup are lost", first.bumpedFrom)
+			"the cluster was restored from a backup after revision %d: any changes after that backup are lost", first.restoredAfter)
 	}
 	for _, o := range j.facts.others {
 		j.find(Critical, "", KindMembers, "find out which cluster has the data, because one may have started with an empty disk; otherwise, check --endpoints",

@@ -33,6 +33,8 @@ func (j *judge) member(m Member) {
 func (j *judge) reads(m Member) {
 	switch {
 	case m.Reads == nil, j.lost && m.Listed:
+	case m.Reads.elsewhere && j.opts.Only:
+		j.find(Warning, m.Label(), KindReach, balancerNext, "another member has answered the read, so the endpoint is probably a load balancer")
 	case m.Reads.Error != "" && m.Balancer:
 		j.find(Critical, m.Label(), KindReads, behindBalancerNext, "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.Error != "" && !j.lost && m.Status != nil && m.Status.LeaderID == 0: // reported with its cause

@@ -30,7 +30,7 @@ func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now tim
 		if ctx.Err() != nil {
 			break
 		}
-		_ = repository.UpdateIndex(ctx, to, id) // it only saves requests
+		_, _ = repository.UpdateIndex(ctx, to, id) // it only saves requests
 	}
 	return all, errors.Join(failed...)
 }

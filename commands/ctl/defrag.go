@@ -190,7 +190,9 @@ func (t *tree) defragLine(good, bad io.Writer, d defragged) {
 		fmt.Fprintf(good, "Skipped etcd member[%s]: etcd does not defragment learners\n", d.Endpoint)
 		return
 	}
-	if d.OK && t.OutTTY && !t.upstream() {
+	if forPeople := t.OutTTY && !t.upstream(); forPeople && !d.OK { // the error of the command has the cause
+		output.Text(bad, 0, fmt.Sprintf("Failed to defragment %s after %s", d.Endpoint, output.Duration(d.took)))
+	} else if forPeople {
 		output.Text(good, 0, strings.TrimSuffix(fmt.Sprintf("Defragmented %s in %s; %s", d.Endpoint, output.Duration(d.took), d.sizes()), "; "))
 	} else if d.OK {
 		line := fmt.Sprintf("Finished defragmenting etcd member[%s]. took %s", d.Endpoint, d.took)

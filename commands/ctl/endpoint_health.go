@@ -299,7 +299,9 @@ func (t *tree) healthResult(all []endpointHealth) result {
 // healthSimple writes one line per endpoint. Under upstream's name, the lines of
 // unhealthy endpoints go to standard error.
 func (t *tree) healthSimple(w io.Writer, all []endpointHealth) {
+	firstWith := map[string]string{} // by cause
 	for _, h := range all {
+		cause := strings.TrimPrefix(h.Error, h.Endpoint+": ")
 		switch {
 		case h.learner != "":
 			healthLine(w, h.Endpoint, "healthy", "the learner "+h.learner)
@@ -313,8 +315,11 @@ func (t *tree) healthSimple(w io.Writer, all []endpointHealth) {
 			output.Text(w, 2, h.Endpoint+" was not judged: "+h.Error)
 		case deniedHealth(h.err):
 			output.Text(w, 2, h.Endpoint+" has unknown health: it refused to answer: "+h.Error)
+		case firstWith[cause] != "" && output.IsScreen(w):
+			healthLine(w, h.Endpoint, "unhealthy", "same cause as "+firstWith[cause])
 		default:
-			healthLine(w, h.Endpoint, "unhealthy", strings.TrimPrefix(h.Error, h.Endpoint+": "))
+			firstWith[cause] = h.Endpoint
+			healthLine(w, h.Endpoint, "unhealthy", cause)
 		}
 	}
 }

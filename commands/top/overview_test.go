@@ -59,7 +59,7 @@ func TestAProblemIsShownWholeBeforeTheCharts(t *testing.T) {
 func TestADeadPeerHasNoRoundTrip(t *testing.T) {
 	t.Parallel()
 	d := cluster()
-	if got := strings.Join(d.trips(0), ", "); got != "control-1 800 µs" {
+	if got := strings.Join(d.trips(0), ", "); got != "800 µs to control-1" {
 		t.Error(got)
 	}
 }

@@ -250,10 +250,11 @@ func operation(member cell, o live.Operation) []cell {
 	}
 }
 
-// trips lists the round trip times from the member with this index to its peers, the longest first.
+// trips lists the round trip times from the member with this index to its peers, the longest first. A narrow
+// column cuts the end, so each time precedes its name.
 func (d Data) trips(i int) (all []string) {
 	for _, t := range d.peerTrips(i) {
-		all = append(all, t.peer+" "+output.Seconds(t.p99))
+		all = append(all, output.Seconds(t.p99)+" to "+t.peer)
 	}
 	return all
 }

@@ -128,7 +128,9 @@ func TestASignedWeekNeedsFewRequests(t *testing.T) {
 	for back := range int64(3) { // a paused run has stored some revisions again
 		second(t, w.repo, w.next.First-10*back-9, w.next.First-10*back-6, archive.End)
 	}
-	fail(t, repository.UpdateIndex(t.Context(), w.repo, cluster))
+	if forked, err := repository.UpdateIndex(t.Context(), w.repo, cluster); err != nil || forked {
+		t.Fatalf("found a fork: %t, %v", forked, err)
+	}
 	w.addSegments(w.repo, 4, 30*time.Second)
 	w.check("with signatures", w.repo, w.next.First-1)
 	w.check("without signatures", w.plain, w.next.First-1)
@@ -149,7 +151,9 @@ func TestListAndAgeShowAFork(t *testing.T) {
 		if err == nil || f.LogRevision != 14 || !strings.Contains(fmt.Sprint(f.Notes), "different changes from revision 15") {
 			t.Errorf("%s an index: %+v, %v; want an archive that is too old", index, f, err)
 		}
-		fail(t, repository.UpdateIndex(t.Context(), w.repo, cluster))
+		if forked, err := repository.UpdateIndex(t.Context(), w.repo, cluster); err != nil || !forked {
+			t.Errorf("%s an index: the update has found a fork: %t, %v", index, forked, err)
+		}
 	}
 }
 

@@ -283,7 +283,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if time.Now().After(nextCheck) {
+		if a.checkDue.Swap(false) || time.Now().After(nextCheck) {
 			a.merge(ctx)
 			a.checkRestorable(ctx)
 			nextCheck = time.Now().Add(untilMerge(a.Save.Now()))

@@ -65,6 +65,25 @@ func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	}
 }
 
+// The log has no time for the revisions that were written after the rollback, so the time selects the backup before it.
+func TestARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
+	t.Parallel()
+	r, lost := newForkedRig(t)
+	at := time.Now()
+	key := lost.ClusterID + "/" + lost.Name + repository.ManifestSuffix
+	fail(t, r.Repository.Delete(t.Context(), key)) // the archiver does not see this backup
+	r.once()
+	fail(t, repository.WriteRecord(t.Context(), r.Repository, key, lost))
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: at}})
+	fail(t, err)
+	defer o.Close()
+	opts := snapshottest.Single(filepath.Join(t.TempDir(), "restored"))
+	opts.ToRevision = o.Revision
+	if _, err = restore.Run(t.Context(), o.Source(), opts); !errors.Is(err, repository.ErrBase) {
+		t.Errorf("revision %d from %s: %v; want ErrBase", o.Revision, o.Name, err)
+	}
+}
+
 func TestABackupAtTheEndOfAnotherHistoryBeginsALineage(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

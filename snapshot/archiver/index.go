@@ -10,22 +10,25 @@ import (
 // indexEvery is the longest time until the index has what other programs have stored.
 const indexEvery = 5 * time.Minute
 
-// keepIndex updates the index as soon as the log has its first object, after each base, and once per indexEvery, until ctx is done.
+// keepIndex updates the index as soon as the log has its first object, on request, and once per indexEvery, until ctx is done.
 func (a *archiver) keepIndex(ctx context.Context) {
 	timer := time.NewTimer(min(indexEvery, a.Interval+2*time.Second))
 	defer timer.Stop()
-	for {
+	for requested := false; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
 			timer.Reset(indexEvery)
+			if !requested && !a.state.isActive() {
+				continue
+			}
+			requested = false
 		case <-a.indexDue:
-			timer.Reset(min(indexEvery, a.Interval+2*time.Second)) // the log after the base changes what a reader needs
+			requested = true
+			timer.Reset(min(indexEvery, a.Interval+2*time.Second)) // the next segment can change what a reader needs
 		}
-		if a.state.isActive() {
-			a.updateIndex(ctx)
-		}
+		a.updateIndex(ctx)
 	}
 }
 
@@ -43,7 +46,8 @@ func (a *archiver) updateIndex(ctx context.Context) {
 	if base == nil {
 		return
 	}
-	err := repository.UpdateIndex(ctx, a.Repository, base.ClusterID)
+	forked, err := repository.UpdateIndex(ctx, a.Repository, base.ClusterID)
+	a.checkDue.Store(forked)
 	failed := err != nil && ctx.Err() == nil
 	if failed && !a.indexFailed {
 		a.note("%v; it only saves requests, and you can delete it", err)

@@ -32,6 +32,8 @@ type outbox struct {
 
 	afterIdle atomic.Bool // an Idle may have been stored since the last segment
 
+	lastStored atomic.Pointer[archive.Manifest] // nil before the first segment
+
 	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
 	gaveUp  bool                         // the last upload of this run has failed
 
@@ -143,6 +145,9 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	}
 	if err := m.Store(ctx, checkedStore{o.Repository, awaitIdle}, bytes.NewReader(data)); err != nil {
 		return err
+	}
+	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state.isActive() { // another run may have these revisions, too
+		o.requestIndex()
 	}
 	return o.protect(ctx, m)
 }

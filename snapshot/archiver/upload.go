@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // lastUpload limits the upload of the spool at the end of a run.
@@ -24,6 +25,9 @@ func UploadSpool(ctx context.Context, o Options) {
 	out, err := openOutbox(ctx, a)
 	if err == nil {
 		err = out.close(ctx)
+		if m := out.lastStored.Load(); m != nil {
+			repository.RefreshIndex(ctx, a.Repository, m.ClusterID)
+		}
 	}
 	if err != nil {
 		a.warn("%v", err)

@@ -45,6 +45,8 @@ type Freshness struct {
 	LogMark     *archive.Mark `json:"-"` // LogEnd with the revision that it selects
 	Problems    []string      `json:"problems,omitempty"`
 	Notes       []string      `json:"notes,omitempty"` // wrong clocks and unreadable backups
+
+	broken bool // the log continues after LogRevision, but cannot be restored
 }
 
 // Age compares the age of the newest good backup with limit, and the age of the newest
@@ -129,7 +131,7 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 	for _, w := range windows {
 		if w.Lineage == newest.Lineage && slices.Contains(w.Bases, newest.Name) {
 			f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
-			if w.BrokenUpTo > 0 {
+			if f.broken = w.BrokenUpTo > 0; f.broken {
 				f.Notes = append(f.Notes, w.Break())
 			}
 			if w.Doubt != "" {
@@ -150,7 +152,11 @@ func ageAbove(age time.Duration, limit string) string {
 // blameArchive names the archive in the judgement of a backup that is too old although a log continues it.
 func (f *Freshness) blameArchive(j judged, now time.Time) judged {
 	if f.LogRevision > 0 && errors.Is(j.err, ErrTooOld) {
-		j.err = hint.With(j.err, "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository")
+		next := "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository"
+		if f.broken {
+			next = "the end of the log cannot be restored: save a new backup, or restart snapshot archive"
+		}
+		j.err = hint.With(j.err, "%s", next)
 		j.problem = fmt.Sprintf("the archive ended %s ago, at revision %d; the limit is %s",
 			ageAbove(now.Sub(f.LogEnd), output.Seconds(f.MaxSeconds)), f.LogRevision, output.Seconds(f.MaxSeconds))
 	}

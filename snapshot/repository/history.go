@@ -22,7 +22,7 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 	if err != nil || last == nil {
 		return err
 	}
-	if differs, err := r.log.Contradicts(ctx, last, r.base.LatestRevision()); !differs {
+	if differs, err := r.witness.Contradicts(ctx, last, r.base.LatestRevision()); !differs {
 		return err
 	}
 	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: revision %d differs", ErrBase, r.base.Name, last.Rev.Main),

@@ -130,15 +130,15 @@ func RefreshIndex(ctx context.Context, repo store.Store, cluster string) {
 	asking, cancel := context.WithTimeout(ctx, indexRequestTime)
 	defer cancel()
 	if _, err := repo.Stat(asking, indexKey(cluster)); err == nil {
-		_ = UpdateIndex(ctx, repo, cluster)
+		_, _ = UpdateIndex(ctx, repo, cluster)
 	}
 }
 
 // UpdateIndex stores the index of a cluster that has a log, if the stored one lacks a record. It does nothing in a folder,
-// where reading a record costs no request.
-func UpdateIndex(ctx context.Context, repo store.Store, cluster string) error {
+// where reading a record costs no request. forked reports whether it has found that the end of the log has two histories.
+func UpdateIndex(ctx context.Context, repo store.Store, cluster string) (forked bool, err error) {
 	if !store.IsS3(repo.URL()) {
-		return nil
+		return false, nil
 	}
 	if !IsSigning(repo) {
 		repo = WithoutSigning(repo)
@@ -146,9 +146,9 @@ func UpdateIndex(ctx context.Context, repo store.Store, cluster string) error {
 	x := newIndexed(Trusted(repo))
 	x.building = true
 	if err := x.update(ctx, cluster); err != nil {
-		return fmt.Errorf("update the index: %w", err)
+		return x.forked, fmt.Errorf("update the index: %w", err)
 	}
-	return nil
+	return x.forked, nil
 }
 
 // update stores what it has read even if the time is up, so that the next update gets further.
@@ -176,6 +176,7 @@ func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error
 		l.Logs[cluster] = log
 		found, err := l.contents(ctx)
 		if err == nil {
+			x.forked = len(found.Windows) > 0 && found.Windows[len(found.Windows)-1].ForkAfter != ""
 			err = found.FindUntimed(ctx)
 		}
 		if err != nil {

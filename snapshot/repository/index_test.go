@@ -58,7 +58,7 @@ func newIndexedWeek(t *testing.T) *indexedWeek {
 		w.must(repository.WriteRecord(t.Context(), w.trusting, indexedCluster+"/"+v.RecordName(), v))
 	}
 	w.must(archive.Idle{ClusterID: indexedCluster, Lineage: "a"}.Store(t.Context(), w.trusting))
-	w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster))
+	w.updateIndex(w.trusting)
 	return w
 }
 
@@ -67,6 +67,12 @@ func (w *indexedWeek) must(err error) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+}
+
+func (w *indexedWeek) updateIndex(repo store.Store) {
+	w.t.Helper()
+	_, err := repository.UpdateIndex(w.t.Context(), repo, indexedCluster)
+	w.must(err)
 }
 
 func (w *indexedWeek) put(key, content string) {
@@ -144,7 +150,7 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	}
 
 	before = len(w.proxy.Requests())
-	w.must(repository.UpdateIndex(t.Context(), w.plain, indexedCluster))
+	w.updateIndex(w.plain)
 	for _, r := range w.proxy.Requests()[before:] {
 		if r.Method != "GET" {
 			t.Errorf("%s %s, although nothing has changed", r.Method, r.URL)
@@ -155,7 +161,7 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	w.list(w.plain)
 	w.forge(index, w.keys[7], true)
 	w.list(w.trusting)
-	w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster))
+	w.updateIndex(w.trusting)
 	w.list(w.plain)
 
 	w.put(w.keys[3], "damaged")
@@ -164,10 +170,10 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	w.put(w.keys[6]+repository.SignatureSuffix, "forged")
 	for _, change := range []func(){
 		func() {},
-		func() { w.must(repository.UpdateIndex(t.Context(), w.trusting, indexedCluster)) },
+		func() { w.updateIndex(w.trusting) },
 		func() {
 			w.put(index, "damaged")
-			w.must(repository.UpdateIndex(t.Context(), lyingOnce{w.plain, w.keys[8], new(atomic.Bool)}, indexedCluster))
+			w.updateIndex(lyingOnce{w.plain, w.keys[8], new(atomic.Bool)})
 		},
 		func() { w.put(index, "damaged") },
 	} {
@@ -175,7 +181,7 @@ func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 		w.list(w.plain)
 		w.list(w.trusting)
 	}
-	if w.must(repository.UpdateIndex(t.Context(), w.plain, indexedCluster)); w.list(w.plain) > 10 {
+	if w.updateIndex(w.plain); w.list(w.plain) > 10 {
 		t.Error("a damaged index was not replaced")
 	}
 }
@@ -250,7 +256,7 @@ func TestResumingUsesTheIndexOfABucketWithoutChecksums(t *testing.T) {
 	t.Parallel()
 	w := newIndexedWeek(t)
 	repo := withoutChecksums{w.plain, ""}
-	w.must(repository.UpdateIndex(t.Context(), repo, indexedCluster))
+	w.updateIndex(repo)
 	before := len(w.proxy.Requests())
 	l, err := repository.ReadListing(t.Context(), repository.WithCurrentIndex(repo), indexedCluster)
 	if w.must(err); l.LatestBase(t.Context()) == nil || len(w.proxy.Requests())-before != 2 {

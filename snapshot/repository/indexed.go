@@ -22,6 +22,7 @@ type indexed struct {
 	resuming bool
 
 	overlaps archive.Overlaps // from the indexes, and from this command
+	forked   bool             // see UpdateIndex
 
 	mu      sync.Mutex
 	listed  map[string]store.Object // by key, as the last listings show them

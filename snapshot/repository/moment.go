@@ -48,6 +48,7 @@ type route struct {
 	spare    string           // source to suggest if base has another history than the log
 	revision int64            // to restore
 	log      *archive.Log     // nil if the backup contains the revision
+	witness  *archive.Log     // must not contradict the backup; nil if the backup alone says which state is meant
 	history  *archive.History // of log, up to revision
 	after    time.Time        // see Opened
 	at       time.Time        // when the cluster had certainly reached revision, zero if that is unknown
@@ -81,7 +82,10 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 	o.Revision, o.At, o.Auth, o.Notes = r.revision, r.at, r.auth, r.notes
 	o.After, o.Reached, o.Provisional = r.after, r.reached, r.provisional
 	if r.log != nil {
-		o.Changes, o.checkBase = r.log, r.checkBase
+		o.Changes = r.log
+	}
+	if r.witness != nil {
+		o.checkBase = r.checkBase
 	}
 	return o.withQuorumNote(), nil
 }
@@ -172,6 +176,9 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 	}
 	if m.RequiresLog() && !logOptional {
 		f.followUsers(ctx, r, m)
+	}
+	if r.witness = r.log; r.log == nil && !m.Time.IsZero() { // the cluster may have been rolled back between the backup and that time
+		r.witness = f.logOf(r.base)
 	}
 	if r.spare = f.spareBase(r); !m.RequiresLog() {
 		r.findTime(ctx)

@@ -32,7 +32,7 @@ type Source struct {
 	// Changes, if set, contains the changes after the snapshot. It is read if
 	// Options.ToRevision is later than the snapshot.
 	Changes ChangeLog
-	// CheckBase, if set, returns an error if the snapshot and Changes belong to different histories.
+	// CheckBase, if set, returns an error if the snapshot and its log belong to different histories.
 	CheckBase func(context.Context, *mvccdb.DB) error
 	// Revision is the expected revision of the snapshot, 0 if unknown. It lets a restore read
 	// Changes and the snapshot at the same time. A wrong value never changes the restored data.
