@@ -121,7 +121,7 @@ func TestAnOutageKeepsTheLastValues(t *testing.T) {
 	}
 	lines, _ := Draw(silent(), View{Panel: Requests}, Screen{Columns: 80, Rows: 24, Colour: true})
 	if i := slices.IndexFunc(lines, func(l string) bool {
-		return strings.Contains(l, "control-1 800")
+		return strings.Contains(l, "800 µs to control-1")
 	}); i < 0 || !strings.Contains(lines[i], "\x1b[2mcontrol-3") {
 		t.Errorf("the old values are not dimmed:\n%q", lines)
 	}
