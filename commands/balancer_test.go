@@ -155,11 +155,11 @@ func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	})
 }
 
-// The reads use the first connection, which reaches another member than all later ones.
+// The reads use the second connection, which reaches another member than all others.
 func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.Start(t, embedded.Options{Members: 3, Configure: etcdtest.Calm}).Endpoints()
-	endpoints = append(endpoints[:1], slices.Repeat(endpoints[1:2], 100)...)
+	endpoints = slices.Concat(endpoints[:2], slices.Repeat(endpoints[:1], 100))
 	opts := health.Options{Only: true, Reads: 1, Limits: healthtest.Lenient()}
 	report, _ := health.Check(t.Context(), healthtest.Doors(), []string{"http://" + startBalancer(t, endpoints)}, opts)
 	if report.Verdict == health.Unhealthy || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {

@@ -30,7 +30,8 @@ func reportChain(a *app.App, links []*verify.Link, err error) error {
 	err = errors.Join(a.Print(chainResult(links, intact)), err)
 	switch bad, unknown, gaps := count[repository.ResultBad], count[repository.ResultUnknown], count[verify.ResultGap]; {
 	case bad > 0:
-		return errors.Join(err, cli.Verdict(fmt.Errorf("the log is damaged in %d of %s", bad, output.Count(len(links), "part"))))
+		return errors.Join(err, cli.Verdict(hint.With(fmt.Errorf("the log is damaged in %d of %s", bad, output.Count(len(links), "part")),
+			"later revisions need the first backup after the damage; to get one that is never pruned, run snapshot save with --keep")))
 	case unknown > 0:
 		return errors.Join(err, cli.CannotTell(fmt.Errorf("could not verify %d of %s of the log", unknown, output.Count(len(links), "part"))))
 	case gaps > 0 && err == nil:

@@ -226,3 +226,15 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 		t.Errorf("%+v; want no doubt after a later base", w)
 	}
 }
+
+// The first run has stored the revisions 11 to 40 in three segments. The second one has a single segment, in which only revision 12 differs.
+func TestALongSegmentIsComparedWithAllThatItOverlaps(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	stored(t, repo, "l")
+	secondWith(t, repo, 11, 45, func(revision int64) bool { return revision == 12 })
+	h, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).History(t.Context(), 10, archive.End)
+	if err != nil || h.Last != 11 || !errors.Is(h.Broken, archive.ErrForked) {
+		t.Errorf("%+v, %v; want a fork after revision 11", h, err)
+	}
+}

@@ -73,8 +73,9 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 	if h.Segments = k.found; len(k.found) > 0 {
 		h.Last = min(upTo, k.found[len(k.found)-1].Last)
 	}
+	c := cmp.Or(l.comparer, &comparer{})
 	for _, d := range k.doubts() {
-		if err := l.settle(ctx, h, d); err != nil {
+		if err := l.settle(ctx, c, h, d); err != nil {
 			return nil, err
 		}
 	}
@@ -192,8 +193,8 @@ func (k *linker) doubts() (all []doubt) {
 	used := make(map[*Manifest]bool, len(k.found))
 	for i, m := range k.found {
 		used[m] = true
-		if i > 0 {
-			add(k.found[i-1], m)
+		for before := i - 1; before >= 0 && k.found[before].Last >= m.First; before-- { // a long segment can overlap many
+			add(k.found[before], m)
 		}
 	}
 	for _, m := range k.all {
@@ -209,22 +210,22 @@ func (k *linker) doubts() (all []doubt) {
 
 // settle reads two segments, and ends the history before the first revision with different changes. It
 // ignores what it cannot read: the segments of the history are read again when they are needed.
-func (l *Log) settle(ctx context.Context, h *History, d doubt) error {
+func (l *Log) settle(ctx context.Context, c *comparer, h *History, d doubt) error {
 	if d.first > h.Last {
 		return nil
 	}
 	pair := min(d.a.Name, d.b.Name) + " " + max(d.a.Name, d.b.Name)
-	differs, known := l.overlaps[pair]
+	differs, known := c.overlaps[pair]
 	if !known {
 		var err error
-		switch differs, err = l.firstDifference(ctx, d); {
+		switch differs, err = c.firstDifference(ctx, l, d); {
 		case errors.Is(err, codec.ErrNoIdentity), errors.Is(err, ErrDamaged), errors.Is(err, ErrForeign), errors.Is(err, store.ErrNotExist):
 			h.Uncompared = true
 			return nil
 		case err != nil:
 			return err
-		case l.overlaps != nil:
-			l.overlaps[pair] = differs
+		case c.overlaps != nil:
+			c.overlaps[pair] = differs
 		}
 	}
 	if d.first <= differs && differs <= h.Last {
@@ -234,25 +235,6 @@ func (l *Log) settle(ctx context.Context, h *History, d doubt) error {
 			ErrForked, d.a.Name, d.b.Name, differs, h.Last)
 	}
 	return nil
-}
-
-// firstDifference returns the first common revision for which two segments have different changes, or 0.
-func (l *Log) firstDifference(ctx context.Context, d doubt) (revision int64, err error) {
-	if len(l.Identities) == 0 && len(d.a.Recipients)+len(d.b.Recipients) > 0 {
-		return 0, codec.ErrNoIdentity
-	}
-	var sums [2]map[int64][sha256.Size]byte
-	for i, m := range []*Manifest{d.a, d.b} {
-		if sums[i], err = l.hashes(ctx, m, d.first, d.last); err != nil {
-			return 0, err
-		}
-	}
-	for rev := d.first; rev <= d.last; rev++ {
-		if sums[0][rev] != sums[1][rev] {
-			return rev, nil
-		}
-	}
-	return 0, nil
 }
 
 // hashes returns a hash of all changes for each revision in a part of a segment.

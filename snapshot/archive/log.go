@@ -42,7 +42,7 @@ type Log struct {
 	Base *Mark
 
 	mark     func(Mark) // if set, Each calls it with each mark
-	overlaps Overlaps   // can be nil
+	comparer *comparer  // nil if each history compares its segments anew
 }
 
 // Segments returns the segments that contain the revisions after one up to another. Each begins

@@ -2,16 +2,53 @@ package archive
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // Overlaps remembers how segments with common revisions compare, so that their data is read only once. A key consists of the names
 // of two segments. Its value is the first revision with different changes, or 0 if they have the same changes.
 type Overlaps map[string]int64
+
+// comparer compares the changes in segments.
+type comparer struct {
+	overlaps Overlaps // can be nil
+	recent   []hashed // the last pair, because a long segment is compared with many short ones
+}
+
+// hashed is a segment with a hash of the changes of each revision.
+type hashed struct {
+	name string
+	sums map[int64][sha256.Size]byte
+}
+
+// firstDifference returns the first common revision for which two segments have different changes, or 0.
+func (c *comparer) firstDifference(ctx context.Context, l *Log, d doubt) (revision int64, err error) {
+	if len(l.Identities) == 0 && len(d.a.Recipients)+len(d.b.Recipients) > 0 {
+		return 0, codec.ErrNoIdentity
+	}
+	var both [2]hashed
+	for i, m := range []*Manifest{d.a, d.b} {
+		both[i].name = m.Name + m.StoredSHA256
+		if at := slices.IndexFunc(c.recent, func(h hashed) bool { return h.name == both[i].name }); at >= 0 {
+			both[i] = c.recent[at]
+		} else if both[i].sums, err = l.hashes(ctx, m, m.First, m.Last); err != nil {
+			return 0, err
+		}
+	}
+	c.recent = both[:]
+	for rev := d.first; rev <= d.last; rev++ {
+		if both[0].sums[rev] != both[1].sums[rev] {
+			return rev, nil
+		}
+	}
+	return 0, nil
+}
 
 // fork is a span of revisions for which the log has two histories.
 type fork struct {
@@ -25,7 +62,7 @@ func (k fork) String() string {
 
 // findForks compares the segments of a lineage whose names show common revisions. spans are sorted by revision.
 func (f *windowFinder) findForks(ctx context.Context, lineage string, spans []*span) error {
-	log := &Log{Repository: f.repo, ClusterID: f.clusterID, Lineage: lineage, overlaps: f.overlaps}
+	log := &Log{Repository: f.repo, ClusterID: f.clusterID, Lineage: lineage, comparer: &comparer{overlaps: f.overlaps}}
 	for i, a := range spans {
 		for _, b := range spans[i+1:] {
 			if b.first > a.last {

@@ -25,7 +25,11 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 	if differs, err := r.witness.Contradicts(ctx, last, r.base.LatestRevision()); !differs {
 		return err
 	}
-	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: revision %d differs", ErrBase, r.base.Name, last.Rev.Main),
+	cause := fmt.Sprintf("revision %d differs", last.Rev.Main)
+	if err := r.witness.CheckJoint(ctx, r.base.LatestRevision()); archive.IsDamage(err) {
+		cause = err.Error()
+	}
+	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: %s", ErrBase, r.base.Name, cause),
 		"the cluster was probably rolled back; restore this backup without the log, or restore the log from another backup:%s",
 		hint.Command("etcdkit", "snapshot", "restore", r.spare, "--to-revision", fmt.Sprint(r.revision)))
 }

@@ -30,7 +30,7 @@ const (
 	// indexedBackups is the number of the newest backups that an index covers.
 	indexedBackups = 1000
 	// indexedOverlaps is the most comparisons of segments that an index has.
-	indexedOverlaps = 1000
+	indexedOverlaps = 20_000
 	// Everything works without an index, so nothing waits long for it: for one request, and for all reads of an update.
 	indexRequestTime, indexUpdateTime = 5 * time.Second, 20 * time.Second
 )
