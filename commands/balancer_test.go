@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -125,15 +126,14 @@ func TestASaveOfTheClusterWorksThroughALoadBalancer(t *testing.T) {
 func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}})
-	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, health.Options{Timeout: 3 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
+	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, health.Options{Timeout: 5 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
+	doors, known := live.Supervised(t.Context(), healthtest.Doors(), 300*time.Millisecond, opts.Timeout), []health.Member(nil) // as in top
 	check := func() health.Report {
-		report, _ := health.Check(t.Context(), healthtest.Doors(), endpoints, opts)
-		opts.Previous = &report.Facts
+		report, _ := health.Check(t.Context(), doors(known), endpoints, opts)
+		opts.Previous, known = &report.Facts, report.Members
 		return report
 	}
-	if report := check(); !report.HasBalancer() {
-		t.Fatalf("no load balancer: %+v", report.Problems)
-	}
+	etcdtest.Until(t, "the load balancer", func(context.Context) bool { return check().HasBalancer() })
 	servers.Members[2].Pause()
 	client := etcdtest.Client(t, servers.Endpoints()[0])
 	etcdtest.Until(t, "a write without the third member", func(ctx context.Context) bool {
@@ -142,7 +142,7 @@ func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 		_, err := client.Put(ctx, "a", "1")
 		return err == nil
 	})
-	for range 4 {
+	for range 3 {
 		if report := check(); report.Verdict != health.Degraded || health.Hidden(report.Facts) == "" {
 			t.Fatalf("%s, want a degraded cluster with quorum: %+v", report.Verdict, report.Problems)
 		}

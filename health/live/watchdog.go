@@ -58,6 +58,7 @@ type pulse struct {
 	pinged     time.Time     // start of the ping in progress
 	leaderless bool          // according to the last status
 	refusal    error         // of the last ping, if nothing listened
+	balanced   bool          // the endpoint is a load balancer, so one request says nothing about the next
 }
 
 // pulseOf returns the pulse of an endpoint, and how long a ping may take. The patience grows with the time that
@@ -77,7 +78,7 @@ func (w *watchdog) state(endpoint string) (pulse, time.Duration, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p, patience := w.pulseOf(endpoint)
-	if w.latest > 0 && !p.pinged.IsZero() && time.Since(p.pinged) >= patience {
+	if w.latest > 0 && !p.balanced && !p.pinged.IsZero() && time.Since(p.pinged) >= patience {
 		return *p, patience, errSilent
 	}
 	return *p, patience, nil
@@ -145,7 +146,7 @@ func (w *watchdog) supervise(ctx context.Context, endpoint string, needsLeader b
 			return err
 		case pinged && p.refusal != nil: // the member died during the request
 			return p.refusal
-		case time.Since(since) < patience/2:
+		case p.balanced, time.Since(since) < patience/2:
 		case needsLeader && p.leaderless:
 			return rpctypes.ErrNoLeader
 		default:
@@ -177,6 +178,11 @@ func watched[T any](ctx context.Context, w *watchdog, endpoint string, needsLead
 
 // watchedDoors returns doors whose requests are watched. The known members identify the owner of each URL.
 func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
+	for _, m := range known {
+		if m.Balancer {
+			w.update(m.Endpoint, func(p *pulse) { p.balanced = true })
+		}
+	}
 	d := w.doors
 	d.Dial, d.Explain = w.dial, w.explain
 	if d.Scrape != nil {
