@@ -41,7 +41,7 @@ func TestFieldsOfTheJSONPageAreThere(t *testing.T) {
 		"check consistency":    {"check consistency", []string{"ahead"}},
 		"defrag-all":           {"defrag-all --dry-run", []string{"ok", "tookSeconds", "problems", "health", "quotaUsed"}},
 		"snapshot show":        {"snapshot show " + repo + " latest", []string{"recipients", "revision", "keys", "joined", "apart", "unproven", "ordered", "memberLost", "supersedes", "newRepository", "foreignRepository"}},
-		"snapshot list":        {"snapshot list " + repo, []string{"firstRevision", "lastRevision", "from", "to", "bases", "gapSeconds", "missingBefore", "missingAfter", "restorableBefore", "brokenUpTo", "untimed"}},
+		"snapshot list":        {"snapshot list " + repo, []string{"firstRevision", "lastRevision", "from", "to", "bases", "gapSeconds", "missingBefore", "missingAfter", "restorableBefore", "brokenUpTo", "forkBefore", "forkAfter", "doubt", "untimed"}},
 		"snapshot verify":      {"snapshot verify " + repo + " --latest", []string{"links", "from", "to", "warning"}},
 		"snapshot age":         {"snapshot age " + repo, []string{"logRevision", "logEnd"}},
 		"snapshot prune":       {"snapshot prune --dry-run --keep-last 1 " + repo, []string{"key", "since", "reason", "removed", "kept", "notes", "logs", "upToRevision", "objects", "lockedObjects"}},

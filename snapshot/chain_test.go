@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
@@ -91,5 +93,13 @@ func TestTheLinkAtABackupIsChecked(t *testing.T) {
 	links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
 	if err != nil || len(links) != 2 || links[0].Result != repository.ResultOK || links[1].Result != repository.ResultBad {
 		t.Errorf("%+v, %v; want that only the log after the second backup is bad", links, err)
+	}
+	moment := repository.Moment{Revision: second.Revision + 1}
+	if _, _, err := l.restore(moment); !errors.Is(err, archive.ErrForeign) {
+		t.Errorf("a restore after the second backup: %v, want ErrForeign", err)
+	}
+	l.save()
+	if _, value, err := l.restore(moment); err != nil || value != l.values[moment.Revision] {
+		t.Errorf("with a later backup that contains the revision: %q, %v", value, err)
 	}
 }

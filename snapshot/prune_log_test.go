@@ -96,8 +96,14 @@ func TestTheCleanupIgnoresLogs(t *testing.T) {
 func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		truncated, required, kept bool
-	}{"a sound log": {}, "a truncated segment": {truncated: true, kept: true}, "a required base": {required: true, kept: true}} {
+		size           func(before int64) int64 // of the data that replaces the first segment
+		required, kept bool
+	}{
+		"a sound log":         {},
+		"a truncated segment": {size: func(int64) int64 { return 1 }, kept: true},
+		"changed bytes":       {size: func(before int64) int64 { return before }, kept: true},
+		"a required base":     {required: true, kept: true},
+	} {
 		l := newLogged(t, store.NewFolder(t.TempDir()))
 		l.write(10)
 		second, err := snapshot.Save(t.Context(), source(l.client.Endpoints()[0]), l.repo, snapshot.SaveOptions{Required: tc.required})
@@ -110,8 +116,8 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 		l.archive()
 		if objects, err := l.repo.List(t.Context(), archive.Folder(l.first.ClusterID)); err != nil {
 			t.Fatal(err)
-		} else if tc.truncated { // the manifest of the first segment comes before its data
-			if _, err := l.repo.Put(t.Context(), objects[1].Key, strings.NewReader("x"), store.PutOptions{}); err != nil {
+		} else if tc.size != nil { // the manifest of the first segment comes before its data
+			if _, err := l.repo.Put(t.Context(), objects[1].Key, strings.NewReader(strings.Repeat("x", int(tc.size(objects[1].Size)))), store.PutOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -59,6 +59,10 @@ func (p *pair) during(fn func()) {
 	go func() { done <- m.Run(ctx) }()
 	fn()
 	p.same()
+	etcdtest.Until(p.t, "a checkpoint", func(context.Context) bool { // the last write arrives before its answer
+		_, err := os.Stat(m.Checkpoint)
+		return err == nil || m.Checkpoint == ""
+	})
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		p.t.Errorf("ended with %v", err)

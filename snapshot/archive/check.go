@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 
@@ -62,13 +65,31 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 	return h, nil
 }
 
-// Connects reports whether a restore from a base at one revision can certainly reach a later one. It reads no data, except that of overlaps.
+// Connects reports whether a restore from a base at one revision can reach a later one. It reads the segments only in a folder:
+// a bucket protects its objects with checksums, and downloads cost money.
 func (l *Log) Connects(ctx context.Context, base, later int64) bool {
 	if later <= base {
 		return true
 	}
 	h, err := l.Check(ctx, base, later)
-	return err == nil && !h.Uncompared && l.CheckJoint(ctx, base) == nil
+	return err == nil && !h.Uncompared && l.CheckJoint(ctx, base) == nil && (store.IsS3(l.Repository.URL()) || l.isIntact(ctx, h.Segments))
+}
+
+// isIntact reports whether the data of segments matches their manifests. It needs no identity.
+func (l *Log) isIntact(ctx context.Context, segments []*Manifest) bool {
+	data := &dataReader{repo: l.Repository}
+	defer data.close()
+	for _, m := range segments {
+		sum := sha256.New()
+		body, err := data.segmentData(ctx, m)
+		if err == nil {
+			_, err = io.Copy(sum, body)
+		}
+		if err != nil || ctx.Err() != nil || hex.EncodeToString(sum.Sum(nil)) != m.StoredSHA256 {
+			return false
+		}
+	}
+	return true
 }
 
 // hasSecondHistory reports whether the history ends because the log after it may belong to another one.

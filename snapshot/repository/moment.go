@@ -308,6 +308,11 @@ func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup
 		}
 		tries++
 		h, err := f.logOf(b).History(ctx, b.LatestRevision(), r.revision)
+		if err == nil && h.Broken == nil {
+			if err = f.logOf(b).CheckJoint(ctx, b.LatestRevision()); archive.IsDamage(err) { // a later backup may contain the revision
+				h.Broken, err = err, nil
+			}
+		}
 		switch {
 		case err != nil:
 			return err

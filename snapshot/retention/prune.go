@@ -86,9 +86,10 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 			return p, err
 		}
 	}
-	for _, trimmed := range p.Logs {
-		if trimmed.Deleted {
-			repository.RefreshIndex(ctx, repo, trimmed.ClusterID)
+	for _, plan := range plans {
+		hasChanged := len(p.Logs) > 0 || slices.ContainsFunc(plan.decisions, func(d *Decision) bool { return d.Deleted })
+		if hasChanged && !opts.DryRun && len(plan.Logs[plan.cluster]) > 0 {
+			repository.RefreshIndex(ctx, repo, plan.cluster)
 		}
 	}
 	left, _, err := Clean(ctx, l, CleanOptions{Runs: opts.Runs, StaleAfter: opts.StaleAfter, Now: opts.Now, DryRun: opts.DryRun, Force: opts.Force, own: opts.Own})
