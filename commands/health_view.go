@@ -67,7 +67,7 @@ func healthFleet() app.Fleet {
 				}
 			}
 			c, alive, tolerates := r.Cluster, "-", "-"
-			if c.Voters > 0 { // otherwise nothing is known
+			if c.Voters > 0 && !r.HasBalancer() { // otherwise nothing is known
 				alive, tolerates = fmt.Sprintf("%d of %d", c.Alive, c.Voters), output.Count(c.CanLose, "failure")
 			}
 			return [][]string{{

@@ -19,12 +19,20 @@ func (t *tree) grantResult(r *clientv3.LeaseGrantResponse) result {
 	v := t.kvView()
 	return result{
 		json: r, proto: r.ResponseHeader,
-		simple: lines(fmt.Sprintf("lease %016x granted with TTL(%ds)", r.ID, r.TTL)),
+		simple: lines(fmt.Sprintf("lease %016x granted with TTL(%s)", r.ID, t.ttlOf(r.TTL, "s"))),
 		fields: func(w io.Writer) {
 			v.header(w, r.ResponseHeader)
 			v.leaseFields(w, r.ID, r.TTL)
 		},
 	}
+}
+
+// ttlOf formats a time to live: on a terminal like every other duration, and otherwise as etcdctl does, with this unit.
+func (t *tree) ttlOf(seconds int64, unit string) string {
+	if t.OutTTY && !t.upstream() {
+		return output.Seconds(float64(seconds))
+	}
+	return strconv.FormatInt(seconds, 10) + unit
 }
 
 func (v kvView) leaseFields(w io.Writer, id clientv3.LeaseID, ttl int64) {
@@ -50,7 +58,7 @@ func (t *tree) keepAliveResult(r *clientv3.LeaseKeepAliveResponse) result {
 	v := t.kvView()
 	return result{
 		json: r, proto: r.ResponseHeader,
-		simple: lines(fmt.Sprintf("lease %016x keepalived with TTL(%d)", r.ID, r.TTL)),
+		simple: lines(fmt.Sprintf("lease %016x keepalived with TTL(%s)", r.ID, t.ttlOf(r.TTL, ""))),
 		fields: func(w io.Writer) {
 			v.header(w, r.ResponseHeader)
 			v.leaseFields(w, r.ID, r.TTL)
@@ -62,7 +70,7 @@ func (t *tree) timeToLiveResult(r *clientv3.LeaseTimeToLiveResponse, keys bool) 
 	v := t.kvView()
 	return result{
 		json: r, proto: r.ResponseHeader,
-		simple: func(w io.Writer) { timeToLiveSimple(w, r, keys) },
+		simple: func(w io.Writer) { t.timeToLiveSimple(w, r, keys) },
 		exact:  true,
 		fields: func(w io.Writer) {
 			v.header(w, r.ResponseHeader)
@@ -75,12 +83,12 @@ func (t *tree) timeToLiveResult(r *clientv3.LeaseTimeToLiveResponse, keys bool) 
 	}
 }
 
-func timeToLiveSimple(w io.Writer, r *clientv3.LeaseTimeToLiveResponse, keys bool) {
+func (t *tree) timeToLiveSimple(w io.Writer, r *clientv3.LeaseTimeToLiveResponse, keys bool) {
 	if r.GrantedTTL == 0 && r.TTL == -1 {
 		fmt.Fprintf(w, "lease %016x already expired\n", r.ID)
 		return
 	}
-	fmt.Fprintf(w, "lease %016x granted with TTL(%ds), remaining(%ds)", r.ID, r.GrantedTTL, r.TTL)
+	fmt.Fprintf(w, "lease %016x granted with TTL(%s), remaining(%s)", r.ID, t.ttlOf(r.GrantedTTL, "s"), t.ttlOf(r.TTL, "s"))
 	if keys {
 		fmt.Fprintf(w, ", attached keys(%s)", r.Keys)
 	}

@@ -173,7 +173,7 @@ func TestTheArchiveIsLocked(t *testing.T) {
 	fail(t, err)
 	var log []store.Object
 	for _, o := range objects {
-		if strings.HasSuffix(o.Key, "/idle.json") { // is replaced again and again
+		if strings.HasSuffix(o.Key, "/idle.json") || strings.HasSuffix(o.Key, "/index.zst") { // are replaced again and again
 			continue
 		}
 		want := until.Add(archiver.DefaultBaseEvery) // a base outlasts the segments that need it
@@ -185,7 +185,7 @@ func TestTheArchiveIsLocked(t *testing.T) {
 		}
 	}
 	last := r.segments()[0]
-	trimmed, err := archive.Trim(t.Context(), r.Repository, last.ClusterID, log, archive.TrimOptions{UpTo: end, Lineages: []string{last.Lineage}, Now: time.Now()})
+	trimmed, err := archive.Trim(t.Context(), r.Repository, last.ClusterID, log, archive.TrimOptions{UpTo: end + 1, Lineages: []string{last.Lineage}, Now: time.Now()})
 	if err != nil || trimmed.Locked != len(log) || trimmed.Objects != 0 {
 		t.Errorf("%+v, %v; want %d locked objects", trimmed, err, len(log))
 	}
