@@ -96,16 +96,21 @@ func TestTheCleanupIgnoresLogs(t *testing.T) {
 func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		size           func(before int64) int64 // of the data that replaces the first segment
-		required, kept bool
+		size                    func(before int64) int64 // of the data that replaces the first segment
+		required, newUser, kept bool
 	}{
 		"a sound log":         {},
 		"a truncated segment": {size: func(int64) int64 { return 1 }, kept: true},
 		"changed bytes":       {size: func(before int64) int64 { return before }, kept: true},
+		"a new user":          {newUser: true, kept: true},
 		"a required base":     {required: true, kept: true},
 	} {
 		l := newLogged(t, store.NewFolder(t.TempDir()))
-		l.write(10)
+		if l.write(10); tc.newUser {
+			if _, err := l.client.UserAdd(t.Context(), "alice", "password"); err != nil {
+				t.Fatal(err)
+			}
+		}
 		second, err := snapshot.Save(t.Context(), source(l.client.Endpoints()[0]), l.repo, snapshot.SaveOptions{Required: tc.required})
 		if err != nil {
 			t.Fatal(err)

@@ -97,9 +97,22 @@ func (h *History) hasSecondHistory() bool {
 	return errors.Is(h.Broken, ErrForked) || errors.Is(h.Broken, errOtherPrevious)
 }
 
+// around returns the history from a revision up to the one after a base. Segments that overlap there are compared from their
+// beginning, because two histories can have equal changes after their first difference.
+func (l *Log) around(ctx context.Context, first, base int64) (*History, error) {
+	h, err := l.History(ctx, first-1, base+1)
+	if err != nil || h.overlapFrom >= first {
+		return h, err
+	}
+	if longer, err := l.History(ctx, h.overlapFrom-1, base+1); err != nil || longer.hasSecondHistory() {
+		return longer, err
+	}
+	return h, nil
+}
+
 // CheckJoint returns an error if the log has two histories at the revision of a base. A restore then refuses to continue this base.
 func (l *Log) CheckJoint(ctx context.Context, base int64) error {
-	h, err := l.History(ctx, base-1, base+1)
+	h, err := l.around(ctx, base, base)
 	if err == nil && h.hasSecondHistory() {
 		return h.Broken
 	}
@@ -109,7 +122,7 @@ func (l *Log) CheckJoint(ctx context.Context, base int64) error {
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.
 // It returns false if this part of the log is missing, damaged or denied, because a base must make the log before it unnecessary.
 func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) (bool, error) {
-	h, err := l.History(ctx, last.Rev.Main-1, base+1)
+	h, err := l.around(ctx, last.Rev.Main, base)
 	switch {
 	case err != nil:
 		return false, err

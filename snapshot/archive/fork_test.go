@@ -238,3 +238,18 @@ func TestALongSegmentIsComparedWithAllThatItOverlaps(t *testing.T) {
 		t.Errorf("%+v, %v; want a fork after revision 11", h, err)
 	}
 }
+
+// Both runs have the same changes at the revision of the base, and before it different ones.
+func TestSegmentsAtABaseAreComparedFromTheirBeginning(t *testing.T) {
+	t.Parallel()
+	for last, want := range map[int64]bool{25: true, 23: false} { // a second run that ends before the base does not matter
+		repo := store.NewFolder(t.TempDir())
+		stored(t, repo, "l")
+		secondWith(t, repo, 21, last, func(revision int64) bool { return revision == 22 })
+		log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+		differs, err := log.Contradicts(t.Context(), change(t, 25, 1, "gone", ""), 25)
+		if joint := log.CheckJoint(t.Context(), 25); err != nil || differs != want || errors.Is(joint, archive.ErrForked) != want {
+			t.Errorf("second run up to %d: got %t, %v, and %v; want %t", last, differs, err, joint, want)
+		}
+	}
+}

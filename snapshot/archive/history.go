@@ -24,6 +24,8 @@ type History struct {
 	Broken error
 	// Uncompared means that segments overlap whose changes could not be compared, usually because they are encrypted.
 	Uncompared bool
+
+	overlapFrom int64 // first revision of the segments that overlap in the history; End if there are none
 }
 
 // Auth returns the state of users and roles at the end of the history, if it is known.
@@ -69,12 +71,13 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 	}
 	k := newLinker(all, bad, after, upTo)
 	k.log = l
-	h := &History{Broken: k.follow(), Last: after}
+	h := &History{Broken: k.follow(), Last: after, overlapFrom: End}
 	if h.Segments = k.found; len(k.found) > 0 {
 		h.Last = min(upTo, k.found[len(k.found)-1].Last)
 	}
 	c := cmp.Or(l.comparer, &comparer{})
 	for _, d := range k.doubts() {
+		h.overlapFrom = min(h.overlapFrom, d.a.First, d.b.First)
 		if err := l.settle(ctx, c, h, d); err != nil {
 			return nil, err
 		}

@@ -53,7 +53,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
 	opts.RequireQuorum, opts.Confirm = true, confirm
-	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst != ""
+	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst == uncomparedEnd
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()

@@ -45,6 +45,9 @@ func TestABackupAfterTheLogRequiresANewBase(t *testing.T) {
 	r, _ := newForkedRig(t)
 	r.once()
 	r.checkEnd(r.revision() - 1)
+	if all := r.bases(); all[len(all)-1].Writer.Required { // else a cron job that saves and archives would keep every base
+		t.Error("the new base is required, although the first one and the log can replace it")
+	}
 }
 
 func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {

@@ -17,6 +17,9 @@ import (
 // findTimeout is how long a run that can continue in its spool waits for the repository. etcd may compact meanwhile.
 const findTimeout = 20 * time.Second
 
+// uncomparedEnd is the reason for a base after which restores no longer depend on the log before it.
+const uncomparedEnd = "the last change in the log cannot be compared with the cluster"
+
 // resume finds the end of the log. Without a log, a new one begins after a new base.
 func (a *archiver) resume(ctx context.Context) error {
 	client, now, err := a.connect(ctx)
@@ -169,7 +172,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 		return err
 	case behind < 0, behind > a.MaxBacklog: // the next steps save a base
 	case a.end.LastContent == "" && (behind > 0 || !a.Once):
-		a.baseFirst = "the last change in the log cannot be compared with the cluster"
+		a.baseFirst = uncomparedEnd
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (s *state) due(now time.Time, every time.Duration) string {
 func (s *state) requiresBase() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.why != "" || s.auth.ChangedSince(s.baseAuth)
+	return s.why != ""
 }
 
 // resume sets the end of the log, and the latest base.

@@ -99,7 +99,7 @@ type Writer struct {
 	Run     string `json:"run"`               // random, 8 hex digits
 
 	Base archive.Role `json:"base,omitempty"`
-	// Required means that an earlier base and the log cannot replace this base, for example because the keys or the users have changed.
+	// Required means that an earlier base and the log cannot replace this base, for example because the keys for encryption have changed.
 	Required bool `json:"required,omitempty"`
 }
 

@@ -61,7 +61,7 @@ func (d *decider) keepIrreplaceable(ctx context.Context, all []*repository.Backu
 	for _, name := range w.Bases[slices.Index(w.Bases, first):] { // sorted by revision
 		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
 		isDoomed := slices.ContainsFunc(d.decisions, func(decision *Decision) bool { return decision.Backup.Name == name && !decision.Keep })
-		if isDoomed && kept != nil && !b.Writer.Required && log.Connects(ctx, kept.EarliestRevision(), b.LatestRevision()) {
+		if isDoomed && kept != nil && !b.Writer.Required && !b.ChangedSince(kept.Auth) && log.Connects(ctx, kept.EarliestRevision(), b.LatestRevision()) {
 			continue
 		}
 		if kept = b; isDoomed {
