@@ -1,7 +1,10 @@
 package snapshot_test
 
 import (
+	"context"
+	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -139,5 +142,35 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 		if _, value, err := l.restore(repository.Moment{Revision: after}); err != nil || value != l.values[after] {
 			t.Errorf("%s: after pruning: %q, %v", name, value, err)
 		}
+	}
+}
+
+// readingData is a repository that counts how often the data of segments is read.
+type readingData struct {
+	store.Store
+	reads atomic.Int64
+}
+
+func (r *readingData) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.Contains(key, ".log") {
+		r.reads.Add(1)
+	}
+	return r.Store.Get(ctx, key)
+}
+
+func TestPruningDoesNotReadTheLogAgainForEachBackup(t *testing.T) {
+	t.Parallel()
+	const backups = 8
+	repo := &readingData{Store: store.NewFolder(t.TempDir())}
+	l := newLogged(t, repo)
+	for range backups {
+		l.write(7) // one segment
+		l.save()
+	}
+	l.archive()
+	repo.reads.Store(0)
+	_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: 7 * 24 * time.Hour}, Now: time.Now, Force: true, DryRun: true})
+	if n := repo.reads.Load(); err != nil || n == 0 || n > 2*backups {
+		t.Errorf("%v; read %d segments, want at most %d", err, n, 2*backups)
 	}
 }

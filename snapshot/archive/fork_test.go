@@ -253,3 +253,14 @@ func TestSegmentsAtABaseAreComparedFromTheirBeginning(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEqualSegmentReplacesOneWhoseDataIsLost(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	all := stored(t, repo, "l")
+	second(t, repo, 11, 16, archive.End)
+	fail(t, repo.Delete(t.Context(), all[0].DataKey()))
+	if got, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}, 10, 13); err != nil || len(got) == 0 {
+		t.Errorf("%q, %v; want the changes up to revision 13", got, err)
+	}
+}

@@ -70,7 +70,12 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 		return nil, err
 	}
 	k := newLinker(all, bad, after, upTo)
-	k.log = l
+	k.log, k.withoutData = l, map[string]bool{}
+	for _, s := range spans {
+		if !s.packed && s.listed && s.bytes == 0 {
+			k.withoutData[s.name] = true
+		}
+	}
 	h := &History{Broken: k.follow(), Last: after, overlapFrom: End}
 	if h.Segments = k.found; len(k.found) > 0 {
 		h.Last = min(upTo, k.found[len(k.found)-1].Last)
@@ -91,6 +96,7 @@ type linker struct {
 	all         []*Manifest // sorted by revision
 	bad         []unreadable
 	after, upTo int64
+	withoutData map[string]bool // names of the segments whose data the listing lacks
 
 	continued map[string]bool // SHA-256 of all segments that another one continues
 	found     []*Manifest
@@ -129,11 +135,12 @@ func (k *linker) follow() error {
 	return nil
 }
 
-// compare orders segments that contain the same revision. The best choice continues those that were found. Next is that of the
+// compare orders segments that contain the same revision. The best choice continues those that were found, and has its data. Next is that of the
 // later run, because it has the keys of the present base; then one that another segment continues; then the one that reaches further.
 func (k *linker) compare(a, b *Manifest) int {
 	return cmp.Or(
 		order.TrueLast(k.joins(a) == nil, k.joins(b) == nil),
+		order.TrueLast(!k.withoutData[a.Name], !k.withoutData[b.Name]),
 		cmp.Compare(a.Writer.Epoch, b.Writer.Epoch),
 		order.TrueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
 		cmp.Compare(a.Last, b.Last),

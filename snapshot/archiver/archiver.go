@@ -115,7 +115,7 @@ type archiver struct {
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
-	indexDue    chan struct{} // has a value after a base, and after a segment that may overlap another one
+	indexDue    chan struct{} // has a value after a base, a merge, or a segment that may overlap another one
 	checkDue    atomic.Bool   // an update of the index has found that the end of the log cannot be restored
 	indexFailed bool          // the last time; only used by updateIndex
 

@@ -266,8 +266,12 @@ func (a *archiver) merge(ctx context.Context) {
 	}
 	log := repository.TrustedLog(a.Repository, cluster, lineage)
 	log.CanLock = a.Protect != nil && !a.Protect().Until.IsZero()
-	if _, err := log.Merge(ctx, a.Save.Now(), newRun()); err != nil && ctx.Err() == nil {
+	removed, err := log.Merge(ctx, a.Save.Now(), newRun())
+	if err != nil && ctx.Err() == nil {
 		a.warn("merge the log: %v", err)
+	}
+	if removed > 0 { // a reader needs the manifest of a pack that overlaps a segment
+		a.requestIndex()
 	}
 }
 

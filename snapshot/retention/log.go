@@ -58,13 +58,15 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 func (d *decider) keepIrreplaceable(ctx context.Context, all []*repository.Backup, w archive.Window, first string) {
 	log := &archive.Log{Repository: d.Repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
 	var kept *repository.Backup
+	var proven int64                                              // the log leads from kept to here, so each part is checked once
 	for _, name := range w.Bases[slices.Index(w.Bases, first):] { // sorted by revision
 		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
 		isDoomed := slices.ContainsFunc(d.decisions, func(decision *Decision) bool { return decision.Backup.Name == name && !decision.Keep })
-		if isDoomed && kept != nil && !b.Writer.Required && !b.ChangedSince(kept.Auth) && log.Connects(ctx, kept.EarliestRevision(), b.LatestRevision()) {
+		if isDoomed && kept != nil && !b.Writer.Required && !b.ChangedSince(kept.Auth) && log.Connects(ctx, proven, b.LatestRevision()) {
+			proven = max(proven, b.LatestRevision()-1) // the next check includes the link at this backup
 			continue
 		}
-		if kept = b; isDoomed {
+		if kept, proven = b, b.EarliestRevision(); isDoomed {
 			d.keepForLog(name)
 		}
 	}
