@@ -39,15 +39,15 @@ func TestEachBackupProvesTheLogBeforeIt(t *testing.T) {
 		}
 		snapshottest.Archive(t, l.repo, l.at, changes, l.timeOf)
 		links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
-		if err != nil || len(links) != 2 || links[1].Result != repository.ResultOK || links[1].Revision != last {
+		if err != nil || len(links) != 2 || links[1].Revision != last {
 			t.Fatalf("%+v, %v; want two links, and the end of the log", links, err)
 		}
 		want, detail := repository.ResultOK, "compared"
 		if changed {
 			want, detail = repository.ResultBad, fmt.Sprintf("key at revision %d", second.Revision)
 		}
-		if links[0].Result != want || !strings.Contains(links[0].Detail, detail) {
-			t.Errorf("changed %t: %+v, want %s with %q", changed, links[0], want, detail)
+		if links[0].Result != want || !strings.Contains(links[0].Detail, detail) || links[1].Result != want { // a restore compares the same change
+			t.Errorf("changed %t: %+v and %+v, want %s with %q", changed, links[0], links[1], want, detail)
 		}
 	}
 }

@@ -65,14 +65,33 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 	return h, nil
 }
 
+// CheckAfter is Check for the log after a base. It includes the segments at the revision of the base, like CheckJoint.
+func (l *Log) CheckAfter(ctx context.Context, base, upTo int64) (*History, error) {
+	if upTo <= base {
+		return l.Check(ctx, base, upTo)
+	}
+	joint, err := l.around(ctx, base, base)
+	if err != nil {
+		return nil, err
+	}
+	if joint.hasSecondHistory() {
+		return nil, joint.Broken
+	}
+	h, err := l.Check(ctx, base, upTo)
+	if err == nil && joint.Uncompared {
+		h.Uncompared = true
+	}
+	return h, err
+}
+
 // Connects reports whether a restore from a base at one revision can reach a later one. It reads the segments only in a folder:
 // a bucket protects its objects with checksums, and downloads cost money.
 func (l *Log) Connects(ctx context.Context, base, later int64) bool {
 	if later <= base {
 		return true
 	}
-	h, err := l.Check(ctx, base, later)
-	return err == nil && !h.Uncompared && l.CheckJoint(ctx, base) == nil && (store.IsS3(l.Repository.URL()) || l.isIntact(ctx, h.Segments))
+	h, err := l.CheckAfter(ctx, base, later)
+	return err == nil && !h.Uncompared && (store.IsS3(l.Repository.URL()) || l.isIntact(ctx, h.Segments))
 }
 
 // isIntact reports whether the data of segments matches their manifests. It needs no identity.
@@ -117,6 +136,25 @@ func (l *Log) CheckJoint(ctx context.Context, base int64) error {
 		return h.Broken
 	}
 	return err
+}
+
+// ErrOtherHistory means that a backup and the log after it belong to different histories.
+var ErrOtherHistory = errors.New("has another history than the log")
+
+// CheckBase returns ErrOtherHistory if the log contradicts the database of a base.
+func (l *Log) CheckBase(ctx context.Context, base Base, db *mvccdb.DB) error {
+	last, err := db.LastRecord(ctx)
+	if err != nil || last == nil {
+		return err
+	}
+	if differs, err := l.Contradicts(ctx, last, base.Revision); !differs {
+		return err
+	}
+	cause := fmt.Sprintf("revision %d differs", last.Rev.Main)
+	if err := l.CheckJoint(ctx, base.Revision); IsDamage(err) {
+		cause = err.Error()
+	}
+	return fmt.Errorf("backup %s %w: %s", base.Name, ErrOtherHistory, cause)
 }
 
 // Contradicts reports whether the log that continues after a base contains another change in place of the last one in the base.

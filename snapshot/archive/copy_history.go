@@ -28,13 +28,14 @@ func onlyIn(all, other []*span) []*span {
 func (c *logCopier) checkSameHistory(ctx context.Context, segments []*Manifest, source, others []*span) error {
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
 	first, last := segments[0], segments[len(segments)-1]
+	added := withoutPresent(ctx, copied, segments, others)
 	for _, s := range others {
 		if s.tag != tagOf(first.Lineage) || s.last < first.First || s.first > last.Last || isAmong(s, segments) || c.isPacked(ctx, s, source) {
 			continue
 		}
 		earlier, _ := copied.readSpan(ctx, s) // an unreadable segment cannot be compared
 		for _, a := range earlier {
-			for _, b := range segments {
+			for _, b := range added {
 				if err := c.compare(ctx, copied, a, b); err != nil {
 					return err
 				}
@@ -42,6 +43,20 @@ func (c *logCopier) checkSameHistory(ctx context.Context, segments []*Manifest, 
 		}
 	}
 	return nil
+}
+
+// withoutPresent returns the segments of a pack that a copy does not have alone. The others add no history to it.
+func withoutPresent(ctx context.Context, copied *Log, segments []*Manifest, there []*span) []*Manifest {
+	added := slices.Clone(segments)
+	for _, s := range there {
+		if !isAmong(s, segments) {
+			continue
+		}
+		if own, err := copied.readSpan(ctx, s); err == nil {
+			added = slices.DeleteFunc(added, func(m *Manifest) bool { return m.StoredSHA256 == own[0].StoredSHA256 })
+		}
+	}
+	return added
 }
 
 func isAmong(s *span, segments []*Manifest) bool {

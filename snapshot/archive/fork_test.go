@@ -219,11 +219,65 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 	stored(t, repo, "l")
 	m, data := segment(t, archive.Origin{ClusterID: cluster, Lineage: "l", First: 22}, 24, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
 	fail(t, m.Store(t.Context(), repo, bytes.NewReader(data)))
-	if w := windowsWith(t, repo, archive.Base{Revision: 10}); len(w) != 1 || w[0].Last != 40 || !strings.Contains(w[0].Doubt, "revisions 22 to 24") {
-		t.Errorf("%+v; want a doubt", w)
+	log := &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
+	for base, want := range map[int64]bool{10: true, 24: true, 25: false} { // a restore also compares the segments at its base
+		w := windowsWith(t, repo, archive.Base{Revision: base})
+		if len(w) != 1 || w[0].Last != 40 || w[0].EndInDoubt != want || strings.Contains(w[0].Doubt, "revisions 22 to 24") != want {
+			t.Errorf("base %d: %+v; want a doubt: %t", base, w, want)
+		}
+		if h, err := log.CheckAfter(t.Context(), base, 40); err != nil || h.Uncompared != want {
+			t.Errorf("base %d: %+v, %v; want an overlap that was not compared: %t", base, h, err, want)
+		}
 	}
-	if w := windowsWith(t, repo, archive.Base{Revision: 24}); len(w) != 1 || w[0].Doubt != "" {
-		t.Errorf("%+v; want no doubt after a later base", w)
+	objects, err := repo.List(t.Context(), "")
+	fail(t, err)
+	bases := []archive.Base{{Name: "before", Lineage: "l", Revision: 10}, {Name: "after", Lineage: "l", Revision: 25}}
+	if w, err := archive.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{}); err != nil || w[0].Doubt == "" || w[0].EndInDoubt {
+		t.Errorf("%+v, %v; want a doubt, but not about the log after the second base", w, err)
+	}
+}
+
+// Only the short segment shows that the long one has another history than a later base.
+func TestPruningKeepsASegmentThatOverlapsAKeptOne(t *testing.T) {
+	t.Parallel()
+	for base, want := range map[int64]int{28: 3, 31: 1} {
+		repo := store.NewFolder(t.TempDir())
+		stored(t, repo, "l")
+		second(t, repo, 21, 24, 22)
+		objects, err := repo.List(t.Context(), "")
+		fail(t, err)
+		_, err = archive.Trim(t.Context(), repo, cluster, objects, archive.TrimOptions{UpTo: base, Lineages: []string{"l"}, Now: time.Now()})
+		fail(t, err)
+		objects, err = repo.List(t.Context(), archive.Folder(cluster)+"0")
+		if err != nil || len(objects) != 2*want {
+			t.Errorf("base %d: %+v, %v; want %d segments", base, objects, err, want)
+		}
+	}
+}
+
+// The copy has the encrypted segments of two runs. The source has merged those of one run, and pruned the other one.
+func TestAPackIsCopiedIfOnlyASegmentThatTheCopyHasOverlapsAnotherOne(t *testing.T) {
+	t.Parallel()
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	log, later := &archive.Log{Repository: from, ClusterID: cluster}, start.Add(2*time.Hour)
+	at := archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}
+	add := func(last int64) {
+		m, data := segment(t, at, last, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
+		fail(t, m.Store(t.Context(), from, bytes.NewReader(data)))
+		at.First, at.Previous = last+1, m.StoredSHA256
+	}
+	add(20)
+	_, err = log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: later})
+	fail(t, err)
+	second(t, to, 11, 16, archive.End)
+	add(30)
+	add(40)
+	_, err = log.Merge(t.Context(), later, run)
+	fail(t, err)
+	if copied, err := log.Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: later}); err != nil || copied.Segments != 3 {
+		t.Errorf("%+v, %v; want 3 segments", copied, err)
 	}
 }
 

@@ -122,11 +122,13 @@ func (f *windowFinder) forkIn(lineage string, first, last int64) string {
 func (f *windowFinder) noteUncompared(w *Window) {
 	first, last := int64(End), int64(0)
 	for _, k := range f.uncompared {
-		if k.lineage == w.Lineage && k.last > w.First && k.first <= w.Last {
+		if k.lineage == w.Lineage && k.last >= w.First && k.first <= w.Last && w.First < w.Last {
 			first, last = min(first, k.first), max(last, k.last)
 		}
 	}
 	if last > 0 {
+		newest := f.baseNamed(w.Bases[len(w.Bases)-1]).Revision
+		w.EndInDoubt = newest <= last && newest < w.Last
 		w.Doubt = "two runs have archived parts of " + Revisions(first, last) + "; to compare their changes, run snapshot verify --chain with the identity"
 	}
 }
@@ -134,7 +136,6 @@ func (f *windowFinder) noteUncompared(w *Window) {
 // isOtherHistory reports whether the last segment of a window belongs to the other history of an earlier fork. That is so if
 // it was written before the first base began, although it has later revisions.
 func (f *windowFinder) isOtherHistory(w *Window, last *Manifest) bool {
-	i := slices.IndexFunc(f.bases, func(b Base) bool { return b.Name == w.Bases[0] })
 	mark := last.NewestMark()
-	return f.forkIn(w.Lineage, 1, w.First) != "" && mark != nil && mark.Revision > w.First && mark.To.Before(f.bases[i].Began)
+	return f.forkIn(w.Lineage, 1, w.First) != "" && mark != nil && mark.Revision > w.First && mark.To.Before(f.baseNamed(w.Bases[0]).Began)
 }

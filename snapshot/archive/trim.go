@@ -22,7 +22,7 @@ type Trimmed struct {
 
 // TrimOptions says which part of a log is deleted.
 type TrimOptions struct {
-	UpTo       int64         // the revision of a base; segments that end before it are deleted
+	UpTo       int64         // the revision of a base; segments that end before it are deleted, unless they overlap a kept one
 	Lineages   []string      // to which the segments must belong
 	StaleAfter time.Duration // age from which data without a manifest is a leftover
 	Now        time.Time     // by the clock of the store
@@ -38,7 +38,12 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	for _, o := range objects {
 		arrived[o.Key] = o.Modified
 	}
-	for _, s := range spansOf(clusterID, objects) {
+	spans := spansOf(clusterID, objects)
+	needed := firstNeeded(spans, opts.UpTo)
+	for _, s := range spans {
+		if first, found := needed[s.tag]; found && s.listed && s.last >= first {
+			continue
+		}
 		doomed, err := log.isDoomed(ctx, s, arrived, opts)
 		if err != nil {
 			return t, err
@@ -70,7 +75,19 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	return t, nil
 }
 
-// isDoomed reports whether a segment or a pack is no longer needed. An unreadable one stays.
+// firstNeeded returns the revision from which the log must stay, for the tag of each lineage that reaches a base. A restore compares the
+// segment with the last change of the base with the base itself, and with all segments that overlap it.
+func firstNeeded(spans []*span, base int64) map[string]int64 {
+	needed := make(map[string]int64)
+	for _, s := range spans {
+		if first, found := needed[s.tag]; s.listed && s.last >= base && (!found || s.first < first) {
+			needed[s.tag] = s.first
+		}
+	}
+	return needed
+}
+
+// isDoomed reports whether a leftover, or a segment or a pack from before the needed log, can be deleted. An unreadable one stays.
 func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Time, opts TrimOptions) (bool, error) {
 	if !s.listed {
 		for _, key := range s.keys {
@@ -80,9 +97,6 @@ func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Tim
 		}
 		_, err := l.Repository.Stat(ctx, s.key()) // the listing may lack it
 		return errors.Is(err, store.ErrNotExist), ctx.Err()
-	}
-	if s.last >= opts.UpTo { // a restore compares the last change of a base with the log
-		return false, nil
 	}
 	segments, err := l.readSpan(ctx, s)
 	if ctx.Err() != nil {

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"aead.dev/minisign"
+	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
@@ -154,6 +156,31 @@ func TestListAndAgeShowAFork(t *testing.T) {
 		if forked, err := repository.UpdateIndex(t.Context(), w.repo, cluster); err != nil || !forked {
 			t.Errorf("%s an index: the update has found a fork: %t, %v", index, forked, err)
 		}
+	}
+	_, err := repository.OpenBackup(t.Context(), w.repo, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: start.Add(-24 * time.Hour)}})
+	if !strings.Contains(hint.Of(err), "revisions 10 to 14") {
+		t.Errorf("%v, %q; want a hint with the window before the fork", err, hint.Of(err))
+	}
+}
+
+func TestAnUpdateOfTheIndexReportsAnEncryptedOverlapUntilABaseFollows(t *testing.T) {
+	t.Parallel()
+	id, err := age.GenerateX25519Identity()
+	fail(t, err)
+	w := newWeek(t)
+	w.addBase(archive.FirstBase)
+	w.addSegments(w.repo, 5, time.Second)
+	m, data := segment(t, archive.Origin{ClusterID: cluster, Lineage: "l", First: 12}, 14, codec.Codec{Recipients: []age.Recipient{id.Recipient()}})
+	fail(t, m.Store(t.Context(), w.repo, bytes.NewReader(data)))
+	for _, want := range []bool{true, false} {
+		if forked, err := repository.UpdateIndex(t.Context(), w.repo, cluster); err != nil || forked != want {
+			t.Errorf("got %t, %v; want %t", forked, err, want)
+		}
+		if f, err := repository.Age(t.Context(), w.repo, "", 0, 0, w.now); err != nil || strings.Contains(fmt.Sprint(f.Notes), "two runs") != want {
+			t.Errorf("%+v, %v; want a note: %t", f, err, want)
+		}
+		w.addBase(archive.LaterBase)
+		w.addSegments(w.repo, 1, time.Second)
 	}
 }
 

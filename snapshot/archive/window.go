@@ -53,6 +53,8 @@ type Window struct {
 	ForkAfter  string `json:"forkAfter,omitempty"`
 	// Doubt names the revisions that two runs have archived, if their changes could not be compared.
 	Doubt string `json:"doubt,omitempty"`
+	// EndInDoubt means that a restore of the last revision needs such segments.
+	EndInDoubt bool `json:"-"`
 	// Untimed are the periods in which the log does not say when each revision was written. It is set by FindUntimed.
 	Untimed []Period `json:"untimed,omitempty"`
 
@@ -148,6 +150,11 @@ type windowFinder struct {
 	uncompared []fork // overlaps that may be forks
 }
 
+// baseNamed returns a base of a window.
+func (f *windowFinder) baseNamed(name string) Base {
+	return f.bases[slices.IndexFunc(f.bases, func(b Base) bool { return b.Name == name })]
+}
+
 // stretch is a part of the log without a gap.
 type stretch struct {
 	first, last int64
@@ -228,7 +235,7 @@ func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) 
 // addGapBetweenLineages adds the gap before the first window of a lineage, if an archiver has begun it with a base that could not
 // be compared with earlier backups. Only a contradiction shows that the revisions between both logs never existed.
 func (f *windowFinder) addGapBetweenLineages(ctx context.Context, before, w *Window) {
-	base := f.bases[slices.IndexFunc(f.bases, func(b Base) bool { return b.Name == w.Bases[0] })]
+	base := f.baseNamed(w.Bases[0])
 	missing := w.First - before.Last - 1
 	if base.Role != LaterBase || !base.Unproven || slices.Contains(base.Apart, before.Lineage) || missing <= w.MissingBefore {
 		return

@@ -116,7 +116,7 @@ type archiver struct {
 	earlierIdles []archive.Idle
 
 	indexDue    chan struct{} // has a value after a base, a merge, or a segment that may overlap another one
-	checkDue    atomic.Bool   // an update of the index has found that the end of the log cannot be restored
+	checkDue    atomic.Bool   // an update of the index has found that the end of the log may have two histories
 	indexFailed bool          // the last time; only used by updateIndex
 
 	lockOwner string // random; the value of each lock of this run begins with it

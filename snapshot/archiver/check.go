@@ -30,12 +30,8 @@ func (a *archiver) checkRestorable(ctx context.Context) {
 		return
 	}
 	var h *archive.History
-	log := repository.TrustedLog(a.Repository, cluster, lineage)
-	if err == nil && end > base.LatestRevision() {
-		err = log.CheckJoint(ctx, base.LatestRevision())
-	}
 	if err == nil {
-		h, err = log.Check(ctx, base.LatestRevision(), end)
+		h, err = repository.TrustedLog(a.Repository, cluster, lineage).CheckAfter(ctx, base.LatestRevision(), end)
 	}
 	switch {
 	case err == nil:

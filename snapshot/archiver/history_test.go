@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // saveBackup saves a backup as snapshot save does.
@@ -65,6 +66,14 @@ func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	_, err = restore.Run(t.Context(), o.Source(), opts)
 	if !errors.Is(err, repository.ErrBase) || !strings.Contains(hint.Of(err), r.bases()[0].Name) {
 		t.Errorf("%v, %q; want ErrBase and the name of the first base", err, hint.Of(err))
+	}
+	first := r.bases()[0]
+	for _, key := range []string{first.Name + repository.ManifestSuffix, first.Data} { // as pruning does
+		fail(t, r.Repository.Delete(t.Context(), first.ClusterID+"/"+key))
+	}
+	links, err := verify.Log(t.Context(), r.Repository, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || links[0].Result != repository.ResultBad || !strings.Contains(links[0].Detail, "another history") {
+		t.Errorf("%+v, %v; want that verifying finds what a restore finds", links, err)
 	}
 }
 

@@ -93,18 +93,24 @@ func TestEncryptedSegmentsThatOverlapCauseABase(t *testing.T) {
 	r := newEncryptedRig(t)
 	r.checkBases("at first", 1)
 	r.checkBases("before the overlap", 1)
-	all := r.segments()
-	m := *all[len(all)-1]
-	data, _, err := r.Repository.Get(t.Context(), m.DataKey())
-	fail(t, err)
-	defer data.Close()
-	m.Name, m.Data = strings.Replace(m.Name, m.Writer.Run, "22222222", 1), strings.Replace(m.Data, m.Writer.Run, "22222222", 1)
-	m.Writer.Run = "22222222"
-	fail(t, m.Store(t.Context(), r.Repository, data))
+	r.repeatLastSegment()
 	if r.checkBases("after the overlap", 2); !r.reported("two runs have archived") {
 		t.Errorf("another reason: %q", r.events)
 	}
 	r.checkBases("after that", 2)
+}
+
+// repeatLastSegment stores the last segment again, as if another run had written it.
+func (r *rig) repeatLastSegment() {
+	r.t.Helper()
+	all := r.segments()
+	m := *all[len(all)-1]
+	data, _, err := r.Repository.Get(r.t.Context(), m.DataKey())
+	fail(r.t, err)
+	defer data.Close()
+	m.Name, m.Data = strings.Replace(m.Name, m.Writer.Run, "22222222", 1), strings.Replace(m.Data, m.Writer.Run, "22222222", 1)
+	m.Writer.Run = "22222222"
+	fail(r.t, m.Store(r.t.Context(), r.Repository, data))
 }
 
 func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {

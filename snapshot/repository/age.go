@@ -134,7 +134,7 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 			if f.broken = w.BrokenUpTo > 0; f.broken {
 				f.Notes = append(f.Notes, w.Break())
 			}
-			if w.Doubt != "" {
+			if w.EndInDoubt {
 				f.Notes = append(f.Notes, w.Doubt)
 			}
 		}

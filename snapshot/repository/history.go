@@ -3,6 +3,7 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,18 +19,11 @@ import (
 
 // checkBase compares the last change in the base with the same revision in the log.
 func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
-	last, err := db.LastRecord(ctx)
-	if err != nil || last == nil {
+	err := r.witness.CheckBase(ctx, r.base.AsBase(), db)
+	if !errors.Is(err, archive.ErrOtherHistory) {
 		return err
 	}
-	if differs, err := r.witness.Contradicts(ctx, last, r.base.LatestRevision()); !differs {
-		return err
-	}
-	cause := fmt.Sprintf("revision %d differs", last.Rev.Main)
-	if err := r.witness.CheckJoint(ctx, r.base.LatestRevision()); archive.IsDamage(err) {
-		cause = err.Error()
-	}
-	return hint.With(fmt.Errorf("%w: backup %s has another history than the log: %s", ErrBase, r.base.Name, cause),
+	return hint.With(fmt.Errorf("%w: %w", ErrBase, err),
 		"the cluster was probably rolled back; restore this backup without the log, or restore the log from another backup:%s",
 		hint.Command("etcdkit", "snapshot", "restore", r.spare, "--to-revision", fmt.Sprint(r.revision)))
 }

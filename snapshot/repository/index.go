@@ -135,7 +135,7 @@ func RefreshIndex(ctx context.Context, repo store.Store, cluster string) {
 }
 
 // UpdateIndex stores the index of a cluster that has a log, if the stored one lacks a record. It does nothing in a folder,
-// where reading a record costs no request. forked reports whether it has found that the end of the log has two histories.
+// where reading a record costs no request. forked reports whether the end of the log has two histories, or may have them.
 func UpdateIndex(ctx context.Context, repo store.Store, cluster string) (forked bool, err error) {
 	if !store.IsS3(repo.URL()) {
 		return false, nil
@@ -176,7 +176,7 @@ func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error
 		l.Logs[cluster] = log
 		found, err := l.contents(ctx)
 		if err == nil {
-			x.forked = len(found.Windows) > 0 && found.Windows[len(found.Windows)-1].ForkAfter != ""
+			x.forked = found.mayEndForked()
 			err = found.FindUntimed(ctx)
 		}
 		if err != nil {

@@ -44,6 +44,12 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	return &Contents{Backups: all, Windows: windows, repo: l.Repo, logs: l.Logs}, err
 }
 
+// mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.
+func (c *Contents) mayEndForked() bool {
+	n := len(c.Windows)
+	return n > 0 && (c.Windows[n-1].ForkAfter != "" || c.Windows[n-1].EndInDoubt)
+}
+
 // FindUntimed finds the periods of each window in which only revisions are exact.
 func (c *Contents) FindUntimed(ctx context.Context) error {
 	for i := range c.Windows {
@@ -57,11 +63,16 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 
 // Windows returns what the logs and some backups can restore, oldest first for each cluster. Only for the listings of
 // ReadContents and Age, a window ends at a fork. A restore finds forks by itself, and pruning keeps both histories.
-func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive.Window, err error) {
+func (l *Listing) Windows(ctx context.Context, all []*Backup) ([]archive.Window, error) {
 	var overlaps archive.Overlaps
 	if x, ok := WithoutSigning(l.Repo).(*indexed); ok {
 		overlaps = x.overlaps
 	}
+	return l.windows(ctx, all, overlaps)
+}
+
+// windows is Windows with the overlaps of archive.Windows.
+func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.Overlaps) (windows []archive.Window, err error) {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
 		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], basesOf(all, cluster), overlaps)
 		if err != nil {

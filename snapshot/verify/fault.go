@@ -25,7 +25,7 @@ func isBackupFault(err error) bool { return IsDamage(err) || isFault(err, restor
 
 // isLogFault reports whether err means that a backup and its log cannot be restored.
 func isLogFault(err error) bool {
-	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, errReplayed)
+	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrOtherHistory, errReplayed)
 }
 
 // isFault reports whether err is one of faults, unless a missing identity caused it.

@@ -119,10 +119,10 @@ func gap(from, to string, g archive.Gap) *Link {
 
 // chainVerifier verifies one log.
 type chainVerifier struct {
-	repo store.Store
-	opts Options
-	log  *archive.Log
-	read *repository.Backup // the last one that a comparison has read
+	repo   store.Store
+	opts   Options
+	log    *archive.Log
+	proven *repository.Backup // the last one that was equal to the log before it
 }
 
 // verify replays the log from one backup to another, or reads it if to is nil.
@@ -141,8 +141,9 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	case to == nil:
 		link.Detail, err = v.readToEnd(ctx, from, revision)
 	default:
-		v.read = to
-		link.Detail, err = v.compare(ctx, from, to, revision)
+		if link.Detail, err = v.compare(ctx, from, to, revision); err == nil {
+			v.proven = to
+		}
 	}
 	switch {
 	case err == nil:
@@ -156,24 +157,45 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	return link
 }
 
-// readToEnd reads the log after a backup, and the backup itself if no comparison has read it.
+// readToEnd reads the log after a backup. Unless the log before it has proven the backup, it also checks that a restore can continue it.
 func (v *chainVerifier) readToEnd(ctx context.Context, from *repository.Backup, revision int64) (detail string, err error) {
-	if from != v.read {
-		o, err := from.Open(ctx, v.repo, repository.OpenOptions{Identities: v.opts.Identities})
+	if revision == from.LatestRevision() {
+		return "no changes after this backup", v.read(ctx, from)
+	}
+	if from != v.proven {
+		err := v.inScratch(func(dir string) error {
+			return v.rebuild(ctx, from, from.LatestRevision()+1, filepath.Join(dir, "replayed"))
+		})
 		if err != nil {
 			return "", err
 		}
-		_, err = io.Copy(io.Discard, o)
-		if err := errors.Join(err, o.Close()); err != nil {
-			return "", err
-		}
-	}
-	if revision == from.LatestRevision() {
-		return "no changes after this backup", nil
 	}
 	changes := 0
 	err = v.log.Each(ctx, from.LatestRevision(), revision, func(*mvccdb.Record) error { changes++; return nil }, func(int64, int64) error { return nil })
 	return "read " + output.Count(changes, "change"), err
+}
+
+// read checks the stored data of a backup.
+func (v *chainVerifier) read(ctx context.Context, b *repository.Backup) error {
+	if b == v.proven {
+		return nil
+	}
+	o, err := b.Open(ctx, v.repo, repository.OpenOptions{Identities: v.opts.Identities})
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, o)
+	return errors.Join(err, o.Close())
+}
+
+// inScratch calls fn with a temporary folder.
+func (v *chainVerifier) inScratch(fn func(dir string) error) error {
+	folder, err := drills().New(v.opts.Scratch)
+	if err != nil {
+		return fmt.Errorf("create a folder to replay the log: %w", err)
+	}
+	err = folder.Dir().Named(fn(folder.Through()))
+	return errors.Join(err, folder.Remove())
 }
 
 // errReplayed means that the log leads to other data than the next backup contains.
@@ -181,20 +203,18 @@ var errReplayed = errors.New("the replayed log and the next backup differ")
 
 // compare restores one revision from two backups, and compares the results.
 func (v *chainVerifier) compare(ctx context.Context, from, to *repository.Backup, revision int64) (detail string, err error) {
-	folder, err := drills().New(v.opts.Scratch)
-	if err != nil {
-		return "", fmt.Errorf("create a folder to replay the log: %w", err)
-	}
-	defer func() { err = errors.Join(folder.Dir().Named(err), folder.Remove()) }()
-	var databases [2]string
-	for i, b := range []*repository.Backup{from, to} {
-		dir := filepath.Join(folder.Through(), fmt.Sprint(i))
-		if err := v.rebuild(ctx, b, revision, dir); err != nil {
-			return "", err
+	var n int
+	err = v.inScratch(func(dir string) (err error) {
+		replayed, taken := filepath.Join(dir, "replayed"), filepath.Join(dir, "taken")
+		if err := v.rebuild(ctx, from, revision, replayed); err != nil {
+			return err
 		}
-		databases[i] = dbfile.PathIn(dir)
-	}
-	n, err := compareChanges(ctx, databases[0], databases[1])
+		if err := v.rebuild(ctx, to, revision, taken); err != nil {
+			return err
+		}
+		n, err = compareChanges(ctx, dbfile.PathIn(replayed), dbfile.PathIn(taken))
+		return err
+	})
 	return "compared " + output.Count(n, "change"), err
 }
 
@@ -206,7 +226,11 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	}
 	into := restore.Throwaway(dir)
 	into.DataDir, into.ToRevision, into.Now, into.Progress = dir, revision, v.opts.Now, v.opts.Progress
-	_, err = restore.Run(ctx, restore.Source{Name: b.Name, Reader: o, Size: o.Size, Changes: v.log, Revision: b.Revision}, into)
+	src := restore.Source{Name: b.Name, Reader: o, Size: o.Size, Changes: v.log, Revision: b.Revision}
+	if revision > b.LatestRevision() {
+		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
+	}
+	_, err = restore.Run(ctx, src, into)
 	return errors.Join(err, o.Close())
 }
 
