@@ -41,6 +41,8 @@ func (h *hedged) send(ctx context.Context, request func(context.Context, Client)
 		value  any
 		err    error
 	}
+	var running sync.WaitGroup
+	defer running.Wait() // no try outlives its request
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan answer, hedgedTries)
@@ -56,7 +58,7 @@ func (h *hedged) send(ctx context.Context, request func(context.Context, Client)
 			answers <- a
 		}
 	}
-	go try(h.current(nil), true)
+	running.Go(func() { try(h.current(nil), true) })
 	for tries := 1; ; tries++ {
 		var next <-chan time.Time
 		if tries < hedgedTries {
@@ -67,7 +69,7 @@ func (h *hedged) send(ctx context.Context, request func(context.Context, Client)
 			h.current(a.client)
 			return a.value, a.err
 		case <-next:
-			go try(nil, false)
+			running.Go(func() { try(nil, false) })
 		}
 	}
 }
