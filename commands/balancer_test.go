@@ -2,6 +2,7 @@ package commands_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -165,4 +166,27 @@ func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	if report.Verdict == health.Unhealthy || !strings.Contains(fmt.Sprint(report.Problems), "probably a load balancer") {
 		t.Errorf("%s, want a warning about the load balancer: %+v", report.Verdict, report.Problems)
 	}
+}
+
+// A learner returns no member list, and refuses logins. Two of three connections lead to it.
+func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	voter := servers.Endpoints()[0]
+	client, learner := etcdtest.Client(t, voter), servers.Join(t)
+	if _, err := client.MemberAddAsLearner(t.Context(), []string{learner.PeerURL}); err != nil {
+		t.Fatal(err)
+	}
+	learner.Start()
+	check := func(flags ...string) {
+		balancer := startBalancer(t, []string{learner.Endpoint, learner.Endpoint, voter})
+		code, out, errs := kit(t, append([]string{"health", "--endpoints", balancer, "--sample", "0s", "-o", "json"}, flags...)...)
+		var report health.Report
+		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || len(report.Members) != 2 || !report.Members[0].Reachable || !report.Members[1].Reachable {
+			t.Errorf("%q: exit code %d, want 0 and two members that answer:\n%s%s", flags, code, out, errs)
+		}
+	}
+	check()
+	etcdtest.EnableAuth(t, client, "secret")
+	check("--user", "root:secret")
 }

@@ -13,6 +13,22 @@ const behindBalancerNext = "check on each host that etcd runs and reaches the ot
 // balancerNext is the next step if this host reaches the members only through a load balancer.
 const balancerNext = "pass the address of each member with --endpoints, or run this command on a host that can reach the members directly"
 
+// BalancerTries is the most connections over which one request is sent to an endpoint that may be a load balancer.
+const BalancerTries = 5
+
+// askPastLearner replaces the answer of a learner, which lacks the member list, if a new connection to the same endpoint reaches a voter.
+func (p *probe) askPastLearner(ctx context.Context, doors Doors, opts Options) {
+	for try := 1; try < BalancerTries && p.Learner && p.list == nil; try++ {
+		other := &probe{Member: Member{Endpoint: p.Endpoint}}
+		if other.ask(ctx, doors, opts); other.list != nil {
+			*p, *other = *other, *p
+		}
+		if closeAll([]*probe{other}); !other.Reachable {
+			return
+		}
+	}
+}
+
 // separateBalancers finds the members that have only answered through a load balancer. The next request there can reach another
 // member, so the endpoint becomes a probe of its own, which represents the cluster. The member counts as not seen.
 func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *clientv3.MemberListResponse, opts Options) []*probe {

@@ -218,6 +218,9 @@ func contact(ctx context.Context, doors Doors, endpoints []string, opts Options)
 		}
 	}
 	each(probes, func(p *probe) { p.ask(ctx, doors, opts) })
+	if !opts.Only && newestList(probes) == nil {
+		each(probes, func(p *probe) { p.askPastLearner(ctx, doors, opts) })
+	}
 	return probes
 }
 

@@ -9,14 +9,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// hedgedTries is the most connections over which one request is sent. They are spread over its time limit.
-const hedgedTries = 5
-
 // hedged is a client of an endpoint that may be a load balancer. If an answer is late, it repeats the request over a new connection,
 // which can lead to a member that does not hang.
 type hedged struct {
 	dial  func(context.Context) (Client, error)
-	delay time.Duration // between two tries
+	delay time.Duration // between two tries, so that they are spread over the time limit
 
 	mu     sync.Mutex
 	client Client   // the last one that has answered; nil before the first
@@ -25,7 +22,7 @@ type hedged struct {
 
 // dialHedged is doors.Dial for an endpoint that may be a load balancer.
 func dialHedged(ctx context.Context, doors Doors, endpoint string, timeout time.Duration) (Client, error) {
-	h := &hedged{delay: timeout / hedgedTries, opened: []Client{}}
+	h := &hedged{delay: timeout / BalancerTries, opened: []Client{}}
 	h.dial = func(ctx context.Context) (Client, error) { return doors.Dial(ctx, endpoint) }
 	if _, err := h.send(ctx, func(context.Context, Client) (any, error) { return nil, nil }); err != nil { //nolint:nilnil // only connects
 		_ = h.Close() // no request was sent
@@ -45,7 +42,7 @@ func (h *hedged) send(ctx context.Context, request func(context.Context, Client)
 	defer running.Wait() // no try outlives its request
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer, hedgedTries)
+	answers := make(chan answer, BalancerTries)
 	try := func(client Client, isFirst bool) {
 		a := answer{client: client}
 		if client == nil {
@@ -61,7 +58,7 @@ func (h *hedged) send(ctx context.Context, request func(context.Context, Client)
 	running.Go(func() { try(h.current(nil), true) })
 	for tries := 1; ; tries++ {
 		var next <-chan time.Time
-		if tries < hedgedTries {
+		if tries < BalancerTries {
 			next = time.After(h.delay)
 		}
 		select {

@@ -53,7 +53,11 @@ func (a *App) dialMember(ctx context.Context, conn etcd.Config, endpoint string)
 		return client, refused
 	}
 	for _, other := range conn.Endpoints {
-		if token, err := a.logIn(ctx, conn.At(other)); err == nil {
+		token, err := a.logIn(ctx, conn.At(other))
+		for try := 1; try < health.BalancerTries && etcd.RefusedByLearner(err); try++ { // a load balancer can lead to a learner, too
+			token, err = a.logIn(ctx, conn.At(other))
+		}
+		if err == nil {
 			conn.Auth = etcd.Auth{Token: token}
 			return a.Dial(ctx, conn.At(endpoint))
 		}

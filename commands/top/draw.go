@@ -281,7 +281,7 @@ func (d Data) members(v View, s Screen) (titles line, members []item) {
 		return nil, nil
 	}
 	s.Columns = pane{}.inner(s)
-	titles, members = d.memberRows(v.members, s)
+	titles, members = d.memberRows(v, s)
 	if most := max(1, s.Rows/2-3); len(members) > most { // the problems need room, too
 		hidden := len(members) - most + 1
 		members = append(members[:most-1:most-1], item{lines: []line{text("and " + output.Count(hidden, "more member"))}})

@@ -48,10 +48,14 @@ func sharesMetrics(m health.Member) bool {
 	return m.Metrics != nil && slices.ContainsFunc(m.Metrics.PeerRoundTrips, func(t health.Trip) bool { return t.To == peerID(m) })
 }
 
-// memberRows returns the table of members, sorted by a column. The bars use the room that the columns leave.
-func (d Data) memberRows(by int, s Screen) (titles line, members []item) {
+// memberRows returns the table of members. The bars use the room that the columns leave. A filter that matches no member is meant for the problems.
+func (d Data) memberRows(v View, s Screen) (titles line, members []item) {
 	free := s.Columns - d.memberTable(s, minSpark).narrowed(s.Columns).width()
-	return d.memberTable(s, min(maxSpark, minSpark+max(0, free)/2)).sorted(by).draw(s.Columns)
+	all := d.memberTable(s, min(maxSpark, minSpark+max(0, free)/2)).sorted(v.members)
+	if found := all.matching(v.filter); len(found.rows) > 0 {
+		return found.draw(s.Columns)
+	}
+	return all.draw(s.Columns)
 }
 
 func memberColumns() []column {

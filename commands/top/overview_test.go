@@ -213,3 +213,13 @@ func TestAFailingObjectIsCountedAndRed(t *testing.T) {
 		t.Errorf("%s: %+v", note, rows)
 	}
 }
+
+func TestAFilterSelectsMembersIfItMatchesOne(t *testing.T) {
+	t.Parallel()
+	d := cluster()
+	for filter, want := range map[string]int{d.Tick.Members[1].Label(): 1, "no such member": len(d.Tick.Members)} {
+		if _, rows := d.members(View{filter: filter}, Screen{Columns: 80, Rows: 40}); len(rows) != want {
+			t.Errorf("%q: %d members, want %d", filter, len(rows), want)
+		}
+	}
+}
