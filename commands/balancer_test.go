@@ -25,6 +25,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 // A load balancer could send another connection to another member.
@@ -123,10 +124,13 @@ func TestASaveOfTheClusterWorksThroughALoadBalancer(t *testing.T) {
 	}
 }
 
-// The members advertise ports at which nothing listens. Upstream's client is the oracle for the quorum.
+// The members advertise ports at which nothing listens. Upstream's client is the oracle for the quorum. etcd 3.5 reports
+// its quota only in its metrics, so the verdict needs them, too.
 func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
+		Program: reference.Etcd35, Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
+	})
 	endpoints, opts := []string{"http://" + startBalancer(t, servers.Endpoints())}, health.Options{Timeout: 5 * time.Second, Reads: 2, Limits: healthtest.Lenient()}
 	doors, known := live.Supervised(t.Context(), healthtest.Doors(), 300*time.Millisecond, opts.Timeout), []health.Member(nil) // as in top
 	check := func() health.Report {
@@ -156,6 +160,20 @@ func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	})
 }
 
+func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
+		Members: 3, PeerProxies: true, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
+	})
+	endpoints := []string{"http://" + startBalancer(t, servers.Endpoints())}
+	servers.Members[2].CutPeers()
+	etcdtest.Until(t, "a warning, although the last status has a leader", func(context.Context) bool {
+		report, _ := health.Check(t.Context(), healthtest.Doors(), endpoints, health.Options{Reads: 1, Limits: healthtest.Lenient()})
+		return strings.Contains(fmt.Sprint(report.Problems), "behind this load balancer has no leader") &&
+			slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Balancer && m.Status != nil && m.Status.LeaderID != 0 })
+	})
+}
+
 // The reads use the second connection, which reaches another member than all others.
 func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()
@@ -168,7 +186,7 @@ func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	}
 }
 
-// A learner returns no member list, and refuses logins. Two of three connections lead to it.
+// A learner returns no member list, and refuses logins. The status and the list use different connections.
 func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
@@ -178,15 +196,17 @@ func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	learner.Start()
-	check := func(flags ...string) {
-		balancer := startBalancer(t, []string{learner.Endpoint, learner.Endpoint, voter})
+	check := func(turns []string, flags ...string) {
+		balancer := startBalancer(t, turns)
 		code, out, errs := kit(t, append([]string{"health", "--endpoints", balancer, "--sample", "0s", "-o", "json"}, flags...)...)
 		var report health.Report
 		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || len(report.Members) != 2 || !report.Members[0].Reachable || !report.Members[1].Reachable {
 			t.Errorf("%q: exit code %d, want 0 and two members that answer:\n%s%s", flags, code, out, errs)
 		}
 	}
-	check()
+	check([]string{learner.Endpoint, learner.Endpoint, voter})
+	check([]string{learner.Endpoint, voter, voter, voter})
+	check([]string{voter, learner.Endpoint, voter, voter})
 	etcdtest.EnableAuth(t, client, "secret")
-	check("--user", "root:secret")
+	check([]string{learner.Endpoint, learner.Endpoint, voter}, "--user", "root:secret")
 }

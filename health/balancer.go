@@ -3,6 +3,8 @@ package health
 import (
 	"context"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -18,7 +20,7 @@ const BalancerTries = 5
 
 // askPastLearner replaces the answer of a learner, which lacks the member list, if a new connection to the same endpoint reaches a voter.
 func (p *probe) askPastLearner(ctx context.Context, doors Doors, opts Options) {
-	for try := 1; try < BalancerTries && p.Learner && p.list == nil; try++ {
+	for try := 1; try < BalancerTries && p.listRefused; try++ {
 		other := &probe{Member: Member{Endpoint: p.Endpoint}}
 		if other.ask(ctx, doors, opts); other.list != nil {
 			*p, *other = *other, *p
@@ -64,6 +66,23 @@ func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *
 		probes = append(probes, p.asBalancer(cluster))
 	}
 	return probes
+}
+
+// reachesCutOff reports whether one of several requests through a load balancer reaches a member without a leader.
+func (p *probe) reachesCutOff(ctx context.Context, opts Options) bool {
+	ctx, cancel := context.WithTimeout(ctx, opts.timeout()/BalancerTries) // a member that hangs must not delay the check for long
+	defer cancel()
+	var found atomic.Bool
+	var asking sync.WaitGroup
+	for range BalancerTries {
+		asking.Go(func() {
+			if status, err := p.client.Status(ctx, p.Endpoint); err == nil && status.Leader == 0 {
+				found.Store(true)
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
 }
 
 // errBalanced is the error of a member that advertises only a load balancer.

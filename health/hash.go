@@ -3,6 +3,8 @@ package health
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -57,12 +59,14 @@ const (
 	steadyPause = 50 * time.Millisecond
 	// hashTimeout limits one hash, for which etcd reads the whole database.
 	hashTimeout = 2 * time.Minute
+	// slowFailure is the duration from which a failed reading is not repeated.
+	slowFailure = time.Second
 )
 
 // HashSource is a member whose data is compared.
 type HashSource struct {
 	Member, Endpoint string
-	// State returns the member's progress and whether it is the leader.
+	// State returns the member's progress and whether it is the leader. It is called for all members at the same time.
 	State func(ctx context.Context) (HashState, error)
 	// Hash returns the hash of the member's data up to a revision.
 	Hash func(ctx context.Context, revision int64) (MemberHash, error)
@@ -75,7 +79,7 @@ type HashState struct {
 	Leads    bool
 }
 
-// CompareHashes compares the hashes of all members at one revision. It asks one member at a
+// CompareHashes compares the hashes of all members at one revision. It hashes one member at a
 // time and the leader last, because a hash blocks writes on its member.
 //
 // Two hashes are comparable only if they cover the same revision and compact revision. The
@@ -85,6 +89,7 @@ func CompareHashes(ctx context.Context, members []HashSource) Hashes {
 	if len(members) == 0 {
 		return Hashes{Result: HashesUnknown}
 	}
+	members = skippingSilent(members)
 	var last Hashes
 	var disagreed, seen int64
 	var first, before []state
@@ -133,11 +138,35 @@ type state struct {
 	err error
 }
 
+// skippingSilent returns members that are not asked for their progress again after a timeout. A member that hangs then delays
+// the comparison only once.
+func skippingSilent(members []HashSource) []HashSource {
+	members = slices.Clone(members)
+	for i, m := range members {
+		var timedOut error
+		members[i].State = func(ctx context.Context) (HashState, error) {
+			if timedOut != nil {
+				return HashState{}, timedOut
+			}
+			began := time.Now()
+			progress, err := m.State(ctx)
+			if time.Since(began) >= slowFailure {
+				timedOut = err
+			}
+			return progress, err
+		}
+	}
+	return members
+}
+
+// readStates asks all members for their progress at the same time.
 func readStates(ctx context.Context, members []HashSource) []state {
 	out := make([]state, len(members))
+	var reading sync.WaitGroup
 	for i, m := range members {
-		out[i].HashState, out[i].err = m.State(ctx)
+		reading.Go(func() { out[i].HashState, out[i].err = m.State(ctx) })
 	}
+	reading.Wait()
 	return out
 }
 

@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -84,4 +85,30 @@ func testOneHashAtATime(t *testing.T) {
 	if got := strings.Join(order, " "); got != "a c b" {
 		t.Errorf("hashed in the order %s, want a c b", got)
 	}
+}
+
+func TestMembersThatHangDelayAComparisonOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 5 * time.Second
+		hanging := HashSource{State: func(context.Context) (HashState, error) {
+			time.Sleep(timeout)
+			return HashState{}, context.DeadlineExceeded
+		}}
+		starting := func(refusals int) HashSource {
+			return HashSource{
+				State: func(context.Context) (HashState, error) {
+					if refusals--; refusals >= 0 {
+						return HashState{}, errors.New("connection refused")
+					}
+					return HashState{Revision: 5, Applied: 5}, nil
+				},
+				Hash: func(context.Context, int64) (MemberHash, error) { return MemberHash{Hash: 1}, nil },
+			}
+		}
+		began := time.Now()
+		got := CompareHashes(t.Context(), []HashSource{hanging, hanging, starting(0), starting(2)})
+		if took := time.Since(began); got.Result != HashesEqual || got.Members[1].Error == "" || took >= 2*timeout {
+			t.Errorf("after %s of simulated time: %+v", took, got)
+		}
+	})
 }

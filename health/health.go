@@ -166,8 +166,9 @@ type Member struct {
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 
-	refused   bool // nothing listens at the endpoint
-	wasLeader bool // it lost the leadership during the check
+	refused     bool // nothing listens at the endpoint
+	wasLeader   bool // it lost the leadership during the check
+	hidesCutOff bool // a member without a leader has answered through this load balancer
 }
 
 // Label returns the name of the member, or else its endpoint or its ID.

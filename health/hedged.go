@@ -31,44 +31,63 @@ func dialHedged(ctx context.Context, doors Doors, endpoint string, timeout time.
 	return h, nil
 }
 
-// send returns the first answer, or the failure of the first try. A refusal is an answer.
-func (h *hedged) send(ctx context.Context, request func(context.Context, Client) (any, error)) (any, error) {
-	type answer struct {
-		client Client
-		value  any
-		err    error
-	}
+// attempt is the result of one try of a request.
+type attempt struct {
+	client Client // nil if the request needs no client, or if it could not connect
+	value  any
+	err    error
+}
+
+// hedge repeats a request after each delay, while the earlier tries continue. It returns the first answer, or the failure of the
+// first try. A refusal is an answer.
+func hedge(ctx context.Context, delay time.Duration, try func(ctx context.Context, isFirst bool) attempt) attempt {
 	var running sync.WaitGroup
 	defer running.Wait() // no try outlives its request
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan answer, BalancerTries)
-	try := func(client Client, isFirst bool) {
-		a := answer{client: client}
-		if client == nil {
+	answers := make(chan attempt, BalancerTries)
+	for n := 1; ; n++ {
+		running.Go(func() {
+			if a := try(ctx, n == 1); n == 1 || a.err == nil || a.client != nil && Denied(a.err) {
+				answers <- a
+			}
+		})
+		var next <-chan time.Time
+		if n < BalancerTries {
+			next = time.After(delay)
+		}
+		select {
+		case a := <-answers:
+			return a
+		case <-next:
+		}
+	}
+}
+
+// Hedge runs a request that opens its own connection. While the answer is late, it starts the request again, up to BalancerTries times
+// within timeout. It returns the first success, or the failure of the first try.
+func Hedge[T any](ctx context.Context, timeout time.Duration, request func(context.Context) (T, error)) (T, error) {
+	answer := hedge(ctx, timeout/BalancerTries, func(ctx context.Context, _ bool) (a attempt) {
+		a.value, a.err = request(ctx)
+		return a
+	})
+	value, _ := answer.value.(T)
+	return value, answer.err
+}
+
+// send sends a request with the current client, and repeats it with new ones.
+func (h *hedged) send(ctx context.Context, request func(context.Context, Client) (any, error)) (any, error) {
+	answer := hedge(ctx, h.delay, func(ctx context.Context, isFirst bool) (a attempt) {
+		if a.client = h.current(nil); a.client == nil || !isFirst {
 			a.client, a.err = h.open(ctx)
 		}
 		if a.err == nil {
 			a.value, a.err = request(ctx, a.client)
 		}
-		if isFirst || a.err == nil || a.client != nil && Denied(a.err) {
-			answers <- a
-		}
-	}
-	running.Go(func() { try(h.current(nil), true) })
-	for tries := 1; ; tries++ {
-		var next <-chan time.Time
-		if tries < BalancerTries {
-			next = time.After(h.delay)
-		}
-		select {
-		case a := <-answers:
-			h.current(a.client)
-			return a.value, a.err
-		case <-next:
-			running.Go(func() { try(nil, false) })
-		}
-	}
+		return a
+	})
+	h.current(answer.client)
+	return answer.value, answer.err
 }
 
 // current returns the client for the next request. It first replaces it, unless the argument is nil.

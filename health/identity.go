@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -141,8 +142,9 @@ func oneCluster(probes []*probe) error {
 }
 
 // Answers remembers which member answered at which URL, for commands that do not read the
-// member list.
+// member list. Several goroutines can call Note.
 type Answers struct {
+	mu       sync.Mutex
 	clusters map[uint64][]string
 	members  map[uint64]string
 }
@@ -158,6 +160,8 @@ func (a *Answers) Note(url string, h *pb.ResponseHeader) error {
 	if h.GetMemberId() == 0 {
 		return nil
 	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if !slices.Contains(a.clusters[h.GetClusterId()], url) {
 		a.clusters[h.GetClusterId()] = append(a.clusters[h.GetClusterId()], url)
 	}

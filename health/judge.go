@@ -155,11 +155,12 @@ func (j *judge) leader() {
 		if m.Status == nil {
 			continue
 		}
+		if m.Balancer && m.Reads.served() && (m.hidesCutOff || m.Status.LeaderID == 0) {
+			j.find(Warning, m.Label(), KindLeader, behindBalancerNext, "a member behind this load balancer has no leader: its clients get errors or old data")
+		}
 		switch {
 		case m.Status.LeaderID != 0:
 			leaders[m.Status.LeaderID] = append(leaders[m.Status.LeaderID], m.Label())
-		case m.Balancer && m.Reads.served():
-			j.find(Warning, m.Label(), KindLeader, behindBalancerNext, "a member behind this load balancer has no leader: its clients get errors or old data")
 		case !j.lost && !m.Balancer: // the reads of a load balancer have a problem of their own
 			j.find(Critical, m.Label(), KindLeader, cutOffNext, "the member has no leader but accepts clients: they get errors or old data")
 		}

@@ -192,7 +192,7 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 		defer cancel()
 		asked := time.Now()
-		page, err := doors.Scrape(ctx, p.Endpoint)
+		page, err := p.readPage(ctx, doors, opts)
 		end = asked.Add(time.Since(asked) / 2) // the member wrote the page at some time in between
 		return page, err
 	}
@@ -224,6 +224,14 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 		return m, errors.New("the page does not contain " + metricFsync + ", so it is not from an etcd server")
 	}
 	return m, nil
+}
+
+// readPage reads the metrics once. Behind a load balancer, the request can reach a member that hangs, so it is repeated.
+func (p *probe) readPage(ctx context.Context, doors Doors, opts Options) (Samples, error) {
+	if !p.Balancer {
+		return doors.Scrape(ctx, p.Endpoint)
+	}
+	return Hedge(ctx, opts.timeout(), func(ctx context.Context) (Samples, error) { return doors.Scrape(ctx, p.Endpoint) })
 }
 
 // page returns the last metrics page of a member, and when it was read.

@@ -28,8 +28,9 @@ type probe struct {
 	gaps   []Gap
 	final  error // an error that ends the gathering
 
-	shared bool   // other members answer at the endpoint, too
-	home   *probe // the failed attempt to reach the member at its own URLs, or nil
+	listRefused bool   // by a learner; behind a load balancer, the status can come from another member
+	shared      bool   // other members answer at the endpoint, too
+	home        *probe // the failed attempt to reach the member at its own URLs, or nil
 }
 
 // errNotWanted is the reason of a gap in evidence that was not requested.
@@ -77,7 +78,7 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	case err == nil: // behind a proxy, any member of the cluster can answer
 		err = identity{cluster: p.who.cluster}.check(p.Endpoint, list.Header)
 	}
-	identified.who = p.who
+	identified.who, p.listRefused = p.who, etcd.RefusedByLearner(err)
 	switch {
 	case err != nil && p.Learner: // learners do not return the member list
 		return
@@ -239,6 +240,7 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 		p.Status.QuotaBytes = p.Metrics.QuotaBytes
 	}
 	if p.Balancer {
+		p.hidesCutOff = reads.served() && p.reachesCutOff(ctx, opts)
 		p.Metrics, p.gaps = nil, slices.DeleteFunc(p.gaps, func(g Gap) bool { return g.Check == KindMetrics })
 		p.gap(KindMetrics, "each request to a load balancer can reach another member")
 	}

@@ -7,8 +7,10 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
@@ -52,10 +54,14 @@ func (a *App) dialMember(ctx context.Context, conn etcd.Config, endpoint string)
 	if !etcd.RefusedByLearner(refused) {
 		return client, refused
 	}
-	for _, other := range conn.Endpoints {
-		token, err := a.logIn(ctx, conn.At(other))
-		for try := 1; try < health.BalancerTries && etcd.RefusedByLearner(err); try++ { // a load balancer can lead to a learner, too
-			token, err = a.logIn(ctx, conn.At(other))
+	var logins atomic.Int32
+	logInAtNext := func(ctx context.Context) (string, error) {
+		return a.logIn(ctx, conn.At(conn.Endpoints[int(logins.Add(1)-1)%len(conn.Endpoints)]))
+	}
+	for int(logins.Load()) < max(len(conn.Endpoints), health.BalancerTries) { // a load balancer can lead to a learner, too
+		token, err := health.Hedge(ctx, a.Global.CommandTimeout, logInAtNext)
+		if etcd.Is(err, rpctypes.ErrAuthFailed) {
+			break
 		}
 		if err == nil {
 			conn.Auth = etcd.Auth{Token: token}

@@ -59,6 +59,8 @@ func memberHint(err error) string {
 		return "find the member with this peer URL; if it was never started, remove it:\n  etcdkit member list\n  etcdkit member remove URL"
 	case Is(err, rpctypes.ErrMemberLearnerNotReady):
 		return "add --wait, which waits until the learner has started and caught up"
+	case RefusedByLearner(err):
+		return "a learner has answered: pass the address of a voter with --endpoints, and keep learners out of a load balancer"
 	case Is(err, rpctypes.ErrTooManyLearners):
 		return "promote or remove the existing learner first:\n  etcdkit member list"
 	}
