@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -101,5 +104,37 @@ func TestTheLinkAtABackupIsChecked(t *testing.T) {
 	l.save()
 	if _, value, err := l.restore(moment); err != nil || value != l.values[moment.Revision] {
 		t.Errorf("with a later backup that contains the revision: %q, %v", value, err)
+	}
+}
+
+func TestAChainIncludesBackupsWithTheSameRevision(t *testing.T) {
+	t.Parallel()
+	for damaged := range 5 { // the last round damages nothing
+		l := newLogged(t, store.NewFolder(t.TempDir()))
+		all := []*repository.Manifest{l.first, l.save()}
+		l.write(3)
+		all = append(all, l.save(), l.save())
+		if l.archive(); damaged < len(all) {
+			l.damage(all[damaged])
+		}
+		links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+		found := slices.ContainsFunc(links, func(l *verify.Link) bool { return l.Result != repository.ResultOK })
+		if err != nil || found != (damaged < len(all)) {
+			t.Errorf("round %d: damage found: %t, %v", damaged, found, err)
+		}
+	}
+}
+
+// The source was rolled back with its cluster, so only the copy has the first history.
+func TestNoBackupOfAnotherHistoryIsCopied(t *testing.T) {
+	t.Parallel()
+	l, other, to := newLogged(t, store.NewFolder(t.TempDir())), newLogged(t, store.NewFolder(t.TempDir())), store.NewFolder(t.TempDir())
+	etcdtest.Fill(t, other.client, "lost/", 3, 10)
+	snapshottest.Archive(t, to, l.at, snapshottest.Changes(t, snapshottest.Take(t, other.client), l.first.Revision), l.timeOf)
+	l.write(5)
+	l.save()
+	l.archive()
+	if copied, err := snapshot.CopyBackups(t.Context(), l.repo, to, snapshot.CopyOptions{}); len(copied) > 0 || !errors.Is(err, archive.ErrForked) {
+		t.Errorf("%+v, %v; want no backup, and ErrForked", copied, err)
 	}
 }

@@ -34,21 +34,33 @@ var ErrNotCopied = errors.New("not all backups were copied")
 
 // CopyBackups copies backups from one repository to another, the data first and the
 // manifest last. It compares the data with the manifest while it copies. It skips backups
-// that already exist. Unusable backups are skipped too, unless opts names them.
+// that already exist. Unusable backups are skipped too, and so are those of a cluster
+// whose log has another history in the copy, unless opts names them.
 func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([]CopiedBackup, error) {
 	if opts.Progress == nil {
 		opts.Progress = progress.Discard
 	}
-	wanted, err := chooseAll(ctx, from, opts)
+	source, err := repository.ReadListing(ctx, from, opts.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	have, err := completeBackups(ctx, to, wanted)
+	wanted, err := chooseAll(ctx, source, opts)
+	if err != nil {
+		return nil, err
+	}
+	target, err := repository.ReadListing(ctx, to, "")
+	if err != nil {
+		return nil, err
+	}
+	var failed []error
+	if len(opts.Names) == 0 {
+		wanted, failed = withoutOtherHistories(ctx, source, target, wanted)
+	}
+	have, err := completeBackups(ctx, target, wanted)
 	if err != nil {
 		return nil, err
 	}
 	copied := make([]CopiedBackup, len(wanted))
-	var failed []error
 	done := 0
 	for i, b := range slices.Backward(wanted) { // the newest backup is the most important one
 		c := &copied[i]
@@ -77,11 +89,7 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 }
 
 // chooseAll returns the backups that opts names, or all backups.
-func chooseAll(ctx context.Context, from store.Store, opts CopyOptions) ([]*repository.Backup, error) {
-	l, err := repository.ReadListing(ctx, from, opts.Cluster)
-	if err != nil {
-		return nil, err
-	}
+func chooseAll(ctx context.Context, l *repository.Listing, opts CopyOptions) ([]*repository.Backup, error) {
 	l.Brief = true
 	if len(opts.Names) == 0 {
 		return l.Backups(ctx)
@@ -97,13 +105,9 @@ func chooseAll(ctx context.Context, from store.Store, opts CopyOptions) ([]*repo
 	return chosen, nil
 }
 
-// completeBackups returns, by name, the wanted backups that repo already has and that
+// completeBackups returns, by name, the wanted backups that a repository already has and that
 // have no problem.
-func completeBackups(ctx context.Context, repo store.Store, wanted []*repository.Backup) (map[string]*repository.Backup, error) {
-	l, err := repository.ReadListing(ctx, repo, "")
-	if err != nil {
-		return nil, err
-	}
+func completeBackups(ctx context.Context, l *repository.Listing, wanted []*repository.Backup) (map[string]*repository.Backup, error) {
 	l.Brief = true
 	names := map[string]bool{}
 	for _, b := range wanted {

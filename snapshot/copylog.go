@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -33,6 +34,19 @@ func CopyLogs(ctx context.Context, from, to store.Store, cluster string, now tim
 		_, _ = repository.UpdateIndex(ctx, to, id) // it only saves requests
 	}
 	return all, errors.Join(failed...)
+}
+
+// withoutOtherHistories removes the backups of each cluster whose log has another history in the target, and returns the causes.
+// They would displace the bases of that history there.
+func withoutOtherHistories(ctx context.Context, source, target *repository.Listing, all []*repository.Backup) (_ []*repository.Backup, causes []error) {
+	for _, id := range slices.Sorted(maps.Keys(source.Logs)) {
+		log := &archive.Log{Repository: source.Repo, ClusterID: id}
+		if err := log.CheckCopy(ctx, repository.WithoutSigning(target.Repo), source.Logs[id], target.Logs[id]); err != nil {
+			all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return b.ClusterID == id })
+			causes = append(causes, fmt.Errorf("no backup of cluster %s was copied: %w", id, err))
+		}
+	}
+	return all, causes
 }
 
 // HasLog reports whether a repository contains a log of changes.

@@ -50,7 +50,20 @@ func newLogged(t *testing.T, repo store.Store) *logged {
 
 func (l *logged) save() *repository.Manifest {
 	l.t.Helper()
-	saved, err := snapshot.Save(l.t.Context(), source(l.client.Endpoints()[0]), l.repo, snapshot.SaveOptions{})
+	return l.saveTo(l.repo, snapshot.SaveOptions{})
+}
+
+// damage replaces the data of a backup with other bytes of the same size.
+func (l *logged) damage(m *repository.Manifest) {
+	l.t.Helper()
+	if _, err := l.repo.Put(l.t.Context(), m.ClusterID+"/"+m.Data, strings.NewReader(strings.Repeat("x", int(m.StoredBytes))), store.PutOptions{}); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *logged) saveTo(repo store.Store, opts snapshot.SaveOptions) *repository.Manifest {
+	l.t.Helper()
+	saved, err := snapshot.Save(l.t.Context(), source(l.client.Endpoints()[0]), repo, opts)
 	if err != nil {
 		l.t.Fatal(err)
 	}

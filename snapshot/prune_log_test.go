@@ -8,12 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"aead.dev/minisign"
+	"filippo.io/age"
+
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // logObjects returns the number of objects in the log.
@@ -142,6 +146,114 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 		if _, value, err := l.restore(repository.Moment{Revision: after}); err != nil || value != l.values[after] {
 			t.Errorf("%s: after pruning: %q, %v", name, value, err)
 		}
+	}
+}
+
+// saveKind saves a backup. The letters in kind mean: a, by an archiver; e, encrypted; s, signed with a new key; d, damaged.
+func (l *logged) saveKind(kind, recipient string) *repository.Manifest {
+	l.t.Helper()
+	repo, opts := l.repo, snapshot.SaveOptions{Continues: func(string) string { return l.first.Lineage }}
+	var err error
+	if strings.Contains(kind, "a") {
+		opts.Base = archive.LaterBase
+	}
+	if strings.Contains(kind, "e") {
+		opts.Recipients, err = age.ParseRecipients(strings.NewReader(recipient))
+	}
+	if strings.Contains(kind, "s") {
+		var key minisign.PrivateKey
+		_, key, err = minisign.GenerateKey(nil)
+		repo = repository.Signing{Key: &key}.Repository(repo)
+	}
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	m := l.saveTo(repo, opts)
+	if strings.Contains(kind, "d") {
+		l.damage(m)
+	}
+	return m
+}
+
+// An ordinary backup comes first, and the backups of each case follow. A plus marks those that must stay, and a minus the others.
+func TestOnlyASuitableBackupReplacesOthers(t *testing.T) {
+	t.Parallel()
+	id, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const allOld, allNew = time.Nanosecond, 7 * 24 * time.Hour
+	for name, tc := range map[string]struct {
+		log     time.Duration
+		backups string
+	}{
+		"the log begins with the newest base":        {allOld, "-a +a"},
+		"or with a later backup with the same keys":  {allOld, "-a +"},
+		"but not with one for other recipients":      {allOld, "+a +e"},
+		"or with an unsigned one":                    {allOld, "+as +"},
+		"or with a damaged base":                     {allOld, "+a +ad"},
+		"or with a backup before a base":             {allOld, "+a - +ad"},
+		"a base replaces later backups":              {allNew, "+a - -a +a"},
+		"the newest base stays":                      {allNew, "+a +a - +"},
+		"a damaged base replaces nothing":            {allNew, "+ad + - +a"},
+		"only a base replaces a base with a new key": {allNew, "+a +e -e +ae -ae +ae"},
+		"an old key that returns needs a base":       {allNew, "+a +ae +a +a"},
+		"another signing key needs a base":           {allNew, "+as +as +a"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, kinds := newLogged(t, store.NewFolder(t.TempDir())), map[string]string{}
+			for kind := range strings.FieldsSeq(tc.backups) {
+				l.write(3)
+				kinds[l.saveKind(kind, id.Recipient().String()).Name] = kind
+			}
+			l.write(1)
+			snapshottest.Archive(t, l.repo, l.at, snapshottest.Changes(t, snapshottest.Take(t, l.client), l.first.Revision), func(revision int64) time.Time {
+				if l.values[revision+1] == "" { // the window has not ended yet
+					return l.timeOf(revision)
+				}
+				return l.first.CreatedAt
+			})
+			pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: tc.log}, Now: time.Now, Force: true, DryRun: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			newDay := time.Now().Truncate(24 * time.Hour).After(l.first.CreatedAt) // its first backup stays, too
+			for _, d := range pruned.Decisions {
+				if kind := kinds[d.Backup.Name]; kind != "" && d.Keep != (kind[0] == '+') && !newDay {
+					t.Errorf("%q at revision %d: kept: %t, %q", kind, d.Backup.Revision, d.Keep, d.Reasons)
+				}
+			}
+		})
+	}
+}
+
+func TestASegmentWithoutItsSignatureCountsAsDamaged(t *testing.T) {
+	t.Parallel()
+	_, key, err := minisign.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := newLogged(t, repository.Signing{Key: &key}.Repository(store.NewFolder(t.TempDir())))
+	for range 2 {
+		l.write(20)
+		l.save()
+	}
+	l.archive()
+	objects, err := l.repo.List(t.Context(), archive.Folder(l.first.ClusterID))
+	if err == nil {
+		_, err = l.repo.Put(t.Context(), objects[4].Key, strings.NewReader("x"), store.PutOptions{}) // the signature of the second segment
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now, Force: true, DryRun: true})
+	if err != nil || !pruned.Decisions[1].Keep {
+		t.Errorf("the backup after the segment is not kept: %v", err)
+	}
+	links, err := verify.Log(t.Context(), repository.Trusted(l.repo), "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || links[0].Result != repository.ResultBad {
+		t.Errorf("the first link is not bad: %v", err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -92,7 +91,6 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		}
 	}
 	var unusable []error
-	var forked error
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
 	others := onlyIn(spansOf(c.ClusterID, there), spans)
 	for i, s := range spans {
@@ -112,8 +110,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 				}
 			}
 			if errors.Is(err, ErrForked) {
-				forked = cmp.Or(forked, err) // once is enough
-				continue
+				return errors.Join(append(unusable, err)...) // the later segments continue the other history
 			}
 			if err != nil {
 				unusable = append(unusable, c.unlessDeleted(ctx, s, err))
@@ -122,7 +119,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 		}
 		c.result.Revision = max(c.result.Revision, s.last)
 	}
-	return errors.Join(append(unusable, forked)...)
+	return errors.Join(unusable...)
 }
 
 // unlessDeleted returns store.ErrNotExist instead of cause if a segment was deleted while it was read.

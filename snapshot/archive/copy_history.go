@@ -9,10 +9,32 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // A repository can be rolled back with its cluster, for example on one virtual machine. It then continues its lineage with other
 // changes, and only a copy still has the earlier ones. Both histories in one log would make each of them impossible to restore.
+
+// CheckCopy returns ErrForked if the log in another repository may have other changes for the same revisions. objects and there are
+// the listings of both logs. It skips what it cannot read, because Copy reports that.
+func (l *Log) CheckCopy(ctx context.Context, to store.Store, objects, there []store.Object) error {
+	c := &logCopier{Log: l, CopyOptions: CopyOptions{To: to}}
+	source, copied := onlyIn(spansOf(l.ClusterID, objects), nil), onlyIn(spansOf(l.ClusterID, there), nil)
+	others := onlyIn(slices.Clone(copied), source)
+	for _, s := range onlyIn(slices.Clone(source), copied) {
+		if !slices.ContainsFunc(others, func(other *span) bool { return other.first <= s.last && s.first <= other.last }) {
+			continue
+		}
+		segments, err := c.readSpan(ctx, s)
+		if err == nil {
+			err = c.checkSameHistory(ctx, segments, source, others)
+		}
+		if errors.Is(err, ErrForked) || errors.Is(err, store.ErrUnreachable) {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
 
 // onlyIn returns the complete segments and packs of one listing that another one lacks.
 func onlyIn(all, other []*span) []*span {
@@ -93,7 +115,7 @@ func (c *logCopier) compare(ctx context.Context, copied *Log, earlier, m *Manife
 	case maps.Equal(there, here):
 		return nil
 	}
-	return hint.With(forkedCopyError(fmt.Sprintf("the copy %s for %s, so %s was not copied", problem, Revisions(first, last), m.Name)),
+	return hint.With(forkedCopyError(fmt.Sprintf("the copy %s for %s than segment %s of the source", problem, Revisions(first, last), m.Name)),
 		"if the source was rolled back with its cluster, only this copy has the lost changes; keep it, and copy the source to a new repository")
 }
 

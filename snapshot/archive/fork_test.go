@@ -40,7 +40,7 @@ func TestACopyNeverGetsASecondHistory(t *testing.T) {
 		store  func(from store.Store)
 		copied bool
 	}{
-		"other changes":     {func(from store.Store) { second(t, from, 21, 28, 25) }, false},
+		"other changes":     {func(from store.Store) { second(t, from, 21, 28, 25); second(t, from, 41, 45, 0) }, false},
 		"the same changes":  {func(from store.Store) { second(t, from, 21, 28, 99) }, true},
 		"encrypted changes": {encrypted, false},
 		"another lineage":   {func(from store.Store) { stored(t, from, "other") }, true},

@@ -139,7 +139,7 @@ type archiver struct {
 	basePause time.Duration      // before nextBase, if the log was refused after the last base
 	unsure    bool               // nothing proves that the cluster continues end, so the log begins again after a new base
 	skipped   bool               // changes after end are lost; the next base shows how many
-	baseFirst string             // why a base is needed before the log continues at end, "" if it is not
+	baseFirst baseNeed           // why a base is needed before the log continues at end
 	lastBase  string             // name of the last base for a backlog or for baseFirst; it never requires another one
 	absent    bool               // a watch has failed, so a backup may have been saved in another history since
 	member    int                // index of the endpoint to watch

@@ -53,7 +53,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
 	opts.RequireQuorum, opts.Confirm = true, confirm
-	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst == uncomparedEnd
+	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst.required
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()
@@ -167,10 +167,11 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	defer c.close()
 	from := a.Save.Now()
 	base, err := a.save(ctx, reason, archive.LaterBase, c, nil)
-	if err != nil && a.baseFirst != "" { // the log continues without it, because the changes could be lost meanwhile
+	if err != nil && a.baseFirst.reason != "" { // the log continues without it, because the changes could be lost meanwhile
 		a.state.renew(reason)
 	}
-	if a.fresh, a.baseFirst = false, ""; err != nil {
+	a.fresh, a.baseFirst = false, baseNeed{}
+	if err != nil {
 		return err
 	}
 	a.begun, a.lastBase = true, base.Name

@@ -182,8 +182,8 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, sleep.For(ctx, time.Until(a.nextBase))
 	case behind > a.MaxBacklog:
 		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
-	case a.baseFirst != "":
-		return a.saveAndWatch(ctx, client, now, a.baseFirst)
+	case a.baseFirst.reason != "":
+		return a.saveAndWatch(ctx, client, now, a.baseFirst.reason)
 	case a.fresh && a.end.LastTransaction == "":
 		a.learnLastTransaction(ctx, client)
 	}
@@ -381,7 +381,7 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 			a.warn("%s", gap)
 		}
 	}
-	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = &next, false, true, "", false, false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = &next, false, true, baseNeed{}, false, false
 	a.refused.Store(0)
 	a.state.begin(next)
 }

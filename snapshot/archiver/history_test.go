@@ -51,6 +51,21 @@ func TestABackupAfterTheLogRequiresANewBase(t *testing.T) {
 	}
 }
 
+// A run was killed after its base, and before the segment that leads to this base.
+func TestABaseAfterTheLogCannotReplaceTheNextOne(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	r.once()
+	r.create("old", 2)
+	r.Save.Base = archive.LaterBase
+	r.saveBackup()
+	r.once()
+	if all := r.bases(); !all[len(all)-1].Writer.Required {
+		t.Error("the new base is not required, although the one before it may have another history")
+	}
+}
+
 func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	t.Parallel()
 	r, lost := newForkedRig(t)

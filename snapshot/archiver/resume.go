@@ -17,9 +17,6 @@ import (
 // findTimeout is how long a run that can continue in its spool waits for the repository. etcd may compact meanwhile.
 const findTimeout = 20 * time.Second
 
-// uncomparedEnd is the reason for a base after which restores no longer depend on the log before it.
-const uncomparedEnd = "the last change in the log cannot be compared with the cluster"
-
 // resume finds the end of the log. Without a log, a new one begins after a new base.
 func (a *archiver) resume(ctx context.Context) error {
 	client, now, err := a.connect(ctx)
@@ -65,7 +62,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	}
 	a.writer = archive.Writer{Host: a.Save.Host, Epoch: 1}
 	known := a.end
-	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, "", false, false
+	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, baseNeed{}, false, false
 	a.state.forget()
 	a.out.afterIdle.Store(true) // of an earlier run
 	a.checkRecipients(base, newest)
@@ -139,8 +136,20 @@ func (a *archiver) resumeAtBase(ctx context.Context, repo store.Store, latest *r
 // rolled back since that backup, and restores would begin with it.
 func (a *archiver) checkLatest(latest *repository.Manifest) {
 	if latest != nil && latest.Name != a.lastBase && (latest.Lineage != a.end.Lineage || revisionOf(latest) >= a.end.First) {
-		a.baseFirst = fmt.Sprintf("the log does not lead to backup %s, which may have another history", latest.Name)
+		required := latest.Writer.Base != "" // pruning doubts an ordinary backup by itself
+		a.needBaseFirst(fmt.Sprintf("the log does not lead to backup %s, which may have another history", latest.Name), required)
 	}
+}
+
+// needBaseFirst lets the log continue only after a new base. required means that no earlier base can replace the new one.
+func (a *archiver) needBaseFirst(reason string, required bool) {
+	a.baseFirst = baseNeed{reason, required || a.baseFirst.required}
+}
+
+// baseNeed says why a base is needed. The zero value means that no base is needed.
+type baseNeed struct {
+	reason   string
+	required bool // see repository.Writer
 }
 
 // checkAbsence looks for a backup that was saved while this run did not watch the cluster. The log must continue even if the
@@ -172,7 +181,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 		return err
 	case behind < 0, behind > a.MaxBacklog: // the next steps save a base
 	case a.end.LastContent == "" && (behind > 0 || !a.Once):
-		a.baseFirst = uncomparedEnd
+		a.needBaseFirst("the last change in the log cannot be compared with the cluster", true)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// keepLogBases keeps the backups with which the log of the last opts.Log begins: the newest one from before that
+// keepLogBases keeps the backups with which the log of the last opts.Log begins: the newest suitable one from before that
 // time, and the first one after each gap. It returns the revision up to which the log is not needed, 0 if unknown.
 func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 	if d.Log <= 0 || len(d.Logs) == 0 {
@@ -20,14 +20,11 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 	}
 	since := d.now.Add(-d.Log)
 	isOld := d.olderThan(ctx, since)
-	enough := func(all []*repository.Backup) bool {
-		return slices.ContainsFunc(all, func(b *repository.Backup) bool { return d.covers(b) && b.Good() && isOld(b) })
-	}
-	all, err := d.Newest(ctx, repository.Readers, enough)
+	all, err := d.Newest(ctx, repository.Readers, func([]*repository.Backup) bool { return false }) // the log can begin with any of them
 	if err != nil {
 		return 0, err
 	}
-	d.keepUnread(all, enough(all))
+	d.keepUnread(all)
 	windows, err := d.Windows(ctx, all)
 	if err != nil {
 		return 0, err
@@ -36,40 +33,20 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		if w.To.Before(since) || w.Lineage != d.lineage && !slices.Contains(d.joined, w.Lineage) {
 			continue
 		}
-		first := w.Bases[0]
-		for _, b := range all { // oldest first
-			if slices.Contains(w.Bases, b.Name) && isOld(b) {
-				first = b.Name
-			}
+		bases := basesOf(d.Repo, w, all)
+		first := bases.beginning(ctx, isOld)
+		if upTo == 0 || first.EarliestRevision() < upTo {
+			upTo = first.EarliestRevision()
 		}
-		for _, b := range all {
-			if b.Name == first && (upTo == 0 || b.EarliestRevision() < upTo) {
-				upTo = b.EarliestRevision()
-			}
-		}
-		d.keepForLog(append(laterBases(all, w, since, min(d.Log, 24*time.Hour)), first)...)
-		d.keepIrreplaceable(ctx, all, w, first)
+		d.keepForLog(append(bases.laterBeginnings(ctx, since, min(d.Log, 24*time.Hour)), first.Name)...)
+		d.keepForLog(bases.irreplaceable(ctx, first, d.isDoomed)...)
 	}
 	return d.keepBeforeGap(all, isOld, upTo), context.Cause(ctx)
 }
 
-// keepIrreplaceable keeps each backup after the first kept one of a window, unless the kept backup before it and the log can replace it.
-// A window only shows that the names of the segments continue each other.
-func (d *decider) keepIrreplaceable(ctx context.Context, all []*repository.Backup, w archive.Window, first string) {
-	log := &archive.Log{Repository: d.Repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
-	var kept *repository.Backup
-	var proven int64                                              // the log leads from kept to here, so each part is checked once
-	for _, name := range w.Bases[slices.Index(w.Bases, first):] { // sorted by revision
-		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
-		isDoomed := slices.ContainsFunc(d.decisions, func(decision *Decision) bool { return decision.Backup.Name == name && !decision.Keep })
-		if isDoomed && kept != nil && !b.Writer.Required && !b.ChangedSince(kept.Auth) && log.Connects(ctx, proven, b.LatestRevision()) {
-			proven = max(proven, b.LatestRevision()-1) // the next check includes the link at this backup
-			continue
-		}
-		if kept, proven = b, b.EarliestRevision(); isDoomed {
-			d.keepForLog(name)
-		}
-	}
+// isDoomed reports whether no rule keeps the backup with this name.
+func (d *decider) isDoomed(name string) bool {
+	return slices.ContainsFunc(d.decisions, func(decision *Decision) bool { return decision.Backup.Name == name && !decision.Keep })
 }
 
 // olderThan returns a function that reports whether a backup was complete at a time. The log must agree: a backup from a clock
@@ -87,10 +64,10 @@ func (d *decider) olderThan(ctx context.Context, t time.Time) func(*repository.B
 
 // keepUnread keeps the backups that the search for bases could not read. If the search ended early, it also keeps those that
 // it did not reach.
-func (d *decider) keepUnread(read []*repository.Backup, complete bool) {
+func (d *decider) keepUnread(read []*repository.Backup) {
 	for _, decision := range d.decisions {
 		i := slices.IndexFunc(read, func(b *repository.Backup) bool { return b.Name == decision.Backup.Name })
-		if !decision.Keep && (i < 0 && !complete || i >= 0 && read[i].Unread() != "") {
+		if !decision.Keep && (i < 0 || read[i].Unread() != "") {
 			decision.Reasons = nil
 			decision.keep("cannot check whether the log needs it")
 		}
@@ -127,22 +104,6 @@ func (d *decider) keepForLog(names ...string) {
 			decision.keep(reason)
 		}
 	}
-}
-
-// laterBases returns the first base in each period after a time. The log can only begin at a base, so without them it
-// would keep its present beginning, and grow forever.
-func laterBases(all []*repository.Backup, w archive.Window, since time.Time, period time.Duration) (names []string) {
-	var last time.Time
-	for _, b := range all { // oldest first
-		at := b.CompletedAt()
-		if !slices.Contains(w.Bases, b.Name) || !at.Truncate(period).After(last) {
-			continue
-		}
-		if last = at.Truncate(period); at.After(since) {
-			names = append(names, b.Name)
-		}
-	}
-	return names
 }
 
 // logPlan says which part of a cluster's log is no longer needed.
@@ -191,7 +152,7 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 func (p logPlan) recordDeletedBases(ctx context.Context, upTo int64) (recorded bool) {
 	for _, d := range p.decisions {
 		b := d.Backup
-		if oldest := b.Writer.Base != "" && b.LatestRevision() < upTo && p.covers(b); d.Deleted && (oldest || b.Writer.Base == archive.FirstBase) {
+		if oldest := isFromArchiver(b) && b.LatestRevision() < upTo && p.covers(b); d.Deleted && (oldest || b.Writer.Base == archive.FirstBase) {
 			revision := b.LatestRevision()
 			if oldest {
 				revision = upTo

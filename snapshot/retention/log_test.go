@@ -22,7 +22,7 @@ func TestAKeptLogHasABaseForEachDay(t *testing.T) {
 			w.Bases = append(w.Bases, b.Name)
 		}
 	}
-	if got, want := laterBases(all, w, start.Add(30*time.Hour), 24*time.Hour), []string{"48", "78"}; !slices.Equal(got, want) {
+	if got, want := basesOf(nil, w, all).laterBeginnings(t.Context(), start.Add(30*time.Hour), 24*time.Hour), []string{"48", "78"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

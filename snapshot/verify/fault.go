@@ -7,6 +7,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
@@ -25,7 +26,7 @@ func isBackupFault(err error) bool { return IsDamage(err) || isFault(err, restor
 
 // isLogFault reports whether err means that a backup and its log cannot be restored.
 func isLogFault(err error) bool {
-	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrOtherHistory, errReplayed)
+	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrOtherHistory, repository.ErrUntrusted, errReplayed)
 }
 
 // isFault reports whether err is one of faults, unless a missing identity caused it.

@@ -67,22 +67,12 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		}
 		first := len(links)
 		v := &chainVerifier{repo: repo, opts: opts, log: &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: opts.Identities}}
-		var before *repository.Backup
-		for _, name := range w.Bases {
-			b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name && b.ClusterID == w.ClusterID })]
-			if before != nil && b.LatestRevision() > before.LatestRevision() {
-				links = append(links, v.verify(ctx, before, b, b.LatestRevision()))
-			}
-			before = b
-		}
-		if end := max(w.Last, w.BrokenUpTo); end > before.LatestRevision() || w.First == w.Last {
-			links = append(links, v.verify(ctx, before, nil, end))
-		}
+		links = append(links, v.verifyWindow(ctx, w, all)...)
 		if first < len(links) && len(damaged) == 0 && lostBeginning(ctx, repo, w, all) {
 			links[first].Warning = fmt.Sprintf("the archive before revision %d is missing, and no trusted record shows that it was pruned; unless you have deleted it, check who can delete in this repository", w.First)
 		}
 		if w.MissingAfter > 0 && !awaitsSegment(w, windows, all, opts.Now()) {
-			links = append(links, gap(before.Name, "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
+			links = append(links, gap(w.Bases[len(w.Bases)-1], "", archive.Gap{First: w.Last + 1, Last: w.Last + w.MissingAfter}))
 		}
 		if ctx.Err() != nil {
 			return links, context.Cause(ctx)
@@ -123,6 +113,22 @@ type chainVerifier struct {
 	opts   Options
 	log    *archive.Log
 	proven *repository.Backup // the last one that was equal to the log before it
+}
+
+// verifyWindow returns the links of a window. Each of its backups is in at least one link.
+func (v *chainVerifier) verifyWindow(ctx context.Context, w archive.Window, all []*repository.Backup) (links []*Link) {
+	var before *repository.Backup
+	for _, name := range w.Bases {
+		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name && b.ClusterID == w.ClusterID })]
+		if before != nil {
+			links = append(links, v.verify(ctx, before, b, b.LatestRevision()))
+		}
+		before = b
+	}
+	if end := max(w.Last, w.BrokenUpTo); end > before.LatestRevision() || len(links) == 0 {
+		links = append(links, v.verify(ctx, before, nil, end))
+	}
+	return links
 }
 
 // verify replays the log from one backup to another, or reads it if to is nil.
@@ -177,9 +183,6 @@ func (v *chainVerifier) readToEnd(ctx context.Context, from *repository.Backup, 
 
 // read checks the stored data of a backup.
 func (v *chainVerifier) read(ctx context.Context, b *repository.Backup) error {
-	if b == v.proven {
-		return nil
-	}
 	o, err := b.Open(ctx, v.repo, repository.OpenOptions{Identities: v.opts.Identities})
 	if err != nil {
 		return err
