@@ -149,10 +149,11 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 	}
 }
 
-// saveKind saves a backup. The letters in kind mean: a, by an archiver; e, encrypted; s, signed with a new key; d, damaged.
+// saveKind saves a backup. The letters in kind mean: a, by an archiver; e, encrypted; s, signed with a new key; d, damaged; k, kept.
 func (l *logged) saveKind(kind, recipient string) *repository.Manifest {
 	l.t.Helper()
 	repo, opts := l.repo, snapshot.SaveOptions{Continues: func(string) string { return l.first.Lineage }}
+	opts.Keep = strings.Contains(kind, "k")
 	var err error
 	if strings.Contains(kind, "a") {
 		opts.Base = archive.LaterBase
@@ -194,6 +195,7 @@ func TestOnlyASuitableBackupReplacesOthers(t *testing.T) {
 		"or with a damaged base":                     {allOld, "+a +ad"},
 		"or with a backup before a base":             {allOld, "+a - +ad"},
 		"a base replaces later backups":              {allNew, "+a - -a +a"},
+		"a restore takes the newest kept backup":     {allNew, "+a +kd + - +a -a +a"},
 		"the newest base stays":                      {allNew, "+a +a - +"},
 		"a damaged base replaces nothing":            {allNew, "+ad + - +a"},
 		"only a base replaces a base with a new key": {allNew, "+a +e -e +ae -ae +ae"},
@@ -254,6 +256,24 @@ func TestASegmentWithoutItsSignatureCountsAsDamaged(t *testing.T) {
 	links, err := verify.Log(t.Context(), repository.Trusted(l.repo), "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
 	if err != nil || links[0].Result != repository.ResultBad {
 		t.Errorf("the first link is not bad: %v", err)
+	}
+}
+
+func TestABaseIsKeptBeforeItsFirstSegmentArrives(t *testing.T) {
+	t.Parallel()
+	for _, afterGap := range []bool{false, true} {
+		l := newLogged(t, store.NewFolder(t.TempDir()))
+		if l.write(3); afterGap {
+			l.archive()
+			l.write(3)
+		}
+		l.saveKind("a", "")
+		l.write(3)
+		l.save()
+		pruned, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1, Log: time.Hour}, Now: time.Now, Force: true, DryRun: true})
+		if err != nil || !pruned.Decisions[1].Keep {
+			t.Errorf("after a gap: %t: the base is not kept: %v", afterGap, err)
+		}
 	}
 }
 

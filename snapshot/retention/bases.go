@@ -103,11 +103,14 @@ func (w *windowBases) logForRestores(ctx context.Context) *archive.Log {
 	return w.log
 }
 
-// hasSubstitute reports whether everybody who can restore from b can also restore from one of the kept backups, with the same users.
+// hasSubstitute reports whether a restore still works without b, and gives the same users. It would take the newest kept backup with the same keys.
 func (w *windowBases) hasSubstitute(ctx context.Context, kept []*repository.Backup, b *repository.Backup) bool {
-	return slices.ContainsFunc(kept, func(k *repository.Backup) bool {
-		return (isFromArchiver(k) || !isFromArchiver(b)) && !b.ChangedSince(k.Auth) && w.haveSameKeys(ctx, k, b) && w.isIntact(ctx, k)
-	})
+	for _, k := range slices.Backward(kept) {
+		if w.haveSameKeys(ctx, k, b) {
+			return (isFromArchiver(k) || !isFromArchiver(b)) && !b.ChangedSince(k.Auth) && w.isIntact(ctx, k)
+		}
+	}
+	return false
 }
 
 // haveSameKeys reports whether two backups are known to be encrypted and signed with the same keys.

@@ -15,10 +15,14 @@ import (
 // keepLogBases keeps the backups with which the log of the last opts.Log begins: the newest suitable one from before that
 // time, and the first one after each gap. It returns the revision up to which the log is not needed, 0 if unknown.
 func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
-	if d.Log <= 0 || len(d.Logs) == 0 {
+	if d.Log <= 0 {
 		return 0, nil
 	}
 	since := d.now.Add(-d.Log)
+	if len(d.Logs) == 0 {
+		d.keepNewBases(nil, since)
+		return 0, nil
+	}
 	isOld := d.olderThan(ctx, since)
 	all, err := d.Newest(ctx, repository.Readers, func([]*repository.Backup) bool { return false }) // the log can begin with any of them
 	if err != nil {
@@ -41,7 +45,19 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		d.keepForLog(append(bases.laterBeginnings(ctx, since, min(d.Log, 24*time.Hour)), first.Name)...)
 		d.keepForLog(bases.irreplaceable(ctx, first, d.isDoomed)...)
 	}
+	d.keepNewBases(windows, since)
 	return d.keepBeforeGap(all, isOld, upTo), context.Cause(ctx)
+}
+
+// keepNewBases keeps the bases that an archiver has saved after a time, and that are in no window. Their log may be on its way.
+func (d *decider) keepNewBases(windows []archive.Window, since time.Time) {
+	for _, decision := range d.decisions {
+		b := decision.Backup
+		hasWindow := slices.ContainsFunc(windows, func(w archive.Window) bool { return slices.Contains(w.Bases, b.Name) })
+		if !decision.Keep && !hasWindow && isFromArchiver(b) && b.Good() && b.CompletedAt().After(since) {
+			d.keepForLog(b.Name)
+		}
+	}
 }
 
 // isDoomed reports whether no rule keeps the backup with this name.
