@@ -5,11 +5,13 @@ package usage
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Options selects the keys that Measure counts, and how it groups them.
@@ -97,7 +99,7 @@ func (u *Usage) keyLists() []keyList {
 }
 
 func (l keyList) sort() {
-	slices.SortFunc(*l.keys, func(x, y KeyUse) int {
+	order.Sort(*l.keys, func(x, y KeyUse) int {
 		return cmp.Or(cmp.Compare(l.amount(y), l.amount(x)), strings.Compare(x.Key, y.Key))
 	})
 }
@@ -151,10 +153,13 @@ func (c *counter) usage() *Usage {
 	var groups [groupKinds]map[string]*Use
 	u.Total, groups = c.groups()
 	for kind, list := range map[groupKind]*[]Use{byPrefix: &u.Prefixes, byResource: &u.Resources, byNamespace: &u.Namespaces, byManager: &u.Managers} {
-		for _, use := range groups[kind] {
+		for _, use := range slices.SortedFunc(maps.Values(groups[kind]), largestFirst) {
 			*list = append(*list, *use)
 		}
-		slices.SortFunc(*list, func(x, y Use) int { return cmp.Or(cmp.Compare(y.All(), x.All()), strings.Compare(x.Name, y.Name)) })
 	}
 	return u
+}
+
+func largestFirst(x, y *Use) int {
+	return cmp.Or(cmp.Compare(y.All(), x.All()), strings.Compare(x.Name, y.Name))
 }
