@@ -103,7 +103,8 @@ func TestAMistakeInAnInteractiveTxnCanBeCorrected(t *testing.T) {
 		{"type the line again", "\r"},
 		{"success requests", "pug a 1\r"},
 		{"invalid txn request", "put a 1x\x7f\r\r"}, // with a typing error that is erased
-		{"failure requests", "\r"},
+		{"failure requests", "put b \"x\r"},
+		{"closing quote", "y\"\r\r"},
 	} {
 		term.Wait(step.wait)
 		term.Type(step.keys)
@@ -156,7 +157,10 @@ func TestAnInteractiveWatchReportsThatItWasCancelled(t *testing.T) {
 	cmd := program(t, "etcdkit", endpoint, "watch -i")
 	term := pty.Start(t, 200, cmd)
 	term.Wait("> ")
-	for line, answer := range map[string]string{"watch": "missing argument <key>", "watch a --rev x": "whole number", "watch a --rev 1": "watch from there with --rev 3"} {
+	for line, answer := range map[string]string{
+		"watch": "missing argument <key>", "watch a --rev x": "whole number", "watch a --rev 1": "watch from there with --rev 3",
+		"watch a --prefx": "did you mean --prefix?",
+	} {
 		term.Type(line + "\r")
 		term.Wait(answer)
 	}

@@ -159,9 +159,9 @@ func runLeaseList(ctx context.Context, t *tree, args []string) error {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := t.nativeTimeout(ctx)
-	defer cancel()
-	resp, err := client.Leases(ctx)
+	listing, cancel := t.nativeTimeout(ctx)
+	resp, err := client.Leases(listing)
+	cancel()
 	if err != nil {
 		return coded(exitBadConnection, err)
 	}
@@ -169,7 +169,9 @@ func runLeaseList(ctx context.Context, t *tree, args []string) error {
 	if t.upstream() || script || t.Format == output.Fields || t.Format == output.Protobuf {
 		return t.print(t.leasesResult(resp))
 	}
-	details, err := leaseDetails(ctx, client, resp.Leases)
+	answered := t.Waiting(time.Second, "the details of %s", output.Count(len(resp.Leases), "lease"))
+	details, err := leaseDetails(ctx, client, resp.Leases, t.Global.CommandTimeout)
+	answered()
 	if err != nil {
 		return err
 	}
@@ -177,17 +179,19 @@ func runLeaseList(ctx context.Context, t *tree, args []string) error {
 }
 
 // leasesAtOnce limits the number of parallel requests of lease list.
-const leasesAtOnce = 16
+const leasesAtOnce = 64
 
 // leaseDetails returns the remaining time and the number of keys of each lease. A lease
 // that has expired in the meantime has the TTL -1. The number is -1 if the user may not
-// read the keys.
-func leaseDetails(ctx context.Context, client *clientv3.Client, leases []clientv3.LeaseStatus) ([]leaseDetail, error) {
+// read the keys. The timeout applies to each lease.
+func leaseDetails(ctx context.Context, client *clientv3.Client, leases []clientv3.LeaseStatus, timeout time.Duration) ([]leaseDetail, error) {
 	all := make([]leaseDetail, len(leases))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(leasesAtOnce)
 	for i, lease := range leases {
 		g.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, timeout)
+			defer cancel()
 			resp, err := client.TimeToLive(ctx, lease.ID, clientv3.WithAttachedKeys())
 			hidden := etcd.Is(err, rpctypes.ErrPermissionDenied)
 			if hidden {

@@ -1,9 +1,11 @@
 package ctl
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -89,7 +91,12 @@ func (t *tree) timeToLiveSimple(w io.Writer, r *clientv3.LeaseTimeToLiveResponse
 		return
 	}
 	fmt.Fprintf(w, "lease %016x granted with TTL(%s), remaining(%s)", r.ID, t.ttlOf(r.GrantedTTL, "s"), t.ttlOf(r.TTL, "s"))
-	if keys {
+	if keys && t.OutTTY && !t.upstream() {
+		fmt.Fprint(w, "\n", output.Count(len(r.Keys), "attached key"))
+		for _, key := range slices.SortedFunc(slices.Values(r.Keys), bytes.Compare) {
+			fmt.Fprint(w, "\n  ", output.Printable(string(key)))
+		}
+	} else if keys {
 		fmt.Fprintf(w, ", attached keys(%s)", r.Keys)
 	}
 	fmt.Fprintln(w)

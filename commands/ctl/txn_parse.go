@@ -39,6 +39,9 @@ func (p *txnParser) line(open func(string) bool) (string, error) {
 	if p.t.upstream() {
 		open = func(string) bool { return false }
 	}
+	if p.typed && err == nil && open(line) {
+		output.Text(p.t.Screen(p.t.Err), 0, "the text continues on the next line; end it with the closing quote")
+	}
 	for err == nil && open(line) {
 		var more string
 		more, err = p.in.ReadString('\n')

@@ -93,7 +93,7 @@ func parseWatchLine(words []string, envKey, envRange string, upstream bool) (wat
 		if errors.Is(err, pflag.ErrHelp) {
 			err = errors.New(err.Error()) // cobra would show the help of the whole command
 		}
-		return watchTarget{}, opts, reworded(err, "%v", config.ExplainInvalid(err))
+		return watchTarget{}, opts, reworded(err, "%v%s", config.ExplainInvalid(err), suggestFlag(fs, err))
 	}
 	line.before = fs.Args()
 	if dash := fs.ArgsLenAtDash(); dash >= 0 {
@@ -105,6 +105,20 @@ func parseWatchLine(words []string, envKey, envRange string, upstream bool) (wat
 		err = errWatchArgs
 	}
 	return target, opts, err
+}
+
+// suggestFlag returns the end of the message about an unknown flag, or "" if no flag is similar.
+func suggestFlag(fs *pflag.FlagSet, err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return ""
+	}
+	var names []string
+	fs.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	if nearest := config.Nearest(unknown.GetSpecifiedName(), names); nearest != "" {
+		return "; did you mean --" + nearest + "?"
+	}
+	return ""
 }
 
 // options returns the key to watch and how.
