@@ -174,6 +174,23 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 	})
 }
 
+// The first connections all reach one member, so the load balancer is noticed only later in the check.
+func TestALoadBalancerThatIsNoticedLateHidesNoMember(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	members, opts := servers.Endpoints(), health.Options{Reads: 1, Limits: healthtest.Lenient()}
+	servers.Members[2].Kill()
+	etcdtest.Until(t, "a degraded cluster", func(context.Context) bool {
+		report, _ := health.Check(t.Context(), healthtest.Doors(), members[:2], opts)
+		return report.Verdict == health.Degraded
+	})
+	const beforeTheReads = 5 // the connection of the client, its status, and three requests that look for a load balancer
+	balancer := startBalancer(t, slices.Concat(slices.Repeat(members[:1], beforeTheReads), slices.Repeat(members[1:2], 100)))
+	if report, _ := health.Check(t.Context(), healthtest.Doors(), []string{"http://" + balancer}, opts); report.Verdict != health.Degraded {
+		t.Errorf("%s, want a degraded cluster: %+v", report.Verdict, report.Problems)
+	}
+}
+
 // The reads use the second connection, which reaches another member than all others.
 func TestCheckingOnlyALoadBalancerFindsNoFailedRead(t *testing.T) {
 	t.Parallel()

@@ -201,6 +201,9 @@ const quickTries = 3
 // isShared reports whether other members answer at the endpoint too, for example behind a load
 // balancer.
 func (p *probe) isShared(ctx context.Context, opts Options, tries int) bool {
+	if slices.Contains(opts.shared, p.Endpoint) {
+		return true
+	}
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
 	var shared atomic.Bool

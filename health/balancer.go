@@ -68,6 +68,21 @@ func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *
 	return probes
 }
 
+// missedBalancers returns the endpoints that were taken for those of members, until another member answered there. The requests
+// that look for a load balancer can all reach one member by chance.
+func missedBalancers(probes []*probe, list *clientv3.MemberListResponse, opts Options) (endpoints []string) {
+	if list == nil || opts.Only || opts.shared != nil {
+		return nil
+	}
+	for _, p := range probes {
+		otherAnswered := p.shared || p.Reads != nil && p.Reads.elsewhere
+		if p.Listed && otherAnswered && owners(list.Members, p.Endpoint) != 1 {
+			endpoints = append(endpoints, p.Endpoint)
+		}
+	}
+	return endpoints
+}
+
 // reachesCutOff reports whether one of several requests through a load balancer reaches a member without a leader.
 func (p *probe) reachesCutOff(ctx context.Context, opts Options) bool {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout()/BalancerTries) // a member that hangs must not delay the check for long

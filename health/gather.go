@@ -75,6 +75,8 @@ type Options struct {
 	// without earlier metrics need a Sample. The members that answered then are asked first, instead of the given
 	// endpoints, unless Only is set. If nobody returns the member list, the members keep their names.
 	Previous *Facts
+
+	shared []string // endpoints at which several members have answered in the first attempt of this check
 }
 
 // allMembers is what a slow check waits for.
@@ -106,6 +108,11 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	if !opts.Only {
 		endpoints = opts.Previous.next(endpoints)
 	}
+	return gatherAt(ctx, doors, endpoints, opts)
+}
+
+// gatherAt is Gather for the final list of endpoints. It starts again, once, if it has taken a load balancer for a member.
+func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options) (Facts, error) {
 	facts := Facts{Time: doors.now().UTC(), Members: []Member{}, Gaps: []Gap{}}
 	answered := progress.Waiting(ctx, allMembers)
 	defer answered()
@@ -135,6 +142,10 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 	if replicate(ctx, probes, opts) != nil && ctx.Err() == nil { // the voters may have failed meanwhile
 		refreshStatus(ctx, doors, probes, opts)
 		confirmQuorum(ctx, doors, probes, opts)
+	}
+	if missed := missedBalancers(probes, list, opts); len(missed) > 0 && ctx.Err() == nil {
+		opts.shared = missed
+		return gatherAt(ctx, doors, endpoints, opts)
 	}
 	hashes, hashGaps := hashAndRecheck(ctx, doors, probes, list, opts)
 	if list == nil {
@@ -270,6 +281,8 @@ func refreshStatus(ctx context.Context, doors Doors, probes []*probe, opts Optio
 		ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 		defer cancel()
 		if err := p.status(ctx); err != nil {
+			other, isOther := errors.AsType[*OtherMemberError](err)
+			p.shared = p.shared || isOther && other.Cluster == p.who.cluster
 			p.markUnreachable()
 			p.explain(ctx, doors, err)
 		}

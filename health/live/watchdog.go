@@ -59,6 +59,7 @@ type pulse struct {
 	leaderless bool          // according to the last status
 	refusal    error         // of the last ping, if nothing listened
 	balanced   bool          // the endpoint is a load balancer, so one request says nothing about the next
+	own        bool          // a member has answered at the endpoint, and advertises it
 }
 
 // pulseOf returns the pulse of an endpoint, and how long a ping may take. The patience grows with the time that
@@ -120,12 +121,7 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	dialed := time.Now()
-	var status *clientv3.StatusResponse
-	client, err := w.doors.Dial(ctx, endpoint)
-	if err == nil {
-		status, err = client.Status(ctx, endpoint)
-		_ = client.Close() // the client only read
-	}
+	status, err := w.askStatus(ctx, endpoint)
 	if err == nil || health.Denied(err) {
 		w.noteStatus(endpoint, dialed, status)
 		return true
@@ -134,6 +130,23 @@ func (w *watchdog) ping(ctx context.Context, endpoint string) bool {
 		w.update(endpoint, func(p *pulse) { p.refusal = err })
 	}
 	return time.Since(dialed) < w.least*3/2
+}
+
+// askStatus reads a status over a new connection. If the endpoint may be a load balancer, it tries more connections within
+// the patience, because the first one can lead to a member that hangs.
+func (w *watchdog) askStatus(ctx context.Context, endpoint string) (*clientv3.StatusResponse, error) {
+	once := func(ctx context.Context) (*clientv3.StatusResponse, error) {
+		client, err := w.doors.Dial(ctx, endpoint)
+		if err != nil {
+			return nil, err
+		}
+		defer client.Close()
+		return client.Status(ctx, endpoint)
+	}
+	if p, patience, _ := w.state(endpoint); !p.own {
+		return health.Hedge(ctx, patience, once)
+	}
+	return once(ctx)
 }
 
 // supervise waits for a reason to end a request, or until ctx ends.
@@ -181,6 +194,8 @@ func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
 	for _, m := range known {
 		if m.Balancer {
 			w.update(m.Endpoint, func(p *pulse) { p.balanced = true })
+		} else if m.Reachable && health.HasURL(m.ClientURLs, m.Endpoint) {
+			w.update(m.Endpoint, func(p *pulse) { p.own = true })
 		}
 	}
 	d := w.doors
