@@ -143,11 +143,11 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 		refreshStatus(ctx, doors, probes, opts)
 		confirmQuorum(ctx, doors, probes, opts)
 	}
+	hashes, hashGaps := hashAndRecheck(ctx, doors, probes, list, opts)
 	if missed := missedBalancers(probes, list, opts); len(missed) > 0 && ctx.Err() == nil {
 		opts.shared = missed
 		return gatherAt(ctx, doors, endpoints, opts)
 	}
-	hashes, hashGaps := hashAndRecheck(ctx, doors, probes, list, opts)
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
 	}
