@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -221,7 +220,7 @@ func (t *objectTable) Add(i *objects.Item) error {
 		row = append(row, labelOf(i, label))
 	}
 	if t.withLabels {
-		row = append(row, labelsOf(i))
+		row = append(row, columns.Labels(i))
 	}
 	return t.rows.Add(row)
 }
@@ -233,19 +232,6 @@ func labelOf(i *objects.Item, label string) string {
 		return "-" // an encrypted object
 	}
 	return meta.Labels[label]
-}
-
-// labelsOf returns the labels of an object as kubectl prints them.
-func labelsOf(i *objects.Item) string {
-	meta, err := i.Meta()
-	if err != nil {
-		return "-" // an encrypted object
-	}
-	var all []string
-	for _, name := range slices.Sorted(maps.Keys(meta.Labels)) {
-		all = append(all, name+"="+meta.Labels[name])
-	}
-	return cmp.Or(strings.Join(all, ","), "<none>")
 }
 
 // cells returns the cells of the resource's own columns, and who wrote the object last. An

@@ -351,8 +351,9 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	pod := func(name, set, node string) string {
-		return fmt.Sprintf(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":%q,`+
-			`"ownerReferences":[{"kind":"ReplicaSet","name":%q}]},"spec":{"nodeName":%q}}`, name, set, node)
+		return fmt.Sprintf(`{"kind":"Pod","apiVersion":"v1","metadata":{"name":%q,"labels":{"id":%[1]q},`+
+			`"ownerReferences":[{"kind":"ReplicaSet","name":%q}]},"spec":{"nodeName":%q},"status":{"phase":%q}}`,
+			name, set, node, map[string]string{"n1": "Running", "n2": "Failed"}[node])
 	}
 	set := func(owner string) string {
 		return fmt.Sprintf(`{"kind":"ReplicaSet","apiVersion":"apps/v1","metadata":{"ownerReferences":[{"apiVersion":%q,"kind":"Deployment","name":"web"}]}}`, owner)
@@ -380,6 +381,12 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 		{":ns\r", "namespaces  1 object"},
 		{"\r", "pods in shop  2 objects"},
 		{"", " n2 "},
+		{"f", "pods in shop  1 object, 1 failing"},
+		{"\x1b", "pods in shop  2 objects"},
+		{"/-l id in (a\r", "invalid"},
+		{")\r", "pods in shop  1 matching object"},
+		{"w", "id=a"},
+		{":pods -l id!=a\r", "pods  2 matching objects"},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

@@ -53,6 +53,9 @@ func (v View) choices(width int) []line {
 	if v.jumping {
 		return prompt("resource: ", "pods, deploy or cm shop")
 	}
+	if v.typing && v.listsObjects() {
+		return prompt("filter: ", "shop web, web|cart, !running or -l app=web")
+	}
 	if v.typing {
 		return prompt("filter: ", "shop web, web|cart or !running")
 	}
@@ -62,6 +65,9 @@ func (v View) choices(width int) []line {
 	}
 	if v.filter != "" {
 		parts = append(parts, "filter: "+v.filter)
+	}
+	if v.listing().Failing {
+		parts = append(parts, "only failing objects")
 	}
 	if parts == nil {
 		return nil
@@ -93,7 +99,7 @@ func (v View) keys() []string {
 		return append(page, "? help", "a actions")
 	case v.scope != nil:
 		enter, _, _ := strings.Cut(cmp.Or(v.children, "summary"), ".")
-		list = slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions")
+		list = slices.Replace(list, 2, 5, "Esc back", "Enter "+enter, "y YAML", "d describe", "/ filter", "a actions", "f failing", "w wide")
 	case v.Panel == Writers:
 		list = slices.Insert(list, 3, "g group")
 	}
@@ -103,6 +109,8 @@ func (v View) keys() []string {
 // isUseless reports whether a key of a list would do nothing.
 func (v View) isUseless(key string) bool {
 	switch key, _, _ = strings.Cut(key, " "); key {
+	case "f", "w":
+		return !v.listsObjects()
 	case "c":
 		return !v.hasContexts
 	case "Enter", "a", "y", "d", "s", "up/down":
@@ -168,7 +176,7 @@ func helpLines(width int) (all []line) {
 		keyGroup("MOVE", "1-7, Tab", "select a panel", "up, down", "select a row; also j, k", "PgUp, PgDn", "10 rows; also Home, End", "Enter", "open the row", "Esc", "go back", "c, q", "switch the context; quit"),
 		keyGroup("RUN A COMMAND", "a", "list those for the row", "D", "defragment the member", "L", "move the leader", "B", "save a backup", "H, U", "check health; space used", "P, R", "promote; plan to replace"),
 		keyGroup("LISTS AND PAGES", "/", "filter, or find on a page", "n, N", "next or previous match", "s, S", "sort by another column", "g", "group the writers", "space", "pause or continue", "Ctrl-L", "draw the screen again"),
-		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y", "show an object as YAML", "d", "describe an object"),
+		keyGroup("KUBERNETES", ":pods", "list a resource", ":cm shop", "list it in one namespace", "n, N", "next or previous namespace", "Enter", "pods of a node or workload", "y, d", "show the YAML; describe", "f, w", "only failing; wide columns"),
 	}
 	for beside := range slices.Chunk(groups, max(1, width/column)) {
 		rows := make([]line, len(slices.MaxFunc(beside, func(a, b []line) int { return len(a) - len(b) }))+1)

@@ -75,7 +75,7 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if v.job != nil {
 		return d.jobPage(v, s)
 	}
-	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == (Listing{Group: d.List.Group}) && d.List.Filter == "" {
+	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == d.List.Query && d.List.Query == (Listing{Group: d.List.Group, Wide: d.List.Wide}) {
 		v.namespaces, v.moreNamespaces = namespacesOf(d.List), d.List.More
 	}
 	if v.columns != nil && v.listing().Namespace != "" && d.List.Columns[0].Title != "namespace" { // the resource has no namespaces

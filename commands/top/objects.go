@@ -20,13 +20,46 @@ type Listing = browse.Query
 
 // listing returns the list that the panel Objects needs.
 func (v View) listing() Listing {
-	switch {
-	case v.Panel != Objects || v.scope == nil:
+	if v.Panel != Objects || v.scope == nil {
 		return Listing{}
-	case v.typing:
-		return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent}
 	}
-	return Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent, Filter: v.filter}
+	l := Listing{Group: v.scope.name, Namespace: v.scope.namespace, Parent: v.scope.parent, Failing: v.scope.failing, Wide: v.scope.wide}
+	if !v.typing {
+		l.Filter = v.filter
+	}
+	return l
+}
+
+// listsObjects reports whether the panel Objects shows the objects of a resource.
+func (v View) listsObjects() bool {
+	return v.Panel == Objects && v.scope != nil && !browse.IsFolder(v.scope.name)
+}
+
+// filterWords returns the part of the filter that applies to the text of rows. Labels are selected when the list is read.
+func (v View) filterWords() string {
+	if words, _ := browse.CutSelector(v.filter); v.listsObjects() {
+		return words
+	}
+	return v.filter
+}
+
+// selectorError returns the mistake in the label selector of the filter, or nil.
+func (v View) selectorError() (err error) {
+	if _, selector := browse.CutSelector(v.filter); v.listsObjects() {
+		_, err = objects.ParseLabelSelector(selector)
+	}
+	return err
+}
+
+// toggled handles f, which lists only the failing objects or all of them again, and the keys for the wide columns.
+func (v View) toggled(key string) View {
+	next := *v.scope
+	if v.scope = &next; key == "f" {
+		next.failing = !next.failing
+		return v.chosenAgain()
+	}
+	next.wide, v.sorted[Objects] = !next.wide, 0 // the columns get other numbers
+	return v
 }
 
 // inChildren lists what the selected object contains or controls. Esc returns to the object.

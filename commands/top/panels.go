@@ -132,7 +132,7 @@ func (d Data) panel(v View, width int) content {
 			empty = "No operations."
 		}
 	}
-	found := t.sorted(v.sorted[v.Panel]).matching(v.filter)
+	found := t.sorted(v.sorted[v.Panel]).matching(v.filterWords())
 	titles, items := found.draw(width)
 	p := pane{title: titled(title, note)}
 	if outdated != "" {
@@ -148,10 +148,12 @@ func (d Data) panel(v View, width int) content {
 		return content{p, items}
 	case v.jumping:
 		empty = "Press Enter to look it up."
-	case v.Panel == Objects && d.List.Filter != v.listing().Filter:
+	case v.Panel == Objects && d.List.Query != v.listing():
 		empty = "Searching."
 	case len(t.rows) > 0, v.Panel == Objects && v.filter != "":
 		empty = fmt.Sprintf("No row matches %q.", v.filter)
+	case v.listing().Failing:
+		empty = "No object is failing."
 	}
 	return content{p, sentence(empty, plain, width).items}
 }

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/browse"
 )
 
 // Panel is one of the screens that the keys 1 to 7 select.
@@ -176,6 +177,8 @@ func (v View) browse(key string) View {
 		v.group, v.scope = (v.group+1)%groups, nil
 	case (key == "n" || key == "N") && v.hasNamespaces():
 		v = v.inNextNamespace(map[string]int{"n": 1, "N": -1}[key])
+	case v.listsObjects() && slices.Contains([]string{"f", "w", "ctrl+w"}, key):
+		v = v.toggled(key)
 	case key == "tab", key == "right":
 		v = v.showPanel((v.Panel + 1) % panels)
 	case key == "shift+tab", key == "left":
@@ -225,7 +228,9 @@ func (v View) showsPage() bool { return v.help || v.opened || v.acting || v.obje
 // escaped returns from the objects of a group to the groups, or resets the filter and the order.
 func (v View) escaped() View {
 	v = v.chosenAgain()
-	if v.scope != nil && v.filter == "" && v.sorted[v.Panel] == 0 {
+	if v.listing().Failing {
+		v = v.toggled("f")
+	} else if v.scope != nil && v.filter == "" && v.sorted[v.Panel] == 0 {
 		if v.scope.from != nil {
 			from := *v.scope.from
 			from.Paused = v.Paused
@@ -290,6 +295,8 @@ func (v View) typed(key string) View {
 	switch {
 	case key == "enter" && v.jumping && strings.TrimSpace(v.filter) != "":
 		return v.jumped()
+	case key == "enter" && v.selectorError() != nil:
+		v.notice = v.selectorError().Error()
 	case key == "enter":
 		v.typing, v.jumping, v.before = false, false, nil
 	case key == "esc" && v.jumping:
@@ -304,9 +311,16 @@ func (v View) typed(key string) View {
 	return v
 }
 
-// jumped lists the resource that was typed, such as "pods", "pods shop" or "pods -n shop". The list reports any other text
+// jumped lists the resource that was typed, such as "pods", "pods shop" or "pods -n shop -l app=web". The list reports any other text
 // as an unknown resource.
 func (v View) jumped() View {
+	resource, selector := browse.CutSelector(v.filter)
+	if resource != "" && selector != "" && v.cursor.key != groupKey+v.filter {
+		v.filter = resource
+		v = v.jumped()
+		v.typing, v.filter = true, "-l "+selector
+		return v.typed("enter")
+	}
 	words := slices.DeleteFunc(strings.Fields(v.filter), func(word string) bool { return word == "-n" || word == "-A" })
 	name, namespace := strings.TrimSpace(v.filter), ""
 	if v.cursor.key == groupKey+v.filter { // the name of a folder can contain spaces

@@ -29,14 +29,15 @@ type Object struct {
 
 // scope is a group whose objects are listed.
 type scope struct {
-	name      string
-	namespace string // of its objects, "" for all
-	parent    string // see browse.Query
-	from      *View  // to which Esc returns, nil for the list of groups
-	typedIn   *View  // in which the user has typed its name, if any
-	cursor    cursor // in the list of groups
-	filter    string // of that list
-	sorted    int    // likewise
+	name          string
+	namespace     string // of its objects, "" for all
+	parent        string // see browse.Query
+	failing, wide bool   // see browse.Query
+	from          *View  // to which Esc returns, nil for the list of groups
+	typedIn       *View  // in which the user has typed its name, if any
+	cursor        cursor // in the list of groups
+	filter        string // of that list
+	sorted        int    // likewise
 }
 
 func groupName(name string) string { return cmp.Or(name, "(no namespace)") }

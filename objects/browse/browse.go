@@ -33,7 +33,9 @@ type Query struct {
 	Group     string // "" for the list of groups
 	Namespace string // of the objects, "" for all
 	Parent    string // their node or owner, such as "deployment web"; "" for any
-	Filter    string // see NewFilter
+	Filter    string // see NewFilter and CutSelector
+	Failing   bool   // only the objects that are failing
+	Wide      bool   // also the columns of kubectl's -o wide, and the labels
 }
 
 // List is a table of groups, objects or keys.
@@ -181,30 +183,26 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	if err != nil {
 		return err
 	}
-	table := columns.NewTable(resource, resource.GroupResource.String() == "pods")
-	table.Columns = slices.DeleteFunc(table.Columns, func(c columns.Column) bool { return c.Wide && c.Title != "ip" && c.Title != "node" })
-	if resource.Namespaced {
-		l.Columns = []Column{{Title: "namespace"}}
+	words, selector := CutSelector(l.Filter)
+	labels, err := objects.ParseLabelSelector(selector)
+	if err != nil {
+		return err
 	}
-	optional := table.Optional()
-	slices.Reverse(optional)
-	for _, c := range table.Columns {
-		l.Columns = append(l.Columns, Column{Title: c.Title, Rank: slices.Index(optional, c.Title) + 1})
-	}
-	size := len(l.Columns)
-	if l.Columns[size-1].Title == "message" { // long text comes last
-		size--
-		for i, c := range l.Columns { // a narrow screen keeps what has happened
-			l.Columns[i].Rank = slices.Index([]string{"object", "type", "namespace"}, c.Title) + 1
-		}
-	}
-	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
+	l.filter = NewFilter(words)
+	table, size := l.setColumns(resource)
 	_, err = r.Each(ctx, selection, func(i *objects.Item) error {
-		if !isChild(i) {
+		meta, unread := i.Meta()
+		if !isChild(i) || unread == nil && !labels.Matches(meta.Labels) { // an unreadable object may have the labels
 			return nil
 		}
 		cells := cellsOf(table, i, now)
 		failing := isFailing(resource.GroupResource.String(), table.Columns, cells)
+		if l.Failing && !failing && unread == nil {
+			return nil
+		}
+		if l.Wide {
+			cells = append(cells, Cell{Text: columns.Labels(i)})
+		}
 		if resource.Namespaced {
 			cells = slices.Insert(cells, 0, Cell{Text: i.Namespace})
 		}
@@ -215,6 +213,47 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		order.Sort(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
 	}
 	return err
+}
+
+// setColumns sets the columns for the objects of a resource. It returns their table, and the index of the stored size.
+func (l *List) setColumns(resource objects.Resource) (table *columns.Table, size int) {
+	table = columns.NewTable(resource, l.Wide || resource.GroupResource.String() == "pods")
+	table.Columns = slices.DeleteFunc(table.Columns, func(c columns.Column) bool { return c.Wide && !l.Wide && c.Title != "ip" && c.Title != "node" })
+	if resource.Namespaced {
+		l.Columns = []Column{{Title: "namespace"}}
+	}
+	optional := table.Optional()
+	slices.Reverse(optional)
+	for _, c := range table.Columns {
+		l.Columns = append(l.Columns, Column{Title: c.Title, Rank: slices.Index(optional, c.Title) + 1})
+	}
+	size = len(l.Columns)
+	if l.Columns[size-1].Title == "message" { // long text comes last
+		size--
+		for i, c := range l.Columns { // a narrow screen keeps what has happened
+			l.Columns[i].Rank = slices.Index([]string{"object", "type", "namespace"}, c.Title) + 1
+		}
+	}
+	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
+	if l.Wide {
+		l.preferWide(table)
+	}
+	return table, size
+}
+
+// preferWide adds the column of the labels. A narrow screen then omits the usual columns first, because the user has asked for the others.
+func (l *List) preferWide(table *columns.Table) {
+	for i, c := range l.Columns {
+		switch {
+		case c.Title == "name":
+			l.Columns[i].Rank = 0
+		case slices.ContainsFunc(table.Columns, func(own columns.Column) bool { return own.Wide && own.Title == c.Title }):
+			l.Columns[i].Rank = 1 + i
+		default:
+			l.Columns[i].Rank = len(l.Columns) + 1 + i
+		}
+	}
+	l.Columns = append(l.Columns, Column{Title: "labels"})
 }
 
 // isFailing reports whether an object has a bad status, or if it is a workload, no replica that is ready.

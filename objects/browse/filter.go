@@ -34,6 +34,12 @@ func NewFilter(text string) (f Filter) {
 	return f
 }
 
+// CutSelector splits the filter of a list of objects at the word -l, which a label selector follows.
+func CutSelector(filter string) (words, selector string) {
+	words, selector, _ = strings.Cut(" "+filter+" ", " -l ")
+	return strings.TrimSpace(words), strings.TrimSpace(selector)
+}
+
 // Selects reports whether the filter selects a row with these cells. It compares them as a terminal shows them.
 func (f Filter) Selects(cells ...string) bool {
 	if len(f) == 0 {

@@ -3,6 +3,7 @@ package columns
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,6 +39,19 @@ func selectorColumn(title, path string, wide bool) Column {
 		selector, _ := r.fields.Get(strings.Split(path, ".")...).(objects.Fields)
 		return SelectorText(selector)
 	}}
+}
+
+// Labels returns the labels of an object as kubectl prints them.
+func Labels(i *objects.Item) string {
+	meta, err := i.Meta()
+	if err != nil {
+		return "-" // an encrypted object
+	}
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(meta.Labels)) {
+		all = append(all, name+"="+meta.Labels[name])
+	}
+	return cmp.Or(strings.Join(all, ","), none)
 }
 
 // labelsAt returns the labels at a path as text.
