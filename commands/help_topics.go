@@ -105,6 +105,7 @@ Formats of most commands
 
 Parts of a result, for scripts
   -o jsonpath=TEMPLATE  the fields of json that a JSONPath template selects
+  -o go-template=TEXT   the fields of json in a Go template, as in kubectl
   -o name               one name on each line, in lists of contexts,
                         repositories, backups, members, leases, users and roles
   --no-headers          only the rows of -o table, in commands that list a table

@@ -42,7 +42,7 @@ func newKubeEventsCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&o.types, "types", "", "show only Events of these types: Normal, Warning")
 	fs.BoolVar(&o.noHeaders, "no-headers", false, "omit the titles of the columns")
 	config.Filled(fs, "for")
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name, output.JSONPath, columnsFormat)
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name, output.JSONPath, output.GoTemplate, columnsFormat)
 }
 
 // runEvents runs kube get with the field selector that the flags stand for.

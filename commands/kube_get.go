@@ -82,7 +82,7 @@ func newKubeGetCmd(a *app.App) *cobra.Command {
 	config.Filled(fs, "sort-by")
 	o.watch.bind(cmd)
 	o.shownFields.bind(cmd)
-	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name, output.JSONPath, columnsFormat)
+	return app.Formats(cmd, output.Simple, output.Table, output.Wide, output.YAML, output.JSON, output.Name, output.JSONPath, output.GoTemplate, columnsFormat)
 }
 
 // bindSelection adds the flags that select a source and its objects.

@@ -15,11 +15,6 @@ import (
 // columnsFormat has a template behind the equals sign, as in kubectl.
 const columnsFormat output.Format = "custom-columns="
 
-// templateOf returns the text behind the equals sign of a format.
-func templateOf(format, kind output.Format) (template string, ok bool) {
-	return strings.CutPrefix(string(format), string(kind))
-}
-
 // pathColumn is a column of -o custom-columns.
 type pathColumn struct {
 	title string
@@ -45,11 +40,11 @@ func parseColumns(template string) (all []pathColumn, err error) {
 // newPathWriter returns the writer for a format with a template, or nil for another format.
 func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error)) (objectsWriter, error) {
 	plain := plainObjects{objects.NewDecoder(), o.shownFields, &o.watch, skip}
-	if template, ok := templateOf(a.Format, output.JSONPath); ok {
-		path, err := output.ParsePath(template)
-		return &objectPath{plainObjects: plain, out: a.Out, path: path, single: single || o.watch.enabled, newline: a.OutTTY}, err
+	if a.Format.HasTemplate() {
+		template, err := a.Format.Template()
+		return &objectTemplate{plainObjects: plain, out: a.Out, template: template, single: single || o.watch.enabled, newline: a.OutTTY}, err
 	}
-	template, ok := templateOf(a.Format, columnsFormat)
+	template, ok := strings.CutPrefix(string(a.Format), string(columnsFormat))
 	if !ok {
 		return nil, nil
 	}
@@ -63,7 +58,7 @@ func newPathWriter(a *app.App, o *kubeGetOptions, single bool, skip func(error))
 	return &objectColumns{plain, all, rows}, err
 }
 
-// plainObjects decodes objects for JSONPath.
+// plainObjects decodes objects for templates.
 type plainObjects struct {
 	decoder *objects.Decoder
 	shown   shownFields
@@ -83,16 +78,16 @@ func (p plainObjects) decode(i *objects.Item) (object any, ok bool) {
 	return columns.Plain(o.Fields), true
 }
 
-// objectPath prints the result of a JSONPath template for one object, or for a list of them.
-type objectPath struct {
+// objectTemplate prints the result of a template for one object, or for a list of them.
+type objectTemplate struct {
 	plainObjects
 	out             io.Writer
-	path            *output.Path
+	template        output.Template
 	single, newline bool
 	all             []any
 }
 
-func (p *objectPath) Add(i *objects.Item) error {
+func (p *objectTemplate) Add(i *objects.Item) error {
 	object, ok := p.decode(i)
 	switch {
 	case ok && p.single:
@@ -103,16 +98,16 @@ func (p *objectPath) Add(i *objects.Item) error {
 	return nil
 }
 
-func (p *objectPath) End() error {
+func (p *objectTemplate) End() error {
 	if p.single {
 		return nil
 	}
 	return p.print(map[string]any{"apiVersion": "v1", "kind": "List", "items": append([]any{}, p.all...)})
 }
 
-func (p *objectPath) print(input any) error {
-	if err := p.path.Execute(p.out, input); err != nil {
-		return cli.Usage(fmt.Errorf("evaluate the JSONPath: %w", err))
+func (p *objectTemplate) print(input any) error {
+	if err := p.template.Execute(p.out, input); err != nil {
+		return cli.Usage(fmt.Errorf("evaluate the template: %w", err))
 	}
 	if p.newline {
 		fmt.Fprintln(p.out)

@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -99,7 +100,7 @@ func TestAMistakeInAnInteractiveTxnCanBeCorrected(t *testing.T) {
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	term := pty.Start(t, 80, program(t, "etcdkit", endpoint, "txn -i"))
 	for _, step := range []struct{ wait, keys string }{
-		{"compares:", "mod(\"a\") ~ \"0\"\r"},
+		{`such as value("KEY")`, "mod(\"a\") ~ \"0\"\r"},
 		{"type the line again", "\r"},
 		{"success requests", "pug a 1\r"},
 		{"invalid txn request", "put a 1x\x7f\r\r"}, // with a typing error that is erased
@@ -115,6 +116,32 @@ func TestAMistakeInAnInteractiveTxnCanBeCorrected(t *testing.T) {
 	if got, err := program(t, "etcdkit", endpoint, "get a --print-value-only").Output(); err != nil || string(got) != "1\n" {
 		t.Errorf("got %q, %v", got, err)
 	}
+}
+
+func TestAMistypedNewPasswordIsAskedAgain(t *testing.T) {
+	t.Parallel()
+	term := pty.Start(t, 80, program(t, "etcdkit", etcdtest.Start(t, embedded.Options{}).Endpoints()[0], "user add bob"))
+	for i, password := range []string{"a", "b", "a", "a"} {
+		etcdtest.Until(t, "the next prompt", func(context.Context) bool { return strings.Count(term.Text(), "assword of bob") > i })
+		term.Type(password + "\r")
+	}
+	term.Wait("try again")
+	term.Wait("created")
+}
+
+// The member accepts the write, but cannot commit it.
+func TestCtrlCSaysThatAWriteMayHaveBeenApplied(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 2})
+	servers.Members[1].Kill()
+	etcdtest.Until(t, "a write that is interrupted after it was sent", func(context.Context) bool {
+		cmd := program(t, "etcdkit", servers.Endpoints()[0], "put a 1 --command-timeout 1m")
+		term := pty.Start(t, 80, cmd)
+		term.Wait("waiting for")
+		term.Type("\x03")
+		text, _ := term.End(), cmd.Wait()
+		return cmd.ProcessState.ExitCode() == 130 && strings.Contains(text, "etcdkit: interrupted") && strings.Contains(text, "may have been applied")
+	})
 }
 
 func TestCtrlCOfAWatchIsNoError(t *testing.T) {

@@ -139,13 +139,13 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 	return func(cmd *cobra.Command, args []string) error {
 		a.ran = true
 		if len(a.Global.Several) > 0 {
-			return a.withPathError(a.runFleet(cmd.Context(), cmd, args))
+			return a.withTemplateError(a.runFleet(cmd.Context(), cmd, args))
 		}
 		noteEnd := a.note(cmd, args)
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
 		err := a.explain(ctx, cmd, fn(ctx, args))
 		noteEnd(err)
-		return a.withPathError(err)
+		return a.withTemplateError(err)
 	}
 }
 
@@ -199,6 +199,9 @@ func (a *App) endedBySignal(err, cause error) error {
 	if errors.Is(err, context.Canceled) || cli.Signal(err) != 0 {
 		if next := hint.Of(err); next != "" { // how to resume
 			return hint.With(cause, "%s", next)
+		}
+		if a.conn != nil && !a.endless && a.Dialect == cli.Native && a.conn.Writes.Unanswered() {
+			return hint.With(cause, etcd.MayBeApplied)
 		}
 		return cause
 	}

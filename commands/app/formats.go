@@ -47,7 +47,7 @@ func formats(cmd *cobra.Command) []output.Format {
 		all = append(all, output.Name)
 	}
 	if slices.Contains(all, output.JSON) && !declaresJSONPath(cmd) && !printsOnlyText(cmd) {
-		all = append(all, output.JSONPath)
+		all = append(all, output.JSONPath, output.GoTemplate)
 	}
 	return all
 }

@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"regexp"
 	"strings"
@@ -64,13 +65,17 @@ const reportTime = 5 * time.Second
 
 func (a *App) printError(err error, next string, code int) {
 	// If a flag does not parse, a.Format is not set yet.
-	if a.Format == output.JSON && a.selected.path == nil || a.Global.WriteOut == string(output.JSON) {
+	if a.Format == output.JSON && a.selected.template == nil || a.Global.WriteOut == string(output.JSON) {
 		_ = json.NewEncoder(a.Err).Encode(failure{Error: errorText(err), Hint: next, ExitCode: code})
 		return
 	}
 	label := "error: "
 	if d, ok := errors.AsType[*cli.Difference](err); ok && a.Live && d.Summary == err.Error() { // a longer text includes a failure
 		label = ""
+	}
+	if stopped := (cli.SignalError{Signal: syscall.SIGINT}); a.Live && err.Error() == stopped.Error() { // Ctrl-C, and nothing has failed
+		fmt.Fprintln(a.Err) // after the ^C
+		label, err = "", errors.New("interrupted")
 	}
 	a.printMessage(label, errorText(err))
 	if next != "" {

@@ -13,15 +13,15 @@ import (
 )
 
 // JSONPathHint says how to select fields of a result.
-const JSONPathHint = "to select fields, use -o jsonpath='{.FIELD}'; -o json shows all fields"
+const JSONPathHint = "to select fields, use -o jsonpath='{.FIELD}' or -o go-template='{{.FIELD}}'; -o json shows all fields"
 
-// selection is the part of a result that -o jsonpath, -o name or --no-headers asks for.
+// selection is the part of a result that a template, -o name or --no-headers asks for.
 // The command itself only sees the format json or table.
 type selection struct {
-	path       *output.Path
-	pathErr    error // path did not fit a result
-	nameColumn string
-	onlyRows   bool
+	template    output.Template
+	templateErr error // template did not fit a result
+	nameColumn  string
+	onlyRows    bool
 }
 
 // PathOf returns the path of cmd without the name of the program.
@@ -78,10 +78,9 @@ func (a *App) setFormat(cmd *cobra.Command, format output.Format) (err error) {
 		return err
 	}
 	a.Format, a.allColumns = format, format == output.Wide
-	template, isPath := strings.CutPrefix(string(format), string(output.JSONPath))
 	switch {
-	case isPath && !declaresJSONPath(cmd):
-		if a.selected.path, err = output.ParsePath(template); err != nil {
+	case format.HasTemplate() && !declaresJSONPath(cmd):
+		if a.selected.template, err = format.Template(); err != nil {
 			return hint.With(err, JSONPathHint)
 		}
 		a.Format = output.JSON
@@ -131,29 +130,29 @@ func (s *selection) of(r output.Result) output.Result {
 	return r
 }
 
-// Selecting returns a writer to w for JSON documents, which applies the template of -o jsonpath.
+// Selecting returns a writer to w for JSON documents, which applies the template of the format.
 // Without a template, it returns w.
 func (a *App) Selecting(w io.Writer) io.Writer {
-	if a.selected.path == nil {
+	if a.selected.template == nil {
 		return w
 	}
-	return &output.Selector{Out: w, Path: a.selected.path, Newline: a.OutTTY || a.endless, Failed: func(err error) error {
+	return &output.Selector{Out: w, Template: a.selected.template, Newline: a.OutTTY || a.endless, Failed: func(err error) error {
 		if a.endless {
 			return err
 		}
-		a.selected.pathErr = err // a template must not interrupt a change or hide a verdict
+		a.selected.templateErr = err // a template must not interrupt a change or hide a verdict
 		return nil
 	}}
 }
 
-// withPathError returns the error of a command that has ended, or else that of the template.
-func (a *App) withPathError(err error) error {
-	if a.selected.pathErr == nil {
+// withTemplateError returns the error of a command that has ended, or else that of the template.
+func (a *App) withTemplateError(err error) error {
+	if a.selected.templateErr == nil {
 		return err
 	}
 	if err != nil {
-		a.Warn("%v", a.selected.pathErr)
+		a.Warn("%v", a.selected.templateErr)
 		return err
 	}
-	return fmt.Errorf("the command succeeded, but %w", a.selected.pathErr)
+	return fmt.Errorf("the command succeeded, but %w", a.selected.templateErr)
 }

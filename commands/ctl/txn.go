@@ -108,13 +108,16 @@ type transaction struct {
 }
 
 func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, err error) {
-	prompt := func(text string) {
+	in := bufio.NewReader(t.Input())
+	typed := false
+	prompt := func(text, example string) {
 		if interactive {
 			fmt.Fprintln(t.Out, text)
 		}
+		if typed {
+			output.Remark(t.Screen(t.Err), "such as "+example)
+		}
 	}
-	in := bufio.NewReader(t.Input())
-	typed := false
 	if !interactive {
 		t.NoteTyping("the transaction")
 	} else if lines, restore := t.editor(); lines != nil {
@@ -127,15 +130,15 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 		}
 	}
 	parser := &txnParser{t: t, in: in, typed: typed}
-	prompt("compares:")
+	prompt("compares:", `value("KEY") = "TEXT" or mod("KEY") > "0"; an empty line continues`)
 	if tx.compares, err = parser.compares(); err != nil {
 		return tx, err
 	}
-	prompt("success requests (get, put, del):")
+	prompt("success requests (get, put, del):", "put KEY VALUE; an empty line continues")
 	if tx.success, err = parser.ops(ctx); err != nil {
 		return tx, err
 	}
-	prompt("failure requests (get, put, del):")
+	prompt("failure requests (get, put, del):", "get KEY; an empty line sends the transaction")
 	tx.failure, err = parser.ops(ctx)
 	return tx, err
 }

@@ -149,7 +149,7 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		}
 		return firstLine(bytes.NewReader(raw))
 	case p.interactive:
-		return askTwice(t, user)
+		return askNewPassword(t, user)
 	case t.upstream():
 		var word string
 		_, _ = fmt.Fscanf(t.In, "%s", &word) // upstream also accepts an empty password
@@ -168,6 +168,20 @@ func firstLine(r io.Reader) (string, error) {
 		return "", cli.Usagef("the new password is empty")
 	}
 	return line, nil
+}
+
+var errPasswordsDiffer = errors.New("given passwords are different")
+
+// askNewPassword asks for a password and its confirmation. Natively, it asks again if they differ.
+func askNewPassword(t *tree, user string) (string, error) {
+	const tries = 3
+	for try := 1; ; try++ {
+		password, err := askTwice(t, user)
+		if t.upstream() || try == tries || !errors.Is(err, errPasswordsDiffer) {
+			return password, err
+		}
+		t.Warn("the passwords differ; try again")
+	}
 }
 
 func askTwice(t *tree, user string) (string, error) {
@@ -190,7 +204,7 @@ func askTwice(t *tree, user string) (string, error) {
 		return "", badArgs("failed to ask password: %w", err)
 	}
 	if first != second {
-		return "", badArgs("given passwords are different")
+		return "", coded(exitBadArgs, errPasswordsDiffer)
 	}
 	return first, nil
 }

@@ -18,6 +18,12 @@ import (
 // a write may or may not have been applied.
 type Writes struct{ unanswered atomic.Bool }
 
+// MayBeApplied is the warning after a write without a response.
+const MayBeApplied = "the change may have been applied: check before you retry"
+
+// Unanswered reports whether the last write got no response. w can be nil.
+func (w *Writes) Unanswered() bool { return w != nil && w.unanswered.Load() }
+
 func (w *Writes) unary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
@@ -72,7 +78,7 @@ func readsOnly(txn *etcdserverpb.TxnRequest) bool {
 
 // explain adds a warning to err if the change may have been applied.
 func (w *Writes) explain(err error) error {
-	if err == nil || w == nil || !w.unanswered.Load() {
+	if err == nil || !w.Unanswered() {
 		return err
 	}
 	if _, said := errors.AsType[*unansweredWrite](err); said {
@@ -85,7 +91,7 @@ func (w *Writes) explain(err error) error {
 type unansweredWrite struct{ error }
 
 func (e *unansweredWrite) Error() string {
-	return e.error.Error() + "; the change may have been applied: check before you retry"
+	return e.error.Error() + "; " + MayBeApplied
 }
 
 func (e *unansweredWrite) Unwrap() error { return e.error }

@@ -67,12 +67,12 @@ func checkKeywords(node jsonpath.Node, openRanges *int) error {
 }
 
 // Selector is a writer that takes JSON objects and arrays, in any pieces. For each of them, it
-// writes what Path selects.
+// writes what Template selects.
 type Selector struct {
-	Out     io.Writer
-	Path    *Path
-	Newline bool              // ends each selection with a line break, if it lacks one
-	Failed  func(error) error // gets the error if Path does not fit a document, and returns that of Write
+	Out      io.Writer
+	Template Template
+	Newline  bool              // ends each selection with a line break, if it lacks one
+	Failed   func(error) error // gets the error if Template does not fit a document, and returns that of Write
 
 	document          bytes.Buffer
 	depth             int
@@ -118,10 +118,10 @@ func (s *Selector) print() error {
 	var text bytes.Buffer
 	err := decoder.Decode(&document)
 	if err == nil {
-		err = s.Path.Execute(&text, withExactNumbers(document))
+		err = s.Template.Execute(&text, withExactNumbers(document))
 	}
 	if err != nil {
-		return s.Failed(fmt.Errorf("the JSONPath does not fit the result: %w", err))
+		return s.Failed(fmt.Errorf("the template does not fit the result: %w", err))
 	}
 	if s.Newline && text.Len() > 0 && !bytes.HasSuffix(text.Bytes(), []byte("\n")) {
 		text.WriteByte('\n')

@@ -17,7 +17,7 @@ func TestSelectorKeepsLargeIntegersOfEachDocument(t *testing.T) {
 	}
 	const documents = `{"text":"\"}\\","id":18446744073709551615}` + "\n" + `{"id":[9007199254740993]}`
 	var got strings.Builder
-	selector := &output.Selector{Out: &got, Path: path, Newline: true, Failed: func(err error) error { return err }}
+	selector := &output.Selector{Out: &got, Template: path, Newline: true, Failed: func(err error) error { return err }}
 	_, err = io.Copy(selector, iotest.OneByteReader(strings.NewReader(documents)))
 	if want := "18446744073709551615\n[9007199254740993]\n"; err != nil || got.String() != want {
 		t.Errorf("got %q, %v; want %q", got.String(), err, want)
@@ -43,7 +43,7 @@ func TestSelectorAvoidsTheFaultsOfItsLibrary(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got strings.Builder
-		selector := &output.Selector{Out: &got, Path: path, Failed: func(error) error { got.WriteString("error"); return nil }}
+		selector := &output.Selector{Out: &got, Template: path, Failed: func(error) error { got.WriteString("error"); return nil }}
 		if _, err := io.WriteString(selector, document+document); err != nil || got.String() != c[1]+c[1] {
 			t.Errorf("%q: got %q, %v; want %q twice", c[0], got.String(), err, c[1])
 		}

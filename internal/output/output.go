@@ -18,15 +18,16 @@ type Format string
 
 // The formats of etcdctl, and those that etcdkit adds.
 const (
-	Simple   Format = "simple"
-	Table    Format = "table"
-	JSON     Format = "json"
-	YAML     Format = "yaml"
-	Fields   Format = "fields"
-	Protobuf Format = "protobuf"
-	Wide     Format = "wide"      // simple, but tables have all their columns, however narrow the terminal is
-	Name     Format = "name"      // one name on each line
-	JSONPath Format = "jsonpath=" // followed by a template
+	Simple     Format = "simple"
+	Table      Format = "table"
+	JSON       Format = "json"
+	YAML       Format = "yaml"
+	Fields     Format = "fields"
+	Protobuf   Format = "protobuf"
+	Wide       Format = "wide"         // simple, but tables have all their columns, however narrow the terminal is
+	Name       Format = "name"         // one name on each line
+	JSONPath   Format = "jsonpath="    // followed by a template
+	GoTemplate Format = "go-template=" // followed by a template
 )
 
 // Standard are the formats of every native command.
