@@ -30,6 +30,7 @@ func TestEverydayCommandsFitTerminals(t *testing.T) {
 		{"user list", "no users found"},
 		{"role list", "no roles found"},
 		{"get /registry", "no key matches; --prefix"},
+		{"get pods", "etcdkit kube get pods -A"},
 		{"lease grant 600", "granted with TTL(10 min)"},
 		{"lease list", "10 min"},
 		{"check consistency", "revision"},

@@ -120,7 +120,7 @@ func runGet(ctx context.Context, t *tree, args []string, opts getOptions) error 
 		return err
 	}
 	defer client.Close()
-	view := newGetView(t, opts)
+	view := newGetView(t, args[0], opts)
 	req := etcd.RangeRequest(op)
 	req.SortOrder, req.SortTarget = pb.RangeRequest_SortOrder(sort.Order), pb.RangeRequest_SortTarget(sort.Target)
 	maxRecv := t.Global.Conn.MaxRecvBytes

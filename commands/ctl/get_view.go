@@ -72,12 +72,16 @@ type getView struct {
 // errNoKey is the error of --exit-missing.
 var errNoKey = cli.Verdict(errors.New("no key matches"))
 
-func newGetView(t *tree, opts getOptions) *getView {
+func newGetView(t *tree, key string, opts getOptions) *getView {
 	g := &getView{out: bufio.NewWriterSize(t.Stream(), 64<<10), exitMissing: opts.exitMissing}
 	g.form = func() (rangeWriter, error) { return rangeForm(t, opts, g.out) }
 	g.noteMissing = func() {
-		switch {
-		case !t.explainsEmpty() || opts.countOnly:
+		if !t.explainsEmpty() || opts.countOnly {
+			return
+		}
+		switch _, isResource := kube.FindBuiltIn(key); {
+		case isResource:
+			t.Note("%v; to list Kubernetes objects, run:%s", errNoKey, hint.Command("etcdkit", "kube", "get", key, "-A"))
 		case opts.prefix || opts.fromKey:
 			t.Note("%v", errNoKey)
 		default:

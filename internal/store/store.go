@@ -127,7 +127,8 @@ func CheckPath(location string) error {
 	case isURL && len(scheme) > 1 && strings.Trim(strings.ToLower(scheme), letters) == "": // C:/ is a path
 		// Not quoted completely: the part before an @ may be a secret.
 		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// URL", ErrConfig, scheme),
-			"use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
+			"use s3://BUCKET/PREFIX/, with --s3-endpoint for Google Cloud Storage and others; mount other storage as a folder; "+
+				"or put ./ before a path with that name")
 	case strings.HasPrefix(location, "~/"), strings.HasPrefix(location, "$"):
 		return hint.With(fmt.Errorf("%w: the location begins with %c, which only a shell expands", ErrConfig, location[0]),
 			"write the full path, or put ./ before a path with that name")
