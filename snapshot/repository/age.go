@@ -55,10 +55,12 @@ type Freshness struct {
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
 // only an unreadable backup may be new enough. It is a *SetbackError if the newest backup may lack lost data.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
-	l, err := ReadListing(ctx, withIndex(repo), cluster)
+	x := newIndexed(repo)
+	l, err := ReadListing(ctx, x.as(repo), cluster)
 	if err != nil {
 		return nil, err
 	}
+	x.skipOutdated(l.Manifests)
 	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}

@@ -139,6 +139,18 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 	return o, nil, false
 }
 
+// skipOutdated ignores each index that is older than one of these manifests. It would only cost a request if the newest backup is all
+// that a command needs.
+func (x *indexed) skipOutdated(manifests []Object) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, o := range manifests {
+		if key := indexKey(o.Cluster); o.Arrived.After(x.listed[key].Modified) {
+			delete(x.listed, key)
+		}
+	}
+}
+
 // isComplete reports whether an index was stored after all records. Otherwise, reading it may cost a request instead of saving one.
 func (x *indexed) isComplete(index store.Object) bool {
 	for key, o := range x.listed {
