@@ -36,17 +36,17 @@ func (f *File) Keys(ctx context.Context, opts KeysOptions, fn func(KeyInfo) erro
 	if !opts.Sorted {
 		return f.keysByRevision(ctx, opts, fn)
 	}
-	var all []KeyInfo
+	var all []*KeyInfo
 	err := f.keysByRevision(ctx, opts, func(k KeyInfo) error {
-		all = append(all, k)
+		all = append(all, &k)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	slices.SortFunc(all, func(a, b KeyInfo) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(all, func(a, b *KeyInfo) int { return bytes.Compare(a.Key, b.Key) })
 	for _, k := range all {
-		if err := fn(k); err != nil {
+		if err := fn(*k); err != nil {
 			return err
 		}
 	}
