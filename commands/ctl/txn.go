@@ -130,7 +130,7 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 		}
 	}
 	parser := &txnParser{t: t, in: in, typed: typed}
-	prompt("compares:", `value("KEY") = "TEXT" or mod("KEY") > "0"; an empty line continues`)
+	prompt("compares:", `value("KEY") = "TEXT", one on each line; an empty line continues`)
 	if tx.compares, err = parser.compares(); err != nil {
 		return tx, err
 	}

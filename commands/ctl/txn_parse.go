@@ -168,13 +168,17 @@ func parseCompare(line string, upstream bool) (clientv3.Cmp, error) {
 		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s (unknown target %s: want value, version, create, mod or lease)", line, target)
 	}
 	var key, op, val string
-	n, err := fmt.Sscanf(rest, "%q) %s %q", &key, &op, &val)
+	unread := strings.NewReader(rest)
+	n, err := fmt.Fscanf(unread, "%q) %s %q", &key, &op, &val)
 	if n != 3 {
 		return clientv3.Cmp{}, reworded(fmt.Errorf("malformed comparison: %s; got %s(%q) %s %q", line, target, key, op, val),
 			`malformed comparison: %s; want double quotes around the key and the value, even a number: mod("a") > "0"`, line)
 	}
 	if err != nil {
 		return clientv3.Cmp{}, fmt.Errorf("malformed comparison: %s (%w)", line, err)
+	}
+	if unread.Len() > 0 && !upstream { // upstream ignores the rest, and with it a second condition
+		return clientv3.Cmp{}, fmt.Errorf("unexpected text after the comparison of %s(%q): write one on each line; all must be true", target, key)
 	}
 	of, value, err := compareTarget(target, key, val)
 	switch {
