@@ -50,7 +50,7 @@ func kubectlFlagHint(name string) string {
 	case "chunk-size":
 		return "omit --chunk-size: large lists are always read in parts"
 	case "template":
-		return "to select fields, use kube get with -o jsonpath='{.items[*].metadata.name}'"
+		return "to select fields, use kube get with -o jsonpath='{.items[*].metadata.name}' or -o go-template=TEMPLATE"
 	}
 	return ""
 }

@@ -1,12 +1,14 @@
 package commands
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/columns"
@@ -106,13 +108,18 @@ func (p *objectTemplate) End() error {
 }
 
 func (p *objectTemplate) print(input any) error {
-	if err := p.template.Execute(p.out, input); err != nil {
+	var text bytes.Buffer
+	if err := p.template.Execute(&text, input); err != nil {
+		if strings.Contains(err.Error(), "base64decode") && !p.shown.secrets {
+			err = hint.With(err, "the values of Secrets are masked: add --show-secrets")
+		}
 		return cli.Usage(fmt.Errorf("evaluate the template: %w", err))
 	}
-	if p.newline {
-		fmt.Fprintln(p.out)
+	if p.newline && !bytes.HasSuffix(text.Bytes(), []byte("\n")) {
+		text.WriteByte('\n')
 	}
-	return nil
+	_, err := text.WriteTo(p.out)
+	return err
 }
 
 // objectColumns prints a row with the fields at some paths for each object.

@@ -387,6 +387,7 @@ func TestTopLeadsFromAnObjectToItsPods(t *testing.T) {
 		{")\r", "pods in shop  1 matching object"},
 		{"w", "id=a"},
 		{":pods -l id!=a\r", "pods  2 matching objects"},
+		{" f", "Press space to apply"},
 	} {
 		term.Type(step[0])
 		shows(t, term, step[1])

@@ -104,7 +104,7 @@ func adviseFormat(err error, cmd *cobra.Command, format string) error {
 	supported := FormatNames(cmd)
 	switch {
 	case isTemplate && declaresJSONPath(cmd):
-		return hint.With(err, "to select fields, use -o jsonpath='{.items[*].metadata.name}' or -o custom-columns=NAME:.metadata.name")
+		return hint.With(err, "to select fields, use -o jsonpath='{.items[*].metadata.name}', -o go-template=TEMPLATE or -o custom-columns=NAME:.metadata.name")
 	case isTemplate && slices.Contains(supported, string(output.JSONPath)):
 		return hint.With(err, JSONPathHint)
 	case meansWatch(cmd):

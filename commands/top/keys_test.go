@@ -68,6 +68,7 @@ func TestKeysAfterAColon(t *testing.T) {
 	t.Parallel()
 	for typed, want := range map[string]Listing{
 		":pods\r": {Group: "pods"}, ":pods -A\r": {Group: "pods"}, ":pods all\r": {Group: "pods"}, ":pods -l a=b\r": {Group: "pods", Filter: "-l a=b"}, ": \r": {},
+		":pods -l a=b -n shop\r": {Group: "pods", Namespace: "shop", Filter: "-l a=b"}, ":pods a=b\r": {Group: "pods", Filter: "-l a=b"},
 		":pods shop\r": {Group: "pods", Namespace: "shop"}, ":pods -n shop\r": {Group: "pods", Namespace: "shop"},
 	} {
 		if got := pressed(t, typed).listing(); got != want {

@@ -92,10 +92,10 @@ func (d Data) listColumns(v View) (all []column) {
 	}
 	for i, c := range d.List.Columns {
 		all = append(all, column{title: strings.ToUpper(c.Title), right: c.Number, rank: c.Rank})
-		if c.Title == "name" || c.Title == "object" || i == len(d.List.Columns)-1 && !c.Number {
+		if c.Title == "name" || c.Title == "object" || c.Title == "message" || i == len(d.List.Columns)-1 && !c.Number {
 			all[i].room = 24
 		}
-		if c.Title == "namespace" {
+		if c.Title == "namespace" || c.Title == "labels" {
 			all[i].room = 16
 		}
 		if c.Title == "namespace" && d.List.Namespace != "" { // the title has it, so it is dropped first
@@ -103,6 +103,18 @@ func (d Data) listColumns(v View) (all []column) {
 		}
 	}
 	return all
+}
+
+// listDoubt says why the list of objects is not what the user has selected, or returns "".
+func (d Data) listDoubt(v View) string {
+	switch {
+	case !v.listsObjects():
+	case v.Paused && d.List.Query != v.listing():
+		return "This list is from before the pause. Press space to apply your choice."
+	case d.List.Unchecked:
+		return "Encrypted and unreadable objects are listed, too: they may match."
+	}
+	return ""
 }
 
 // listRows returns the groups, or the objects of the group that the user has entered. Failing objects are red, and are counted.

@@ -139,6 +139,8 @@ func (d Data) panel(v View, width int) content {
 		items, p.rows = dimmed(items), wrap(outdated+" These are the last values.", warning, 0, width)
 	} else if v.Panel == Objects && d.Tick.FirstServing() == "" {
 		p.rows = wrap("No quorum: this is what one member has stored. It may be outdated.", warning, 0, width)
+	} else if doubt := d.listDoubt(v); doubt != "" {
+		p.rows = wrap(doubt, warning, 0, width)
 	} else if p.title.width() > width-len("  ") {
 		p.title, p.rows = titled(title, ""), wrap(note, faint, 0, width)
 	}

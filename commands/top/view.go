@@ -315,7 +315,13 @@ func (v View) typed(key string) View {
 // as an unknown resource.
 func (v View) jumped() View {
 	resource, selector := browse.CutSelector(v.filter)
+	if at := strings.LastIndexByte(resource, ' '); selector == "" && at > 0 && strings.Contains(resource[at:], "=") { // "pods app=web", as in k9s
+		resource, selector = resource[:at], strings.TrimPrefix(resource[at+1:], "-l")
+	}
 	if resource != "" && selector != "" && v.cursor.key != groupKey+v.filter {
+		if at := strings.Index(selector, " -"); at >= 0 { // -n or -A follows
+			resource, selector = resource+selector[at:], selector[:at]
+		}
 		v.filter = resource
 		v = v.jumped()
 		v.typing, v.filter = true, "-l "+selector

@@ -1,7 +1,6 @@
 package output
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -31,17 +30,14 @@ func (f Format) Template() (Template, error) {
 	return path, nil
 }
 
-// goTemplate is a template of package text/template. As in kubectl, it has the function base64decode.
+// goTemplate is a template of package text/template.
 type goTemplate struct{ parsed *template.Template }
 
 func parseGoTemplate(text string) (Template, error) {
 	if strings.TrimSpace(text) == "" {
 		return nil, errors.New("the Go template is empty")
 	}
-	parsed, err := template.New("").Funcs(template.FuncMap{"base64decode": func(encoded string) (string, error) {
-		raw, err := base64.StdEncoding.DecodeString(encoded)
-		return string(raw), err
-	}}).Parse(text)
+	parsed, err := template.New("").Funcs(templateFunctions()).Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("invalid Go template %q: line %s", text, strings.TrimPrefix(err.Error(), "template: :"))
 	}
@@ -56,5 +52,5 @@ func (t goTemplate) Execute(w io.Writer, document any) error {
 	}
 	_, action, _ := strings.Cut(err.Error(), " at <")
 	action, _, _ = strings.Cut(action, ">: ") // the cause follows, and can contain a value
-	return fmt.Errorf("a value in {{%s}} is missing or has the wrong type", action)
+	return fmt.Errorf("a value in {{%s}} is missing or has the wrong type", strings.Trim(action, "{}"))
 }

@@ -45,6 +45,8 @@ type List struct {
 	Columns []Column
 	Rows    []Row
 	More    bool // there are more rows than the limit allows
+	// Unchecked means that some objects are listed only because their labels and their state cannot be read.
+	Unchecked bool
 
 	filter Filter
 }
@@ -197,9 +199,11 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		}
 		cells := cellsOf(table, i, now)
 		failing := isFailing(resource.GroupResource.String(), table.Columns, cells)
-		if l.Failing && !failing && unread == nil {
+		isWarning := l.Failing && slices.ContainsFunc(cells, func(c Cell) bool { return c.Text == "Warning" }) // the type of an Event
+		if l.Failing && !failing && !isWarning && unread == nil {
 			return nil
 		}
+		l.Unchecked = l.Unchecked || unread != nil && (l.Failing || len(labels) > 0)
 		if l.Wide {
 			cells = append(cells, Cell{Text: columns.Labels(i)})
 		}
@@ -209,6 +213,9 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		cells = slices.Insert(cells, size, Cell{output.Bytes(int64(i.Stored)), float64(i.Stored)})
 		return l.add(Row{objects.ObjectName(i.Key), string(i.Record.Key), i.ModRevision, cells, childrenOf(resource.GroupResource.String(), i.Namespace, i.ShownName()), failing})
 	})
+	if l.Wide {
+		l.preferWide(table)
+	}
 	if seen := slices.IndexFunc(l.Columns, func(c Column) bool { return c.Title == "last seen" }); seen >= 0 {
 		order.Sort(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
 	}
@@ -236,24 +243,26 @@ func (l *List) setColumns(resource objects.Resource) (table *columns.Table, size
 	}
 	l.Columns = slices.Insert(l.Columns, size, Column{"stored", true, len(l.Columns) + 1})
 	if l.Wide {
-		l.preferWide(table)
+		l.Columns = append(l.Columns, Column{Title: "labels", Rank: 1})
 	}
 	return table, size
 }
 
-// preferWide adds the column of the labels. A narrow screen then omits the usual columns first, because the user has asked for the others.
+// preferWide lets a narrow screen omit empty columns first, then the usual ones, and then those that the user has asked for.
+// The name and the state of an object stay.
 func (l *List) preferWide(table *columns.Table) {
-	for i, c := range l.Columns {
-		switch {
-		case c.Title == "name":
-			l.Columns[i].Rank = 0
-		case slices.ContainsFunc(table.Columns, func(own columns.Column) bool { return own.Wide && own.Title == c.Title }):
-			l.Columns[i].Rank = 1 + i
-		default:
-			l.Columns[i].Rank = len(l.Columns) + 1 + i
+	for i, c := range l.Columns[:len(l.Columns)-1] {
+		rank := 2 + i // above that of the labels
+		switch isWide := slices.ContainsFunc(table.Columns, func(own columns.Column) bool { return own.Wide && own.Title == c.Title }); {
+		case !isWide && slices.Contains([]string{"namespace", "name", "status", "object", "message"}, c.Title):
+			rank = 0
+		case !slices.ContainsFunc(l.Rows, func(r Row) bool { return r.Cells[i].Text != "" && r.Cells[i].Text != "<none>" }):
+			rank += 2 * len(l.Columns)
+		case !isWide:
+			rank += len(l.Columns)
 		}
+		l.Columns[i].Rank = rank
 	}
-	l.Columns = append(l.Columns, Column{Title: "labels"})
 }
 
 // isFailing reports whether an object has a bad status, or if it is a workload, no replica that is ready.
