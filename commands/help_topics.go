@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -24,6 +25,7 @@ func helpTopics() []helpTopic {
 		{"exit-codes", "What each exit code means", func(*cobra.Command) string { return exitCodesPage }},
 		{"formats", "Output formats for people and scripts", func(*cobra.Command) string { return formatsPage }},
 		{"sources", "How to name files, backups and earlier moments", func(*cobra.Command) string { return sourcesPage }},
+		{"troubleshooting", "What to run in an emergency, and where the guides are", troubleshootingPage},
 	}
 }
 
@@ -151,3 +153,26 @@ Examples:
   etcdkit kube get pods -A --from s3://backups/prod/
   etcdkit db diff @main/@1200 live
 `
+
+func troubleshootingPage(*cobra.Command) string {
+	return `Start with this command. It names each problem and its next step:
+  etcdkit health
+
+These commands do not change the data of the cluster:
+  database space exceeded      etcdkit alarm recover --dry-run
+  the database grows           etcdkit kube du
+  something writes too much    etcdkit kube writers
+  requests are slow            etcdkit disk check /var/lib/etcd --gentle
+  members return other values  etcdkit check consistency
+  an object was deleted        etcdkit kube history RESOURCE NAME
+  backups fail                 etcdkit snapshot check-store REPO
+
+If quorum is lost, first try to start the other members. Do not delete a data
+directory. To find the one with the newest data, stop etcd and run:
+  etcdkit db rank DIR...
+
+Guides
+  ` + hint.Page("troubleshooting.md") + `
+  ` + hint.Page("disaster-recovery.md") + `
+  ` + hint.Page("README.md") + "\n"
+}

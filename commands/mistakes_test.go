@@ -28,6 +28,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"du":                           "etcdkit kube du",
 		"help exit-codes":              "",
 		"help environment":             "",
+		"help troubleshooting":         "",
 		"help exitcodes":               "etcdkit help exit-codes",
 		"snapshots":                    "use:\n  etcdkit snapshot list REPO\n",
 		"snapshot lst":                 "did you mean:\n  etcdkit snapshot list\n",
