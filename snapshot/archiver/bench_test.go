@@ -70,11 +70,19 @@ func newStage(b *testing.B) *stage {
 // changes with the size of the database and with the neighbours of a virtual machine.
 func (s *stage) usualLoad() int { return int(loadShare * s.load(0, 8*time.Second)) }
 
-// pin moves this process to a core, and with it everything that it starts from now on.
+// pin moves this process to a core, and with it everything that it starts from now on. That ends with the benchmark.
 func pin(b *testing.B, core int) {
 	b.Helper()
-	var set unix.CPUSet
+	var before, set unix.CPUSet
+	fail(b, unix.SchedGetaffinity(0, &before))
+	b.Cleanup(func() { setAffinity(b, before) })
 	set.Set(core)
+	setAffinity(b, set)
+}
+
+// setAffinity sets the cores of all threads of this process.
+func setAffinity(b *testing.B, set unix.CPUSet) {
+	b.Helper()
 	threads, err := os.ReadDir("/proc/self/task")
 	fail(b, err)
 	for _, thread := range threads {
