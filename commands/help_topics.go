@@ -158,15 +158,17 @@ func troubleshootingPage(*cobra.Command) string {
 	return `Start with this command. It names each problem and its next step:
   etcdkit health
 
-These commands do not change the data of the cluster:
-  database space exceeded      etcdkit alarm recover --dry-run
-  the database grows           etcdkit kube du
-  something writes too much    etcdkit kube writers
-  requests are slow            etcdkit disk check /var/lib/etcd --gentle
-  members return other values  etcdkit check consistency
-  an object was deleted        etcdkit kube history RESOURCE NAME
-  backups fail                 etcdkit snapshot check-store REPO
-
+If etcd reports "database space exceeded", read the plan for the repair:
+  etcdkit alarm recover --dry-run
+If the database grows, find out what fills it and who writes:
+  etcdkit kube du
+  etcdkit kube writers
+If requests are slow, measure the disk:
+  etcdkit disk check /var/lib/etcd --gentle
+If members return different values, compare them:
+  etcdkit check consistency
+If an object was deleted or changed, read its history:
+  etcdkit kube history RESOURCE NAME
 If quorum is lost, first try to start the other members. Do not delete a data
 directory. To find the one with the newest data, stop etcd and run:
   etcdkit db rank DIR...
