@@ -39,6 +39,8 @@ func rules() []rule {
 		{`(<size>, (?:true|false), (?:true|false), )\d+, \d+, \d+`, "$1<n>, <n>, <n>"},
 		{`(<size> │ +(?:true|false) │ +(?:true|false) │ +)\d+ │ +\d+ │ +\d+`, "$1<n> │ <n> │ <n>"},
 		{`\b[0-9a-f]{15,16}\b`, "<id>"}, // made up by the server: leases, added members
+		// The key of a lock omits the leading zeroes of its lease, which come from the random ID of the member.
+		{`/[0-9a-f]{12,14}\b`, "/<id>"},
 		{`\b\d{16,20}\b`, "<id>"},
 		{`\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)?`, "<time>"},
 		{`etcd-endpoints://0x[0-9a-f]+`, "etcd-endpoints://<pointer>"},
@@ -134,7 +136,7 @@ func replaceID(text string, id uint64, name string) string {
 // showLeaseKey decodes a key of lock and elect, which ends in the lease's id.
 func showLeaseKey(field string) string {
 	b, err := base64.StdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(field, `"key":"`), `"`))
-	if err != nil || !regexp.MustCompile(`/[0-9a-f]{15,16}$`).Match(b) {
+	if err != nil || !regexp.MustCompile(`/[0-9a-f]{12,16}$`).Match(b) {
 		return field
 	}
 	return `"key":"` + string(b) + `"`

@@ -10,6 +10,7 @@ func TestMask(t *testing.T) {
 		"an id in protobuf":             {"\x10\x85\xfd\xe3\x89\x88\xba\x9a\xe5\xf7\x01\x18", "\x10<m1>\x18"},
 		"a lease's id":                  {"lease 694d9b1c2ab4a10d granted with TTL(100s)", "lease <id> granted with TTL(100s)"},
 		"a lease's id in a lock's key":  {`"key":"bDEvNjBiMWEyMjhiOGMyNTQ1Ng=="`, `"key":"l1/<id>"`},
+		"a lease with leading zeroes":   {`l1/b5a2bb1b01b930 "key":"ZTEvYjVhMmJiMWIwMWI5NDA="`, `l1/<id> "key":"e1/<id>"`},
 		"a key that only looks so":      {`"key":"Zm9v"`, `"key":"Zm9v"`},
 		"a duration":                    {"took = 1.234567ms", "took = <duration>"},
 		"an endpoint with and without":  {"http://127.0.0.1:20001 127.0.0.1:20001", "{ep1} {host1}"},
