@@ -25,15 +25,18 @@ type windowBases struct {
 // basesOf returns the backups of a window. all is sorted by age.
 func basesOf(repo store.Store, w archive.Window, all []*repository.Backup) *windowBases {
 	bases := &windowBases{
-		log:        &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage},
-		byRevision: make([]*repository.Backup, len(w.Bases)), keys: map[*repository.Backup]string{}, intact: map[*repository.Backup]bool{},
+		log:  &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage},
+		keys: map[*repository.Backup]string{}, intact: map[*repository.Backup]bool{},
+	}
+	for _, name := range w.Bases {
+		bases.byRevision = append(bases.byRevision, all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })])
 	}
 	for _, b := range all {
-		if i := slices.Index(w.Bases, b.Name); i >= 0 {
+		if slices.Contains(bases.byRevision, b) {
 			if isFromArchiver(b) {
 				bases.lastOwn = len(bases.byAge)
 			}
-			bases.byRevision[i], bases.byAge = b, append(bases.byAge, b)
+			bases.byAge = append(bases.byAge, b)
 		}
 	}
 	return bases

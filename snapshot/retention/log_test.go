@@ -51,3 +51,13 @@ func TestTheLogBeginsAtTheLowestKeptRevision(t *testing.T) {
 		t.Errorf("got %d, %v; want 10", got, err)
 	}
 }
+
+func TestABackupThatIsListedTwiceBeginsTheLog(t *testing.T) {
+	t.Parallel()
+	m := repository.Manifest{Name: "a"}
+	bases := basesOf(nil, archive.Window{Bases: []string{"a", "a"}}, []*repository.Backup{{Manifest: m}, {Manifest: m}})
+	first := bases.beginning(t.Context(), func(*repository.Backup) bool { return true })
+	if others := bases.irreplaceable(t.Context(), first, func(string) bool { return false }); first.Name != "a" || len(others) > 0 {
+		t.Errorf("the log begins with %q, and needs %q", first.Name, others)
+	}
+}
