@@ -193,17 +193,23 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 	l.filter = NewFilter(words)
 	table, size := l.setColumns(resource)
 	_, err = r.Each(ctx, selection, func(i *objects.Item) error {
-		meta, unread := i.Meta()
-		if !isChild(i) || unread == nil && !labels.Matches(meta.Labels) { // an unreadable object may have the labels
+		if !isChild(i) {
 			return nil
+		}
+		unchecked := false // an unreadable object may match, so it is listed
+		if l.Failing || len(labels) > 0 {
+			meta, err := i.Meta()
+			if unchecked = err != nil; !unchecked && !labels.Matches(meta.Labels) {
+				return nil
+			}
 		}
 		cells := cellsOf(table, i, now)
 		failing := isFailing(resource.GroupResource.String(), table.Columns, cells)
 		isWarning := l.Failing && slices.ContainsFunc(cells, func(c Cell) bool { return c.Text == "Warning" }) // the type of an Event
-		if l.Failing && !failing && !isWarning && unread == nil {
+		if l.Failing && !failing && !isWarning && !unchecked {
 			return nil
 		}
-		l.Unchecked = l.Unchecked || unread != nil && (l.Failing || len(labels) > 0)
+		l.Unchecked = l.Unchecked || unchecked
 		if l.Wide {
 			cells = append(cells, Cell{Text: columns.Labels(i)})
 		}
