@@ -91,7 +91,7 @@ func openRestoreSource(ctx context.Context, t *tree, sources Sources, name strin
 		return openBackup(ctx, sources, name, o)
 	}
 	src := &restoreSource{close: f.Close, pinned: name, plain: true, signing: signing}
-	src.Source = restore.Source{Name: name, Reader: f, At: f, Size: info.Size()}
+	src.Source = restore.Source{Name: name, Reader: f, At: f, Local: f, Size: info.Size()}
 	if src.manifest, err = signing.ManifestOf(name); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -26,6 +26,7 @@ type CheckOptions struct {
 	SkipTrailer bool // do not compute the SHA-256 of the database
 	MaxDamage   int  // maximum length of Report.Damage; 0 selects 100
 	Keys        int  // expected number of keys, 0 if unknown; it makes the check faster
+	GrowFast    bool // see Keys.GrowFast
 	Progress    func(done, total int64)
 	// Watch, if set, is called with every batch, by several goroutines at the
 	// same time.
@@ -33,6 +34,9 @@ type CheckOptions struct {
 	// Collect, if set, is called like Watch. The functions that it returns are then called one
 	// after the other, in the order of the batches. An error ends the check.
 	Collect func(*Batch) func() error
+	// Distinct promises that the database is compacted at its last revision, so that no key has two records. The check
+	// then needs no table of the keys.
+	Distinct bool
 }
 
 const (
@@ -145,6 +149,7 @@ func (c *checker) scan(ctx context.Context) error {
 	c.report.State = *state
 	c.history = newHistory(state.CompactRevision(), 0)
 	c.history.trackVersions()
+	c.history.distinct, c.history.keys.GrowFast = c.opts.Distinct, c.opts.GrowFast
 	c.history.keys.Reserve(c.opts.Keys)
 	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Reached: c.reached, Progress: c.opts.Progress}
 	if err := Scan(ctx, c.db, opts, c.digest, c.addDigest); err != nil {

@@ -57,6 +57,7 @@ func (db *DB) HashKV(ctx context.Context, rev int64, opts Options) (HashKV, erro
 // the CRCs of old revisions are stored separately and joined at the end.
 type history struct {
 	compact, rev int64 // rev is the last revision to hash, 0 for all
+	distinct     bool  // see CheckOptions; all revisions then count as recent
 
 	keys *Keys // value: 0 if the key does not exist, else the link of its last version, or compacted and the place in old
 	live int
@@ -130,8 +131,8 @@ func (h *history) digest(b *Batch) (*digest, error) {
 			continue
 		}
 		rd := revisionDigest{
-			id: h.keys.ID(r.Key), tombstone: r.Tombstone, noName: len(r.Key) == 0,
-			old: r.Rev.Main <= h.compact, never: r.Rev.Main == h.compact && r.Tombstone,
+			tombstone: r.Tombstone, noName: len(r.Key) == 0,
+			old: r.Rev.Main <= h.compact && !h.distinct, never: r.Rev.Main == h.compact && r.Tombstone,
 		}
 		switch {
 		case rd.old:
@@ -141,7 +142,9 @@ func (h *history) digest(b *Batch) (*digest, error) {
 			d.recent.add(r.RawKey)
 			d.recent.add(r.RawValue)
 		}
-		rd.version = versionOf(r)
+		if !h.distinct {
+			rd.id, rd.version = h.keys.ID(r.Key), versionOf(r)
+		}
 		d.revisions = append(d.revisions, rd)
 	}
 	for _, at := range undecoded {
@@ -221,6 +224,15 @@ func (h *history) count(d *digest) {
 }
 
 func (h *history) add(r *revisionDigest) error {
+	if !r.tombstone {
+		h.live++
+	}
+	if r.noName {
+		h.liveEmpty = !r.tombstone
+	}
+	if h.distinct {
+		return nil
+	}
 	value := r.version.after
 	if r.tombstone {
 		value = 0
@@ -234,17 +246,9 @@ func (h *history) add(r *revisionDigest) error {
 			value = compacted | place
 		}
 	}
-	slot := h.keys.Value(r.id)
-	before := *slot
-	*slot = value
+	before, _ := h.keys.Set(r.id, value)
 	if before != 0 {
 		h.live--
-	}
-	if value != 0 {
-		h.live++
-	}
-	if r.noName {
-		h.liveEmpty = !r.tombstone
 	}
 	link := before
 	if before&compacted != 0 {

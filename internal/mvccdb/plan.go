@@ -27,7 +27,8 @@ func (s *scan[T]) plan(ctx context.Context) error {
 }
 
 func (s *scan[T]) planBucket(ctx context.Context, r *reader, b root) error {
-	p := &planner[T]{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name}, first: true}
+	p := &planner[T]{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded}, first: true}
+	r.loaded = nil
 	if b.page == 0 {
 		inline, err := p.inlinePage(b)
 		if err != nil {
@@ -79,6 +80,7 @@ func (s *scan[T]) markFreelist(ctx context.Context, r *reader) error {
 	for i := uint64(0); i <= uint64(h.overflow); i++ {
 		r.reached.add(id + i)
 	}
+	r.addLoaded(&page{header: h})
 	return nil
 }
 
@@ -149,7 +151,7 @@ func (p *planner[T]) cut(ctx context.Context, list []child, depth int) error {
 
 func (p *planner[T]) send(ctx context.Context, t *task[T]) error {
 	t.bucket, t.first, t.done = p.bucket, p.first, make(chan struct{})
-	p.first = false
+	t.above, p.loaded, p.first = p.loaded, nil, false
 	for _, to := range []chan *task[T]{p.s.order, p.s.queue} {
 		select {
 		case to <- t:

@@ -35,17 +35,11 @@ type Batch struct {
 	Elements []Element // all elements
 	Records  []Record  // decoded elements of the key bucket, except damaged ones
 	Pages    int       // number of leaf pages, including overflow pages
-	Leaves   []Run     // these pages; empty for a bucket that is stored in the page of the root
+	// Read contains these pages, and some of the pages above them. Each page of a tree is in one batch, and the scan
+	// does not need it afterwards.
+	Read []Run
 
 	undecoded []place // positions of damaged records whose revision is known
-}
-
-// addLeaf adds a page to b.Leaves. Consecutive pages form one run.
-func (b *Batch) addLeaf(p *page) {
-	if last := len(b.Leaves) - 1; last < 0 || b.Leaves[last].First+b.Leaves[last].Count != p.id {
-		b.Leaves = append(b.Leaves, Run{First: p.id})
-	}
-	b.Leaves[len(b.Leaves)-1].Count += uint64(p.overflow) + 1
 }
 
 // Options are the options of a scan. The zero value scans every bucket with all
@@ -56,6 +50,8 @@ type Options struct {
 	// Revisions limits the scan of the key bucket to pages that may have these revisions,
 	// in ascending order; nil selects all.
 	Revisions []RevisionRange
+	// Raw leaves Batch.Records empty. The scan is then faster, and does not find damage inside a record.
+	Raw bool
 
 	// Damage is called with each fault, in file order. If it returns nil, the
 	// scan continues with the undamaged rest. If it returns an error, or if
@@ -110,6 +106,7 @@ type task[T any] struct {
 	inline *page
 	pages  []child
 	depth  int
+	above  []Run // pages that plan has read since the previous task
 
 	done    chan struct{} // closed when results is complete
 	results []result[T]

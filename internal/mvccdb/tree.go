@@ -35,6 +35,15 @@ type reader struct {
 	db      *DB
 	reached *PageSet
 	bucket  string
+	loaded  []Run // pages that are not in a Batch yet
+}
+
+// addLoaded adds a page to r.loaded. Consecutive pages form one run.
+func (r *reader) addLoaded(p *page) {
+	if last := len(r.loaded) - 1; last < 0 || r.loaded[last].First+r.loaded[last].Count != p.id {
+		r.loaded = append(r.loaded, Run{First: p.id})
+	}
+	r.loaded[len(r.loaded)-1].Count += uint64(p.overflow) + 1
 }
 
 // damage returns a fault of a page with its position.
@@ -95,6 +104,7 @@ func (r *reader) load(c child, buf []byte) (*page, error) {
 			return nil, r.damage(p, faultf(12, "overflows into page %d, which is already in use", p.id+i))
 		}
 	}
+	r.addLoaded(p)
 	return p, r.verify(p, c)
 }
 

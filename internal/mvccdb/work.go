@@ -7,12 +7,12 @@ import (
 
 // work processes tasks until the queue is closed.
 func (s *scan[T]) work(ctx context.Context) error {
-	w := &worker[T]{each: s.each}
+	w := &worker[T]{each: s.each, raw: s.opts.Raw}
 	for t := range s.queue {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		w.reader = reader{db: s.db, reached: s.opts.Reached, bucket: t.bucket}
+		w.reader = reader{db: s.db, reached: s.opts.Reached, bucket: t.bucket, loaded: append(w.loaded[:0], t.above...)}
 		w.task, w.first = t, t.first
 		t.err = w.process()
 		close(t.done)
@@ -25,6 +25,7 @@ type worker[T any] struct {
 	reader
 	each  func(*Batch) (T, error)
 	task  *task[T]
+	raw   bool
 	first bool
 	buf   []byte
 	batch Batch
@@ -140,9 +141,6 @@ func (w *worker[T]) fault(err error) error {
 // add adds the elements of a leaf page to the batch.
 func (w *worker[T]) add(p *page) {
 	w.batch.Pages += int(p.overflow) + 1
-	if p != w.task.inline {
-		w.batch.addLeaf(p)
-	}
 	for i := range int(p.count) {
 		e := p.element(i)
 		el := Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(e.at)}
@@ -151,7 +149,7 @@ func (w *worker[T]) add(p *page) {
 			continue
 		}
 		w.batch.Elements = append(w.batch.Elements, el)
-		if w.bucket != KeyBucket {
+		if w.raw || w.bucket != KeyBucket {
 			continue
 		}
 		rec, err := DecodeRecord(el)
@@ -179,11 +177,12 @@ func (w *worker[T]) flush() error {
 	if len(w.batch.Elements) == 0 && w.batch.Pages == 0 && !w.first {
 		return nil
 	}
-	w.batch.Bucket, w.batch.First = w.bucket, w.first
+	w.batch.Bucket, w.batch.First, w.batch.Read = w.bucket, w.first, w.loaded
 	value, err := w.each(&w.batch)
 	pages := w.batch.Pages
 	// The batch is also emptied after an error, because another task may follow.
-	w.batch = Batch{Elements: w.batch.Elements[:0], Records: w.batch.Records[:0], Leaves: w.batch.Leaves[:0], undecoded: w.batch.undecoded[:0]}
+	w.batch = Batch{Elements: w.batch.Elements[:0], Records: w.batch.Records[:0], undecoded: w.batch.undecoded[:0]}
+	w.loaded = w.loaded[:0]
 	if err != nil {
 		return err
 	}

@@ -51,13 +51,13 @@ func (d *Database) Prepend(out io.Writer, records iter.Seq2[[]byte, []byte]) err
 
 // Finish copies all buckets of an old database, whose records come before those of Prepend. keep is called once for each
 // record of the key bucket, in order, and reports whether it stays. release is called with pages that are not read again.
-// Damaged pages cause an error, except for one of the meta pages.
+// Damaged pages cause an error, except for one of the meta pages. Records are copied without a check.
 //
 // Finish returns the meta pages, with which the caller must overwrite the beginning of the file.
-func (d *Database) Finish(ctx context.Context, out io.Writer, old *mvccdb.DB, keep func() bool, release func(mvccdb.Run)) (meta []byte, err error) {
+func (d *Database) Finish(ctx context.Context, out io.Writer, old *mvccdb.DB, keep func() bool, release func([]mvccdb.Run)) (meta []byte, err error) {
 	d.pages.out = out
 	// A single worker gets the batches in order.
-	scan := mvccdb.Options{Workers: 1, Damage: mvccdb.IgnoreMetaDamage}
+	scan := mvccdb.Options{Workers: 1, Raw: true, Damage: mvccdb.IgnoreMetaDamage}
 	err = mvccdb.Scan(ctx, old, scan, func(b *mvccdb.Batch) (struct{}, error) { return struct{}{}, d.addBatch(b, keep, release) }, func(struct{}) error { return nil })
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (d *Database) Finish(ctx context.Context, out io.Writer, old *mvccdb.DB, ke
 	return old.MetaPages(rootPage, d.pages.count, d.pages.size), d.pages.flush()
 }
 
-func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func(mvccdb.Run)) error {
+func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func([]mvccdb.Run)) error {
 	if b.First {
 		d.buckets = append(d.buckets, &bucket{tree{pages: d.pages}, b.Bucket})
 	}
@@ -86,9 +86,7 @@ func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func(mvcc
 	if b.Bucket == mvccdb.KeyBucket {
 		d.keys = to
 	}
-	for _, leaves := range b.Leaves {
-		release(leaves)
-	}
+	release(b.Read)
 	for _, e := range b.Elements {
 		if to != d.keys || keep() {
 			to.put(e.RawKey, e.RawValue)

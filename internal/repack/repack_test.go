@@ -143,9 +143,11 @@ func (s *sample) repack(keep, add int) (before, after int64) {
 			delete(want, [2]string{"key", string(key)})
 		}
 		return stays
-	}, func(r mvccdb.Run) { // released pages are lost
-		_, err := old.WriteAt(make([]byte, int(r.Count)*db.PageSize()), int64(r.First)*int64(db.PageSize()))
-		fail(s.T, err)
+	}, func(pages []mvccdb.Run) { // released pages are lost
+		for _, r := range pages {
+			_, err := old.WriteAt(make([]byte, int(r.Count)*db.PageSize()), int64(r.First)*int64(db.PageSize()))
+			fail(s.T, err)
+		}
 	})
 	fail(s.T, err)
 	copy(out.Bytes(), meta)
@@ -230,7 +232,7 @@ func TestEveryFailedWriteIsReported(t *testing.T) {
 		packed := repack.New(s.pageSize)
 		err := s.prepend(packed, w, 600, func(_, _ []byte) {})
 		if err == nil {
-			_, err = packed.Finish(t.Context(), w, db, func() bool { return true }, func(mvccdb.Run) {})
+			_, err = packed.Finish(t.Context(), w, db, func() bool { return true }, func([]mvccdb.Run) {})
 		}
 		if w.left >= 0 {
 			fail(t, err)

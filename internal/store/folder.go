@@ -111,7 +111,7 @@ func (f *Folder) Get(_ context.Context, key string) (io.ReadCloser, int64, error
 		return nil, 0, errors.Join(explainFile("read "+name, err), file.Close())
 	}
 	body := bufferedFile{bufio.NewReaderSize(file, int(min(info.Size(), copyBuffer))), file}
-	return &exact{ReadCloser: body, left: info.Size(), name: name}, info.Size(), nil
+	return &exact{ReadCloser: body, left: info.Size(), name: name, local: file}, info.Size(), nil
 }
 
 // List implements Store.

@@ -236,6 +236,15 @@ type exact struct {
 	name string
 
 	metadata map[string]string
+	local    io.ReaderAt
+}
+
+// Local returns the file that a body reads, or nil if the body does not come from a folder. Closing the body closes the file.
+func Local(body io.Reader) io.ReaderAt {
+	if e, ok := body.(*exact); ok {
+		return e.local
+	}
+	return nil
 }
 
 // Metadata returns a value of PutOptions.Metadata from a body that Get has returned. name has the case of an HTTP header. The

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
@@ -32,10 +33,10 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 		return nil, errors.Join(fmt.Errorf("open %s: %w", name, err), body.Close())
 	}
 	bound, size := m.Bound(plain, encoded)
-	if !encoded { // the stored bytes are the snapshot, which is hashed anyway
-		stored.Hash = nil
-	}
 	d := &decoded{src: bound, stored: stored, manifest: m, name: name, anyTrailer: opts.AnyTrailer}
+	if !encoded { // the stored bytes are the snapshot, which is hashed anyway
+		stored.Hash, d.local = nil, store.Local(body)
+	}
 	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity, decoded: d}
 	checked := stream.NewChecked(d)
 	checked.Check = d.check
@@ -58,6 +59,7 @@ func (u undecryptable) Read([]byte) (int, error) { return 0, u.err }
 type decoded struct {
 	src        io.Reader
 	stored     *stream.Counted // has no hash if the snapshot is stored as it is
+	local      io.ReaderAt     // see restore.Source
 	manifest   *Manifest       // nil if there is none
 	name       string
 	anyTrailer bool // see OpenOptions

@@ -94,7 +94,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 func (o *Opened) Source() restore.Source {
 	src := restore.Source{Name: o.Name, Reader: o, Size: o.Size, Changes: o.Changes, CheckBase: o.checkBase, Auth: o.Auth}
 	if o.decoded != nil { // a restore hashes the snapshot itself
-		src.Reader, src.CheckHashes = o.decoded, o.decoded.check
+		src.Reader, src.Local, src.CheckHashes = o.decoded, o.decoded.local, o.decoded.check
 	}
 	if o.Manifest != nil {
 		src.Revision = o.Manifest.Revision

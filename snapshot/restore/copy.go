@@ -24,6 +24,15 @@ const (
 	copyPieces = 32       // in flight at the same time
 )
 
+// changedHint is the next step after ErrChanged.
+const changedHint = "restore from a file that no program writes to"
+
+// destination receives the copy of a snapshot.
+type destination interface {
+	io.Writer
+	io.ReaderAt
+}
+
 // copyDatabase copies the snapshot to the target, hashes it and checks it. If
 // the source is a file, the check reads this file while it is copied. If the
 // source is a stream, the check reads the copy, which is still in memory.
@@ -33,6 +42,17 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
+	if c, err = copyIntact(ctx, out, src, opts); err != nil {
+		return nil, err
+	}
+	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
+		return nil, err
+	}
+	return c, writeFreelist(out.File, c.patches)
+}
+
+// copyIntact copies src to out. It returns an error if the SHA-256 is wrong, or if checkSource finds damage.
+func copyIntact(ctx context.Context, out destination, src Source, opts Options) (*Copied, error) {
 	c, damage, err := copyAndCheck(ctx, out, src, opts)
 	if err != nil {
 		return nil, err
@@ -46,15 +66,12 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (
 	if damage != nil {
 		return nil, src.explainTruncation(out, c.FileSize, fmt.Errorf("%s: %w", src.Name, damage))
 	}
-	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
-		return nil, err
-	}
-	return c, writeFreelist(out.File, c.patches)
+	return c, nil
 }
 
 // copyAndCheck copies src to out and checks the database. It returns damage
 // separately from err, because the caller reports a wrong SHA-256 first.
-func copyAndCheck(ctx context.Context, out *copyFile, src Source, opts Options) (c *Copied, damage, err error) {
+func copyAndCheck(ctx context.Context, out destination, src Source, opts Options) (c *Copied, damage, err error) {
 	file, err := fileOf(src.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -84,8 +101,10 @@ func fileOf(r io.Reader) (*os.File, error) {
 }
 
 // copyAlongside copies a file and checks it at the same time.
-func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.FileInfo, src Source, opts Options) (c *Copied, damage, err error) {
-	out.clone(file)
+func copyAlongside(ctx context.Context, out destination, file *os.File, info os.FileInfo, src Source, opts Options) (c *Copied, damage, err error) {
+	if whole, ok := out.(*copyFile); ok {
+		whole.clone(file)
+	}
 	var checked Copied
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
@@ -100,14 +119,14 @@ func copyAlongside(ctx context.Context, out *copyFile, file *os.File, info os.Fi
 		return nil, nil, err
 	}
 	if after, err := file.Stat(); err != nil || after.Size() != info.Size() || !after.ModTime().Equal(info.ModTime()) || c.FileSize != info.Size() {
-		return nil, nil, hint.With(fmt.Errorf("%s: %w", src.Name, ErrChanged), "restore from a file that no program writes to")
+		return nil, nil, hint.With(fmt.Errorf("%s: %w", src.Name, ErrChanged), changedHint)
 	}
 	c.Report, c.patches, c.seen, c.MetaDamage = checked.Report, checked.patches, checked.seen, checked.MetaDamage
 	return c, damage, nil
 }
 
 // checkSource checks the database of src in r. For a restore to a revision, it only opens the database, because the
-// check runs later, with the search for survivors. A write-ahead log is only applied to a checked database.
+// check runs later, while the survivors are written. A write-ahead log is only applied to a checked database.
 func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src Source, opts Options) error {
 	if opts.ToRevision == 0 || src.Log != nil {
 		return c.check(ctx, r, size, mvccdb.CheckOptions{})
@@ -117,14 +136,16 @@ func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src
 }
 
 // check checks every page and every revision of the database in r, and stores
-// the results in c.
+// the results in c. If opts has its own Watch, a later check must set c.seen.
 func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, opts mvccdb.CheckOptions) error {
 	db, err := mvccdb.Open(r, size)
 	if err != nil {
 		return err
 	}
-	c.seen = newKeyWatch()
-	opts.SkipTrailer, opts.Watch = true, c.seen.watch
+	if opts.SkipTrailer = true; opts.Watch == nil {
+		c.seen = newKeyWatch()
+		opts.Watch = c.seen.watch
+	}
 	report, err := db.Check(ctx, opts)
 	if err != nil {
 		return err
@@ -133,7 +154,9 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, opts mvcc
 		return &dbfile.DamageError{First: report.Damage[0], Count: report.DamageCount}
 	}
 	c.Report = report
-	releaseTables(report.Revisions)
+	if !opts.Distinct {
+		releaseTables(report.Revisions)
+	}
 	c.patches, err = db.Freelist(report.Free)
 	if damage := report.SpareMetaDamage(); damage != nil {
 		c.MetaDamage, c.patches = damage, append(c.patches, db.ClearSpareMeta())
@@ -159,14 +182,14 @@ func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options) 
 	if c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log); err != nil || c.Replayed.Entries == 0 {
 		return c, err
 	}
-	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", c.Report.LiveKeys)
+	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", mvccdb.CheckOptions{Keys: c.Report.LiveKeys})
 }
 
 // recheck checks the copied database after a change. change completes the
-// sentence "check the database after ...". keys is about how many keys it has.
-func (c *Copied) recheck(ctx context.Context, path, change string, keys int) error {
+// sentence "check the database after ...".
+func (c *Copied) recheck(ctx context.Context, path, change string, opts mvccdb.CheckOptions) error {
 	err := withDatabase(path, func(f *os.File, db *mvccdb.DB) error {
-		if err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: keys}); err != nil {
+		if err := c.check(ctx, f, db.FileSize(), opts); err != nil {
 			return err
 		}
 		return writeFreelist(f, c.patches)
@@ -207,9 +230,9 @@ func writeFreelist(f *os.File, patches []mvccdb.Patch) error {
 }
 
 // copyHashed writes src to out. Reading, hashing and writing each have a goroutine.
-func copyHashed(ctx context.Context, out *copyFile, src Source, progress func(done, total int64)) (*Copied, error) {
+func copyHashed(ctx context.Context, out destination, src Source, progress func(done, total int64)) (*Copied, error) {
 	s := dbfile.NewTrailerHash()
-	err := out.appendWith(func(w *pieceWriter) error {
+	err := appendWith(out, func(w *pieceWriter) error {
 		read := make(chan []byte, copyPieces)
 		var hashing sync.WaitGroup
 		hashing.Go(func() {

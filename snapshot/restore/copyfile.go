@@ -3,14 +3,13 @@ package restore
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"sync"
 )
 
 // writeBehind is the number of bytes after which the kernel begins to write the
-// page cache to the disk. The sync at the end then has less to write. A copy
-// that is deleted later is written, too. Otherwise the kernel would write it while the
-// final database needs the disk.
+// page cache to the disk. The sync at the end then has less to write.
 const writeBehind = 32 << 20
 
 // waitingParts limits how many parts of this size the writer may be ahead of a busy disk.
@@ -26,8 +25,12 @@ type copyFile struct {
 	waiting chan struct{} // one for each part of writeBehind bytes that waits for the disk
 }
 
+func createFile(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
 func createCopy(path string) (*copyFile, error) {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := createFile(path)
 	if err != nil {
 		return nil, err
 	}
@@ -65,15 +68,15 @@ func (f *copyFile) finish(size int64) error {
 	return nil
 }
 
-// pieceWriter appends to a copyFile in another goroutine.
+// pieceWriter appends to a file in another goroutine.
 type pieceWriter struct {
 	free, full chan []byte
 	err        error // that of the file; set before free is closed
 }
 
 // appendWith calls fill with a writer for f, and waits until all its pieces are written. It calls
-// progress with the size of f after each piece.
-func (f *copyFile) appendWith(fill func(*pieceWriter) error, progress func(size int64)) error {
+// progress with the number of written bytes after each piece.
+func appendWith(f io.Writer, fill func(*pieceWriter) error, progress func(size int64)) error {
 	w := &pieceWriter{free: make(chan []byte, copyPieces), full: make(chan []byte, copyPieces)}
 	for range copyPieces {
 		w.free <- make([]byte, copyPiece)
@@ -81,12 +84,14 @@ func (f *copyFile) appendWith(fill func(*pieceWriter) error, progress func(size 
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		defer close(w.free)
+		var size int64
 		for p := range w.full {
 			if _, err := f.Write(p); err != nil {
 				w.err = fmt.Errorf("write the database: %w", err)
 				return
 			}
-			progress(f.size)
+			size += int64(len(p))
+			progress(size)
 			w.free <- p[:copyPiece]
 		}
 	})

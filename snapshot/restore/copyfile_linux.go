@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startWriting lets the kernel begin to write a part of f to the disk. It
+// startWriting lets the kernel begin to write a part of f to the disk. Size 0 means up to the end. It
 // ignores errors, because the sync at the end reports them.
 func startWriting(f *os.File, offset, size int64) {
 	_ = onFD(f, func(fd int) error { return unix.SyncFileRange(fd, offset, size, unix.SYNC_FILE_RANGE_WRITE) })
@@ -23,11 +23,6 @@ func releaseBlocks(f *os.File, offset, size int64) {
 	_ = onFD(f, func(fd int) error {
 		return unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, offset, size)
 	})
-}
-
-// dropFromCache frees the memory of a part of f that is already on the disk.
-func dropFromCache(f *os.File, offset, size int64) {
-	_ = onFD(f, func(fd int) error { return unix.Fadvise(fd, offset, size, unix.FADV_DONTNEED) })
 }
 
 // cloneFile lets dst share the blocks of src.

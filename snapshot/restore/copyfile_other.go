@@ -16,8 +16,5 @@ func reserveBlocks(*os.File, int64, int64) {}
 // releaseBlocks does nothing: the file keeps its disk space until it is deleted.
 func releaseBlocks(*os.File, int64, int64) {}
 
-// dropFromCache does nothing: the system decides what it caches.
-func dropFromCache(*os.File, int64, int64) {}
-
 // cloneFile is not supported on this system.
 func cloneFile(_, _ *os.File) error { return errors.ErrUnsupported }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -49,8 +50,9 @@ func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options
 	if err != nil {
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
-	c, err := (&rewinder{src: src, opts: opts, dir: t, out: out}).run(ctx)
-	if err := errors.Join(err, out.Close()); err != nil {
+	temp := &tempCopy{path: t.database() + ".old", fileSize: tempFileSize}
+	c, err := (&rewinder{src: src, opts: opts, dir: t, temp: temp, out: out}).run(ctx)
+	if err := errors.Join(err, temp.Close(), out.Close()); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
 	return c, os.Rename(out.Name(), t.database())
@@ -63,34 +65,43 @@ type rewinder struct {
 	opts Options
 	dir  *stagedDir
 
-	old    *mvccdb.Report // of the snapshot
+	read   *io.SectionReader // the snapshot: temp, or the original
+	temp   *tempCopy         // empty if the original is read
+	old    *mvccdb.Report    // of the snapshot
 	out    *copyFile
 	packed *repack.Database // what out contains so far
 }
 
-// run writes the database to w.out, checks it, and deletes the copy of the snapshot.
+// run writes the database to w.out, and checks it.
 func (w *rewinder) run(ctx context.Context) (*Copied, error) {
 	w.begin()
 	c, err := w.copySource(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := withDatabase(w.dir.database(), func(f *os.File, db *mvccdb.DB) error { return w.findSurvivors(ctx, c, f, db) }); err != nil {
+	db, err := mvccdb.Open(w.read, w.read.Size())
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", w.src.Name, err)
+	}
+	if err := w.findSurvivors(ctx, c, db); err != nil {
 		return nil, err
 	}
 	c.toRevision, c.leaseTTL, c.changes = w.at, w.opts.UnknownLeaseTTL, w.digest
 	if err := w.opts.Accept(*c); err != nil {
 		return nil, err
 	}
-	keys := w.keys.Len()
-	if c.Rewound, err = w.writeSurvivors(ctx); err != nil {
+	check := mvccdb.CheckOptions{Distinct: true}
+	if w.whole {
+		check = mvccdb.CheckOptions{Keys: w.keys.Len()}
+	}
+	if c.Rewound, err = w.writeSurvivors(ctx, db); err != nil {
 		return nil, fmt.Errorf("restore revision %d: %w", w.at, err)
 	}
 	c.Rewound.OldUsers = w.src.oldUsers(c.Report)
-	var deleting errgroup.Group // takes a while for a large file
-	deleting.Go(func() error { return os.Remove(w.dir.database()) })
-	err = c.recheck(ctx, w.out.Name(), fmt.Sprintf("restoring revision %d", w.at), min(keys, int(w.count)-c.Rewound.Removed))
-	return c, errors.Join(err, deleting.Wait())
+	var syncing errgroup.Group // lets the disk empty its own cache during the check
+	syncing.Go(w.out.Sync)
+	err = c.recheck(ctx, w.out.Name(), fmt.Sprintf("restoring revision %d", w.at), check)
+	return c, errors.Join(err, syncing.Wait())
 }
 
 // begin forgets all records. The new database has the page size that etcd would choose on this machine.
@@ -103,7 +114,7 @@ func (w *rewinder) begin() {
 func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 	g, both := errgroup.WithContext(ctx)
 	g.Go(func() (err error) {
-		c, err = copyAndReplay(both, w.src, w.dir, w.opts)
+		c, err = w.copySnapshot(both)
 		return err
 	})
 	if w.src.Revision > 0 {
@@ -115,15 +126,40 @@ func (w *rewinder) copySource(ctx context.Context) (c *Copied, err error) {
 	return c, nil
 }
 
+// copySnapshot checks the SHA-256 of the snapshot, and sets w.read. It makes no copy if the original can be read again.
+func (w *rewinder) copySnapshot(ctx context.Context) (*Copied, error) {
+	if w.src.Log != nil { // a write-ahead log can only be applied to a single file
+		c, err := copyAndReplay(ctx, w.src, w.dir, w.opts)
+		if err == nil {
+			err = w.temp.adopt(w.dir.database())
+		}
+		w.read = io.NewSectionReader(w.temp, 0, w.temp.size)
+		return c, err
+	}
+	var to destination = w.temp
+	if o, err := newOriginal(w.src.Local); err == nil && w.src.Local != nil { // strict FIPS mode refuses its tags
+		to = o
+	}
+	c, err := copyIntact(ctx, to, w.src, w.opts)
+	if err == nil {
+		w.read = io.NewSectionReader(to, 0, c.FileSize)
+	}
+	return c, err
+}
+
 // findSurvivors checks the copy, and adds its records in the same pass. If the log was not read from the
 // revision of the copy, it reads both again.
-func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, f *os.File, db *mvccdb.DB) error {
-	err := c.check(ctx, f, db.FileSize(), mvccdb.CheckOptions{Keys: w.keys.Len(), Collect: func(b *mvccdb.Batch) func() error {
-		marks := w.marksOf(b)
-		return func() error { return w.addAll(marks) }
-	}})
+func (w *rewinder) findSurvivors(ctx context.Context, c *Copied, db *mvccdb.DB) error {
+	err := c.check(ctx, w.read, db.FileSize(), mvccdb.CheckOptions{
+		Keys: w.keys.Len(), GrowFast: true,
+		Watch: func(b *mvccdb.Batch) { w.temp.need(b.Read, db.PageSize()) },
+		Collect: func(b *mvccdb.Batch) func() error {
+			marks := w.marksOf(b)
+			return func() error { return w.addAll(marks) }
+		},
+	})
 	if err != nil {
-		return w.src.explainTruncation(f, db.FileSize(), fmt.Errorf("%s: %w", w.src.Name, err))
+		return w.src.explainTruncation(w.read, db.FileSize(), fmt.Errorf("%s: %w", w.src.Name, err))
 	}
 	w.old = c.Report
 	if err := checkRange(w.src, w.old.State.CompactRevision(), w.old.Revision, w.opts); err != nil {

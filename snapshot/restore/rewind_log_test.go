@@ -76,10 +76,10 @@ func TestABaseWithItsLogEqualsALaterSnapshot(t *testing.T) {
 		r, err := restore.Run(t.Context(), src, opts)
 		fail(t, err)
 		got, want := r.Report, withHistory[tc.history]
-		if got.HashKV != want.HashKV || got.Revisions != want.Revisions || got.State.FinishedCompact != want.State.FinishedCompact {
+		if got.HashKV != want.HashKV || got.Revisions != want.Revisions || got.LiveKeys != want.LiveKeys || got.State.FinishedCompact != want.State.FinishedCompact {
 			t.Errorf("%s: restored %+v, but etcd has %+v", name, got, want)
 		}
-		if left := pathBelow(t, opts.DataDir, "db.new"); left != "" || log.reads != tc.reads {
+		if left, _ := filepath.Glob(dbfile.PathIn(opts.DataDir) + ".*"); len(left) > 0 || log.reads != tc.reads {
 			t.Errorf("%s: %d reads of the log, and %q is left; want %d and no temporary file", name, log.reads, left, tc.reads)
 		}
 	}
@@ -185,6 +185,26 @@ func TestARefusedSnapshotLeavesNothingOfTheLogBehind(t *testing.T) {
 	_, err := restore.Run(t.Context(), src, opts)
 	if _, gone := os.Stat(opts.DataDir); !errors.Is(err, errBroken) || !os.IsNotExist(gone) {
 		t.Errorf("got %v and %v, want the refusal and no data directory", err, gone)
+	}
+}
+
+// Only the SHA-256 protects a value, and the file is read again after that check.
+func TestALocalSnapshotIsNotCopiedAndCannotBeSwapped(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string]error{"genuine": nil, "forgery": restore.ErrChanged} {
+		b := database(t, []*mvccpb.KeyValue{{Key: []byte("a"), Value: []byte("genuine")}})
+		src, opts := snapshottest.Source(b), snapshottest.Single(t.TempDir())
+		src.Local, opts.ToRevision, opts.SkipHashCheck = bytes.NewReader(b), 2, true
+		opts.Accept = func(restore.Copied) error {
+			if path := pathBelow(t, opts.DataDir, "db.old.0"); path != "" {
+				t.Errorf("the snapshot was copied to %s", path)
+			}
+			copy(b, bytes.ReplaceAll(b, []byte("genuine"), []byte(value)))
+			return nil
+		}
+		if _, err := restore.Run(t.Context(), src, opts); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", value, err, want)
+		}
 	}
 }
 

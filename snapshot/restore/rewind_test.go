@@ -94,6 +94,10 @@ func TestARestoreToARevisionIsWhatACompactionLeaves(t *testing.T) {
 		if r.Report.HashKV != live || live.CompactRevision != rev {
 			t.Errorf("revision %d: restored with %+v, but the live cluster has %+v", rev, r.Report.HashKV, live)
 		}
+		keys, err := c.Get(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(rev), clientv3.WithCountOnly())
+		if fail(t, err); int64(r.Report.LiveKeys) != keys.Count {
+			t.Errorf("revision %d: restored %d keys, but the live cluster has %d", rev, r.Report.LiveKeys, keys.Count)
+		}
 		if want := storedUpTo(t, db, rev); r.Report.Revisions != want {
 			t.Errorf("revision %d: %d changes are stored, but the live cluster has %d", rev, r.Report.Revisions, want)
 		}

@@ -31,17 +31,15 @@ func (w *rewinder) writeFromLog(part records) error {
 
 // writeSurvivors completes w.out with the surviving records of the copy, and marks the revision as compacted. It does
 // not sync the file, because a later step does.
-func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
+func (w *rewinder) writeSurvivors(ctx context.Context, old *mvccdb.DB) (_ *Rewound, err error) {
 	w.keys = nil
 	releaseTables(int(w.count))
 	r := &Rewound{Revision: w.at, Newest: max(w.old.Revision, w.at), Applied: int(w.inLog), Removed: w.removedCount()}
 	out, meta := w.out, []byte(nil)
-	err = withDatabase(w.dir.database(), func(f *os.File, db *mvccdb.DB) error {
-		return out.appendWith(func(pages *pieceWriter) (err error) {
-			meta, err = w.copyFromDatabase(ctx, f, db, pages)
-			return err
-		}, func(int64) {})
-	})
+	err = appendWith(out, func(pages *pieceWriter) (err error) {
+		meta, err = w.copyFromDatabase(ctx, old, pages)
+		return err
+	}, func(int64) {})
 	if err != nil {
 		return nil, err
 	}
@@ -67,17 +65,9 @@ func (w *rewinder) writeSurvivors(ctx context.Context) (_ *Rewound, err error) {
 	return r, db.Update(func(tx *bolt.Tx) error { return w.writeState(tx) })
 }
 
-// copyFromDatabase writes the surviving records of db, which is stored in f, and returns the new meta pages.
-func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.DB, out io.Writer) (meta []byte, err error) {
-	pageSize, cramped := int64(db.PageSize()), mayBecomeFull(w.dir.stage, w.old.Size)
-	release := func(r mvccdb.Run) {
-		switch offset, size := int64(r.First)*pageSize, int64(r.Count)*pageSize; {
-		case cramped: // releasing blocks is slow on many filesystems
-			releaseBlocks(f, offset, size)
-		case size >= copyPiece: // the new database then reuses this memory
-			dropFromCache(f, offset, size)
-		}
-	}
+// copyFromDatabase writes the surviving records of the copy, and returns the new meta pages.
+func (w *rewinder) copyFromDatabase(ctx context.Context, db *mvccdb.DB, out io.Writer) (meta []byte, err error) {
+	release := w.temp.beginRelease(db.PageSize(), mayBecomeFull(w.dir.stage, w.old.Size))
 	next := w.inLog
 	meta, err = w.packed.Finish(ctx, out, db, func() bool {
 		next++
@@ -85,6 +75,8 @@ func (w *rewinder) copyFromDatabase(ctx context.Context, f *os.File, db *mvccdb.
 	}, release)
 	if err == nil && next != w.count {
 		err = fmt.Errorf("the copy of the database: %w", ErrChanged)
+	} else if errors.Is(err, ErrChanged) {
+		err = fmt.Errorf("%s: %w", w.src.Name, err)
 	}
 	return meta, err
 }

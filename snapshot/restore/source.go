@@ -23,6 +23,8 @@ type Source struct {
 	CheckHashes func(dbfile.Hashes) error
 	// At, if set, reads the same bytes at any offset. Only Plan uses it.
 	At io.ReaderAt
+	// Local, if set, is a local file with the same bytes. A restore to a revision then needs no temporary copy.
+	Local io.ReaderAt
 	// Database means that this is the database of a data directory, which has no
 	// SHA-256 at its end.
 	Database bool
@@ -68,7 +70,7 @@ func (s Source) oldUsers(r *mvccdb.Report) int64 {
 
 // FromFile returns a source that reads an open file. It can be used only once.
 func FromFile(f *dbfile.File) Source {
-	return Source{Name: f.Path, Reader: f.Handle, At: f.Handle, Size: f.Size, Database: f.DataDir != ""}
+	return Source{Name: f.Path, Reader: f.Handle, At: f.Handle, Local: f.Handle, Size: f.Size, Database: f.DataDir != ""}
 }
 
 // FromDataDir returns a source that reads the database and the write-ahead log of
