@@ -6,7 +6,7 @@ import (
 )
 
 // plan creates the tasks of all buckets.
-func (s *scan[T]) plan(ctx context.Context) error {
+func (s *scan) plan(ctx context.Context) error {
 	r := &reader{db: s.db, reached: s.opts.Reached}
 	if err := s.markFreelist(ctx, r); err != nil {
 		return err
@@ -26,27 +26,27 @@ func (s *scan[T]) plan(ctx context.Context) error {
 	return nil
 }
 
-func (s *scan[T]) planBucket(ctx context.Context, r *reader, b root) error {
-	p := &planner[T]{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded}, first: true}
+func (s *scan) planBucket(ctx context.Context, r *reader, b root) error {
+	p := &planner{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded}, first: true}
 	r.loaded = nil
 	if b.page == 0 {
 		inline, err := p.inlinePage(b)
 		if err != nil {
 			return s.planDamage(ctx, err)
 		}
-		return p.send(ctx, &task[T]{inline: inline})
+		return p.send(ctx, &task{inline: inline})
 	}
 	return p.descend(ctx, []child{{id: b.page, from: b.offset}}, 0)
 }
 
 // planDamage adds damage to the sequence of tasks, so it is reported in order.
 // It returns any other error.
-func (s *scan[T]) planDamage(ctx context.Context, err error) error {
+func (s *scan) planDamage(ctx context.Context, err error) error {
 	d, ok := err.(*Damage) //nolint:errorlint // created in this package, never wrapped
 	if !ok {
 		return err
 	}
-	t := &task[T]{done: make(chan struct{}), results: []result[T]{{damage: d}}}
+	t := &task{done: make(chan struct{}), results: []result{{damage: d}}}
 	close(t.done)
 	select {
 	case s.order <- t:
@@ -58,7 +58,7 @@ func (s *scan[T]) planDamage(ctx context.Context, err error) error {
 
 // markFreelist adds the pages of a stored freelist to the reached ones. Files
 // of etcd have no freelist, but those of other programs do.
-func (s *scan[T]) markFreelist(ctx context.Context, r *reader) error {
+func (s *scan) markFreelist(ctx context.Context, r *reader) error {
 	id := s.db.meta.freelist
 	if id == noFreelist {
 		return nil
@@ -85,16 +85,16 @@ func (s *scan[T]) markFreelist(ctx context.Context, r *reader) error {
 }
 
 // planner creates the tasks of one bucket.
-type planner[T any] struct {
+type planner struct {
 	reader
-	s     *scan[T]
+	s     *scan
 	first bool
 }
 
 // descend follows the branch pages down to the leaf pages, and creates tasks
 // for these. It assumes that all pages of a list are on the same level. If they
 // are not, the worker reads the pages below them.
-func (p *planner[T]) descend(ctx context.Context, list []child, depth int) error {
+func (p *planner) descend(ctx context.Context, list []child, depth int) error {
 	for i, c := range list {
 		leaf, err := p.isLeaf(c)
 		if err != nil {
@@ -118,7 +118,7 @@ func (p *planner[T]) descend(ctx context.Context, list []child, depth int) error
 }
 
 // needed returns the pages that may have the revisions of Options.Revisions.
-func (p *planner[T]) needed(list []child) []child {
+func (p *planner) needed(list []child) []child {
 	ranges := p.s.opts.Revisions
 	if ranges == nil || p.bucket != KeyBucket {
 		return list
@@ -128,7 +128,7 @@ func (p *planner[T]) needed(list []child) []child {
 
 // isLeaf reports whether the header of a page has the type of a leaf. It does
 // not check the page.
-func (p *planner[T]) isLeaf(c child) (bool, error) {
+func (p *planner) isLeaf(c child) (bool, error) {
 	if c.id < 2 || c.id >= p.db.present() {
 		return false, nil
 	}
@@ -140,19 +140,19 @@ func (p *planner[T]) isLeaf(c child) (bool, error) {
 }
 
 // cut creates tasks for a list of leaf pages.
-func (p *planner[T]) cut(ctx context.Context, list []child, depth int) error {
+func (p *planner) cut(ctx context.Context, list []child, depth int) error {
 	for part := range slices.Chunk(list, batchPages) {
-		if err := p.send(ctx, &task[T]{pages: part, depth: depth}); err != nil {
+		if err := p.send(ctx, &task{pages: part, depth: depth}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *planner[T]) send(ctx context.Context, t *task[T]) error {
+func (p *planner) send(ctx context.Context, t *task) error {
 	t.bucket, t.first, t.done = p.bucket, p.first, make(chan struct{})
 	t.above, p.loaded, p.first = p.loaded, nil, false
-	for _, to := range []chan *task[T]{p.s.order, p.s.queue} {
+	for _, to := range []chan *task{p.s.order, p.s.queue} {
 		select {
 		case to <- t:
 		case <-ctx.Done():

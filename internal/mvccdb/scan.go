@@ -74,6 +74,14 @@ const (
 // time. Then inOrder is called with the results, one after the other, in the
 // order of bucket names and keys. An error of either function ends the scan.
 func Scan[T any](ctx context.Context, db *DB, opts Options, each func(*Batch) (T, error), inOrder func(T) error) error {
+	return db.scan(ctx, opts, func(b *Batch) (any, error) { return each(b) }, func(result any) error {
+		value, _ := result.(T) // fails only for a nil interface
+		return inOrder(value)
+	})
+}
+
+// scan is not generic, because the program would contain the whole pipeline once for each type.
+func (db *DB) scan(ctx context.Context, opts Options, each func(*Batch) (any, error), inOrder func(any) error) error {
 	if opts.Reached == nil {
 		opts.Reached = new(PageSet)
 	}
@@ -81,26 +89,26 @@ func Scan[T any](ctx context.Context, db *DB, opts Options, each func(*Batch) (T
 		opts.Workers = runtime.GOMAXPROCS(0)
 	}
 	opts.Reached.reset(db.present() + 1)
-	s := &scan[T]{db: db, opts: opts, each: each, inOrder: inOrder}
-	s.queue = make(chan *task[T], 2*opts.Workers)
-	s.order = make(chan *task[T], 4*opts.Workers)
+	s := &scan{db: db, opts: opts, each: each, inOrder: inOrder}
+	s.queue = make(chan *task, 2*opts.Workers)
+	s.order = make(chan *task, 4*opts.Workers)
 	return s.visitAll(ctx)
 }
 
 // scan is a pipeline: plan reads the branch pages and creates tasks, workers
 // process them, and collect passes on the results in the order of the tasks.
-type scan[T any] struct {
+type scan struct {
 	db      *DB
 	opts    Options
-	each    func(*Batch) (T, error)
-	inOrder func(T) error
-	queue   chan *task[T] // to the workers
-	order   chan *task[T] // to collect
+	each    func(*Batch) (any, error)
+	inOrder func(any) error
+	queue   chan *task // to the workers
+	order   chan *task // to collect
 }
 
 // task is a part of a bucket: an inline page, or consecutive pages below one
 // branch page. A task can also contain damage that plan has found.
-type task[T any] struct {
+type task struct {
 	bucket string
 	first  bool
 	inline *page
@@ -109,18 +117,18 @@ type task[T any] struct {
 	above  []Run // pages that plan has read since the previous task
 
 	done    chan struct{} // closed when results is complete
-	results []result[T]
+	results []result
 	err     error // ends the scan
 }
 
 // result is the result of a batch, or damage.
-type result[T any] struct {
-	value  T
+type result struct {
+	value  any
 	damage *Damage
 	pages  int
 }
 
-func (s *scan[T]) visitAll(ctx context.Context) error {
+func (s *scan) visitAll(ctx context.Context) error {
 	for _, d := range s.db.damage {
 		if err := s.report(d); err != nil {
 			return err
@@ -139,7 +147,7 @@ func (s *scan[T]) visitAll(ctx context.Context) error {
 	return g.Wait()
 }
 
-func (s *scan[T]) report(d *Damage) error {
+func (s *scan) report(d *Damage) error {
 	if s.opts.Damage == nil {
 		return d
 	}
@@ -147,7 +155,7 @@ func (s *scan[T]) report(d *Damage) error {
 }
 
 // collect passes on the results in order.
-func (s *scan[T]) collect(ctx context.Context) error {
+func (s *scan) collect(ctx context.Context) error {
 	var pages int64
 	total := int64(s.db.present())
 	for t := range s.order {
@@ -173,7 +181,7 @@ func (s *scan[T]) collect(ctx context.Context) error {
 	return nil
 }
 
-func (s *scan[T]) passOn(results []result[T]) error {
+func (s *scan) passOn(results []result) error {
 	for _, r := range results {
 		var err error
 		if r.damage != nil {

@@ -6,8 +6,8 @@ import (
 )
 
 // work processes tasks until the queue is closed.
-func (s *scan[T]) work(ctx context.Context) error {
-	w := &worker[T]{each: s.each, raw: s.opts.Raw}
+func (s *scan) work(ctx context.Context) error {
+	w := &worker{each: s.each, raw: s.opts.Raw}
 	for t := range s.queue {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -21,10 +21,10 @@ func (s *scan[T]) work(ctx context.Context) error {
 }
 
 // worker processes one task after the other, and reuses its memory.
-type worker[T any] struct {
+type worker struct {
 	reader
-	each  func(*Batch) (T, error)
-	task  *task[T]
+	each  func(*Batch) (any, error)
+	task  *task
 	raw   bool
 	first bool
 	buf   []byte
@@ -32,7 +32,7 @@ type worker[T any] struct {
 }
 
 // process reads the pages of the task, and passes them to each in batches.
-func (w *worker[T]) process() error {
+func (w *worker) process() error {
 	if w.task.inline != nil {
 		w.add(w.task.inline)
 		return w.flush()
@@ -52,7 +52,7 @@ func (w *worker[T]) process() error {
 
 // group reads the first pages of list at once if they are near each other. It
 // adds them to the batch, and returns their number.
-func (w *worker[T]) group(list []child) (int, error) {
+func (w *worker) group(list []child) (int, error) {
 	entered, err := w.enterNear(list)
 	if err != nil {
 		return 1, w.fault(err)
@@ -87,7 +87,7 @@ func (w *worker[T]) group(list []child) (int, error) {
 // enterNear calls enter for the first pages of list that are near enough to be
 // read at once, and returns them. It returns an error only for the first page.
 // If enter fails for a later page, the next call begins with that page.
-func (w *worker[T]) enterNear(list []child) ([]child, error) {
+func (w *worker) enterNear(list []child) ([]child, error) {
 	for i, c := range list {
 		if i > 0 {
 			before := list[i-1].id
@@ -106,7 +106,7 @@ func (w *worker[T]) enterNear(list []child) ([]child, error) {
 }
 
 // below adds the leaves below a branch page that is at the level of leaves.
-func (w *worker[T]) below(p *page, c child) error {
+func (w *worker) below(p *page, c child) error {
 	for _, next := range w.children(p, c) {
 		err := w.walk(next, w.task.depth+1, func(p *page, err error) error {
 			if err == nil {
@@ -123,7 +123,7 @@ func (w *worker[T]) below(p *page, c child) error {
 
 // fault ends the batch and records err if it is damage. It returns any other
 // error.
-func (w *worker[T]) fault(err error) error {
+func (w *worker) fault(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -134,12 +134,12 @@ func (w *worker[T]) fault(err error) error {
 	if err := w.flush(); err != nil {
 		return err
 	}
-	w.task.results = append(w.task.results, result[T]{damage: d})
+	w.task.results = append(w.task.results, result{damage: d})
 	return nil
 }
 
 // add adds the elements of a leaf page to the batch.
-func (w *worker[T]) add(p *page) {
+func (w *worker) add(p *page) {
 	w.batch.Pages += int(p.overflow) + 1
 	for i := range int(p.count) {
 		e := p.element(i)
@@ -165,15 +165,15 @@ func (w *worker[T]) add(p *page) {
 }
 
 // note records damage of an element.
-func (w *worker[T]) note(el Element, what string) {
-	w.task.results = append(w.task.results, result[T]{
+func (w *worker) note(el Element, what string) {
+	w.task.results = append(w.task.results, result{
 		damage: &Damage{Page: el.Page, Offset: el.Offset, Bucket: w.bucket, What: what},
 	})
 }
 
 // flush calls each with the batch, and begins a new one. It ignores an empty
 // batch, unless it is the first one of its bucket.
-func (w *worker[T]) flush() error {
+func (w *worker) flush() error {
 	if len(w.batch.Elements) == 0 && w.batch.Pages == 0 && !w.first {
 		return nil
 	}
@@ -186,7 +186,7 @@ func (w *worker[T]) flush() error {
 	if err != nil {
 		return err
 	}
-	w.task.results = append(w.task.results, result[T]{value: value, pages: pages})
+	w.task.results = append(w.task.results, result{value: value, pages: pages})
 	w.first = false
 	return nil
 }
