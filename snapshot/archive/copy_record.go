@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -15,6 +16,7 @@ import (
 type record struct {
 	keys     []string // the object first; empty if it does not exist
 	contents [][]byte
+	attached []byte // the signature in the metadata of the object; after a kill, only this one may match
 }
 
 // readRecord reads a record of the source. It reads it again if it was being replaced.
@@ -26,10 +28,10 @@ func (c *logCopier) readRecord(ctx context.Context, name string) (r record, err 
 	for _, o := range objects {
 		r.keys = append(r.keys, o.Key)
 	}
-	r.contents, err = c.readUnchecked(ctx, r.keys)
+	r, err = c.readUnchecked(ctx, r.keys)
 	for try := 1; try < idleTries && err == nil && !c.isConsistent(ctx, r); try++ {
 		if err = sleep.For(ctx, idlePause); err == nil {
-			r.contents, err = c.readUnchecked(ctx, r.keys)
+			r, err = c.readUnchecked(ctx, r.keys)
 		}
 	}
 	if errors.Is(err, store.ErrNotExist) {
@@ -39,14 +41,21 @@ func (c *logCopier) readRecord(ctx context.Context, name string) (r record, err 
 }
 
 // readUnchecked reads objects without checking their signatures.
-func (c *logCopier) readUnchecked(ctx context.Context, keys []string) (contents [][]byte, err error) {
-	contents = make([][]byte, len(keys))
+func (c *logCopier) readUnchecked(ctx context.Context, keys []string) (record, error) {
+	r := record{keys: keys, contents: make([][]byte, len(keys))}
 	for i, key := range keys {
-		if contents[i], err = (&Log{Repository: c.From, ClusterID: c.ClusterID}).readManifest(ctx, key); err != nil {
-			return nil, err
+		body, _, err := c.From.Get(ctx, key)
+		if err != nil {
+			return r, fmt.Errorf("read the log: %w", err)
+		}
+		if i == 0 {
+			r.attached = AttachedSignature(body)
+		}
+		if r.contents[i], err = readManifestBody(body, key); err != nil {
+			return r, err
 		}
 	}
-	return contents, nil
+	return r, nil
 }
 
 // isConsistent reports whether an object and its signature belong together. Only a trusted key can prove that.
@@ -58,16 +67,19 @@ func (c *logCopier) isConsistent(ctx context.Context, r record) bool {
 		return false
 	}
 	again, err := c.readUnchecked(ctx, r.keys)
-	return err == nil && slices.EqualFunc(r.contents, again, bytes.Equal)
+	return err == nil && slices.EqualFunc(r.contents, again.contents, bytes.Equal)
 }
 
 // store stores the signature, and then the object.
 func (r record) store(ctx context.Context, repo store.Store) error {
-	const maxAttached = 1000 // a store refuses an object with more than 2 KB of metadata
+	const maxAttached = 1000                      // a store refuses an object with more than 2 KB of metadata
+	if len(r.attached) == 0 && len(r.keys) == 2 { // a folder has no metadata
+		r.attached = r.contents[1]
+	}
 	for i, key := range slices.Backward(r.keys) {
 		opts := store.PutOptions{Size: int64(len(r.contents[i]))}
-		if i == 0 && len(r.keys) == 2 && len(r.contents[1]) <= maxAttached {
-			opts = AttachSignature(opts, r.contents[1])
+		if i == 0 && len(r.keys) == 2 && len(r.attached) <= maxAttached {
+			opts = AttachSignature(opts, r.attached)
 		}
 		if _, err := repo.Put(ctx, key, bytes.NewReader(r.contents[i]), opts); err != nil {
 			return err

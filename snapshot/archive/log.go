@@ -120,6 +120,11 @@ func (l *Log) readManifest(ctx context.Context, key string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the log: %w", err)
 	}
+	return readManifestBody(body, key)
+}
+
+// readManifestBody reads a body, and closes it.
+func readManifestBody(body io.ReadCloser, key string) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(body, maxManifest+1))
 	if err := errors.Join(err, body.Close()); err != nil {
 		return nil, fmt.Errorf("read the log: %s: %w", path.Base(key), err)

@@ -232,14 +232,25 @@ func TestACopyAttachesTheSignatureOfTheIdle(t *testing.T) {
 	w := newWeek(t)
 	w.addSegments(w.repo, 1, time.Second)
 	w.storeIdle()
-	to, err := store.Open(t.Context(), w.plain.URL()+"copy/", store.S3Options{Endpoint: w.proxy.URL})
+	attachedIn := func(repo store.Store) string {
+		body, _, err := repo.Get(t.Context(), archive.Folder(cluster)+"idle.json")
+		fail(t, err)
+		defer body.Close()
+		return string(archive.AttachedSignature(body))
+	}
+	copyLog := func(from, to store.Store) store.Store {
+		_, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: w.now})
+		fail(t, err)
+		return to
+	}
+	want, folder := attachedIn(w.plain), copyLog(w.plain, store.NewFolder(t.TempDir()))
+	_, err := w.plain.Put(t.Context(), archive.Folder(cluster)+"idle.json.minisig", strings.NewReader("of the next Idle"), store.PutOptions{})
 	fail(t, err)
-	_, err = (&archive.Log{Repository: w.repo, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: w.plain, To: to, Now: w.now})
-	fail(t, err)
-	body, _, err := to.Get(t.Context(), archive.Folder(cluster)+"idle.json")
-	fail(t, err)
-	defer body.Close()
-	if len(archive.AttachedSignature(body)) == 0 {
-		t.Error("the copy has no signature in its metadata")
+	for name, from := range map[string]store.Store{"folder": folder, "killed": w.plain} {
+		to, err := store.Open(t.Context(), w.plain.URL()+name+"/", store.S3Options{Endpoint: w.proxy.URL})
+		fail(t, err)
+		if got := attachedIn(copyLog(from, to)); got == "" || got != want {
+			t.Errorf("%s: the metadata of the copy has the signature %q, want %q", name, got, want)
+		}
 	}
 }
