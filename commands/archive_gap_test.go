@@ -132,6 +132,30 @@ func TestADeletionOfTheOldestBaseWithItsLogIsReported(t *testing.T) {
 	do(0, "snapshot verify DIR/r/ --chain --quiet", `warning: the archive before revision \d+ is missing`)
 }
 
+func TestADeletionOfAllBasesOfTheArchiverIsReported(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "put a 1", "")
+	do(0, "snapshot archive DIR/r/ --once", "")
+	for _, line := range []string{"put a 2", "snapshot archive DIR/r/ --once", "snapshot save DIR/r/", "put a 3"} {
+		do(0, line, "")
+	}
+	do(0, "snapshot archive DIR/r/ --once", "")
+	do(0, "snapshot verify DIR/r/ --chain --quiet", "^$")
+	manifests, _ := filepath.Glob(dir + "/r/*/2*Z-*[0-9a-f].json")
+	for _, path := range manifests {
+		text, err := os.ReadFile(path)
+		if strings.Contains(string(text), `"base"`) {
+			err = os.Remove(path)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	do(0, "snapshot verify DIR/r/ --chain --quiet", `warning: the archive before revision \d+ is missing`)
+}
+
 func TestATimeWithoutALog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -53,9 +53,11 @@ func beginningOf(w *Window, log []*stretch) int64 {
 }
 
 // LostBeginning reports whether older bases and their log were deleted without pruning, so that a window is now the first
-// one of its lineage. Nothing shows how many revisions are missing. oldest is the oldest base that an archiver has saved in this lineage.
+// one of its lineage. Nothing shows how many revisions are missing. oldest is the oldest base that an archiver has saved in this lineage,
+// or the zero value if none is left.
 func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest Base) bool {
-	if w.logBegins == 0 || w.MissingBefore > 0 || oldest.Role != LaterBase {
+	hadOlderBase := oldest.Role == LaterBase || oldest.Role == "" && w.logBegins < w.First
+	if w.logBegins == 0 || w.MissingBefore > 0 || !hadOlderBase {
 		return false
 	}
 	upTo, _ := readPruned(ctx, repo, w.ClusterID) // an unusable record explains nothing

@@ -90,7 +90,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.state.resume(*a.end, base)
 	if a.unsure {
 		a.state.forget()
-		a.skipped = (a.skipped || base.Writer.Base != "") && now.Header.GetRevision() > a.end.First
+		a.skipped = (a.skipped || base.IsFromArchiver()) && now.Header.GetRevision() > a.end.First
 		if a.skipped {
 			a.warn("gap in the log: no segment follows the base at revision %d; the log continues after a new base", a.end.First-1)
 			a.state.lose()
@@ -136,7 +136,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, repo store.Store, latest *r
 // rolled back since that backup, and restores would begin with it.
 func (a *archiver) checkLatest(latest *repository.Manifest) {
 	if latest != nil && latest.Name != a.lastBase && (latest.Lineage != a.end.Lineage || revisionOf(latest) >= a.end.First) {
-		required := latest.Writer.Base != "" // pruning doubts an ordinary backup by itself
+		required := latest.IsFromArchiver() // pruning doubts an ordinary backup by itself
 		a.needBaseFirst(fmt.Sprintf("the log does not lead to backup %s, which may have another history", latest.Name), required)
 	}
 }

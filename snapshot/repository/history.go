@@ -179,7 +179,7 @@ func (c *Contents) LostBases() (lines []string) {
 // DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.
 func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) []*Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
-		mayBeBase := b.Writer.Base != "" || b.Schema == 0 && len(l.Logs[b.ClusterID]) > 0
+		mayBeBase := b.IsFromArchiver() || b.Schema == 0 && len(l.Logs[b.ClusterID]) > 0
 		return (!mayBeBase || !b.isDamaged()) && !b.isLostBase(windows, l.Logs[b.ClusterID])
 	})
 }

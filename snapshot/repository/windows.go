@@ -93,6 +93,9 @@ func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	return bases
 }
 
+// IsFromArchiver reports whether snapshot archive has saved the backup.
+func (m *Manifest) IsFromArchiver() bool { return m.Writer.Base != "" }
+
 // AsBase describes the backup as the base of a log.
 func (m *Manifest) AsBase() archive.Base {
 	b := archive.Base{Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), At: m.CompletedAt(), Bytes: m.StoredBytes, Role: m.Writer.Base}

@@ -33,7 +33,7 @@ func basesOf(repo store.Store, w archive.Window, all []*repository.Backup) *wind
 	}
 	for _, b := range all {
 		if slices.Contains(bases.byRevision, b) {
-			if isFromArchiver(b) {
+			if b.IsFromArchiver() {
 				bases.lastOwn = len(bases.byAge)
 			}
 			bases.byAge = append(bases.byAge, b)
@@ -42,12 +42,10 @@ func basesOf(repo store.Store, w archive.Window, all []*repository.Backup) *wind
 	return bases
 }
 
-func isFromArchiver(b *repository.Backup) bool { return b.Writer.Base != "" }
-
 // canBeginLog reports whether the log before a backup in byAge may be deleted one day. An ordinary backup can have other keys than
 // the log. It can also belong to a history that was rolled back, but then the archiver has saved a later base.
 func (w *windowBases) canBeginLog(ctx context.Context, i int) bool {
-	return isFromArchiver(w.byAge[i]) || i >= w.lastOwn && w.haveSameKeys(ctx, w.byAge[i], w.byAge[w.lastOwn])
+	return w.byAge[i].IsFromArchiver() || i >= w.lastOwn && w.haveSameKeys(ctx, w.byAge[i], w.byAge[w.lastOwn])
 }
 
 // beginning returns the newest old backup with which the log can begin, or else the first one.
@@ -81,7 +79,7 @@ func (w *windowBases) irreplaceable(ctx context.Context, beginning *repository.B
 	log, kept := w.logForRestores(ctx), []*repository.Backup{beginning}
 	proven := beginning.EarliestRevision() // the log leads from kept to here, so each part is checked once
 	for _, b := range w.byRevision[slices.Index(w.byRevision, beginning)+1:] {
-		beginsAnew := isFromArchiver(b) || b.Writer.Required
+		beginsAnew := b.IsFromArchiver() || b.Writer.Required
 		if isDoomed(b.Name) {
 			if b.Writer.Required || !log.Connects(ctx, proven, b.LatestRevision()) {
 				beginsAnew = true
@@ -110,7 +108,7 @@ func (w *windowBases) logForRestores(ctx context.Context) *archive.Log {
 func (w *windowBases) hasSubstitute(ctx context.Context, kept []*repository.Backup, b *repository.Backup) bool {
 	for _, k := range slices.Backward(kept) {
 		if w.haveSameKeys(ctx, k, b) {
-			return (isFromArchiver(k) || !isFromArchiver(b)) && !b.ChangedSince(k.Auth) && w.isIntact(ctx, k)
+			return (k.IsFromArchiver() || !b.IsFromArchiver()) && !b.ChangedSince(k.Auth) && w.isIntact(ctx, k)
 		}
 	}
 	return false

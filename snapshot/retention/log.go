@@ -54,7 +54,7 @@ func (d *decider) keepNewBases(windows []archive.Window, since time.Time) {
 	for _, decision := range d.decisions {
 		b := decision.Backup
 		hasWindow := slices.ContainsFunc(windows, func(w archive.Window) bool { return slices.Contains(w.Bases, b.Name) })
-		if !decision.Keep && !hasWindow && isFromArchiver(b) && b.Good() && b.CompletedAt().After(since) {
+		if !decision.Keep && !hasWindow && b.IsFromArchiver() && b.Good() && b.CompletedAt().After(since) {
 			d.keepForLog(b.Name)
 		}
 	}
@@ -168,7 +168,7 @@ func (p *Pruned) trimLogs(ctx context.Context, plans []logPlan, opts PruneOption
 func (p logPlan) recordDeletedBases(ctx context.Context, upTo int64) (recorded bool) {
 	for _, d := range p.decisions {
 		b := d.Backup
-		if oldest := isFromArchiver(b) && b.LatestRevision() < upTo && p.covers(b); d.Deleted && (oldest || b.Writer.Base == archive.FirstBase) {
+		if oldest := b.IsFromArchiver() && b.LatestRevision() < upTo && p.covers(b); d.Deleted && (oldest || b.Writer.Base == archive.FirstBase) {
 			revision := b.LatestRevision()
 			if oldest {
 				revision = upTo

@@ -83,8 +83,12 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 
 // lostBeginning reports whether the part of the archive before a window was deleted without pruning.
 func lostBeginning(ctx context.Context, repo store.Store, w archive.Window, all []*repository.Backup) bool {
-	i := slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Lineage == w.Lineage && b.Good() && b.Writer.Base != "" })
-	return i >= 0 && w.LostBeginning(ctx, repo, all[i].AsBase())
+	for _, b := range all {
+		if b.Lineage == w.Lineage && b.Good() && b.IsFromArchiver() {
+			return w.LostBeginning(ctx, repo, b.AsBase())
+		}
+	}
+	return w.LostBeginning(ctx, repo, archive.Base{})
 }
 
 // segmentDelay is how long the log may take to reach the revision of a new backup.
