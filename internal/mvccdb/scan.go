@@ -67,6 +67,7 @@ type Options struct {
 // Limits of a batch.
 const (
 	batchPages = 64 // maximum number of pages that are read at once
+	smallBatch = 32 // a batch with fewer pages also gets the next ones, because those of an old cluster are scattered
 	gapPages   = 8  // a larger distance between two pages is skipped, not read
 )
 

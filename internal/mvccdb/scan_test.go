@@ -3,9 +3,13 @@ package mvccdb_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/testing/gendb"
@@ -65,5 +69,42 @@ func TestAScanOfSomeRevisionsReadsOnlyTheirPages(t *testing.T) {
 		if slices.ContainsFunc(ranges, func(r mvccdb.RevisionRange) bool { return r.First <= rev && rev <= r.Last }) && !found[rev] {
 			t.Errorf("revision %d is missing", rev)
 		}
+	}
+}
+
+// Each batch costs time, and the pages of a cluster that has run for a while are in no order.
+func TestScatteredPagesShareABatch(t *testing.T) {
+	t.Parallel()
+	const keys = 3000
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bolt.Open(path, 0o600, &bolt.Options{PageSize: 1024, NoSync: true, NoGrowSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for part := range slices.Chunk(rand.New(rand.NewPCG(1, 2)).Perm(keys), 30) {
+		err = errors.Join(err, db.Update(func(tx *bolt.Tx) error {
+			bucket, err := tx.CreateBucketIfNotExists([]byte("b"))
+			for _, i := range part {
+				err = errors.Join(err, bucket.Put(fmt.Appendf(nil, "%04d", i), fmt.Appendf(nil, "%200d", i)))
+			}
+			return err
+		}))
+	}
+	if err := errors.Join(err, db.Close()); err != nil {
+		t.Fatal(err)
+	}
+	var batches, pages, next int
+	err = mvccdb.Scan(t.Context(), open(t, path), mvccdb.Options{Workers: 1}, func(b *mvccdb.Batch) (int, error) {
+		batches, pages = batches+1, pages+b.Pages
+		for _, e := range b.Elements {
+			if string(e.RawValue) != fmt.Sprintf("%200d", next) {
+				return 0, fmt.Errorf("key %d has another value", next)
+			}
+			next++
+		}
+		return 0, nil
+	}, func(int) error { return nil })
+	if err != nil || next != keys || pages < 10*batches {
+		t.Errorf("%d keys on %d pages in %d batches, %v; want %d keys, and 10 pages or more in a batch", next, pages, batches, err, keys)
 	}
 }

@@ -1,8 +1,10 @@
 package mvccdb
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 )
 
 // work processes tasks until the queue is closed.
@@ -27,7 +29,7 @@ type worker struct {
 	task  *task
 	raw   bool
 	first bool
-	buf   []byte
+	buf   []byte // pages of the batch
 	batch Batch
 }
 
@@ -40,12 +42,15 @@ func (w *worker) process() error {
 	for rest := w.task.pages; len(rest) > 0; {
 		n, err := w.group(rest)
 		if err != nil {
+			return cmp.Or(w.flush(), err) // the pages before the error still count
+		}
+		if rest = rest[n:]; len(rest) > 0 && max(w.batch.Pages, len(w.buf)/w.db.PageSize()) < smallBatch {
+			continue
+		}
+		err = w.flush()
+		if w.buf = w.buf[:0]; err != nil {
 			return err
 		}
-		if err := w.flush(); err != nil {
-			return err
-		}
-		rest = rest[n:]
 	}
 	return nil
 }
@@ -59,11 +64,9 @@ func (w *worker) group(list []child) (int, error) {
 	}
 	ps := uint64(w.db.meta.pageSize)
 	first, last := entered[0].id, entered[len(entered)-1].id
-	size := (last - first + 1) * ps
-	if uint64(cap(w.buf)) < size {
-		w.buf = make([]byte, size)
-	}
-	buf := w.buf[:size]
+	used, size := len(w.buf), int((last-first+1)*ps)
+	w.buf = slices.Grow(w.buf, size)[:used+size]
+	buf := w.buf[used:]
 	if err := w.db.readAt(buf, int64(first*ps)); err != nil {
 		return len(entered), w.fault(w.readError(first, err))
 	}
