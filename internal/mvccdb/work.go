@@ -64,14 +64,15 @@ func (w *worker) group(list []child) (int, error) {
 	}
 	ps := uint64(w.db.meta.pageSize)
 	first, last := entered[0].id, entered[len(entered)-1].id
-	used, size := len(w.buf), int((last-first+1)*ps)
-	w.buf = slices.Grow(w.buf, size)[:used+size]
-	buf := w.buf[used:]
-	if err := w.db.readAt(buf, int64(first*ps)); err != nil {
+	used := len(w.buf)
+	if err := w.appendPages(first, last-first+1); err != nil {
 		return len(entered), w.fault(w.readError(first, err))
 	}
+	if more := uint64(parseHeader(w.buf[len(w.buf)-int(ps):]).overflow); more > 0 && more < batchPages {
+		_ = w.appendPages(last+1, more) // only saves memory; after an error, load reads these pages again
+	}
 	for _, c := range entered {
-		p, err := w.load(c, buf[(c.id-first)*ps:])
+		p, err := w.load(c, w.buf[used:][(c.id-first)*ps:])
 		switch {
 		case err != nil:
 			err = w.fault(err)
@@ -85,6 +86,17 @@ func (w *worker) group(list []child) (int, error) {
 		}
 	}
 	return len(entered), nil
+}
+
+// appendPages reads pages to the end of w.buf. After an error, it adds none.
+func (w *worker) appendPages(first, count uint64) error {
+	size := int(count) * w.db.PageSize()
+	grown := slices.Grow(w.buf, size)[:len(w.buf)+size]
+	if err := w.db.readAt(grown[len(w.buf):], int64(first)*int64(w.db.PageSize())); err != nil {
+		return err
+	}
+	w.buf = grown
+	return nil
 }
 
 // enterNear calls enter for the first pages of list that are near enough to be
