@@ -44,13 +44,13 @@ type Rewound struct {
 // restoreRevision creates the database with the state at opts.ToRevision, if opts.Accept agrees. The
 // result is what etcd has after a compaction at this revision, if no later change follows.
 //
-// The survivors go to a second file: those of the log while the snapshot is copied, and then those of the copy.
+// The survivors go to a new file: those of the log while the snapshot is hashed, and then those of the snapshot.
 func restoreRevision(ctx context.Context, src Source, t *stagedDir, opts Options) (_ *Copied, err error) {
 	out, err := createCopy(t.database() + ".new")
 	if err != nil {
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
-	temp := &tempCopy{path: t.database() + ".old", fileSize: tempFileSize}
+	temp := newTempCopy(t.database()+".old", src.Size)
 	c, err := (&rewinder{src: src, opts: opts, dir: t, temp: temp, out: out}).run(ctx)
 	if err := errors.Join(err, temp.Close(), out.Close()); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)

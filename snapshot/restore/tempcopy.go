@@ -19,6 +19,9 @@ const (
 	oneFile      = math.MaxInt64
 )
 
+// maxTempFiles limits the open files of a copy whose size is known.
+const maxTempFiles = 128
+
 // tempCopy is the copy of a snapshot from which a revision is restored. It is never synced, and each of its files is deleted as
 // soon as its pages were read. With enough memory, it therefore never reaches the disk. One file would not do: before they free
 // a part of a file, many filesystems write it to the disk.
@@ -37,6 +40,11 @@ type tempCopy struct {
 type tempFile struct {
 	file   *os.File // nil after it was deleted
 	needed int64    // bytes that will still be read
+}
+
+// newTempCopy returns an empty copy for a snapshot of this size in bytes, or 0 if that is unknown.
+func newTempCopy(path string, size int64) *tempCopy {
+	return &tempCopy{path: path, fileSize: tempFileSize * (1 + max(0, size)/(tempFileSize*maxTempFiles))}
 }
 
 // addFile creates the next file.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -51,6 +52,15 @@ func TestATemporaryCopyReadsLikeOneFile(t *testing.T) {
 		}
 		if n, err := temp.ReadAt(make([]byte, size+1), 0); n != size || !errors.Is(err, io.EOF) {
 			t.Errorf("a read past the end of %d bytes returned %d, %v", size, n, err)
+		}
+	}
+}
+
+func TestALargeCopyHasFewFiles(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int64{-1 << 40, 0, 4<<30 + 32, 100 << 30, math.MaxInt64} {
+		if temp := newTempCopy("db", size); temp.fileSize <= 0 || size/temp.fileSize >= maxTempFiles {
+			t.Errorf("a copy of %d bytes has files of %d bytes", size, temp.fileSize)
 		}
 	}
 }
