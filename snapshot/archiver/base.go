@@ -197,10 +197,16 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	return nil
 }
 
-// fill continues the log with the changes in a base that was saved between two times.
+// fill continues the log with the changes in a base that was saved between two times. It waits for room in the spool even
+// while the repository fails, because the cluster may have compacted these changes by now.
 func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, from, to time.Time) error {
 	segments := a.state.current().Segments
-	end, err := f.Fill(ctx, *a.end, db, from, to)
+	waiting := *f
+	waiting.Store = func(storing context.Context, m *archive.Manifest, data []byte) error {
+		a.out.awaitRoom(ctx, m.StoredBytes, !a.Once)
+		return f.Store(storing, m, data)
+	}
+	end, err := waiting.Fill(ctx, *a.end, db, from, to)
 	a.end = &end
 	a.fresh = err == nil
 	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {

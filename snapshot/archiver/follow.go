@@ -157,8 +157,8 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	if base := a.state.takeStray(); base != nil && a.end != nil {
 		a.checkLatest(base)
 	}
-	if err := a.out.checkRoom(); err != nil && a.end != nil { // the changes would be received again and again
-		return false, err
+	if a.Once { // it has few attempts
+		a.out.awaitRoom(ctx, a.out.segmentBytes(), false)
 	}
 	from := a.Save.Now()
 	client, now, err := a.connect(ctx)
@@ -166,6 +166,9 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer client.Close()
+	if err := a.out.checkRoom(a.out.segmentBytes()); err != nil && a.end != nil { // the changes would be received again and again
+		return false, err
+	}
 	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
 		if a.secret, err = follower.ReadSecret(ctx, client, key, 0); err != nil {
 			return false, err
@@ -266,7 +269,7 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
 	if errors.Is(err, follower.ErrBacklog) { // the next step reads a large one from a base
-		a.note("ended the watch: %v", err)
+		a.note("ended the watch: %s", oneLine(err))
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, errStore) {
@@ -301,9 +304,10 @@ func (a *archiver) unstored() error {
 func (a *archiver) newFollower(client Client) *follower.Follower {
 	a.writer.Run = newRun()
 	return &follower.Follower{
-		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.MaxBytes, Now: a.Save.Now,
+		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.out.segmentBytes(), Now: a.Save.Now,
 		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
+			a.out.awaitRoom(ctx, m.StoredBytes, false)
 			defer a.holdIdle()()
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {

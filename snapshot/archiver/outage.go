@@ -28,10 +28,12 @@ func (a *archiver) reportFailure(err error, next string) {
 	}
 	o.unstored = errors.Is(err, errStore)
 	if text := err.Error(); !slices.Contains(o.reported, text) {
-		a.warn("%s; %s", strings.ReplaceAll(text, "\n", "; "), next)
+		a.warn("%s; %s", oneLine(err), next)
 		o.reported = append(o.reported, text)
 	}
 }
+
+func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
 // reportRecovery ends an outage, if there is one. It is called after each segment, and after each read of a watched member.
 func (a *archiver) reportRecovery(storedSegment bool) {

@@ -35,6 +35,7 @@ type outbox struct {
 	lastStored atomic.Pointer[archive.Manifest] // nil before the first segment
 
 	stuckAt atomic.Pointer[archive.Mark] // end of the log in the repository, nil if the spool is uploaded
+	stopped atomic.Bool                  // the last upload has failed, or the run is ending
 	gaveUp  bool                         // the last upload of this run has failed
 
 	uploading sync.Mutex      // held during an upload
@@ -85,8 +86,8 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 	if o.spool == nil {
 		return o.store(ctx, m, data)
 	}
-	if _, size := o.waiting(); size > 0 && size+m.StoredBytes > o.MaxSpool {
-		return fmt.Errorf("%w: %s wait for the repository", ErrFull, output.Bytes(size))
+	if err := o.checkRoom(m.StoredBytes); err != nil {
+		return err
 	}
 	if err := m.Store(ctx, o.spool, bytes.NewReader(data)); err != nil {
 		return o.bypass(ctx, m, data, err)

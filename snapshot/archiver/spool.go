@@ -9,10 +9,12 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
@@ -99,17 +101,34 @@ func (o *outbox) count(segments int, size int64) {
 	o.bytes += size
 }
 
-// checkRoom returns ErrFull unless the spool has room for a segment.
-func (o *outbox) checkRoom() error {
+// segmentBytes returns the size at which a segment is sealed. Two segments fit into the spool, unless a transaction is larger.
+func (o *outbox) segmentBytes() int64 {
 	size := o.MaxBytes
 	if size <= 0 {
 		size = follower.DefaultMaxBytes
 	}
-	size = min(size, o.MaxSpool/2)
+	if o.spool != nil {
+		size = min(size, max(1, o.MaxSpool/2))
+	}
+	return size
+}
+
+// checkRoom returns ErrFull unless the spool has room for this number of bytes. An empty spool takes any segment.
+func (o *outbox) checkRoom(size int64) error {
 	if _, waiting := o.waiting(); waiting > 0 && waiting+size > o.MaxSpool {
 		return fmt.Errorf("%w: %s wait for the repository", ErrFull, output.Bytes(waiting))
 	}
 	return nil
+}
+
+// awaitRoom waits until checkRoom succeeds, nothing is left to upload, or ctx is done. If an upload has failed, it only waits if patient is set.
+func (o *outbox) awaitRoom(ctx context.Context, size int64, patient bool) {
+	const poll = 20 * time.Millisecond
+	for o.checkRoom(size) != nil {
+		if segments, _ := o.waiting(); segments <= 0 || !patient && o.stopped.Load() || sleep.For(ctx, poll) != nil {
+			return
+		}
+	}
 }
 
 func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {

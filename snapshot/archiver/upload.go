@@ -39,6 +39,7 @@ func (o *outbox) upload(ctx context.Context) {
 	if o.spool == nil {
 		return
 	}
+	defer o.stopped.Store(true)
 	retry, failing := pause{}, false
 	for {
 		select {
@@ -58,6 +59,7 @@ func (o *outbox) upload(ctx context.Context) {
 				o.warn("%v; new segments wait in %s", err, o.spool.URL())
 			}
 			failing = true
+			o.stopped.Store(true)
 			retry.wait(ctx)
 		}
 	}
@@ -113,6 +115,7 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 	if err := o.store(ctx, m, data); err != nil {
 		return err
 	}
+	o.stopped.Store(false)
 	o.count(-1, -m.StoredBytes)
 	return errors.Join(o.spool.Delete(ctx, m.DataKey()), o.spool.Delete(ctx, key))
 }

@@ -1,0 +1,87 @@
+package archiver_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
+)
+
+// newRigWithBacklog returns a cluster that is ahead of its log by more than fits into the spool. The repository fails after the next base.
+func newRigWithBacklog(t *testing.T) (*rig, *unreliable) {
+	t.Helper()
+	r := newRig(t, 1)
+	r.write(3)
+	r.once()
+	repo := &unreliable{Store: r.Repository}
+	r.Repository, r.Spool, r.MaxSpool, r.MaxBacklog = repo, t.TempDir(), 2000, 10
+	r.Connect = nil // a lock would add changes
+	breakDown := sync.OnceFunc(func() { repo.down.Store(true) })
+	r.Saved = func(*snapshot.Saved) { breakDown() }
+	r.write(100)
+	return r, repo
+}
+
+func TestABacklogWaitsForRoomInTheSpool(t *testing.T) {
+	t.Parallel()
+	r, repo := newRigWithBacklog(t)
+	end := r.revision()
+	r.Observe = func(s archiver.Status) {
+		if s.SpoolBytes > r.MaxSpool {
+			t.Errorf("the spool has %d bytes", s.SpoolBytes)
+		}
+	}
+	start(t, r.Options)
+	r.awaitReport("new segments wait")
+	_, err := r.client.Compact(t.Context(), end)
+	fail(t, err)
+	repo.down.Store(false)
+	r.awaitArchived(end)
+	r.checkComplete(r.bases()[0].Revision, end)
+	if r.reported("could not be stored") {
+		t.Errorf("a segment was refused: %q", r.events)
+	}
+}
+
+func TestASingleRunDoesNotWaitForARepositoryThatFails(t *testing.T) {
+	t.Parallel()
+	r, _ := newRigWithBacklog(t)
+	r.Once = true
+	if err := archiver.Run(t.Context(), r.Options); !errors.Is(err, archiver.ErrFull) {
+		t.Errorf("got %v, want a full spool", err)
+	}
+}
+
+func TestASmallSpoolDoesNotFailWithAWorkingRepository(t *testing.T) {
+	t.Parallel()
+	for source, maxBacklog := range map[string]int64{"a base": 10, "a watch": 1000} {
+		r, _ := newRigWithBacklog(t)
+		r.Saved, r.MaxBacklog = nil, maxBacklog
+		if r.once(); r.reported("is full") {
+			t.Errorf("changes from %s were refused: %q", source, r.events)
+		}
+		r.checkComplete(r.bases()[0].Revision, r.revision())
+	}
+}
+
+func TestTheLagGrowsWhileTheSpoolIsFull(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo := &unreliable{Store: r.Repository}
+	var reached atomic.Int64
+	r.Repository, r.Spool, r.MaxSpool = repo, t.TempDir(), 10_000
+	r.Observe = func(s archiver.Status) { reached.Store(s.Revision + s.Lag) }
+	start(t, r.Options)
+	r.awaitLog()
+	repo.down.Store(true)
+	etcdtest.Until(t, "a full spool", func(context.Context) bool { r.write(5); return r.reported("the spool is full") })
+	end := r.write(20)
+	etcdtest.Until(t, "the whole lag", func(context.Context) bool { return reached.Load() >= end })
+	repo.down.Store(false)
+	r.awaitArchived(end)
+}
