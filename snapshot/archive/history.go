@@ -71,9 +71,13 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 	}
 	k := newLinker(all, bad, after, upTo)
 	k.log, k.withoutData = l, map[string]bool{}
+	tag := tagOf(l.Lineage)
 	for _, s := range spans {
 		if !s.packed && s.listed && s.bytes == 0 {
 			k.withoutData[s.name] = true
+		}
+		if s.listed && s.first > upTo && s.tag == tag && (k.beyond == nil || s.first < k.beyond.first) {
+			k.beyond = s
 		}
 	}
 	h := &History{Broken: k.follow(), Last: after, overlapFrom: End}
@@ -97,6 +101,7 @@ type linker struct {
 	bad         []unreadable
 	after, upTo int64
 	withoutData map[string]bool // names of the segments whose data the listing lacks
+	beyond      *span           // the first segment after upTo, nil if there is none
 
 	continued map[string]bool // SHA-256 of all segments that another one continues
 	found     []*Manifest
@@ -169,9 +174,13 @@ func (k *linker) missing(rev int64, later []*Manifest) error {
 			return fmt.Errorf("%w%s", b.err, k.log.lastGood(k.after, k.found))
 		}
 	}
+	next := k.beyond
+	if len(later) > 0 {
+		next = &span{name: later[0].Name, first: later[0].First}
+	}
 	switch {
-	case len(later) > 0:
-		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, later[0].First-1, later[0].Name, k.log.lastGood(k.after, k.found))
+	case next != nil:
+		return fmt.Errorf("%w: the revisions %d to %d are missing before %s%s", ErrGap, rev, next.first-1, next.name, k.log.lastGood(k.after, k.found))
 	case k.upTo == End:
 		return nil
 	}

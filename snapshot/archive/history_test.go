@@ -375,3 +375,14 @@ func TestAnHourWithALockedRunIsNotMerged(t *testing.T) {
 		t.Errorf("removed %d segments after the lock: %v", removed, err)
 	}
 }
+
+func TestARevisionInAMissingSegmentIsNotTheEndOfTheLog(t *testing.T) {
+	t.Parallel()
+	repo := store.NewFolder(t.TempDir())
+	all := stored(t, repo, "l")
+	fail(t, errors.Join(repo.Delete(t.Context(), all[1].DataKey()), repo.Delete(t.Context(), archive.Folder(cluster)+all[1].Name+".json")))
+	_, err := changes(t.Context(), &archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}, all[0].First-1, all[1].First)
+	if want := fmt.Sprintf("%d to %d are missing before %s", all[1].First, all[1].Last, all[2].Name); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
