@@ -72,14 +72,14 @@ func (c *logCopier) isConsistent(ctx context.Context, r record) bool {
 
 // store stores the signature, and then the object.
 func (r record) store(ctx context.Context, repo store.Store) error {
-	const maxAttached = 1000                      // a store refuses an object with more than 2 KB of metadata
-	if len(r.attached) == 0 && len(r.keys) == 2 { // a folder has no metadata
-		r.attached = r.contents[1]
+	const maxAttached = 1000 // a store refuses an object with more than 2 KB of metadata
+	if len(r.attached) > 0 && len(r.keys) == 2 && IsIdle(r.keys[0]) {
+		r.contents = [][]byte{r.contents[0], r.attached}
 	}
 	for i, key := range slices.Backward(r.keys) {
 		opts := store.PutOptions{Size: int64(len(r.contents[i]))}
-		if i == 0 && len(r.keys) == 2 && len(r.attached) <= maxAttached {
-			opts = AttachSignature(opts, r.attached)
+		if i == 0 && len(r.keys) == 2 && len(r.contents[1]) <= maxAttached {
+			opts = AttachSignature(opts, r.contents[1])
 		}
 		if _, err := repo.Put(ctx, key, bytes.NewReader(r.contents[i]), opts); err != nil {
 			return err
