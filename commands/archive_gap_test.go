@@ -156,6 +156,21 @@ func TestADeletionOfAllBasesOfTheArchiverIsReported(t *testing.T) {
 	do(0, "snapshot verify DIR/r/ --chain --quiet", `warning: the archive before revision \d+ is missing`)
 }
 
+func TestVerifyingAChainRemovesWhatAKilledRunHasLeft(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "snapshot archive DIR/r/ --once", "")
+	left := filepath.Join(dir, "etcdkit-drill-1")
+	if err := errors.Join(os.Mkdir(left, 0o700), os.WriteFile(left+"/in-use", nil, 0o600), os.WriteFile(left+"/db", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	do(0, "snapshot verify DIR/r/ --chain --scratch DIR", "")
+	if _, err := os.Stat(left); !os.IsNotExist(err) {
+		t.Errorf("the decrypted data is still there: %v", err)
+	}
+}
+
 func TestATimeWithoutALog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

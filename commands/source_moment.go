@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -80,6 +81,7 @@ func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repositor
 	into.SkipHashCheck, into.ToRevision, into.KeepHistory, into.Now = true, backup.Revision, true, a.Now
 	r, err := restore.Run(ctx, backup.Source(), into)
 	if err != nil {
+		err = freespace.SuggestFlag(err, "--scratch")
 		return nil, taken, errors.Join(fmt.Errorf("rebuild revision %d: %w", backup.Revision, folder.Dir().Named(err)), folder.Remove())
 	}
 	db, err = dbfile.OpenTemporary(ctx, r.DataDir, fmt.Sprintf("%s at revision %d", backup.Name, backup.Revision), folder.Remove)

@@ -29,6 +29,13 @@ func Require(dir string, need int64, flag string) error {
 	if !lacks {
 		return nil
 	}
-	return hint.With(fmt.Errorf("%w: %s has %d MiB free, but %d MiB are needed", ErrTooLittle, dir, free>>20, (need-1)>>20+1),
-		"free some space, or choose another folder with %s", flag)
+	return SuggestFlag(fmt.Errorf("%w: %s has %d MiB free, but %d MiB are needed", ErrTooLittle, dir, free>>20, (need-1)>>20+1), flag)
+}
+
+// SuggestFlag replaces the hint of an ErrTooLittle by the flag that selects another folder. It returns other errors unchanged.
+func SuggestFlag(err error, flag string) error {
+	if !errors.Is(err, ErrTooLittle) {
+		return err
+	}
+	return hint.Replace(err, "free some space, or choose another folder with %s", flag)
 }

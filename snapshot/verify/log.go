@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -37,6 +38,7 @@ const ResultGap repository.Result = "gap"
 // all changes. Each backup thereby proves the log before it. For the rest of the log, it reads the
 // last backup and all segments. It returns an error only if the verification was not possible.
 func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([]*Link, error) {
+	_, _ = drills().Sweep(opts.Scratch) // a killed run leaves decrypted data; inScratch reports an unusable folder
 	l, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {
 		return nil, err
@@ -238,7 +240,7 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
 	}
 	_, err = restore.Run(ctx, src, into)
-	return errors.Join(err, o.Close())
+	return errors.Join(freespace.SuggestFlag(err, "--scratch"), o.Close())
 }
 
 // storedChange is a change in a database. Two are equal if etcd stores the same.
