@@ -38,16 +38,16 @@ type outbox struct {
 	stopped atomic.Bool                  // the last upload has failed, or the run is ending
 	gaveUp  bool                         // the last upload of this run has failed
 
-	uploading sync.Mutex      // held during an upload
-	damaged   map[string]bool // keys of manifests in the spool that cannot be uploaded
-	mu        sync.Mutex      // for the rest
-	segments  int
-	bytes     int64
+	uploading sync.Mutex // held during an upload
+	mu        sync.Mutex // for the rest
+	// queued has the size of each waiting segment, by the key of its manifest. A listing would not show that one was deleted.
+	queued map[string]int64
+	bytes  int64 // of all of them
 }
 
 // openOutbox opens the spool, if there is one.
 func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
-	o := &outbox{archiver: a, wake: make(chan struct{}, 1), damaged: make(map[string]bool)}
+	o := &outbox{archiver: a, wake: make(chan struct{}, 1), queued: make(map[string]int64)}
 	if a.Spool == "" {
 		return o, nil
 	}
@@ -74,8 +74,8 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 	if err := o.sweep(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
-	if o.segments > 0 {
-		a.note("the spool contains %s from an earlier run; uploading", output.Count(o.segments, "segment"))
+	if len(o.queued) > 0 {
+		a.note("the spool contains %s from an earlier run; uploading", output.Count(len(o.queued), "segment"))
 		o.wake <- struct{}{}
 	}
 	return o, nil
@@ -93,7 +93,7 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 		return o.bypass(ctx, m, data, err)
 	}
 	o.bypassed = false
-	o.count(1, m.StoredBytes)
+	o.enqueue(archive.Folder(m.ClusterID)+m.Name+manifestSuffix, m.StoredBytes)
 	select {
 	case o.wake <- struct{}{}:
 	default: // the upload will find it

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -46,7 +47,7 @@ func checkPrivate(parent string, handle *dirfd.Dir) error {
 	return err
 }
 
-// sweep counts the segments in the spool, and removes what a killed run has not finished.
+// sweep queues the segments in the spool, and removes what a killed run has not finished.
 func (o *outbox) sweep(ctx context.Context) error {
 	parts, err := o.spool.Uploads(ctx, "")
 	if err != nil {
@@ -65,10 +66,11 @@ func (o *outbox) sweep(ctx context.Context) error {
 	for _, object := range objects {
 		name, _, _ := strings.Cut(object.Key, ".")
 		switch {
-		case object.Key == lockName || strings.HasSuffix(object.Key, manifestSuffix):
+		case object.Key == lockName:
+		case strings.HasSuffix(object.Key, manifestSuffix):
+			o.enqueue(object.Key, 0)
 		case slices.Contains(manifests, name+manifestSuffix):
-			o.segments++
-			o.bytes += object.Size
+			o.enqueue(name+manifestSuffix, object.Size)
 		default:
 			errs = append(errs, o.spool.Delete(ctx, object.Key))
 		}
@@ -91,14 +93,29 @@ func (o *outbox) list(ctx context.Context) (manifests []string, err error) {
 func (o *outbox) waiting() (segments int, size int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.segments, o.bytes
+	return len(o.queued), o.bytes
 }
 
-func (o *outbox) count(segments int, size int64) {
+// enqueue adds a segment, or adds to its size.
+func (o *outbox) enqueue(key string, size int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.segments += segments
+	o.queued[key] += size
 	o.bytes += size
+}
+
+func (o *outbox) dequeue(key string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.bytes -= o.queued[key]
+	delete(o.queued, key)
+}
+
+// queue returns the keys of the waiting segments, in the order of their revisions.
+func (o *outbox) queue() []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Sorted(maps.Keys(o.queued))
 }
 
 // segmentBytes returns the size at which a segment is sealed. Two segments fit into the spool, unless a transaction is larger.
@@ -121,11 +138,11 @@ func (o *outbox) checkRoom(size int64) error {
 	return nil
 }
 
-// awaitRoom waits until checkRoom succeeds, nothing is left to upload, or ctx is done. If an upload has failed, it only waits if patient is set.
+// awaitRoom waits until checkRoom succeeds, or ctx is done. If an upload has failed, it only waits if patient is set.
 func (o *outbox) awaitRoom(ctx context.Context, size int64, patient bool) {
 	const poll = 20 * time.Millisecond
 	for o.checkRoom(size) != nil {
-		if segments, _ := o.waiting(); segments <= 0 || !patient && o.stopped.Load() || sleep.For(ctx, poll) != nil {
+		if !patient && o.stopped.Load() || sleep.For(ctx, poll) != nil {
 			return
 		}
 	}

@@ -3,6 +3,8 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -84,4 +86,30 @@ func TestTheLagGrowsWhileTheSpoolIsFull(t *testing.T) {
 	etcdtest.Until(t, "the whole lag", func(context.Context) bool { return reached.Load() >= end })
 	repo.down.Store(false)
 	r.awaitArchived(end)
+}
+
+func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(string) error{"deleted": os.Remove, "damaged": func(path string) error { return os.Truncate(path, 1) }} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 1)
+			repo := &unreliable{Store: r.Repository}
+			r.Repository, r.Spool, r.MaxSpool = repo, t.TempDir(), 10_000
+			start(t, r.Options)
+			r.awaitLog()
+			repo.down.Store(true)
+			etcdtest.Until(t, "a full spool", func(context.Context) bool { r.write(5); return r.reported("the spool is full") })
+			files, _ := filepath.Glob(r.Spool + "/*/*/log/0*")
+			for _, path := range files {
+				fail(t, lose(path))
+			}
+			repo.down.Store(false)
+			r.awaitReport("gap in the log")
+			etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) > 1 })
+			end := r.write(3)
+			r.awaitArchived(end)
+			r.checkEnd(end)
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -69,34 +70,31 @@ func (o *outbox) upload(ctx context.Context) {
 func (o *outbox) uploadAll(ctx context.Context) error {
 	o.uploading.Lock()
 	defer o.uploading.Unlock()
-	all, err := o.list(ctx)
-	if err != nil {
-		return err
-	}
-	for _, key := range all {
-		if o.damaged[key] {
-			continue
-		}
-		err := o.uploadOne(ctx, key)
-		if archive.IsDamage(err) {
-			o.damaged[key] = true
-			o.count(-1, 0)
+	for _, key := range o.queue() {
+		switch err := o.uploadOne(ctx, key); {
+		case errors.Is(err, errVanished):
+			o.state.lose()
+			o.warn("gap in the log: %v; a new base is needed", err)
+		case archive.IsDamage(err):
 			o.state.lose()
 			o.warn("gap in the log: %v; the segment stays in %s, and a new base is needed", err, o.spool.URL())
-			continue
-		}
-		if err != nil {
+		case err != nil:
 			return err
 		}
+		o.dequeue(key)
 	}
 	o.stuckAt.Store(nil)
 	o.state.notify()
 	return nil
 }
 
+var errVanished = errors.New("it was deleted from the spool before its upload")
+
 func (o *outbox) uploadOne(ctx context.Context, key string) error {
 	m, err := o.manifest(ctx, key)
-	if err != nil {
+	if errors.Is(err, store.ErrNotExist) {
+		return fmt.Errorf("%s: %w", path.Base(key), errVanished)
+	} else if err != nil {
 		return err
 	}
 	data, err := readAll(ctx, o.spool, m.DataKey())
@@ -116,8 +114,10 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 		return err
 	}
 	o.stopped.Store(false)
-	o.count(-1, -m.StoredBytes)
-	return errors.Join(o.spool.Delete(ctx, m.DataKey()), o.spool.Delete(ctx, key))
+	if err := o.spool.Delete(ctx, m.DataKey()); err != nil {
+		return err
+	}
+	return o.spool.Delete(ctx, key)
 }
 
 // removeUploaded removes a manifest without data, which remains if a run was killed right after the upload. If the repository
