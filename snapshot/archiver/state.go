@@ -174,7 +174,9 @@ func (s *state) stored(m *archive.Manifest) {
 	defer s.mu.Unlock()
 	s.status.Segments++
 	s.status.Bytes += m.StoredBytes
-	s.logBytes += m.StoredBytes
+	if s.base == nil || m.Last > s.base.LatestRevision() { // else it is a part of a backlog
+		s.logBytes += m.StoredBytes
+	}
 	s.status.Revision, s.lastTxn, s.proof, s.timing = m.Last, m.LastTransaction, m.ContentProof, m.Timing
 	s.previous = m.StoredSHA256
 	s.notify()

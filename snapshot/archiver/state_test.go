@@ -26,8 +26,8 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"a base of another log":       {time.Hour, "x", func(*state) {}, "has no base"},
 		"a gap after the base":        {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
 		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
-		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog}) }, ""},
-		"a large log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{StoredBytes: leastLog + 1}) }, "larger"},
+		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog}) }, ""},
+		"a large log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog + 1}) }, "larger"},
 		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, "users"},
 		"changed users, a young base": {time.Minute, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, ""},
 		"authentication turned on":    {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}) }, "users"},
@@ -48,6 +48,18 @@ func TestAnHourIsMergedSoonAfterItsEnd(t *testing.T) {
 	for past, want := range map[time.Duration]time.Duration{0: time.Minute, time.Minute: time.Hour, 40 * time.Minute: 21 * time.Minute} {
 		if got := untilMerge(hour.Add(past)); got != want {
 			t.Errorf("%s after the hour: %s, want %s", past, got, want)
+		}
+	}
+}
+
+func TestTheBacklogInABaseDoesNotRequireAnotherBase(t *testing.T) {
+	t.Parallel()
+	s, now := &state{lineage: "l"}, time.Now()
+	s.setBase(&repository.Manifest{Revision: 10, CreatedAt: now})
+	for last := int64(9); last <= 11; last++ {
+		s.stored(&archive.Manifest{Last: last, StoredBytes: 2 * leastLog})
+		if reason := s.due(now, time.Hour); (reason != "") != (last > 10) {
+			t.Errorf("after revision %d, the reason for a new base is %q", last, reason)
 		}
 	}
 }
