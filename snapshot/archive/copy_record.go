@@ -37,7 +37,18 @@ func (c *logCopier) readRecord(ctx context.Context, name string) (r record, err 
 	if errors.Is(err, store.ErrNotExist) {
 		return record{}, nil
 	}
+	if err == nil && len(r.keys) == 2 && IsIdle(r.keys[0]) && len(r.attached) > 0 && !c.hasTrustedSignature(r) {
+		r.contents[1] = r.attached
+	}
 	return r, err
+}
+
+// hasTrustedSignature checks the signature that is stored as an object. It returns false if no key is trusted.
+func (c *logCopier) hasTrustedSignature(r record) bool {
+	trusting, ok := c.Repository.(interface {
+		Accepts(key string, record, signature []byte) bool
+	})
+	return ok && trusting.Accepts(r.keys[0], r.contents[0], r.contents[1])
 }
 
 // readUnchecked reads objects without checking their signatures.
@@ -73,9 +84,6 @@ func (c *logCopier) isConsistent(ctx context.Context, r record) bool {
 // store stores the signature, and then the object.
 func (r record) store(ctx context.Context, repo store.Store) error {
 	const maxAttached = 1000 // a store refuses an object with more than 2 KB of metadata
-	if len(r.attached) > 0 && len(r.keys) == 2 && IsIdle(r.keys[0]) {
-		r.contents = [][]byte{r.contents[0], r.attached}
-	}
 	for i, key := range slices.Backward(r.keys) {
 		opts := store.PutOptions{Size: int64(len(r.contents[i]))}
 		if i == 0 && len(r.keys) == 2 && len(r.contents[1]) <= maxAttached {

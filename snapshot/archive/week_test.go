@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -252,5 +253,28 @@ func TestACopyAttachesTheSignatureOfTheIdle(t *testing.T) {
 		if got := attachedIn(copyLog(from, to)); got == "" || got != want {
 			t.Errorf("%s: the metadata of the copy has the signature %q, want %q", name, got, want)
 		}
+	}
+}
+
+func TestACopyPrefersATrustedSignatureToADamagedAttachedOne(t *testing.T) {
+	t.Parallel()
+	w := newWeek(t)
+	w.addSegments(w.repo, 1, time.Second)
+	w.storeIdle()
+	read := func(repo store.Store, key string) string {
+		body, _, err := repo.Get(t.Context(), key)
+		fail(t, err)
+		defer body.Close()
+		b, err := io.ReadAll(body)
+		fail(t, err)
+		return string(b)
+	}
+	key, to := archive.Folder(cluster)+"idle.json", store.NewFolder(t.TempDir())
+	_, err := w.plain.Put(t.Context(), key, strings.NewReader(read(w.plain, key)), archive.AttachSignature(store.PutOptions{}, []byte("damaged")))
+	fail(t, err)
+	_, err = (&archive.Log{Repository: w.repo, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: w.plain, To: to, Now: w.now})
+	fail(t, err)
+	if got := read(to, key+".minisig"); got != read(w.plain, key+".minisig") {
+		t.Errorf("the copy has the signature %q", got)
 	}
 }

@@ -210,6 +210,11 @@ func (s *signed) Trusted() store.Store {
 	return &signed{s.Store, Signing{Key: s.Key, Trust: []minisign.PublicKey{own}}}
 }
 
+// Accepts reports whether a signature of a record is valid, and made with a trusted key.
+func (s *signed) Accepts(key string, record, signature []byte) bool {
+	return s.check(path.Base(key), record, signature) == nil
+}
+
 func isRecord(key string) bool { return strings.HasSuffix(key, ManifestSuffix) }
 
 // Put stores the signature of a record, then the record. A signature without its record has
