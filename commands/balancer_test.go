@@ -165,9 +165,11 @@ func TestAMemberThatIsCutOffBehindALoadBalancerIsReported(t *testing.T) {
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
 		Members: 3, PeerProxies: true, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},
 	})
-	endpoints := []string{"http://" + startBalancer(t, servers.Endpoints())}
+	order := servers.Endpoints()
 	servers.Members[2].CutPeers()
 	etcdtest.Until(t, "a warning, although the last status has a leader", func(context.Context) bool {
+		order = slices.Concat(order[1:], order[:1]) // with one order, the last status of every check could come from the same member
+		endpoints := []string{"http://" + startBalancer(t, order)}
 		report, _ := health.Check(t.Context(), healthtest.Doors(), endpoints, health.Options{Reads: 1, Limits: healthtest.Lenient()})
 		return strings.Contains(fmt.Sprint(report.Problems), "behind this load balancer has no leader") &&
 			slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Balancer && m.Status != nil && m.Status.LeaderID != 0 })

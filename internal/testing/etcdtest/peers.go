@@ -27,8 +27,9 @@ type peerNetwork struct {
 // peerCall is a request from one member to another. A stream of messages is a
 // request that lasts.
 type peerCall struct {
-	from, to *peerProxy // from is nil where the request does not name its sender
-	cancel   context.CancelFunc
+	from   string // ID of the sender, whose proxy may not be known yet; "" if the request does not name it
+	to     *peerProxy
+	cancel context.CancelFunc
 }
 
 // peerProxy stands before the peer port of one member.
@@ -89,9 +90,10 @@ func (n *peerNetwork) begin(c *peerCall, header http.Header) bool {
 	defer n.mu.Unlock()
 	if id := header.Get("X-Raft-To"); id != "" {
 		n.ids[id] = c.to
+		n.cancelCut()
 	}
-	c.from = n.ids[header.Get("X-Server-From")]
-	if n.cut[c.to] || n.cut[c.from] {
+	c.from = header.Get("X-Server-From")
+	if n.isCut(c) {
 		return false
 	}
 	n.calls[c] = true
@@ -108,8 +110,15 @@ func (n *peerNetwork) setCut(p *peerProxy, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[p] = cut
+	n.cancelCut()
+}
+
+func (n *peerNetwork) isCut(c *peerCall) bool { return n.cut[c.to] || n.cut[n.ids[c.from]] }
+
+// cancelCut ends the requests from and to members that are cut off. The caller holds the lock.
+func (n *peerNetwork) cancelCut() {
 	for c := range n.calls {
-		if cut && (c.from == p || c.to == p) {
+		if n.isCut(c) {
 			c.cancel()
 		}
 	}
