@@ -126,7 +126,7 @@ func copyAlongside(ctx context.Context, out destination, file *os.File, info os.
 }
 
 // checkSource checks the database of src in r. For a restore to a revision, it only opens the database, because the
-// check runs later, while the survivors are written. A write-ahead log is only applied to a checked database.
+// check runs later, with the search for survivors. A write-ahead log is only applied to a checked database.
 func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src Source, opts Options) error {
 	if opts.ToRevision == 0 || src.Log != nil {
 		return c.check(ctx, r, size, mvccdb.CheckOptions{})
