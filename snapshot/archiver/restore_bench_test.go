@@ -40,6 +40,9 @@ const (
 	replayed   = 100_000 // changes that are sent to a live etcd
 )
 
+// restoreRounds is high because the time of a single restore can vary by a factor of two on a virtual disk.
+const restoreRounds = 9
+
 // pod returns the i-th key of the base, and a value.
 func pod(random *rand.ChaCha8, i int) (key string, value []byte) {
 	value = []byte(fmt.Sprintf("%-1024s", "k8s\x00\n\x0c\n\x02v1\x12\x03Pod\x12"))
@@ -218,7 +221,7 @@ func benchmarkRestore(b *testing.B, base *storedBase, next changedKey) {
 	}
 	var took, processor []float64
 	var heap uint64
-	for range 5 {
+	for range restoreRounds {
 		opts := single(0)
 		plain := costOf(b, func() { restoreBase(b, base, opts, nil) })
 		reading := costOf(b, func() {
