@@ -123,7 +123,6 @@ type archiver struct {
 
 	endpoints *endpoints
 	surveyor  surveyor
-	refused   atomic.Int64 // last revision of the last segment that could not be stored
 
 	clock   clock       // Save.Now returns its time
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
@@ -134,6 +133,7 @@ type archiver struct {
 	writer    archive.Writer
 	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
 	end       *follower.Position // of the log, nil if a base must be saved first
+	overdue   int64              // see fallBehind
 	fresh     bool               // end is the end of a base that was just saved
 	nextBase  time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
 	basePause time.Duration      // before nextBase, if the log was refused after the last base

@@ -166,7 +166,9 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer client.Close()
+	defer a.trackRevision(ctx, client)()
 	if err := a.out.checkRoom(a.out.segmentBytes()); err != nil && a.end != nil { // the changes would be received again and again
+		a.fallBehind(now.Header.GetRevision())
 		return false, err
 	}
 	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
@@ -178,7 +180,11 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return a.saveAndWatch(ctx, client, now, "a new log begins")
 	}
 	a.checkAbsence(ctx)
-	switch behind := now.Header.GetRevision() - a.end.First + 1; {
+	behind := now.Header.GetRevision() - a.end.First + 1
+	if behind > a.MaxBacklog {
+		a.fallBehind(now.Header.GetRevision())
+	}
+	switch {
 	case behind > a.MaxBacklog && a.Once && !a.nextBase.IsZero(): // the base contains all changes from before this run
 		return true, nil
 	case behind > a.MaxBacklog && time.Now().Before(a.nextBase):
@@ -269,6 +275,7 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
 	if errors.Is(err, follower.ErrBacklog) { // the next step reads a large one from a base
+		a.fallBehind(end.First)
 		a.note("ended the watch: %s", oneLine(err))
 		return false, nil
 	}
@@ -288,30 +295,19 @@ func (a *archiver) learnLastTransaction(ctx context.Context, client Client) {
 	a.setEnd(a.newFollower(client), a.end.WithLastTransaction(ctx, client))
 }
 
-// errStore means that a segment could not be stored, which is not the fault of the member.
-var errStore = errors.New("the changes could not be stored, and remain in the cluster")
-
-// unstored returns an error if the log lacks changes that this run has failed to store. A standby leaves them to the active run.
-func (a *archiver) unstored() error {
-	if a.end != nil && a.end.First <= a.refused.Load() && !a.state.current().Standby {
-		return fmt.Errorf("the archive lacks the revisions from %d on: %w", a.end.First, errStore)
-	}
-	return nil
-}
-
 // newFollower returns a follower of a member. Its segments have names of their own: the repository may have stored a
 // segment although it returned an error, and the next attempt must not replace a part of it.
 func (a *archiver) newFollower(client Client) *follower.Follower {
 	a.writer.Run = newRun()
 	return &follower.Follower{
 		Client: client, Codec: a.Save.Codec, Writer: a.writer, Secret: a.secret, Interval: a.Interval, MaxBytes: a.out.segmentBytes(), Now: a.Save.Now,
-		Seen: a.seen, Reached: a.state.setReached, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
+		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			a.out.awaitRoom(ctx, m.StoredBytes, false)
 			defer a.holdIdle()()
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
-				a.refused.Store(m.Last)
+				a.fallBehind(m.Last)
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
 			a.state.stored(m)
@@ -386,6 +382,6 @@ func (a *archiver) continueAfter(base *repository.Manifest) {
 		}
 	}
 	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = &next, false, true, baseNeed{}, false, false
-	a.refused.Store(0)
+	a.overdue = 0
 	a.state.begin(next)
 }

@@ -40,9 +40,10 @@ func (a *archiver) reportRecovery(storedSegment bool) {
 	o := &a.outage
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.since.IsZero() || o.unstored && !storedSegment {
+	o.unstored = o.unstored && !storedSegment
+	if o.since.IsZero() || o.unstored || a.out.stopped.Load() { // changes in the spool are not archived yet
 		return
 	}
 	a.note("archiving works again after %s, with %s", output.Duration(max(time.Second, time.Since(o.since).Round(time.Second))), a.state.watched())
-	o.since, o.reported, o.unstored = time.Time{}, nil, false
+	o.since, o.reported = time.Time{}, nil
 }

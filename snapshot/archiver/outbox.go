@@ -93,7 +93,7 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 		return o.bypass(ctx, m, data, err)
 	}
 	o.bypassed = false
-	o.enqueue(archive.Folder(m.ClusterID)+m.Name+manifestSuffix, m.StoredBytes)
+	o.enqueue(m.Key(), m.StoredBytes)
 	select {
 	case o.wake <- struct{}{}:
 	default: // the upload will find it

@@ -84,8 +84,8 @@ func (a *archiver) resume(ctx context.Context) error {
 	if a.end == nil {
 		return nil
 	}
-	if known != nil && known.Lineage != a.end.Lineage { // the refused revisions belong to another log
-		a.refused.Store(0)
+	if known != nil && known.Lineage != a.end.Lineage { // the overdue revisions belong to another log
+		a.overdue = 0
 	}
 	a.state.resume(*a.end, base)
 	if a.unsure {

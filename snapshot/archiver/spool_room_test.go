@@ -3,11 +3,15 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -112,4 +116,57 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 			r.checkEnd(end)
 		})
 	}
+}
+
+func TestABacklogThatWaitsCountsAsLag(t *testing.T) {
+	t.Parallel()
+	r, repo := newRigWithBacklog(t)
+	var reached atomic.Int64
+	r.Observe = func(s archiver.Status) { reached.Store(s.Revision + s.Lag) }
+	start(t, r.Options)
+	r.awaitReport("new segments wait")
+	end := r.write(5)
+	etcdtest.Until(t, "the whole lag", func(context.Context) bool { return reached.Load() >= end })
+	repo.down.Store(false)
+	r.awaitArchived(end)
+}
+
+func TestARunThatIsStoppedWithABacklogFails(t *testing.T) {
+	t.Parallel()
+	r, _ := newRigWithBacklog(t)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.Report = func(e archiver.Event) {
+		if strings.HasPrefix(e.Text, "saving a base") {
+			stop()
+		}
+	}
+	want := fmt.Sprintf("lacks the revisions from %d on", r.bases()[0].Revision+1)
+	if err := archiver.Run(ctx, r.Options); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
+	}
+}
+
+func TestArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	repo := &unreliable{Store: r.Repository}
+	var spooled atomic.Int64
+	r.Repository, r.Spool = repo, t.TempDir()
+	r.Observe = func(s archiver.Status) { spooled.Store(int64(s.SpoolSegments)) }
+	start(t, r.Options)
+	r.awaitLog()
+	repo.down.Store(true)
+	r.write(5)
+	r.awaitReport("new segments wait")
+	_, err := r.client.Delete(t.Context(), archiver.LockKey, clientv3.WithPrefix())
+	fail(t, err)
+	r.awaitReport(archiver.ErrLost.Error())
+	before := spooled.Load()
+	etcdtest.Until(t, "more segments", func(context.Context) bool { r.write(1); return spooled.Load() > before+2 })
+	if r.reported("works again") {
+		t.Error("archiving is reported to work while the repository fails")
+	}
+	repo.down.Store(false)
+	r.awaitReport("works again")
 }

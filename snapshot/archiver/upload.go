@@ -84,6 +84,7 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 		o.dequeue(key)
 	}
 	o.stuckAt.Store(nil)
+	o.stopped.Store(false)
 	o.state.notify()
 	return nil
 }

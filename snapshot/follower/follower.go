@@ -51,8 +51,6 @@ type Follower struct {
 	MaxTemp int64
 	// Seen, if set, is called with everything that was read from the cluster.
 	Seen func(Seen)
-	// Reached, if set, is called by another goroutine with the revision of the cluster, even during an upload.
-	Reached func(revision int64)
 }
 
 // Seen is what a Follower has read from a cluster at one moment.
@@ -107,7 +105,7 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 		return s.end, err
 	}
 	s.auth.AuthEnabled = s.auth.AuthEnabled || errors.Is(err, errAuthEnabled)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && !errors.Is(err, ErrBacklog) {
 		err = nil
 	}
 	err = errors.Join(err, s.seal(storing))

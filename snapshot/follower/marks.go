@@ -115,9 +115,6 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	}
 	m.Revision, m.To, m.readAt = r.Header.GetRevision(), f.Now(), time.Now()
 	m.offset = index - m.Revision
-	if f.Reached != nil {
-		f.Reached(m.Revision)
-	}
 	if withAuth {
 		status, err := etcdserverpb.NewAuthClient(f.Client.ActiveConnection()).AuthStatus(ctx, &etcdserverpb.AuthStatusRequest{})
 		if err == nil { // it may be denied, or refused because of an alarm
