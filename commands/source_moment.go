@@ -79,6 +79,7 @@ func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repositor
 	}
 	into := restore.Throwaway(folder.Through())
 	into.SkipHashCheck, into.ToRevision, into.KeepHistory, into.Now = true, backup.Revision, true, a.Now
+	into.NoWAL = true
 	r, err := restore.Run(ctx, backup.Source(), into)
 	if err != nil {
 		err = freespace.SuggestFlag(err, "--scratch")

@@ -137,6 +137,9 @@ func (t *stagedDir) chown(o owner.IDs) error {
 // failure.
 func (t *stagedDir) syncDirs() error {
 	for _, dir := range []string{t.snapDir(), t.stagedWAL(), filepath.Join(t.stage, dbfile.MemberDir)} {
+		if t.noWAL && dir == t.stagedWAL() {
+			continue
+		}
 		if err := wholefile.SyncDir(dir); err != nil {
 			return err
 		}

@@ -44,6 +44,17 @@ func TestARestoreNeedsRoomOnlyForWhatSurvives(t *testing.T) {
 	fail(t, err)
 }
 
+func TestADatabaseThatIsOnlyReadNeedsNoRoomForAWAL(t *testing.T) {
+	t.Parallel()
+	src, opts := baseWithLog(t, smallDisk(t, "size=32m"), 1, 1)
+	opts.NoWAL = true
+	_, err := restore.Run(t.Context(), src, opts)
+	fail(t, err)
+	if snapshottest.ContentOf(t, opts.DataDir) == "" {
+		t.Error("the database is empty")
+	}
+}
+
 // The disk becomes full at each file and folder that a restore creates, one after the other.
 func TestAFullDiskIsReportedAtEveryStep(t *testing.T) {
 	t.Parallel()

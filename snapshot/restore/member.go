@@ -66,7 +66,7 @@ func (m *newMember) build(t *stagedDir, r *Restored) (err error) {
 	member := cl.MemberByName(m.name)
 	r.MemberID, r.ClusterID = uint64(member.ID), uint64(cl.ID())
 
-	if err := m.rewriteDatabase(t.database(), cl, r); err != nil {
+	if err := m.rewriteDatabase(t.database(), cl, r); err != nil || t.noWAL {
 		return err
 	}
 	return m.writeLog(t, cl, r)

@@ -57,6 +57,7 @@ type Options struct {
 
 	DataDir string
 	WALDir  string // "" selects member/wal in DataDir
+	NoWAL   bool   // write only the database, which can be read but not started
 
 	Name           string
 	PeerURLs       []string

@@ -49,6 +49,7 @@ type stagedDir struct {
 	walBeside bool            // the WAL directory is in dir, beside the member directory
 	walAt     *dirfd.Dir      // parent of a WAL directory outside dir, else nil
 	walFolder *scratch.Folder // the stage of such a log, in walAt
+	noWAL     bool            // see Options
 	created   bool            // the restore has created dir
 	done      bool            // the member is in place
 	moved     []string        // new paths of what was moved aside
@@ -58,7 +59,7 @@ type stagedDir struct {
 // openStagedDir checks the target and creates a stage in it. size is the number
 // of bytes that the restore writes.
 func openStagedDir(opts Options, size int64) (_ *stagedDir, err error) {
-	t := &stagedDir{dir: opts.DataDir, wal: opts.WALDir}
+	t := &stagedDir{dir: opts.DataDir, wal: opts.WALDir, noWAL: opts.NoWAL}
 	if t.wal == "" {
 		t.wal = filepath.Join(t.dir, dbfile.MemberDir, "wal")
 	}
@@ -217,6 +218,9 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 // fit.
 func (t *stagedDir) checkFreeSpace(size int64) error {
 	need := uint64(max(size, 0))
+	if t.noWAL {
+		return ensureFree(t.dir, need)
+	}
 	if t.walAt == nil {
 		return ensureFree(t.dir, need+walSpace)
 	}
