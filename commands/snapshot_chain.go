@@ -17,6 +17,9 @@ import (
 // reportChain prints the links of the logs. The last line is the verdict: OK, or the returned error. err says why
 // the verification has ended early.
 func reportChain(a *app.App, links []*verify.Link, err error) error {
+	if errors.Is(err, repository.ErrBase) {
+		return cli.Verdict(err)
+	}
 	if len(links) == 0 {
 		return err
 	}

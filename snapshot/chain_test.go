@@ -83,6 +83,23 @@ func TestAChainWithAnUnreadableBaseIsUnknown(t *testing.T) {
 	}
 }
 
+func TestALogWithoutItsBaseIsNotReportedAsMissing(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	l.archive()
+	l.write(3)
+	l.save()
+	for _, name := range []string{l.first.Data, l.first.Name + repository.ManifestSuffix} {
+		if err := l.repo.Delete(t.Context(), l.first.ClusterID+"/"+name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()}); !errors.Is(err, repository.ErrBase) {
+		t.Errorf("got %v, want ErrBase", err)
+	}
+}
+
 // The segment after the second backup continues one that the repository lacks.
 func TestTheLinkAtABackupIsChecked(t *testing.T) {
 	t.Parallel()

@@ -330,10 +330,8 @@ func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup
 		r.notes = append(r.notes, r.describe())
 		return nil
 	}
-	for _, b := range slices.Backward(bases) { // a backup contains its history back to the last compaction
-		exact := b.EarliestRevision() == r.revision && b.LatestRevision() == r.revision
-		reaches := b.EarliestRevision() >= r.revision && b.CompactRevision != nil && *b.CompactRevision <= r.revision
-		if exact || reaches || b.EarliestRevision() >= r.revision && !isLatest(f.choice.Name) {
+	for _, b := range slices.Backward(bases) {
+		if b.contains(r.revision) || b.EarliestRevision() >= r.revision && !isLatest(f.choice.Name) {
 			r.base = b
 			r.notes = append(r.notes, fmt.Sprintf("using backup %s, which contains revision %d", ShortID(b.Name), r.revision))
 			return nil
@@ -343,6 +341,11 @@ func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup
 		broken = fmt.Errorf("%w: all backups are newer", ErrMoment)
 	}
 	return f.refuse(ctx, fmt.Errorf("revision %d: %w", r.revision, broken))
+}
+
+// contains reports whether the backup certainly has the state at a revision. It has its history back to the last compaction.
+func (b *Backup) contains(revision int64) bool {
+	return b.EarliestRevision() >= revision && (b.LatestRevision() == revision || b.CompactRevision != nil && *b.CompactRevision <= revision)
 }
 
 // bases returns the usable backups in the lineage of the moment, the highest revision first.

@@ -51,7 +51,18 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
 		text += "\nfor the newest state, use " + f.location + "@end"
 	}
-	return hint.With(cause, "%s", text)
+	return hint.With(cause, "%s", text+f.offerOtherLineage(all))
+}
+
+// offerOtherLineage returns lines for a hint if a backup of another lineage contains the revision, else "".
+func (f *routeFinder) offerOtherLineage(all []*Backup) string {
+	for _, b := range slices.Backward(all) {
+		if !f.RequiresLog() && b.Lineage != f.lineage && f.usable(b) && b.contains(f.Revision) {
+			return fmt.Sprintf("\nbackup %s contains revision %d, but may have another history; to select it, use:\n%s%s%[1]s@%[2]d",
+				ShortID(b.Name), f.Revision, hint.Indent, f.location)
+		}
+	}
+	return ""
 }
 
 // outsideError says where a moment is that the log does not contain. It matches its cause, without repeating its text.

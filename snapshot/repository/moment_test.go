@@ -221,6 +221,10 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"it may be older":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionBefore = 0, 9 }},
 		"it may be newer":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionAfter = 0, 11 }},
 		"after a gap":            {moment: atRevision(20), base: 20, change: func(l *timeline) { l.loseSegments(16) }},
+		"only in another lineage": {moment: atRevision(18), err: archive.ErrGap, says: "contains revision 18, but may have another history", change: func(l *timeline) {
+			l.loseSegments(16)
+			l.backup(20).Lineage, l.backup(20).CompactRevision = "other", new(int64)
+		}},
 		"only a backup without quorum": {moment: atRevision(45), base: 50, says: "without quorum", change: func(l *timeline) {
 			l.backup(50).Quorum, l.backup(50).CompactRevision, l.opts.ElseAnyQuorum = false, new(int64), true
 		}},

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -61,7 +63,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		links = append(links, link)
 	}
 	if len(windows)+len(links) == 0 {
-		return nil, fmt.Errorf("verify the log: %w", repository.ErrNoLog)
+		return nil, fmt.Errorf("verify the log: %w", whyNoWindow(l))
 	}
 	for _, w := range windows {
 		if w.MissingBefore > 0 {
@@ -81,6 +83,17 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 		}
 	}
 	return links, nil
+}
+
+// whyNoWindow returns the error for a repository without a log that can be restored.
+func whyNoWindow(l *repository.Listing) error {
+	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
+		if last := archive.LastListed(cluster, l.Logs[cluster]); last > 0 {
+			return hint.With(fmt.Errorf("%w: the log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last),
+				"unless you have deleted them, check who can delete in this repository; snapshot archive saves a new base")
+		}
+	}
+	return repository.ErrNoLog
 }
 
 // lostBeginning reports whether the part of the archive before a window was deleted without pruning.
@@ -235,7 +248,8 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	}
 	into := restore.Throwaway(dir)
 	into.DataDir, into.ToRevision, into.Now, into.Progress = dir, revision, v.opts.Now, v.opts.Progress
-	src := restore.Source{Name: b.Name, Reader: o, Size: o.Size, Changes: v.log, Revision: b.Revision}
+	into.NoWAL, o.Changes = true, v.log
+	src := o.Source()
 	if revision > b.LatestRevision() {
 		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
 	}
