@@ -186,7 +186,10 @@ func Run(ctx context.Context, o Options) (err error) {
 		started := time.Now()
 		err := a.archiveWithLock(ctx)
 		if ctx.Err() != nil && (err == nil || errors.Is(err, ErrLost)) { // it would end anyway
-			return a.unstored()
+			if a.Once { // success would mean that the archive is complete
+				return a.unstored(context.Cause(ctx))
+			}
+			return a.unstored(nil)
 		}
 		if a.Once && err == nil { // without the lock, which the next run may need
 			a.updateIndex(ctx)

@@ -357,7 +357,7 @@ func TestADamagedSegmentInTheSpoolIsAGap(t *testing.T) {
 				fail(t, err)
 				return found
 			}
-			etcdtest.Until(t, "a segment in the spool", func(context.Context) bool { return len(spooled(".json")) > 0 })
+			etcdtest.Until(t, "two segments in the spool", func(context.Context) bool { r.write(1); return len(spooled(".json")) > 1 })
 			fail(t, stop())
 			damaged := spooled(".json")[0]
 			fail(t, damage(strings.TrimSuffix(damaged, ".json")+".log.zst"))
@@ -365,7 +365,7 @@ func TestADamagedSegmentInTheSpoolIsAGap(t *testing.T) {
 			r.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
 			start(t, r.Options)
 			r.awaitArchived(r.write(5))
-			if _, err := os.Stat(damaged); err != nil || !r.reported("gap in the log") {
+			if _, err := os.Stat(damaged + ".damaged"); err != nil || !r.reported("gap in the log") {
 				t.Errorf("%v; want the damaged segment in the spool, and a report: %q", err, r.events)
 			}
 			etcdtest.Until(t, "a base after the gap", func(context.Context) bool {

@@ -2,7 +2,6 @@ package archiver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -55,7 +54,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		done, err := a.step(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return cmp.Or(ignoreEnd(ctx, err), a.unstored())
+			return a.unstored(ignoreEnd(ctx, err))
 		case done:
 			if saved, err := a.finish(ctx, !finished); err != nil || !saved {
 				return err
@@ -157,9 +156,6 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	if base := a.state.takeStray(); base != nil && a.end != nil {
 		a.checkLatest(base)
 	}
-	if a.Once { // it has few attempts
-		a.out.awaitRoom(ctx, a.out.segmentBytes(), false)
-	}
 	from := a.Save.Now()
 	client, now, err := a.connect(ctx)
 	if err != nil {
@@ -167,9 +163,10 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	}
 	defer client.Close()
 	defer a.trackRevision(ctx, client)()
-	if err := a.out.checkRoom(a.out.segmentBytes()); err != nil && a.end != nil { // the changes would be received again and again
+	if size := a.out.segmentBytes(); a.out.checkRoom(size) != nil && a.end != nil { // the changes would be received again and again
 		a.fallBehind(now.Header.GetRevision())
-		return false, err
+		a.out.awaitRoom(ctx, size, false)
+		return false, a.out.checkRoom(size)
 	}
 	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
 		if a.secret, err = follower.ReadSecret(ctx, client, key, 0); err != nil {
@@ -181,7 +178,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	}
 	a.checkAbsence(ctx)
 	behind := now.Header.GetRevision() - a.end.First + 1
-	if behind > a.MaxBacklog {
+	if behind > min(a.MaxBacklog, usualLag) {
 		a.fallBehind(now.Header.GetRevision())
 	}
 	switch {

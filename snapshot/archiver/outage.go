@@ -2,6 +2,7 @@ package archiver
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,10 +28,15 @@ func (a *archiver) reportFailure(err error, next string) {
 		o.since = time.Now()
 	}
 	o.unstored = errors.Is(err, errStore)
-	if text := err.Error(); !slices.Contains(o.reported, text) {
+	if text := withoutSegmentNames(err.Error()); !slices.Contains(o.reported, text) {
 		a.warn("%s; %s", oneLine(err), next)
 		o.reported = append(o.reported, text)
 	}
+}
+
+// withoutSegmentNames makes the texts of a repeated failure equal, although each attempt gives its segments new names.
+func withoutSegmentNames(text string) string {
+	return regexp.MustCompile(`\d+-\d+(-[0-9a-f]{8}){2}`).ReplaceAllString(text, "")
 }
 
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }

@@ -25,6 +25,7 @@ import (
 type outbox struct {
 	*archiver
 	spool *store.Folder // nil without a spool
+	dir   string        // of the spool
 	lock  *scratch.Lock // of the spool
 	wake  chan struct{} // has a value if a segment was added
 
@@ -70,11 +71,11 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("open the spool %s: %w", dir, err)
 	}
-	o.spool = store.NewFolder(dir)
+	o.spool, o.dir = store.NewFolder(dir), dir
 	if err := o.sweep(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
-	if len(o.queued) > 0 {
+	if o.dropDamagedEnd(ctx); len(o.queued) > 0 {
 		a.note("the spool contains %s from an earlier run; uploading", output.Count(len(o.queued), "segment"))
 		o.wake <- struct{}{}
 	}

@@ -50,7 +50,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.warn("%v; continuing the log in the spool after revision %d", err, seen.Last)
 		spooled = seen
 	}
-	if spooled != nil && (newest == nil || spooled.Last > newest.Last) {
+	if spooled != nil && endsLog(spooled, newest, base) {
 		newest, err = spooled, nil // the repository may not be reachable
 	}
 	damaged := isUnusable(err)
@@ -100,6 +100,15 @@ func (a *archiver) resume(ctx context.Context) error {
 	a.checkLatest(base)
 	a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
 	return a.recoverContent(ctx, client, now.Header.GetRevision())
+}
+
+// endsLog reports whether the log ends with a spooled segment instead of the stored one. Revisions of two lineages cannot be
+// compared, so that of the latest base counts. stored and base can be nil.
+func endsLog(spooled, stored *archive.Manifest, base *repository.Manifest) bool {
+	if stored != nil && base != nil && (spooled.Lineage == base.Lineage) != (stored.Lineage == base.Lineage) {
+		return spooled.Lineage == base.Lineage
+	}
+	return stored == nil || spooled.Last > stored.Last
 }
 
 // canKeepEnd reports whether a run that has lost its lock can continue at its own end without the repository. Another run may have

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -66,7 +67,7 @@ func (o *outbox) sweep(ctx context.Context) error {
 	for _, object := range objects {
 		name, _, _ := strings.Cut(object.Key, ".")
 		switch {
-		case object.Key == lockName:
+		case object.Key == lockName, strings.HasSuffix(object.Key, damagedSuffix):
 		case strings.HasSuffix(object.Key, manifestSuffix):
 			o.enqueue(object.Key, 0)
 		case slices.Contains(manifests, name+manifestSuffix):
@@ -165,15 +166,19 @@ func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {
 	return raw, errors.Join(err, body.Close())
 }
 
-// newest returns the last segment of a cluster in the spool, or nil.
+// newest returns the last segment of a cluster in the spool, or nil. Only the lineage that was written last counts: after a
+// rollback, an earlier one has higher revisions.
 func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Manifest, err error) {
 	if o.spool == nil {
 		return nil, nil
 	}
-	all, err := o.list(ctx)
-	for _, key := range all {
-		m, readErr := o.manifest(ctx, key)
-		if readErr == nil && m.ClusterID == cluster && (last == nil || m.Last > last.Last) {
+	objects, err := o.spool.List(ctx, archive.Folder(cluster))
+	order.Sort(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
+	for _, object := range objects {
+		if !strings.HasSuffix(object.Key, manifestSuffix) {
+			continue
+		}
+		if m, err := o.manifest(ctx, object.Key); err == nil && (last == nil || m.Lineage == last.Lineage && m.Last > last.Last) {
 			last = m
 		}
 	}

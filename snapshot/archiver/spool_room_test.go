@@ -170,3 +170,14 @@ func TestArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
 	repo.down.Store(false)
 	r.awaitReport("works again")
 }
+
+func TestASingleRunThatIsStoppedFails(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.Once, r.Report = true, func(archiver.Event) { stop() }
+	if err := archiver.Run(ctx, r.Options); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the cause of the stop", err)
+	}
+}

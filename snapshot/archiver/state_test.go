@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -61,5 +62,17 @@ func TestTheBacklogInABaseDoesNotRequireAnotherBase(t *testing.T) {
 		if reason := s.due(now, time.Hour); (reason != "") != (last > 10) {
 			t.Errorf("after revision %d, the reason for a new base is %q", last, reason)
 		}
+	}
+}
+
+func TestAFailureIsReportedOnceForAllSegments(t *testing.T) {
+	t.Parallel()
+	reports := 0
+	a := &archiver{Options: Options{Report: func(Event) { reports++ }}}
+	for _, text := range []string{"08-14-7b777ce4-68a47fcc: denied", "08-19-7b777ce4-a554bf78: denied", "08-19-7b777ce4-599d6142: timed out"} {
+		a.reportFailure(errors.New(text), "retrying")
+	}
+	if reports != 2 {
+		t.Errorf("got %d reports, want one for each cause", reports)
 	}
 }

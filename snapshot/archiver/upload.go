@@ -3,11 +3,8 @@ package archiver
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -72,12 +69,11 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	defer o.uploading.Unlock()
 	for _, key := range o.queue() {
 		switch err := o.uploadOne(ctx, key); {
-		case errors.Is(err, errVanished):
+		case errors.Is(err, errVanished), archive.IsDamage(err):
 			o.state.lose()
-			o.warn("gap in the log: %v; a new base is needed", err)
-		case archive.IsDamage(err):
-			o.state.lose()
-			o.warn("gap in the log: %v; the segment stays in %s, and a new base is needed", err, o.spool.URL())
+			if o.warn("gap in the log: %v; a new base is needed", err); archive.IsDamage(err) {
+				o.setAside(ctx, key)
+			}
 		case err != nil:
 			return err
 		}
@@ -89,24 +85,13 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	return nil
 }
 
-var errVanished = errors.New("it was deleted from the spool before its upload")
-
 func (o *outbox) uploadOne(ctx context.Context, key string) error {
-	m, err := o.manifest(ctx, key)
-	if errors.Is(err, store.ErrNotExist) {
-		return fmt.Errorf("%s: %w", path.Base(key), errVanished)
-	} else if err != nil {
-		return err
-	}
-	data, err := readAll(ctx, o.spool, m.DataKey())
+	m, data, err := o.readSegment(ctx, key)
 	switch {
 	case errors.Is(err, store.ErrNotExist):
 		return o.removeUploaded(ctx, m, key)
 	case err != nil:
 		return err
-	}
-	if sum := sha256.Sum256(data); hex.EncodeToString(sum[:]) != m.StoredSHA256 {
-		return fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
 	}
 	if end := o.stuckAt.Load(); end == nil || end.Revision != m.First-1 {
 		o.stuckAt.Store(&archive.Mark{Revision: m.First - 1, To: cmp.Or(m.FirstMark, &archive.Mark{To: o.Save.Now()}).To})

@@ -46,7 +46,7 @@ func TestARestoreNeedsRoomOnlyForWhatSurvives(t *testing.T) {
 
 func TestADatabaseThatIsOnlyReadNeedsNoRoomForAWAL(t *testing.T) {
 	t.Parallel()
-	src, opts := baseWithLog(t, smallDisk(t, "size=32m"), 1, 1)
+	src, opts := baseWithLog(t, smallDisk(t, "size=32m"), 1<<20, 1<<20)
 	opts.NoWAL = true
 	_, err := restore.Run(t.Context(), src, opts)
 	fail(t, err)
