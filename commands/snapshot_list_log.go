@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -34,7 +35,11 @@ func writeWindows(w io.Writer, windows []archive.Window, location string, now ti
 		output.Text(w, 2, title)
 		writeLineage(w, own, now)
 	}
-	output.Text(w, 2, "to read or restore a moment, use "+endOfLogIn(location)+", or @REVISION or @TIME")
+	end := endOfLogIn(location)
+	if last := windows[len(windows)-1]; last.BrokenUpTo > 0 {
+		end = fmt.Sprint(strings.TrimSuffix(end, "end"), last.Last)
+	}
+	output.Text(w, 2, "to read or restore a moment, use "+end+", or @REVISION or @TIME")
 }
 
 // writeLineage writes the windows of one lineage, the gaps between them, and their totals.

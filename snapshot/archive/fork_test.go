@@ -235,6 +235,9 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 	if w, err := archive.Windows(t.Context(), repo, cluster, objects, bases, archive.Overlaps{}); err != nil || w[0].Doubt == "" || w[0].EndInDoubt {
 		t.Errorf("%+v, %v; want a doubt, but not about the log after the second base", w, err)
 	}
+	if w := windowsWith(t, repo, archive.Base{Revision: 25, Began: start.Add(time.Hour)}); !w[0].EndInDoubt || w[0].Doubt == "" {
+		t.Errorf("%+v; want a doubt about a log that is older than its base", w)
+	}
 }
 
 // Only the short segment shows that the long one has another history than a later base.

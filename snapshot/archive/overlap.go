@@ -126,7 +126,7 @@ func (f *windowFinder) noteUncompared(w *Window) {
 			first, last = min(first, k.first), max(last, k.last)
 		}
 	}
-	if last > 0 {
+	if last > 0 && !w.EndInDoubt {
 		newest := f.baseNamed(w.Bases[len(w.Bases)-1]).Revision
 		w.EndInDoubt = newest <= last && newest < w.Last
 		w.Doubt = "two runs have archived parts of " + Revisions(first, last) + "; to compare their changes, run snapshot verify --chain with the identity"
@@ -136,6 +136,21 @@ func (f *windowFinder) noteUncompared(w *Window) {
 // isOtherHistory reports whether the last segment of a window belongs to the other history of an earlier fork. That is so if
 // it was written before the first base began, although it has later revisions.
 func (f *windowFinder) isOtherHistory(w *Window, last *Manifest) bool {
-	mark := last.NewestMark()
-	return f.forkIn(w.Lineage, 1, w.First) != "" && mark != nil && mark.Revision > w.First && mark.To.Before(f.baseNamed(w.Bases[0]).Began)
+	return f.forkIn(w.Lineage, 1, w.First) != "" && last.isAheadOf(f.baseNamed(w.Bases[0]))
+}
+
+// doubtEarlyEnd is isOtherHistory for overlaps that could not be compared. It only sets a doubt, because a wrong clock looks the same.
+func (f *windowFinder) doubtEarlyEnd(w *Window, last *Manifest) {
+	base := f.baseNamed(w.Bases[len(w.Bases)-1])
+	if last.isAheadOf(base) && slices.ContainsFunc(f.uncompared, func(k fork) bool { return k.lineage == w.Lineage }) {
+		w.EndInDoubt = true
+		w.Doubt = fmt.Sprintf("the log after revision %d is older than the backup of this revision, so it may have another history; "+
+			"to check it, run snapshot verify --chain with the identity", base.Revision)
+	}
+}
+
+// isAheadOf reports whether the segment had a later revision than a base before that base began.
+func (m *Manifest) isAheadOf(b Base) bool {
+	mark := m.NewestMark()
+	return mark != nil && mark.Revision > b.Revision && mark.To.Before(b.Began)
 }

@@ -370,6 +370,7 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		w.Last, w.Bases = w.First, w.Bases[:1]
 		return nil
 	}
+	f.doubtEarlyEnd(w, segments[len(segments)-1])
 	end := &Mark{Revision: w.First, To: w.To}
 	for _, m := range segments {
 		if m.Lineage != w.Lineage {

@@ -145,7 +145,7 @@ func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
 		return
 	}
 	all, _ := f.Backups(ctx) // the route does not need the earlier history
-	windows, _ := f.Windows(ctx, all)
+	windows, _ := f.windows(ctx, all, archive.Overlaps{})
 	for _, w := range windows {
 		if slices.Contains(r.base.Apart, w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
 			r.noteDoubt("an earlier history also has a revision %d; to select it, use a time, or this revision of the backup %s", r.revision, f.location+w.Bases[0])

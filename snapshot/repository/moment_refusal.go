@@ -44,11 +44,14 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		if end := w.End(); end.Revision < w.Last {
 			text += detail + fmt.Sprintf("after revision %d only by revision, not by time", end.Revision)
 		}
+		if w.Doubt != "" {
+			text += detail + "may contain two histories: check it with snapshot verify --chain"
+		}
 		if w.Lineage != windows[len(windows)-1].Lineage {
 			text += detail + "an earlier history: select a time, or the backup " + ShortID(w.Bases[0])
 		}
 	}
-	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
+	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !last.EndInDoubt && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
 		text += "\nfor the newest state, use " + f.location + "@end"
 	}
 	return hint.With(cause, "%s", text+f.offerOtherLineage(all))
