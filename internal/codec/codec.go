@@ -5,6 +5,7 @@ package codec
 import (
 	"bufio"
 	"bytes"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"io"
@@ -241,6 +242,9 @@ func isEncrypted(head []byte) bool {
 func decrypt(src io.Reader, head []byte, identities []age.Identity) (io.Reader, error) {
 	if len(identities) == 0 {
 		return nil, hint.With(fmt.Errorf("the data is encrypted, and there is %w", ErrNoIdentity), "pass --identity FILE")
+	}
+	if fips140.Enforced() { // the error of age would look like damage
+		return nil, hint.With(fmt.Errorf("strict FIPS mode forbids the ciphers of age, so there is %w", ErrNoIdentity), "run the command without GODEBUG=fips140=only")
 	}
 	if bytes.HasPrefix(head, []byte(armor.Header)) {
 		src = armor.NewReader(&shortLines{src: src})
