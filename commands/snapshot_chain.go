@@ -18,7 +18,7 @@ import (
 // the verification has ended early.
 func reportChain(a *app.App, links []*verify.Link, err error) error {
 	if errors.Is(err, repository.ErrBase) {
-		return cli.Verdict(err)
+		err = cli.Verdict(hint.With(err, "restart snapshot archive, which saves a new base; unless you have deleted the old ones, check who can delete in this repository"))
 	}
 	if len(links) == 0 {
 		return err

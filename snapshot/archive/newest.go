@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -108,4 +109,22 @@ func lastIn(key string) int64 {
 		return 0
 	}
 	return s.last
+}
+
+// EndOfOtherLineage returns the last segment of a log that was written after a time, and that has none of these
+// lineages, or nil. It only sends requests if the listing shows such a segment.
+func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, lineages []string, after time.Time) *Manifest {
+	known := make(map[string]bool)
+	for _, lineage := range lineages {
+		known[tagOf(lineage)] = true
+	}
+	others := slices.DeleteFunc(manifestsIn(objects), func(o store.Object) bool {
+		return known[parseName(path.Base(o.Key)).tag] || o.Modified.Before(after.Truncate(time.Second))
+	})
+	for _, m := range EndsBeyond(ctx, repo, clusterID, others, 0) {
+		if mark := m.NewestMark(); mark != nil && mark.To.After(after) { // the times of objects change if they are copied
+			return m
+		}
+	}
+	return nil
 }

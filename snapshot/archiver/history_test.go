@@ -193,3 +193,24 @@ func TestTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 		}
 	}
 }
+
+func TestALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	rollBack := r.copyDisk()
+	r.write(20)
+	r.once()
+	rollBack()
+	r.once()
+	r.write(3)
+	r.once()
+	base := r.bases()[1]
+	fail(t, r.Repository.Delete(t.Context(), base.Key(base.Name+repository.ManifestSuffix)))
+	if _, err := verify.Log(t.Context(), r.Repository, "", verify.Options{Now: time.Now, Scratch: t.TempDir()}); !errors.Is(err, repository.ErrBase) {
+		t.Errorf("the verification returns %v, want ErrBase", err)
+	}
+	found, err := repository.ReadContents(t.Context(), r.Repository, "")
+	if fail(t, err); len(found.LostBases()) != 1 {
+		t.Errorf("the listing reports %q, want the lost base", found.LostBases())
+	}
+}

@@ -166,12 +166,15 @@ func (f *routeFinder) lostBase(all []*Backup, windows []archive.Window) (lost *B
 	return lost
 }
 
-// LostBases describes each damaged backup without which a part of the log cannot be restored.
+// LostBases describes each damaged or missing backup without which a part of the log cannot be restored.
 func (c *Contents) LostBases() (lines []string) {
 	for _, b := range c.Backups {
 		if b.isLostBase(c.Windows, c.logs[b.ClusterID]) {
 			lines = append(lines, "a part of the log cannot be restored, because its base is unusable: "+b.fault())
 		}
+	}
+	if len(lines) == 0 && c.orphans != nil {
+		return []string{c.orphans.Error()}
 	}
 	return lines
 }

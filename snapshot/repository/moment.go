@@ -174,6 +174,9 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 	if err := f.chooseBase(ctx, r); err != nil {
 		return nil, err
 	}
+	if err := f.checkNewestHistory(ctx, r); err != nil {
+		return nil, err
+	}
 	if m.RequiresLog() && !logOptional {
 		f.followUsers(ctx, r, m)
 	}

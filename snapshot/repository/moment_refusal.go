@@ -27,7 +27,8 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if err != nil {
 		return cause
 	}
-	if lost := f.lostBase(all, windows); lost != nil {
+	lost := f.lostBase(all, windows)
+	if lost != nil {
 		cause = fmt.Errorf("%w: %s", ErrBase, lost.fault())
 	} else if len(windows) > 0 && !f.Time.IsZero() {
 		cause = cmp.Or(explainTime(windows, f.Time), cause)
@@ -47,7 +48,7 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		if w.Doubt != "" {
 			text += detail + "may contain two histories: check it with snapshot verify --chain"
 		}
-		if w.Lineage != windows[len(windows)-1].Lineage {
+		if w.Lineage != windows[len(windows)-1].Lineage || lost != nil && lost.Schema != 0 && w.Lineage != lost.Lineage {
 			text += detail + "an earlier history: select a time, or the backup " + ShortID(w.Bases[0])
 		}
 	}
@@ -61,11 +62,15 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 func (f *routeFinder) offerOtherLineage(all []*Backup) string {
 	for _, b := range slices.Backward(all) {
 		if !f.RequiresLog() && b.Lineage != f.lineage && f.usable(b) && b.contains(f.Revision) {
-			return fmt.Sprintf("\nbackup %s contains revision %d, but may have another history; to select it, use:\n%s%s%[1]s@%[2]d",
-				ShortID(b.Name), f.Revision, hint.Indent, f.location)
+			return fmt.Sprintf("\nbackup %s contains revision %d, but may have another history; to restore it:%s", ShortID(b.Name), f.Revision, f.planCommand(b, f.Revision))
 		}
 	}
 	return ""
+}
+
+// planCommand returns the line of a hint that plans the restore of a revision from a certain backup.
+func (f *routeFinder) planCommand(b *Backup, revision int64) string {
+	return hint.Command("etcdkit", "snapshot", "restore", f.location+b.Name, "--plan", "--to-revision", fmt.Sprint(revision))
 }
 
 // outsideError says where a moment is that the log does not contain. It matches its cause, without repeating its text.

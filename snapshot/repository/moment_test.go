@@ -390,3 +390,18 @@ func TestATimeIsFoundIfTheNextMarkIsFarBehindABackup(t *testing.T) {
 		l.writeLog(codec.Codec{}, 0)
 	}}})
 }
+
+// Only the log shows that the cluster has had another history since its last backup.
+func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
+	orphaned := func(l *timeline) {
+		for _, b := range l.backups {
+			b.Lineage = "earlier"
+		}
+	}
+	checkMoments(t, map[string]momentCase{
+		"a revision":     {moment: atRevision(20), err: repository.ErrBase, says: "--plan --to-revision 20", change: orphaned},
+		"named":          {moment: atRevision(20), base: 20, change: func(l *timeline) { orphaned(l); l.name = l.backup(20).Name }},
+		"allowed":        {moment: atRevision(20), base: 20, says: "no usable backup", change: func(l *timeline) { orphaned(l); l.opts.OlderOK = true }},
+		"a newer backup": {moment: atRevision(20), base: 20, change: func(l *timeline) { l.addBackups(50); orphaned(l) }},
+	})
+}

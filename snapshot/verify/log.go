@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -38,7 +37,8 @@ const ResultGap repository.Result = "gap"
 
 // Log checks the logs of a repository. It replays the log after each backup up to the next one, and compares
 // all changes. Each backup thereby proves the log before it. For the rest of the log, it reads the
-// last backup and all segments. It returns an error only if the verification was not possible.
+// last backup and all segments. It returns repository.ErrBase if a log has lost all its bases. Any other error means that
+// the verification was not possible.
 func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([]*Link, error) {
 	_, _ = drills().Sweep(opts.Scratch) // a killed run leaves decrypted data; inScratch reports an unusable folder
 	l, err := repository.ReadListing(ctx, repo, cluster)
@@ -82,15 +82,17 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 			return links, context.Cause(ctx)
 		}
 	}
-	return links, nil
+	if len(damaged) > 0 { // their lineage may be unknown
+		return links, nil
+	}
+	return links, l.CheckOrphans(ctx, all)
 }
 
 // whyNoWindow returns the error for a repository without a log that can be restored.
 func whyNoWindow(l *repository.Listing) error {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
 		if last := archive.LastListed(cluster, l.Logs[cluster]); last > 0 {
-			return hint.With(fmt.Errorf("%w: the log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last),
-				"unless you have deleted them, check who can delete in this repository; snapshot archive saves a new base")
+			return fmt.Errorf("%w: the log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last)
 		}
 	}
 	return repository.ErrNoLog

@@ -1,0 +1,51 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+// CheckOrphans returns ErrBase if a log is newer than the latest backup of its cluster, and has lost all backups of its
+// lineage. An earlier history then looks like the newest one.
+func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
+	for _, cluster := range Clusters(all) {
+		own := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.ClusterID != cluster })
+		latest, _ := NewestGood(own, false)
+		if latest == nil {
+			continue
+		}
+		known := slices.Clone(latest.Apart)
+		for _, b := range own {
+			known = append(known, b.Lineage)
+		}
+		if m := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt); m != nil {
+			err = errors.Join(err, fmt.Errorf("%w: lineage %s has no usable backup, but its log is newer than backup %s, and ends at %s",
+				ErrBase, m.Lineage, ShortID(latest.Name), archive.Dated(m.Last, m.NewestMark())))
+		}
+	}
+	return err
+}
+
+// checkNewestHistory refuses a revision of an earlier history, unless a time, a name or --older-ok has selected it.
+func (f *routeFinder) checkNewestHistory(ctx context.Context, r *route) error {
+	if !f.Time.IsZero() || !isLatest(f.choice.Name) || f.CheckOrphans(ctx, f.all) == nil {
+		return nil
+	}
+	all, err := f.Backups(ctx) // the base may be older than those that were read
+	if err != nil {
+		return err
+	}
+	switch err := f.CheckOrphans(ctx, all); {
+	case err == nil:
+	case f.choice.OlderOK:
+		r.noteDoubt("%v", err)
+	default:
+		return hint.With(err, "use another copy of the repository, or restore the earlier history:%s", f.planCommand(r.base, r.revision))
+	}
+	return nil
+}
