@@ -63,8 +63,9 @@ const (
 	enoughNames   = 6
 )
 
-// sameKeys compares the fingerprints of two backups, the earlier one first.
-func sameKeys(before, after *repository.Manifest) (relation, string) {
+// sameKeys compares the fingerprints of two backups, the earlier one first. If a log leads from one to the other, changed
+// UUIDs do not count: only Kubernetes keeps them when it updates a key.
+func sameKeys(before, after *repository.Manifest, logged bool) (relation, string) {
 	old, current := before.Fingerprint.Prints(), after.Fingerprint.Prints()
 	if len(old) == 0 || len(current) == 0 {
 		return unproven, ""
@@ -100,7 +101,7 @@ func sameKeys(before, after *repository.Manifest) (relation, string) {
 			others++
 		}
 	}
-	if uids == 0 && others >= enoughChanged && certain {
+	if uids == 0 && others >= enoughChanged && certain && !logged {
 		return another, fmt.Sprintf("%d objects have different UIDs", others)
 	}
 	if uids > 0 || changed >= enoughChanged && names >= enoughNames {

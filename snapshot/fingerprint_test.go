@@ -40,7 +40,7 @@ func TestSameKeys(t *testing.T) {
 		"the first key after the backup":     {fingerprinted(200, 201, "2 2 1 a "+uid, "101 101 1 c -"), same},
 		"no fingerprint":                     {&repository.Manifest{Revision: 200}, unproven},
 	} {
-		if got, why := sameKeys(before, tc.after); got != tc.want || (why != "") != (got == another) {
+		if got, why := sameKeys(before, tc.after, false); got != tc.want || (why != "") != (got == another) {
 			t.Errorf("%s: %d, %q; want %d", name, got, why, tc.want)
 		}
 	}
@@ -77,7 +77,7 @@ func TestKeysOfOneTransactionMatchOnlyByUID(t *testing.T) {
 		{"2 2 1 - 0123", "2 2 1 - 4567", unproven},
 		{"2 2 1 - -", "2 2 1 - -", unproven},
 	} {
-		if got, why := sameKeys(fingerprinted(100, 101, tc.before), fingerprinted(200, 201, tc.after)); got != tc.want {
+		if got, why := sameKeys(fingerprinted(100, 101, tc.before), fingerprinted(200, 201, tc.after), false); got != tc.want {
 			t.Errorf("%s, then %s: %d, %q; want %d", tc.before, tc.after, got, why, tc.want)
 		}
 	}

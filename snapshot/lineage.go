@@ -228,8 +228,9 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 	if m.Revision > 0 && m.Revision < b.Revision {
 		older, newer = newer, older
 	}
-	found, why := sameKeys(older, newer)
-	if found == unproven && s.logged != "" && s.logged == b.Lineage {
+	logged := s.logged != "" && s.logged == b.Lineage
+	found, why := sameKeys(older, newer, logged)
+	if found == unproven && logged {
 		return same, ""
 	}
 	return found, why

@@ -231,7 +231,7 @@ func TestHowManyKeysProveAHistory(t *testing.T) {
 			}
 			keys = append(keys, key)
 		}
-		if got, _ := sameKeys(fingerprinted(100, 101, keys...), fingerprinted(200, 201, keys...)); got != tc.want {
+		if got, _ := sameKeys(fingerprinted(100, 101, keys...), fingerprinted(200, 201, keys...), false); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}
@@ -260,7 +260,7 @@ func TestOtherObjectsUnderTheSameNames(t *testing.T) {
 			}
 			after = append(after, fmt.Sprintf("%d 150 4 a %016d", 10+i, uid))
 		}
-		if got, _ := sameKeys(fingerprinted(100, 101, before...), fingerprinted(200, tc.below, after...)); got != tc.want {
+		if got, _ := sameKeys(fingerprinted(100, 101, before...), fingerprinted(200, tc.below, after...), false); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}

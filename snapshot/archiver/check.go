@@ -109,8 +109,8 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 			return err
 		}
 	}
-	const slack = time.Minute // the lock of a base is computed before the base begins
-	key, now := base.ClusterID+"/"+base.Data, a.Save.Now()
+	const slack = time.Minute                                                               // the lock of a base is computed before the base begins
+	key, now := base.ClusterID+"/"+base.Name+repository.ManifestSuffix, a.Save.Now()        // the manifest is locked last
 	needed := a.Protect().Until.Add(max(0, base.CreatedAt.Add(a.BaseEvery).Sub(now)-slack)) // by the last segment before the next base
 	lock, err := a.Repository.Locked(ctx, key)
 	if err != nil || !lock.Until.Before(needed) { // a user may have the right to set locks, but not to read them

@@ -165,3 +165,17 @@ func TestALockThatFailsIsSetLater(t *testing.T) {
 		t.Errorf("%d bases, want 1", len(keys)-1)
 	}
 }
+
+// A run that is killed between the locks of a base leaves its manifest without one.
+func TestAPartlyLockedBaseIsReplaced(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	r.once()
+	base := r.bases()[0]
+	fail(t, r.Repository.SetLock(t.Context(), base.Key(base.Data), protectFor(48*time.Hour)()))
+	r.Protect = protectFor(time.Hour)
+	if r.once(); len(r.bases()) != 2 {
+		t.Errorf("no new base was saved: %q", r.events)
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
@@ -209,5 +210,21 @@ func TestTheBaseOfABacklogAfterARollbackBeginsANewLineage(t *testing.T) {
 	r.once()
 	if bases := r.bases(); len(bases) != 2 || !slices.Contains(bases[1].Apart, bases[0].Lineage) {
 		t.Errorf("%d bases, want a second one with another history: %q", len(bases), r.events)
+	}
+}
+
+func TestUUIDsThatChangeAreNotAnotherHistory(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.BaseEvery = time.Nanosecond
+	for range 2 {
+		for _, key := range []string{"a", "b", "c", "d"} {
+			_, err := r.client.Put(t.Context(), key, uuid.NewString())
+			fail(t, err)
+		}
+		r.once()
+	}
+	if all := r.bases(); len(all) < 2 || all[0].Lineage != all[len(all)-1].Lineage {
+		t.Errorf("want several bases with one lineage: %q", r.events)
 	}
 }
