@@ -100,6 +100,22 @@ func TestALogWithoutItsBaseIsNotReportedAsMissing(t *testing.T) {
 	}
 }
 
+func TestADamagedHeaderMakesAChainBad(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	l.archive()
+	data := make([]byte, l.first.StoredBytes)
+	copy(data, "\x28\xb5\x2f\xfd\x00\xe8") // zstd with a huge window
+	if _, err := l.repo.Put(t.Context(), l.first.ClusterID+"/"+l.first.Data, bytes.NewReader(data), store.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || links[0].Result != repository.ResultBad {
+		t.Errorf("%+v, %v; want damage", links, err)
+	}
+}
+
 // The segment after the second backup continues one that the repository lacks.
 func TestTheLinkAtABackupIsChecked(t *testing.T) {
 	t.Parallel()

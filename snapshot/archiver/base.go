@@ -288,7 +288,7 @@ func (a *archiver) keepBases(ctx context.Context) {
 	defer tick.Stop()
 	failed, wait := time.Time{}, time.Duration(0)
 	nextCheck := time.Now().Add(min(a.Interval, follower.DefaultInterval) + time.Second) // the first segment is more urgent
-	for {
+	for checked := true; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -296,8 +296,10 @@ func (a *archiver) keepBases(ctx context.Context) {
 		}
 		if a.checkDue.Swap(false) || time.Now().After(nextCheck) {
 			a.merge(ctx)
-			a.checkRestorable(ctx)
-			nextCheck = time.Now().Add(untilMerge(a.Save.Now()))
+			checked, nextCheck = false, time.Now().Add(untilMerge(a.Save.Now()))
+		}
+		if !checked {
+			checked = a.checkRestorable(ctx)
 		}
 		if time.Since(failed) < wait {
 			continue

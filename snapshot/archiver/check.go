@@ -14,13 +14,20 @@ import (
 )
 
 // checkRestorable makes a new base due if the end of the log cannot be restored, because objects were deleted or
-// damaged. Otherwise, all changes up to the next regular base would be impossible to restore.
-func (a *archiver) checkRestorable(ctx context.Context) {
+// damaged. Otherwise, all changes up to the next regular base would be impossible to restore. It returns false if
+// the check must wait until the spool is uploaded.
+func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
 	cluster, lineage := a.state.log()
 	end := a.state.current().Revision
-	if waiting, _ := a.out.waiting(); lineage == "" || waiting > 0 || a.state.due(a.Save.Now(), a.BaseEvery) != "" {
-		return
+	waiting, _ := a.out.waiting()
+	if waiting == 0 && lineage != "" && a.state.due(a.Save.Now(), a.BaseEvery) == "" {
+		a.checkEnd(ctx, cluster, lineage, end)
 	}
+	return waiting == 0
+}
+
+// checkEnd is checkRestorable for a log that was uploaded up to a revision.
+func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end int64) {
 	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
 	if err == nil && base.Lineage != lineage {
 		a.state.renew("the latest backup and the log have different lineages")

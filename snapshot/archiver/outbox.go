@@ -90,7 +90,7 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 	if err := o.checkRoom(m.StoredBytes); err != nil {
 		return err
 	}
-	if err := m.Store(ctx, o.spool, bytes.NewReader(data)); err != nil {
+	if err := m.Store(ctx, summingStore{o.spool}, bytes.NewReader(data)); err != nil {
 		return o.bypass(ctx, m, data, err)
 	}
 	o.bypassed = false

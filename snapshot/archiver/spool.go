@@ -68,6 +68,7 @@ func (o *outbox) sweep(ctx context.Context) error {
 		name, _, _ := strings.Cut(object.Key, ".")
 		switch {
 		case object.Key == lockName, strings.HasSuffix(object.Key, damagedSuffix):
+		case strings.HasSuffix(object.Key, sumSuffix) && slices.Contains(manifests, name+manifestSuffix):
 		case strings.HasSuffix(object.Key, manifestSuffix):
 			o.enqueue(object.Key, 0)
 		case slices.Contains(manifests, name+manifestSuffix):
@@ -147,14 +148,6 @@ func (o *outbox) awaitRoom(ctx context.Context, size int64, patient bool) {
 			return
 		}
 	}
-}
-
-func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {
-	raw, err := readAll(ctx, o.spool, key)
-	if err != nil {
-		return nil, err
-	}
-	return archive.Parse(key, raw)
 }
 
 func readAll(ctx context.Context, s store.Store, key string) ([]byte, error) {

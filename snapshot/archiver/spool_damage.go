@@ -1,16 +1,18 @@
 package archiver
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -21,6 +23,61 @@ const damagedSuffix = ".damaged"
 
 var errVanished = errors.New("it was deleted from the spool before its upload")
 
+// sumSuffix is added to the name of a spooled manifest for the file with its SHA-256. Without this file, a damaged manifest
+// would be signed and uploaded.
+const sumSuffix = ".sha256"
+
+func sumOf(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
+// summingStore stores the SHA-256 of each manifest before the manifest.
+type summingStore struct{ store.Store }
+
+func (s summingStore) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if !strings.HasSuffix(key, manifestSuffix) {
+		return s.Store.Put(ctx, key, src, opts)
+	}
+	raw, err := io.ReadAll(src)
+	if err != nil {
+		return 0, err
+	}
+	if _, err := s.Store.Put(ctx, key+sumSuffix, strings.NewReader(sumOf(raw)), store.PutOptions{}); err != nil {
+		return 0, err
+	}
+	return s.Store.Put(ctx, key, bytes.NewReader(raw), opts)
+}
+
+// readFile reads a file of the spool. An unreadable one counts as damaged, or it would block all later segments.
+func (o *outbox) readFile(ctx context.Context, key string) ([]byte, error) {
+	raw, err := readAll(ctx, o.spool, key)
+	errno, _ := errors.AsType[syscall.Errno](err)
+	if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrNotExist) || errno.Temporary() || errno == syscall.ENOMEM {
+		return raw, err
+	}
+	return nil, fmt.Errorf("%w: %w", archive.ErrDamaged, err)
+}
+
+// manifest reads a manifest of the spool, and checks its SHA-256 if that can be read.
+func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {
+	raw, err := o.readFile(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	if sum, err := o.readFile(ctx, key+sumSuffix); err == nil && string(sum) != sumOf(raw) {
+		return nil, fmt.Errorf("%s: %w: its manifest does not match its checksum", path.Base(key), archive.ErrDamaged)
+	}
+	return archive.Parse(key, raw)
+}
+
+// remove deletes an uploaded segment, its data first. After a failure, the next run only uploads it again.
+func (o *outbox) remove(ctx context.Context, m *archive.Manifest) {
+	for _, key := range []string{m.DataKey(), m.Key(), m.Key() + sumSuffix} {
+		if err := o.spool.Delete(context.WithoutCancel(ctx), key); err != nil && !errors.Is(err, store.ErrNotExist) {
+			o.warn("delete an uploaded segment from the spool: %v", err)
+			return
+		}
+	}
+}
+
 // readSegment reads and checks a segment of the spool. If only its data is missing, it returns the manifest and store.ErrNotExist.
 func (o *outbox) readSegment(ctx context.Context, key string) (*archive.Manifest, []byte, error) {
 	m, err := o.manifest(ctx, key)
@@ -29,8 +86,8 @@ func (o *outbox) readSegment(ctx context.Context, key string) (*archive.Manifest
 	} else if err != nil {
 		return nil, nil, err
 	}
-	data, err := readAll(ctx, o.spool, m.DataKey())
-	if sum := sha256.Sum256(data); err == nil && hex.EncodeToString(sum[:]) != m.StoredSHA256 {
+	data, err := o.readFile(ctx, m.DataKey())
+	if err == nil && (sumOf(data) != m.StoredSHA256 || int64(len(data)) != m.StoredBytes) {
 		err = fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
 	}
 	return m, data, err

@@ -1,10 +1,14 @@
 package archiver_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
@@ -35,20 +39,34 @@ func newRigWithSpool(t *testing.T) *rig {
 
 func TestADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	r := newRigWithSpool(t)
-	r.spoolChanges(3)
-	damaged := r.spoolChanges(3)[0]
-	fail(t, os.Truncate(damaged, 1))
-	for _, want := range []bool{true, false} {
-		r.events = nil
-		end := r.write(3)
-		if r.once(); r.reported("gap") != want || r.reported("saving a base") != want {
-			t.Errorf("%q; want a gap and a base: %t", r.events, want)
-		}
-		r.checkEnd(end)
+	for name, damage := range map[string]func(data, manifest string) error{
+		"truncated": func(data, _ string) error { return os.Truncate(data, 1) },
+		// On Linux, reading this file fails like a bad sector.
+		"unreadable": func(data, _ string) error { return errors.Join(os.Remove(data), os.Symlink("/proc/self/mem", data)) },
+		"a wrong number in the manifest": func(_, manifest string) error {
+			raw, err := os.ReadFile(manifest)
+			return errors.Join(err, os.WriteFile(manifest, regexp.MustCompile(`"events": *`).ReplaceAll(raw, []byte(`"events":1`)), 0o600))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRigWithSpool(t)
+			r.spoolChanges(3)
+			data := r.spoolChanges(3)[0]
+			manifest := strings.TrimSuffix(data, ".log.zst") + ".json"
+			fail(t, damage(data, manifest))
+			for _, want := range []bool{true, false} {
+				r.events = nil
+				end := r.write(3)
+				if r.once(); r.reported("gap in") != want || r.reported("saving a base") != want {
+					t.Errorf("%q; want a gap and a base: %t", r.events, want)
+				}
+				r.checkEnd(end)
+				_, err := os.Stat(manifest + ".damaged")
+				fail(t, err)
+			}
+		})
 	}
-	_, err := os.Stat(damaged + ".damaged")
-	fail(t, err)
 }
 
 func TestADamagedEndOfTheSpoolIsReadFromTheClusterAgain(t *testing.T) {
@@ -86,4 +104,24 @@ func TestTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 		t.Errorf("the new log was not continued: %q", r.events)
 	}
 	r.checkEnd(end)
+}
+
+func TestALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.spoolChanges(3)
+	fail(t, os.Remove(strings.TrimSuffix(r.spoolChanges(3)[0], ".log.zst")+".json"))
+	repo := &unreliable{Store: r.Repository}
+	repo.down.Store(true)
+	opts, reports := r.Options, 0
+	opts.Repository, opts.Observe = repo, func(archiver.Status) {
+		if reports++; reports == 80 { // one for each interval, so the first check of the archive is over
+			repo.down.Store(false)
+		}
+	}
+	opts.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
+	start(t, opts)
+	r.awaitReport("cannot be restored")
+	r.awaitReport("saved a base")
+	r.awaitArchived(r.write(1))
 }

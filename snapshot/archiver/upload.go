@@ -89,7 +89,7 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 	m, data, err := o.readSegment(ctx, key)
 	switch {
 	case errors.Is(err, store.ErrNotExist):
-		return o.removeUploaded(ctx, m, key)
+		return o.removeUploaded(ctx, m)
 	case err != nil:
 		return err
 	}
@@ -100,15 +100,13 @@ func (o *outbox) uploadOne(ctx context.Context, key string) error {
 		return err
 	}
 	o.stopped.Store(false)
-	if err := o.spool.Delete(ctx, m.DataKey()); err != nil {
-		return err
-	}
-	return o.spool.Delete(ctx, key)
+	o.remove(ctx, m)
+	return nil
 }
 
 // removeUploaded removes a manifest without data, which remains if a run was killed right after the upload. If the repository
 // lacks the changes, the data was lost.
-func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest, key string) error {
+func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest) error {
 	log := &archive.Log{Repository: o.Repository, ClusterID: m.ClusterID, Lineage: m.Lineage}
 	h, err := log.History(ctx, m.First-1, m.Last)
 	if err != nil {
@@ -117,7 +115,8 @@ func (o *outbox) removeUploaded(ctx context.Context, m *archive.Manifest, key st
 	if h.Broken != nil {
 		return fmt.Errorf("%s: %w: its data is missing in the spool and in the repository", m.Name, archive.ErrDamaged)
 	}
-	return o.spool.Delete(ctx, key)
+	o.remove(ctx, m)
+	return nil
 }
 
 // close uploads the spool once more, for a limited time. What is left is uploaded by the next run.

@@ -39,13 +39,20 @@ func (b *Backup) IsTrusted(ctx context.Context, repo store.Store) bool {
 
 // IsIntact reports whether the stored data can be read and matches the manifest. It needs no identity.
 func (b *Backup) IsIntact(ctx context.Context, repo store.Store) bool {
+	return b.CheckStored(ctx, repo) == nil
+}
+
+// CheckStored returns stream.ErrIncomplete if the stored data differs from the manifest, or the error of reading it.
+func (b *Backup) CheckStored(ctx context.Context, repo store.Store) error {
 	body, _, err := repo.Get(ctx, b.Key(b.Data))
 	if err != nil {
-		return false
+		return err
 	}
 	defer body.Close()
 	defer context.AfterFunc(ctx, func() { _ = body.Close() })() // ends the copy
 	stored := stream.NewCounted(body)
-	_, err = io.Copy(io.Discard, stored)
-	return err == nil && stored.Sum() == b.StoredSHA256
+	if _, err = io.Copy(io.Discard, stored); err == nil && stored.Sum() != b.StoredSHA256 {
+		return fmt.Errorf("read %s: %w: %w", b.Name, stream.ErrIncomplete, errOther)
+	}
+	return err
 }

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -172,7 +175,7 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 			v.proven = to
 		}
 	}
-	switch {
+	switch err = v.explainUndecodable(ctx, err, from, to); {
 	case err == nil:
 		link.Result = repository.ResultOK
 	case isLogFault(err):
@@ -182,6 +185,22 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	}
 	link.TookSeconds = v.opts.Now().Sub(start).Truncate(time.Millisecond).Seconds()
 	return link
+}
+
+// explainUndecodable returns the damage of a backup instead of an error that a damaged header causes, too. A backup can be nil.
+func (v *chainVerifier) explainUndecodable(ctx context.Context, err error, backups ...*repository.Backup) error {
+	if wrongKey := errors.Is(err, codec.ErrNoIdentity) && len(v.opts.Identities) > 0; !wrongKey && !errors.Is(err, zstd.ErrWindowSizeExceeded) {
+		return err
+	}
+	for _, b := range backups {
+		if b == nil {
+			continue
+		}
+		if damage := b.CheckStored(ctx, v.repo); IsDamage(damage) {
+			return damage
+		}
+	}
+	return err
 }
 
 // readToEnd reads the log after a backup. Unless the log before it has proven the backup, it also checks that a restore can continue it.

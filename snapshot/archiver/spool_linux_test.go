@@ -1,0 +1,24 @@
+package archiver_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// A filesystem becomes read-only after an error of its disk.
+func TestAReadOnlySpoolIsUploaded(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.spoolChanges(3)
+	dir := filepath.Dir(r.spoolChanges(3)[0])
+	if err := unix.Mount(dir, dir, "", unix.MS_BIND, ""); err != nil {
+		t.Skipf("SKIPPED: cannot mount the spool: %v", err)
+	}
+	t.Cleanup(func() { fail(t, unix.Unmount(dir, unix.MNT_DETACH)) })
+	fail(t, unix.Mount("", dir, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""))
+	end := r.write(3)
+	r.once()
+	r.checkComplete(r.bases()[0].Revision, end)
+}
