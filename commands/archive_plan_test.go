@@ -113,6 +113,25 @@ func TestAHistorySkipsTheLogOfAnotherHistory(t *testing.T) {
 	}
 }
 
+func TestAHistorySurvivesADamagedFirstBase(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	do(0, "snapshot archive DIR/ --once", "")
+	first, _ := filepath.Glob(dir + "/*/*.zst")
+	do(0, "put a 1", "") // revision 4
+	do(0, "snapshot save DIR/", "")
+	do(0, "snapshot archive DIR/ --once", "")
+	data, err := os.ReadFile(first[0])
+	if err == nil {
+		err = os.WriteFile(first[0], make([]byte, len(data)), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	do(4, "db history DIR/ a", `\n *4 `)
+}
+
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -32,7 +32,8 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	if err := repository.OneCluster(all); err != nil {
 		return cli.Usage(repository.AdviseCluster(err, r.from))
 	}
-	backups := withoutLogged(r.usable(all), found.Windows)
+	usable := r.usable(all)
+	backups := withoutLogged(slices.Clone(usable), found.Windows)
 	if len(backups) == 0 {
 		return cli.CannotTell(fmt.Errorf("%s has no usable backups", place.Repository))
 	}
@@ -40,6 +41,12 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	newest := r.readBackup(ctx, place, backups[last]) // it decides what the resource is
 	if last > 0 && ctx.Err() == nil {
 		r.readBetween(ctx, place, backups, r.readBackup(ctx, place, backups[0]), newest)
+	}
+	for _, b := range usable { // the log needs one readable backup, which says what the resource is
+		if r.unread-skipped >= len(backups) && !slices.Contains(backups, b) && ctx.Err() == nil {
+			backups = append(backups, b)
+			r.readBackup(ctx, place, b)
+		}
 	}
 	if err := r.readEarly(ctx, place, len(found.Windows) > 0); err != nil {
 		return err

@@ -49,7 +49,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 		e.backups = e.more()
 		e.ask(ctx, c, k.repo, m, heads(e.backups))
 	}
-	if len(k.logs[m.ClusterID]) > 0 && e.answers[first[0].Name].relation == unproven {
+	if len(k.logs[m.ClusterID]) > 0 && (len(heads(e.backups)) > 1 || e.answers[first[0].Name].relation == unproven) {
 		e.logged = k.loggedLineage(ctx, c, m)
 	}
 	e.forked = k.forkedLineages(ctx, c, m)

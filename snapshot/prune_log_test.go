@@ -62,6 +62,24 @@ func TestPruningKeepsTheLogOfKeptBackups(t *testing.T) {
 	}
 }
 
+// This log has no lock, so the last backup takes the lineage of the one before it, and joins that of the log.
+func TestPruningKeepsTheBaseOfAJoinedLog(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	l.saveTo(denying{l.repo, l.first.Name}, snapshot.SaveOptions{Now: time.Now})
+	l.write(3)
+	if last := l.save(); len(last.Joined) != 1 || last.Joined[0] != l.first.Lineage {
+		t.Fatalf("the last backup joins %q, want the lineage of the log", last.Joined)
+	}
+	end := l.write(3)
+	l.archive()
+	_, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
+	if _, value, restoreErr := l.restore(repository.Moment{Revision: end}); err != nil || restoreErr != nil || value != l.values[end] {
+		t.Errorf("after pruning (%v): %q, %v", err, value, restoreErr)
+	}
+}
+
 // By its own time, the second backup is older than the log that must be kept.
 func TestABackupWithAWrongTimeDoesNotShortenTheLog(t *testing.T) {
 	t.Parallel()

@@ -3,12 +3,14 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -213,4 +215,25 @@ func TestALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 	if fail(t, err); len(found.LostBases()) != 1 {
 		t.Errorf("the listing reports %q, want the lost base", found.LostBases())
 	}
+}
+
+func TestABaseKeepsTheLineageOfItsLog(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.write(3)
+	_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
+	fail(t, err)
+	end := r.write(3)
+	r.once()
+	all := r.bases()
+	if len(all) != 3 || all[1].Lineage == all[0].Lineage || all[2].Lineage != all[0].Lineage || r.reported("gap") {
+		t.Fatalf("want that only the second of three backups has its own lineage: %q", r.events)
+	}
+	r.checkComplete(all[0].Revision, end)
+}
+
+type writeOnly struct{ store.Store }
+
+func (writeOnly) Get(context.Context, string) (io.ReadCloser, int64, error) {
+	return nil, 0, store.ErrDenied
 }

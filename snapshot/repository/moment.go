@@ -143,7 +143,13 @@ func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*r
 		location += opts.Typed.Cluster + "/"
 	}
 	f := &routeFinder{location: location, Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
+	second := *f // find changes f
 	r, err := f.find(ctx, l, opts.LogOptional)
+	if isLatest(c.Name) && (errors.Is(err, archive.ErrGap) || errors.Is(err, archive.ErrTime) || errors.Is(err, ErrMoment)) {
+		if r := second.findWithoutStrays(ctx, l, opts.LogOptional); r != nil {
+			return r, nil
+		}
+	}
 	if err != nil && opts.LogOptional && m.RequiresLog() {
 		err = SuggestLatest(err, location)
 	}

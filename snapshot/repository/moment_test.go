@@ -405,3 +405,14 @@ func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
 		"a newer backup": {moment: atRevision(20), base: 20, change: func(l *timeline) { l.addBackups(50); orphaned(l) }},
 	})
 }
+
+func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
+	stray := func(l *timeline) { l.backup(32).Lineage = "own" }
+	checkMoments(t, map[string]momentCase{
+		"a later revision":    {moment: atRevision(35), base: 30, says: "ignoring", change: stray},
+		"an earlier revision": {moment: atRevision(25), base: 20, change: stray},
+		"a time":              {moment: during(35), base: 30, revision: 35, change: stray},
+		"another history":     {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
+		"newer than the log":  {moment: atRevision(35), err: repository.ErrMoment, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+	})
+}

@@ -49,6 +49,26 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 	return d.keepBeforeGap(all, isOld, upTo), context.Cause(ctx)
 }
 
+// keepBaseOfJoinedLog keeps the last base of the newest log if that has a joined lineage. Later backups cannot replace this base,
+// because a log is only applied to backups of its own lineage.
+func (d *decider) keepBaseOfJoinedLog(ctx context.Context, cluster string) error {
+	if len(d.joined) == 0 {
+		return nil
+	}
+	end := archive.Beyond(ctx, d.Repo, cluster, d.Logs[cluster], 0)
+	if end == nil || !slices.Contains(d.joined, end.Lineage) {
+		return nil
+	}
+	all, err := d.Backups(ctx)
+	for _, b := range slices.Backward(all) {
+		if b.Lineage == end.Lineage && b.Good() {
+			d.keepFor("the last base of the log", b.Name)
+			break
+		}
+	}
+	return err
+}
+
 // keepNewBases keeps the bases that an archiver has saved after a time, and that are in no window. Their log may be on its way.
 func (d *decider) keepNewBases(windows []archive.Window, since time.Time) {
 	for _, decision := range d.decisions {
@@ -111,7 +131,10 @@ func (d *decider) keepBeforeGap(all []*repository.Backup, isOld func(*repository
 
 // keepForLog keeps the backups with these names.
 func (d *decider) keepForLog(names ...string) {
-	reason := "needed by the log of the last " + output.Duration(d.Log)
+	d.keepFor("needed by the log of the last "+output.Duration(d.Log), names...)
+}
+
+func (d *decider) keepFor(reason string, names ...string) {
 	for _, decision := range d.decisions {
 		if slices.Contains(names, decision.Backup.Name) && !slices.Contains(decision.Reasons, reason) {
 			if !decision.Keep {
