@@ -88,14 +88,14 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	if err != nil {
 		return removed, err
 	}
-	var damaged []error // a failure in one hour does not stop the other hours
+	damaged := &MergeError{Last: make(map[string]int64)} // a failure in one hour does not stop the other hours
 	for _, group := range hoursOf(newLinker(all, nil, 0, End).all, now) {
 		lock, stays, err := l.lockOf(ctx, group, now)
 		if err == nil && !stays {
 			err = l.storePack(ctx, group, run, lock)
 		}
 		if IsDamage(err) || errors.Is(err, store.ErrNotExist) {
-			damaged = append(damaged, err)
+			damaged.add(err, group[len(group)-1])
 			continue
 		}
 		if err != nil {
@@ -109,7 +109,22 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 			return removed, err
 		}
 	}
-	return removed, errors.Join(damaged...)
+	if damaged.error != nil {
+		return removed, damaged
+	}
+	return removed, nil
+}
+
+// MergeError means that some hours were not merged, because their data is damaged or missing.
+type MergeError struct {
+	error
+	Last map[string]int64 // the last revision of these hours, by lineage
+}
+
+func (e *MergeError) Unwrap() error { return e.error }
+
+func (e *MergeError) add(err error, last *Manifest) {
+	e.error, e.Last[last.Lineage] = errors.Join(e.error, err), max(e.Last[last.Lineage], last.Last)
 }
 
 // hoursOf returns the segments that can be merged: those of one hour that is over, which continue each other.

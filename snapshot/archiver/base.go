@@ -277,6 +277,10 @@ func (a *archiver) merge(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		a.warn("merge the log: %v", err)
 	}
+	base := a.state.latestBase()
+	if damaged, ok := errors.AsType[*archive.MergeError](err); ok && base != nil && damaged.Last[lineage] >= revisionOf(base) {
+		a.state.renew("the log after the last base may be damaged")
+	}
 	if removed > 0 { // a reader needs the manifest of a pack that overlaps a segment
 		a.requestIndex()
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // outbox stores segments in the repository. With a spool, they wait there until the repository has
@@ -53,7 +54,7 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		return o, nil
 	}
 	// A spool may only be uploaded to the repository for which it was written.
-	sum := sha256.Sum256([]byte(a.Repository.URL()))
+	sum := sha256.Sum256([]byte(repository.PlaceOf(a.Repository)))
 	dir := filepath.Join(a.Spool, hex.EncodeToString(sum[:4]))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open the spool: %w", err)
@@ -75,6 +76,7 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 	if err := o.sweep(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
+	o.reportOtherSpools()
 	if o.dropDamagedEnd(ctx); len(o.queued) > 0 {
 		a.note("the spool contains %s from an earlier run; uploading", output.Count(len(o.queued), "segment"))
 		o.wake <- struct{}{}

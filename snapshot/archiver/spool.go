@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -78,6 +80,16 @@ func (o *outbox) sweep(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// reportOtherSpools warns of segments that were spooled for another location. The repository may have been moved or renamed since.
+func (o *outbox) reportOtherSpools() {
+	all, _ := fs.Glob(os.DirFS(o.Spool), "*/*/log/*"+manifestSuffix) // the pattern is valid
+	others := slices.DeleteFunc(all, func(file string) bool { return strings.HasPrefix(file, filepath.Base(o.dir)+"/") })
+	if len(others) > 0 {
+		o.warn("the spool %s also contains %s for another repository; to upload them, run snapshot archive with that repository",
+			o.Spool, output.Count(len(others), "segment"))
+	}
 }
 
 // list returns the keys of the manifests in the spool, in the order of their revisions.

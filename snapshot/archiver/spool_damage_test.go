@@ -7,7 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
@@ -124,4 +126,44 @@ func TestALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
 	r.awaitReport("cannot be restored")
 	r.awaitReport("saved a base")
 	r.awaitArchived(r.write(1))
+}
+
+func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	folder := r.Repository.URL()
+	r.spoolChanges(3)
+	r.Repository = store.NewFolder(t.TempDir())
+	if archiver.UploadSpool(t.Context(), r.Options); !r.reported("for another repository") || r.reported("uploading") {
+		t.Errorf("%q; want only a warning", r.events)
+	}
+	here, err := os.Getwd()
+	fail(t, err)
+	relative, err := filepath.Rel(here, folder)
+	fail(t, err)
+	r.Repository = store.NewFolder(relative)
+	if archiver.UploadSpool(t.Context(), r.Options); !r.reported("uploading") {
+		t.Errorf("%q; want an upload", r.events)
+	}
+}
+
+func TestDamageThatAMergeFindsCausesOneBase(t *testing.T) {
+	t.Parallel()
+	r, now := newRig(t, 1), time.Now().Truncate(time.Hour).Add(-2*time.Hour)
+	behind := time.Since(now)
+	r.Repository, r.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(-behind) }
+	for range 5 {
+		r.write(2)
+		r.once()
+	}
+	m := r.segments()[1]
+	fail(t, os.WriteFile(r.Repository.URL()+m.DataKey(), make([]byte, m.StoredBytes), 0o600))
+	r.Save.Now = time.Now
+	for range 2 {
+		end := r.write(2)
+		if r.once(); len(r.bases()) != 2 {
+			t.Errorf("want 2 bases: %q", r.events)
+		}
+		r.checkEnd(end)
+	}
 }
