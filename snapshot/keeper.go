@@ -209,7 +209,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	}
 	if err == nil {
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
-			saved.logged = k.opts.Continues(saved.logged)
+			saved.logged, saved.lastBase = k.opts.Continues(saved.logged), k.opts.LastBase
 		}
 		saved.apart = k.contradictingLogs(ctx, m)
 		err = saved.setLineage(k.earlier)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -230,6 +231,27 @@ func TestABaseKeepsTheLineageOfItsLog(t *testing.T) {
 		t.Fatalf("want that only the second of three backups has its own lineage: %q", r.events)
 	}
 	r.checkComplete(all[0].Revision, end)
+}
+
+func TestManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	var ahead atomic.Int64
+	opts := r.Options
+	opts.Repository, opts.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	start(t, opts)
+	r.awaitLog()
+	const others = 10 // more than a save compares
+	for range others {
+		r.write(1)
+		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
+		fail(t, err)
+	}
+	ahead.Store(int64(archiver.DefaultBaseEvery))
+	etcdtest.Until(t, "the next base", func(context.Context) bool { return len(r.bases()) > 1+others })
+	if all := r.bases(); all[1+others].Lineage != all[0].Lineage {
+		t.Error("the next base has another lineage than the log")
+	}
 }
 
 type writeOnly struct{ store.Store }
