@@ -112,7 +112,7 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 		return nil
 	}
 	if newest != nil {
-		if err := a.out.protect(ctx, newest); err != nil {
+		if err := a.out.protectListed(ctx, newest); err != nil {
 			return err
 		}
 	}

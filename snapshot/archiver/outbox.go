@@ -153,11 +153,26 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state.isActive() { // another run may have these revisions, too
 		o.requestIndex()
 	}
-	return o.protect(ctx, m)
+	keys := []string{m.DataKey(), m.Key()} // a listing may not show them yet
+	if repository.IsSigning(o.Repository) {
+		keys = append(keys, m.Key()+repository.SignatureSuffix)
+	}
+	return o.protect(ctx, m, keys...)
 }
 
-// protect locks the objects of a segment in the repository, if requested.
-func (o *outbox) protect(ctx context.Context, m *archive.Manifest) error {
+// protectListed is protect for a segment of an earlier run, which may lack a signature, or still be in the spool.
+func (o *outbox) protectListed(ctx context.Context, m *archive.Manifest) error {
+	objects, err := o.Repository.List(ctx, archive.Folder(m.ClusterID)+m.Name+".")
+	for _, object := range objects {
+		if err := o.protect(ctx, m, object.Key); err != nil {
+			return err
+		}
+	}
+	return lockError(ctx, "log segment "+m.Name, err)
+}
+
+// protect locks objects of a segment in the repository, if requested.
+func (o *outbox) protect(ctx context.Context, m *archive.Manifest, keys ...string) error {
 	if o.Protect == nil {
 		return nil
 	}
@@ -165,11 +180,10 @@ func (o *outbox) protect(ctx context.Context, m *archive.Manifest) error {
 	if lock == (store.Lock{}) {
 		return nil
 	}
-	objects, err := o.Repository.List(ctx, archive.Folder(m.ClusterID)+m.Name+".") // with the signature, if there is one
-	for _, object := range objects {
-		if err == nil {
-			err = o.Repository.SetLock(ctx, object.Key, lock)
+	for _, key := range keys {
+		if err := o.Repository.SetLock(ctx, key, lock); err != nil {
+			return lockError(ctx, "log segment "+m.Name, err)
 		}
 	}
-	return lockError(ctx, "log segment "+m.Name, err)
+	return nil
 }

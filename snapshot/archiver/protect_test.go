@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -178,4 +179,22 @@ func TestAPartlyLockedBaseIsReplaced(t *testing.T) {
 	if r.once(); len(r.bases()) != 2 {
 		t.Errorf("no new base was saved: %q", r.events)
 	}
+}
+
+func TestASegmentIsLockedBeforeItIsListed(t *testing.T) {
+	t.Parallel()
+	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
+	r.useBucket(server, server.LockedBucket(t))
+	opts := r.Options
+	opts.Repository, opts.Protect = neverListed{r.Repository}, protectFor(time.Hour)
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = archiver.Run(ctx, opts) }) // may fail, because it does not find its bases
+	r.awaitLog()
+	etcdtest.Until(t, "a lock", func(ctx context.Context) bool {
+		lock, err := r.Repository.Locked(ctx, r.segments()[0].Key())
+		return err == nil && !lock.Until.IsZero()
+	})
 }

@@ -87,8 +87,8 @@ func (o *outbox) reportOtherSpools() {
 	all, _ := fs.Glob(os.DirFS(o.Spool), "*/*/log/*"+manifestSuffix) // the pattern is valid
 	others := slices.DeleteFunc(all, func(file string) bool { return strings.HasPrefix(file, filepath.Base(o.dir)+"/") })
 	if len(others) > 0 {
-		o.warn("the spool %s also contains %s for another repository; to upload them, run snapshot archive with that repository",
-			o.Spool, output.Count(len(others), "segment"))
+		o.warn("the spool also contains %s for another repository, such as %s; to upload them, run snapshot archive with that repository",
+			output.Count(len(others), "segment"), filepath.Join(o.Spool, others[0]))
 	}
 }
 

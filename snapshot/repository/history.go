@@ -120,9 +120,11 @@ func (f *routeFinder) findWithoutStrays(ctx context.Context, listed *Listing, lo
 	if end == nil || end.NewestMark() == nil {
 		return nil
 	}
+	log := &archive.Log{Repository: f.Repo, ClusterID: end.ClusterID, Lineage: end.Lineage}
+	until := completeUntil(end.NewestMark(), end.Last, log.LastIdle(ctx)).To
 	strays := make(map[string]bool)
 	for _, b := range all {
-		strays[b.Name] = b.Good() && !b.IsFromArchiver() && b.Lineage != end.Lineage && !slices.Contains(b.Apart, end.Lineage) && end.NewestMark().To.After(b.CreatedAt)
+		strays[b.Name] = b.Good() && !b.IsFromArchiver() && b.Lineage != end.Lineage && !slices.Contains(b.Apart, end.Lineage) && until.After(b.CreatedAt)
 	}
 	rest := *f.Listing
 	rest.Manifests = slices.DeleteFunc(slices.Clone(rest.Manifests), func(o Object) bool { return strays[o.Base] })

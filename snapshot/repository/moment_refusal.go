@@ -50,6 +50,8 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		}
 		if w.Lineage != windows[len(windows)-1].Lineage || lost != nil && lost.Schema != 0 && w.Lineage != lost.Lineage {
 			text += detail + "an earlier history: select a time, or the backup " + ShortID(w.Bases[0])
+		} else if f.lineage != "" && w.Lineage != f.lineage {
+			text += detail + "another lineage: select the backup " + ShortID(w.Bases[0])
 		}
 	}
 	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !last.EndInDoubt && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {

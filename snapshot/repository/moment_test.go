@@ -413,6 +413,7 @@ func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
 		"an earlier revision": {moment: atRevision(25), base: 20, change: stray},
 		"a time":              {moment: during(35), base: 30, revision: 35, change: stray},
 		"another history":     {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
-		"newer than the log":  {moment: atRevision(35), err: repository.ErrMoment, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+		"newer than the log":  {moment: atRevision(35), err: repository.ErrMoment, says: "select the backup", change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+		"a quiet cluster":     {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},
 	})
 }
