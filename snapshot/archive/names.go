@@ -81,6 +81,11 @@ func spansIn(lineage string, all []*span) []*span {
 	return slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return s.tag != tag })
 }
 
+// HasLineage reports whether a listing contains a segment or a pack of a lineage.
+func HasLineage(clusterID string, objects []store.Object, lineage string) bool {
+	return len(spansIn(lineage, spansOf(clusterID, objects))) > 0
+}
+
 // withoutMerged removes the segments that are also in a pack of their own run, as during a merge.
 func withoutMerged(all []*span) []*span {
 	packs := slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return !s.packed || !s.listed })

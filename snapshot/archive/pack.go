@@ -232,7 +232,9 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 		if stays {
 			return removed, err
 		}
-		if err := l.checkPack(ctx, segments[0].pack, segments); err != nil {
+		if err := l.checkPack(ctx, segments[0].pack, segments); IsDamage(err) { // readers prefer the pack
+			return removed, &MergeError{err, map[string]int64{segments[0].Lineage: p.last}}
+		} else if err != nil {
 			return removed, err
 		}
 		if err := l.lockPack(ctx, segments[0].pack, lock); err != nil {

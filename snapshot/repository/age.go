@@ -89,8 +89,12 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 			return nil, err
 		}
 		unread = append(unread, unreadToo...)
-		if f.readLogEnd(ctx, l, all, newest); f.LogRevision > 0 {
-			good = append(good, dated{newest.Name, f.LogEnd})
+		bases, base := all, l.baseBehindStrays(ctx, newest)
+		if base != newest {
+			bases = []*Backup{base}
+		}
+		if f.readLogEnd(ctx, l, bases, base); f.LogRevision > 0 {
+			good = append(good, dated{base.Name, f.LogEnd})
 		}
 	}
 	f.Notes = append(f.Notes, behind...)

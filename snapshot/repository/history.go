@@ -108,38 +108,6 @@ func (f *routeFinder) baseOfNewestLog(ctx context.Context, latest *Backup) (_ *B
 	return nil, f.refuse(ctx, fmt.Errorf("%w: segment %s is newer than backup %s, but its lineage has no usable backup", ErrBase, end.Name, latest.Name))
 }
 
-// findWithoutStrays is find without the backups that have begun a lineage beside a running archiver, for example because
-// they could not read the earlier ones. It returns nil if that does not help.
-func (f *routeFinder) findWithoutStrays(ctx context.Context, listed *Listing, logOptional bool) *route {
-	all, _ := f.Backups(ctx) // the first attempt has an error for the user
-	latest, _ := NewestGood(all, f.choice.AnyQuorum)
-	if latest == nil {
-		return nil
-	}
-	end := archive.Beyond(ctx, f.Repo, latest.ClusterID, f.Logs[latest.ClusterID], 0)
-	if end == nil || end.NewestMark() == nil {
-		return nil
-	}
-	log := &archive.Log{Repository: f.Repo, ClusterID: end.ClusterID, Lineage: end.Lineage}
-	until := completeUntil(end.NewestMark(), end.Last, log.LastIdle(ctx)).To
-	strays := make(map[string]bool)
-	for _, b := range all {
-		strays[b.Name] = b.Good() && !b.IsFromArchiver() && b.Lineage != end.Lineage && !slices.Contains(b.Apart, end.Lineage) && until.After(b.CreatedAt)
-	}
-	rest := *f.Listing
-	rest.Manifests = slices.DeleteFunc(slices.Clone(rest.Manifests), func(o Object) bool { return strays[o.Base] })
-	if len(rest.Manifests) == len(f.Manifests) {
-		return nil
-	}
-	f.Listing = &rest
-	r, _ := f.find(ctx, listed, logOptional)
-	if r == nil || r.base.Lineage != end.Lineage {
-		return nil
-	}
-	r.noteDoubt("ignoring the backups of other lineages, because the log is newer")
-	return r
-}
-
 // noteUnconnected adds a note if the log does not lead from the base of a route to the latest backup.
 func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	latest := r.base

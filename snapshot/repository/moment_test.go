@@ -316,8 +316,12 @@ func TestTheLogCountsForTheAge(t *testing.T) {
 		"older backups are not read": {func(l *timeline) { l.failToRead(20) }, 40, ""},
 		"idle since its end":         {func(l *timeline) { l.idleUntil(55) }, 55, ""},
 		"a gap after the backup":     {func(l *timeline) { l.loseSegments(31) }, 30, "revisions 31 to 40 cannot be restored"},
-		"a log of another lineage":   {func(l *timeline) { l.backup(30).Lineage = "new" }, 30, ""},
-		"an unreadable end":          {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the log could not be read"},
+		"a log of another lineage":   {func(l *timeline) { l.backup(30).Lineage = "new" }, 40, ""}, // as for @end
+		"a log of another history": {func(l *timeline) {
+			b := l.backup(35)
+			b.Lineage, b.Apart, b.Supersedes = "new", []string{"l"}, []string{"l"}
+		}, 35, ""},
+		"an unreadable end": {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the log could not be read"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newTimeline(t)
