@@ -132,6 +132,27 @@ func TestAHistorySurvivesADamagedFirstBase(t *testing.T) {
 	do(4, "db history DIR/ a", `\n *4 `)
 }
 
+func TestAHistoryUpToAMomentReadsTheEarlierLog(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	write := func() {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/ --once", "")
+	}
+	for range 3 { // the revisions 2, 5 and 8
+		write()
+	}
+	do(0, "compaction --physical --yes 8", "")
+	do(0, "snapshot save DIR/", "")
+	write()
+	write()
+	do(0, "del --yes a", "") // revision 17
+	write()
+	if out := do(0, "db history DIR/@14 a", `(?s)\n *2 .*\n *5 .*\n *8 .*\n *11 .*\n *14 `); regexp.MustCompile(`missing|\n *17 `).MatchString(out) {
+		t.Errorf("want exactly the revisions up to 14:\n%s", out)
+	}
+}
+
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

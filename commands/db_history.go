@@ -77,7 +77,7 @@ func runDBHistory(ctx context.Context, a *app.App, o *kubeHistoryOptions, source
 	if len(events) == 0 {
 		err := fmt.Errorf("key %q was not found in %s", key, source)
 		if r.hasLog {
-			err = hint.With(err, "show the changes of all keys that begin with it:%s", hint.Command("etcdkit", "db", "history", source, key, "--prefix"))
+			err = hint.With(err, "show the changes of all keys that begin with it:%s", hint.Command("etcdkit", "db", "history", o.from, key, "--prefix"))
 		}
 		return r.orIncomplete(hint.With(err, "list the keys:%s", hint.Command("etcdkit", "db", "keys", source)))
 	}

@@ -195,7 +195,7 @@ func (r *historyReader) readAll(ctx context.Context) (err error) {
 			return cli.Usagef("--wal-dir requires a data directory in --from")
 		}
 	}
-	_, moment, err := utl.SplitMoment(r.from, r.app.Now())
+	repo, moment, err := utl.SplitMoment(r.from, r.app.Now())
 	if err != nil {
 		return err
 	}
@@ -208,8 +208,11 @@ func (r *historyReader) readAll(ctx context.Context) (err error) {
 			return r.readBackups(ctx, place)
 		}
 	}
-	_, err = r.read(ctx, r.from)
-	return err
+	if _, err = r.read(ctx, r.from); err != nil || r.replayed == nil || place.Name != "" {
+		return err
+	}
+	r.from = repo // hints add their own moment
+	return r.readWindowBefore(ctx, r.replayed)
 }
 
 // place returns where the object was expected, for messages.

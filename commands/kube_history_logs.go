@@ -61,6 +61,33 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 	return nil
 }
 
+// readWindowBefore adds the revisions and times in the log before a moment, back to the last gap. Only this part has certainly
+// the same history.
+func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository.Opened) error {
+	place := repository.ParsePlace(r.from)
+	repo, err := r.existing(ctx, r.app, place.Repository)
+	if err != nil {
+		return unreachable(err)
+	}
+	found, err := repository.ReadContents(ctx, repo, moment.Manifest.ClusterID)
+	if err != nil {
+		r.app.Warn("changes may be missing: %v", err)
+		r.unread++
+		return context.Cause(ctx)
+	}
+	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
+	if i < 0 {
+		return nil
+	}
+	w := found.Windows[i]
+	w.Last, w.BrokenUpTo = min(w.Last, moment.Revision), 0
+	first := slices.DeleteFunc(found.Backups, func(b *repository.Backup) bool { return b.Name != w.Bases[0] })
+	if r.revision = 0; w.Bases[0] != moment.Manifest.Name { // all its revisions are earlier
+		r.readBackup(ctx, place, first[0])
+	}
+	return errors.Join(r.readLogs(ctx, repo, &repository.Contents{Backups: first, Windows: []archive.Window{w}}), context.Cause(ctx))
+}
+
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change
 // in the others. A broken log is reported and counted.
 func (r *historyReader) windowsOf(found *repository.Contents) (windows []archive.Window) {

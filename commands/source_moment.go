@@ -72,6 +72,9 @@ func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repositor
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
+	if backup.Changes != nil {
+		f.replayed = backup
+	}
 	_, _ = pastFolders().Sweep(f.scratch) // a killed run leaves decrypted data; New reports an unusable folder
 	folder, err := pastFolders().New(f.scratch)
 	if err != nil {
