@@ -34,7 +34,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		return at, err
 	}
 	seen := archive.NewSequence(last)
-	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}
+	opts := pagesWith(last, archive.End)
 	err = mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, archive.End) },
 		func(some []*mvccdb.Record) error {
 			n := 0
@@ -85,7 +85,7 @@ func (p Position) DiffersIn(ctx context.Context, db *mvccdb.DB) bool {
 func (p Position) lastTransactionIn(ctx context.Context, db *mvccdb.DB) (*archive.Sequence, error) {
 	last := p.First - 1
 	seen := archive.NewSequence(last)
-	return seen, mvccdb.Scan(ctx, db, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}},
+	return seen, mvccdb.Scan(ctx, db, pagesWith(last, last),
 		func(b *mvccdb.Batch) ([]*mvccdb.Record, error) { return recordsIn(b, last, last) },
 		func(some []*mvccdb.Record) error {
 			for _, r := range some {
@@ -103,6 +103,11 @@ func (p Position) compare(seen *archive.Sequence) error {
 		return fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, p.First-1)
 	}
 	return nil
+}
+
+// pagesWith limits a scan to the pages that may have the changes from one revision up to another.
+func pagesWith(first, last int64) mvccdb.Options {
+	return mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Revisions: []mvccdb.RevisionRange{{First: first, Last: last}}}
 }
 
 // recordsIn copies the records of a batch from one revision up to another.
