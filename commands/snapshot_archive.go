@@ -83,6 +83,9 @@ configuration; 5 with --once, another run archives the cluster.`,
 
 func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args []string) error {
 	a.SaveMemory()
+	if a.LowerPriority != nil { // a base would otherwise take half a core from etcd or its clients
+		a.LowerPriority()
+	}
 	target, err := f.orDefault(a, args)
 	if err != nil {
 		return err

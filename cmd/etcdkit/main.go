@@ -17,6 +17,6 @@ import (
 
 func main() {
 	env := cli.System()
-	env.GRPCLog, env.GCPercent = grpclog.SetLoggerV2, start.SetGCPercent
+	env.GRPCLog, env.GCPercent, env.LowerPriority = grpclog.SetLoggerV2, start.SetGCPercent, cli.LowerPriority
 	os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 }

@@ -43,6 +43,8 @@ type Env struct {
 	// GCPercent sets how much garbage may pile up, as debug.SetGCPercent does. It is
 	// global to the process, too, and nil in tests.
 	GCPercent func(percent int) int
+	// LowerPriority is the function of the same name. It is also nil in tests.
+	LowerPriority func()
 
 	ending context.Context // of EndOn
 }

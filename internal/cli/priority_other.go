@@ -1,0 +1,6 @@
+//go:build !linux
+
+package cli
+
+// LowerPriority only has an effect on Linux.
+func LowerPriority() {}
