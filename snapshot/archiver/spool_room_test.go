@@ -100,7 +100,13 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 			r := newRig(t, 1)
 			repo := &unreliable{Store: r.Repository}
 			r.Repository, r.Spool, r.MaxSpool = repo, t.TempDir(), 10_000
-			start(t, r.Options)
+			ended := make(chan error, 1)
+			go func() { ended <- archiver.Run(t.Context(), r.Options) }()
+			t.Cleanup(func() {
+				if err := <-ended; !errors.Is(err, archiver.ErrNoBase) { // the test does not wait until no base is due
+					fail(t, err)
+				}
+			})
 			r.awaitLog()
 			repo.down.Store(true)
 			etcdtest.Until(t, "a full spool", func(context.Context) bool { r.write(5); return r.reported("the spool is full") })
