@@ -74,7 +74,7 @@ func (f *Follower) interval() time.Duration {
 // stores what it has received, and returns the new end of the log. After a failed connection,
 // the caller can call Follow again with this end. ErrCompacted and ErrHistory are final.
 func (f *Follower) Follow(ctx context.Context, at Position) (Position, error) {
-	w, err := f.openWatch(ctx, at)
+	w, err := f.openWatch(ctx, at, at.LastTransaction != "")
 	if err != nil {
 		return at, err
 	}

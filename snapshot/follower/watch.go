@@ -43,12 +43,12 @@ type Watch struct {
 // WatchFrom starts a watch at the present revision of a cluster, before a base is saved. Join and FollowWatch continue the log
 // after this base. The caller must close the watch.
 func (f *Follower) WatchFrom(ctx context.Context, clusterID string, revision int64) (*Watch, error) {
-	return f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision}})
+	return f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision + 1}}, true)
 }
 
-// openWatch checks the cluster and starts a watch at a position. If the last transaction of the log is known, the watch
-// begins with it.
-func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
+// openWatch checks the cluster and starts a watch at a position. If withLast is set, the watch begins with the
+// transaction before this position.
+func (f *Follower) openWatch(ctx context.Context, at Position, withLast bool) (*Watch, error) {
 	member, err := at.checkCluster(ctx, f.Client)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
 		clusterID: at.ClusterID, member: member, from: at.First, maxBacklog: f.MaxBacklog, queue: newQueue(f.Temp, f.MaxTemp),
 		answered: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
-	if at.LastTransaction != "" {
+	if withLast {
 		w.from--
 	}
 	ctx, w.cancel = context.WithCancelCause(clientv3.WithRequireLeader(ctx))
@@ -73,7 +73,7 @@ func (f *Follower) openWatch(ctx context.Context, at Position) (*Watch, error) {
 	}
 	go func() {
 		defer close(w.ended)
-		w.cancel(w.fillQueue())
+		w.cancel(w.fillQueue(ctx, &tearGuard{client: f.Client, first: at.First, next: w.from, behind: true}))
 		w.queue.end(context.Cause(ctx))
 	}()
 	if err := w.ping(); err != nil { // a proxy answers this request itself
@@ -95,7 +95,7 @@ func (w *Watch) Close() {
 }
 
 // fillQueue adds the responses of the member to the queue until an error occurs.
-func (w *Watch) fillQueue() error {
+func (w *Watch) fillQueue(ctx context.Context, guard *tearGuard) error {
 	for first := true; ; first = false {
 		r, err := w.stream.Recv()
 		w.broken.Store(err != nil && status.Code(err) != codes.Canceled)
@@ -120,6 +120,9 @@ func (w *Watch) fillQueue() error {
 		}
 		if len(r.GetEvents()) == 0 {
 			continue
+		}
+		if err := guard.check(ctx, r); err != nil {
+			return err
 		}
 		if err := w.queue.push(r); err != nil {
 			return fmt.Errorf("%w: buffer changes for upload: %w", ErrBacklog, err)
@@ -234,9 +237,7 @@ func (w *Watch) Complete(ctx context.Context, p Position) Position {
 // WithLastTransaction completes the position after a new backup with its last transaction, if the cluster
 // returns this transaction before ctx is done.
 func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
-	before := p
-	before.First--
-	if w, err := (&Follower{Client: c}).openWatch(ctx, before); err == nil {
+	if w, err := (&Follower{Client: c}).openWatch(ctx, p, true); err == nil {
 		defer w.Close()
 		_, _ = w.seek(ctx, c, &p) // after an error, p is unchanged
 	}
@@ -250,7 +251,7 @@ func (p Position) Check(ctx context.Context, c Client) (err error) {
 			return err
 		}
 	}
-	w, err := (&Follower{Client: c}).openWatch(ctx, p)
+	w, err := (&Follower{Client: c}).openWatch(ctx, p, p.LastTransaction != "")
 	if err != nil {
 		return err
 	}
