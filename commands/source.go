@@ -47,7 +47,7 @@ type sourceFlags struct {
 	revision int64 // that the command reads, 0 for the newest one
 	// pinned is REPO/@REVISION after a moment was opened. Hints use it, because 5m or end would select another state later.
 	pinned    string
-	replayed  *repository.Opened // the last base to which a log was applied; it is closed
+	replayed  *repository.Opened // the last backup from which a moment was rebuilt; it is closed
 	ignoreLog bool               // a repository means its latest backup
 }
 

@@ -72,7 +72,7 @@ func (f *sourceFlags) rebuild(ctx context.Context, a *app.App, backup *repositor
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
-	if backup.Changes != nil {
+	if backup.Manifest != nil && backup.Stored != "" {
 		f.replayed = backup
 	}
 	_, _ = pastFolders().Sweep(f.scratch) // a killed run leaves decrypted data; New reports an unusable folder

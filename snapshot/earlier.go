@@ -3,6 +3,7 @@ package snapshot
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -103,7 +104,7 @@ func (k *keeper) forkedLineages(ctx context.Context, c *candidate, m *repository
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for _, end := range archive.EndsBeyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], m.EarliestRevision()-follower.SafeBacklog) {
+	for _, end := range k.logEnds(ctx, m.ClusterID, m.EarliestRevision()-follower.SafeBacklog) {
 		if errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
 			lineages = append(lineages, end.Lineage)
 		}
@@ -122,24 +123,56 @@ func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) 
 		return lineages
 	}
 	// The listing is older than the snapshot, so in one history it contains no later revision.
-	for _, later := range archive.EndsBeyond(ctx, k.repo, m.ClusterID, k.logs[m.ClusterID], max(m.LatestRevision(), m.RevisionBefore)) {
+	for _, later := range k.logEnds(ctx, m.ClusterID, max(m.LatestRevision(), m.RevisionBefore)) {
 		lineages = append(lineages, later.Lineage)
 	}
 	return lineages
 }
 
+// logEnds returns the ends of the logs that go beyond a revision. An unreadable log must not prevent a backup, so it only causes a warning.
+func (k *keeper) logEnds(ctx context.Context, cluster string, revision int64) []*archive.Manifest {
+	ends, err := archive.EndsBeyond(ctx, k.repo, cluster, k.logs[cluster], revision)
+	if err != nil && k.earlier.err == nil {
+		if text := "cannot check whether the cluster was rolled back: " + err.Error(); !slices.Contains(k.warnings, text) {
+			k.warnings = append(k.warnings, text)
+		}
+	}
+	return ends
+}
+
 // recentLineages reads more of the newest backups than a save usually needs.
 func (k *keeper) recentLineages(ctx context.Context, cluster string) []*repository.Backup {
 	const enough = 4 * repository.Readers
+	return k.readUntil(ctx, cluster, func(all []*repository.Backup) bool { return len(all) >= enough })
+}
+
+// readUntil reads the newest backups until there are enough. It returns nil after a failure.
+func (k *keeper) readUntil(ctx context.Context, cluster string, enough func([]*repository.Backup) bool) []*repository.Backup {
 	l, err := repository.ReadListing(ctx, k.repo, cluster)
 	if err != nil {
 		return nil
 	}
-	all, err := l.Newest(ctx, repository.Readers, func(all []*repository.Backup) bool { return len(all) >= enough })
+	all, err := l.Newest(ctx, repository.Readers, enough)
 	if err != nil {
 		return nil
 	}
 	return all
+}
+
+// hiddenBase returns the last backup in the lineage of a log, if backups with lineages of their own hide it. It returns nil
+// if one of them has found another history. lineage can be "".
+func (k *keeper) hiddenBase(ctx context.Context, cluster, lineage string) *repository.Backup {
+	decides := func(b *repository.Backup) bool {
+		return namesItsCluster(b) && (b.Lineage == lineage || slices.Contains(b.Apart, lineage))
+	}
+	if lineage == "" || slices.ContainsFunc(heads(k.earlier.backups), decides) {
+		return nil
+	}
+	all := k.readUntil(ctx, cluster, func(all []*repository.Backup) bool { return slices.ContainsFunc(all, decides) })
+	if all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !decides(b) }); len(all) == 0 || all[len(all)-1].Lineage != lineage {
+		return nil
+	}
+	return all[len(all)-1]
 }
 
 // named reads one backup by its name. It returns nil if the backup is not good or cannot be

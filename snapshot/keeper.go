@@ -209,8 +209,9 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	}
 	if err == nil {
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
-			saved.logged, saved.lastBase = k.opts.Continues(saved.logged), k.opts.LastBase
+			saved.logged = k.opts.Continues(saved.logged)
 		}
+		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)
 		saved.apart = k.contradictingLogs(ctx, m)
 		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
@@ -248,12 +249,7 @@ func LockBackup(ctx context.Context, repo store.Store, m *repository.Manifest, l
 
 // objectsOf returns the keys of a backup's objects in the order in which they are stored.
 func objectsOf(repo store.Store, m *repository.Manifest) []string {
-	manifest := m.ClusterID + "/" + m.Name + repository.ManifestSuffix
-	keys := []string{m.ClusterID + "/" + m.Data, manifest}
-	if repository.IsSigning(repo) {
-		keys = slices.Insert(keys, 1, manifest+repository.SignatureSuffix)
-	}
-	return keys
+	return repository.StoredKeys(repo, m.ClusterID+"/"+m.Data, m.ClusterID+"/"+m.Name+repository.ManifestSuffix)
 }
 
 // ErrNotStored means that an object is missing or incomplete although the store had

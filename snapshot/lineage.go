@@ -88,7 +88,11 @@ func (s *Saved) setSupersedes(heads []*repository.Backup) {
 func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]answer) bool {
 	m := s.Manifest
 	var proven []*repository.Backup
-	for _, b := range s.withLastBase(heads(all)) {
+	candidates := heads(all)
+	if s.lastBase != nil {
+		candidates = append(candidates, s.lastBase)
+	}
+	for _, b := range candidates {
 		if found, _ := s.relationTo(b, answers); found == same {
 			proven = append(proven, b)
 		}
@@ -108,17 +112,6 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 		joinLineage(m, b)
 	}
 	return true
-}
-
-// withLastBase adds the last base of a running log, if many backups with lineages of their own have followed it.
-func (s *Saved) withLastBase(heads []*repository.Backup) []*repository.Backup {
-	base := s.lastBase
-	if base == nil || base.Lineage != s.logged || slices.ContainsFunc(heads, func(b *repository.Backup) bool {
-		return b.Lineage == base.Lineage || slices.Contains(b.Apart, base.Lineage)
-	}) {
-		return heads
-	}
-	return append(heads, &repository.Backup{Manifest: *base})
 }
 
 // areApart reports whether two backups are known to have different histories. A restored

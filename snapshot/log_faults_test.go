@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // flawed is a store that mishandles the objects whose keys have these endings.
@@ -276,5 +277,89 @@ func TestARestoreNeedsNoAccessToTheLogBeforeItsBase(t *testing.T) {
 	l.repo = flawed{Store: l.repo, unreadable: fmt.Sprint(base, "-0123abcd.log.zst")}
 	if _, value, err := l.restore(repository.Moment{Revision: end}); err != nil || value != l.values[end] {
 		t.Errorf("%q, %v; want %q", value, err, l.values[end])
+	}
+}
+
+// mergeIntoDamagedPack merges the log without deleting its segments, and damages the first pack.
+func (l *logged) mergeIntoDamagedPack() {
+	l.t.Helper()
+	_, merged := l.merge(&slowMerge{Store: l.repo})
+	_, err := l.repo.Put(l.t.Context(), l.firstKey(".pack"), strings.NewReader("damaged"), store.PutOptions{})
+	if err := errors.Join(merged, err); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *logged) firstKey(ending string) string {
+	keys := objectKeys(l.t, l.repo)
+	return keys[slices.IndexFunc(keys, func(key string) bool { return endsWith(key, ending) })]
+}
+
+func TestADamagedPackIsWrittenAgainFromItsSegments(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(150)
+	l.archive()
+	l.mergeIntoDamagedPack()
+	_, err := l.merge(l.repo)
+	if err := errors.Join(err, l.readLog(l.repo, l.first.Revision)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAPackThatCannotBeRepairedKeepsItsSegmentsAndBlocksNoOtherHour(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(150)
+	l.archive()
+	l.mergeIntoDamagedPack()
+	first, rest, _ := strings.Cut(l.firstKey(".pack"), "-")
+	for _, key := range objectKeys(t, l.repo) {
+		if strings.HasPrefix(key, first) && !strings.Contains(key, ".pack") {
+			if err := l.repo.Delete(t.Context(), key); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	last := l.firstKey(strings.TrimSuffix(rest, ".pack") + ".log.zst")
+	removed, err := l.merge(l.repo)
+	if damaged, ok := errors.AsType[*archive.MergeError](err); !ok || damaged.Last[l.first.Lineage] == 0 || removed == 0 {
+		t.Errorf("merged %d segments, %v; want the other hours, and a MergeError", removed, err)
+	}
+	if _, err := l.repo.Stat(t.Context(), last); err != nil {
+		t.Error(err)
+	}
+}
+
+// pruningLater prunes the repository just before the first signature of a backup is read.
+type pruningLater struct {
+	store.Store
+	backup string
+	prune  func()
+}
+
+func (s pruningLater) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	if strings.Contains(key, s.backup) && endsWith(key, repository.SignatureSuffix) {
+		s.prune()
+	}
+	return s.Store.Get(ctx, key)
+}
+
+func TestALogIsVerifiedWhileItIsPruned(t *testing.T) {
+	t.Parallel()
+	ours, folder := signer(t), store.NewFolder(t.TempDir())
+	l := newLogged(t, ours.Repository(folder))
+	l.write(25)
+	l.save()
+	l.write(5)
+	l.archive()
+	repo := pruningLater{folder, l.first.Name, sync.OnceFunc(func() {
+		if _, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true}); err != nil {
+			t.Error(err)
+		}
+	})}
+	links, err := verify.Log(t.Context(), ours.Repository(repo), "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || len(links) != 1 || links[0].Result != repository.ResultOK {
+		t.Errorf("%d links, %v; want one that is OK", len(links), err)
 	}
 }

@@ -74,9 +74,13 @@ func TestPruningKeepsTheBaseOfAJoinedLog(t *testing.T) {
 	}
 	end := l.write(3)
 	l.archive()
-	_, err := retention.Prune(t.Context(), l.repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
-	if _, value, restoreErr := l.restore(repository.Moment{Revision: end}); err != nil || restoreErr != nil || value != l.values[end] {
-		t.Errorf("after pruning (%v): %q, %v", err, value, restoreErr)
+	base := l.first.Name + repository.ManifestSuffix
+	for _, repo := range []flawed{{unreadable: "-0123abcd.json"}, {unreadable: base, reads: new(atomic.Int32)}, {}} {
+		repo.Store = l.repo
+		_, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: time.Now, Force: true, Runs: repository.Runs{Dir: t.TempDir()}})
+		if _, value, restoreErr := l.restore(repository.Moment{Revision: end}); err != nil || restoreErr != nil || value != l.values[end] {
+			t.Fatalf("after pruning (%v) without access to %q: %q, %v", err, repo.unreadable, value, restoreErr)
+		}
 	}
 }
 

@@ -73,8 +73,6 @@ type SaveOptions struct {
 	// Continues, if set, is called after the snapshot. It returns a lineage whose log the cluster is proven to
 	// continue, or "". It gets the lineage that the save has proven in this way. A contradiction overrides this proof.
 	Continues func(logged string) string
-	// LastBase, if set, is a backup of that lineage. It counts even if it is not among the newest backups.
-	LastBase *repository.Manifest
 	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
 	Confirm func(context.Context, Client) error
 	// Base and Required are set by an archiver, as in repository.Writer.
@@ -132,12 +130,12 @@ type Saved struct {
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
 
-	target    string               // see SaveOptions
-	after     position             // of the cluster, after the snapshot
-	supersede []string             // see SaveOptions
-	apart     []string             // lineages whose logs of changes contradict the snapshot
-	logged    string               // lineage whose log of changes leads to the snapshot
-	lastBase  *repository.Manifest // see SaveOptions
+	target    string             // see SaveOptions
+	after     position           // of the cluster, after the snapshot
+	supersede []string           // see SaveOptions
+	apart     []string           // lineages whose logs of changes contradict the snapshot
+	logged    string             // lineage whose log of changes leads to the snapshot
+	lastBase  *repository.Backup // see keeper.hiddenBase
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.

@@ -210,11 +210,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 // damaged segment, the command restores the revision before it.
 func (s *restoreSource) adviseOlder(err error, flags []string) error {
 	if broken, ok := errors.AsType[*archive.SegmentError](err); ok {
-		flags = slices.DeleteFunc(slices.Clone(flags), func(flag string) bool {
-			return strings.HasPrefix(flag, "--to-") || strings.HasPrefix(flag, "--initial-cluster-token=") // they belong to the later revision
-		})
-		return hint.With(err, "the backup is not affected; to restore the last revision before this segment, run:%s",
-			hint.Command(append([]string{"etcdkit", "snapshot", "restore", s.pinned, fmt.Sprint("--to-revision=", broken.Good)}, flags...)...))
+		return hint.With(err, "the backup is not affected; to restore the last revision before this segment, run:%s", revisionCommand(s.pinned, broken.Good, flags))
 	}
 	if s.repository == "" || !verify.IsDamage(err) {
 		return err
@@ -223,8 +219,19 @@ func (s *restoreSource) adviseOlder(err error, flags []string) error {
 		return hint.With(err, "this backup is damaged; to choose another one, run:%s",
 			hint.Command("etcdkit", "snapshot", "list", s.repository))
 	}
+	if s.Changes != nil {
+		return hint.With(err, "this backup is damaged; to try another one with its log, run:%s", revisionCommand(s.older, s.revision, flags))
+	}
 	return hint.With(err, "this backup is damaged; to restore the newest good one before it, run:%s",
 		hint.Command(append([]string{"etcdkit", "snapshot", "restore", s.older}, flags...)...))
+}
+
+// revisionCommand returns the line of a hint that repeats a failed restore with another source or revision.
+func revisionCommand(source string, revision int64, flags []string) string {
+	flags = slices.DeleteFunc(slices.Clone(flags), func(flag string) bool {
+		return strings.HasPrefix(flag, "--to-") || strings.HasPrefix(flag, "--initial-cluster-token=") // they belong to the failed restore
+	})
+	return hint.Command(append([]string{"etcdkit", "snapshot", "restore", source, fmt.Sprint("--to-revision=", revision)}, flags...)...)
 }
 
 // newPlace returns where the backups of the restored cluster will be if it is saved to the repository of the source. It

@@ -25,6 +25,8 @@ var (
 	ErrNoIdentity = errors.New("no matching identity")
 	// ErrDamaged means that compressed or encrypted data is damaged or truncated.
 	ErrDamaged = errors.New("the compressed or encrypted data is damaged")
+	// ErrWindowSize means that compressed data needs more memory than the decoder may use, or has a damaged header.
+	ErrWindowSize = zstd.ErrWindowSizeExceeded
 )
 
 const (
@@ -276,7 +278,7 @@ func (s *source) Read(p []byte) (int, error) {
 // judge adds ErrDamaged to an error of a decoder, unless the data could not be read or needs
 // more memory than the decoder may use.
 func (s *source) judge(err error) error {
-	if s.err != nil || errors.Is(err, ErrNoIdentity) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
+	if s.err != nil || errors.Is(err, ErrNoIdentity) || errors.Is(err, ErrWindowSize) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)

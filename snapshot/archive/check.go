@@ -10,11 +10,9 @@ import (
 	"fmt"
 	"io"
 	"path"
-	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -180,48 +178,4 @@ func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) 
 		return false, nil
 	}
 	return err == nil && !found, err
-}
-
-// Beyond returns the newest segment in a listing that contains a later revision than the given one. It returns nil if
-// there is no such segment, or if its manifest cannot be read.
-func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) *Manifest {
-	for _, o := range slices.Backward(manifestsIn(objects)) {
-		if lastIn(o.Key) > revision {
-			m, _ := (&Log{Repository: repo, ClusterID: clusterID}).segment(ctx, o.Key)
-			return m
-		}
-	}
-	return nil
-}
-
-// EndsBeyond returns the last segment of each lineage whose log has a later revision than the given one. It omits those
-// that cannot be read.
-func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest) {
-	l, found := &Log{Repository: repo, ClusterID: clusterID}, map[string]bool{}
-	spans := slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed || s.last <= revision })
-	order.Sort(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
-	for _, s := range spans {
-		if found[s.tag] {
-			continue
-		}
-		segments, err := l.readSpan(ctx, s)
-		if err == nil {
-			ends = append(ends, segments[len(segments)-1])
-		}
-		found[s.tag] = !IsDamage(err) && !errors.Is(err, store.ErrNotExist) // else the one before it names the lineage
-	}
-	return ends
-}
-
-// LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
-func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string, revision int64) {
-	if hasIdle(clusterID, objects) {
-		if i := readIdle(ctx, repo, clusterID); i != nil {
-			return i.Lineage, i.Lock, i.Until.Revision
-		}
-	}
-	if m := Beyond(ctx, repo, clusterID, objects, 0); m != nil {
-		return m.Lineage, m.Lock, m.Last
-	}
-	return "", "", 0
 }

@@ -193,10 +193,11 @@ func (c *logCopier) finish(ctx context.Context) error {
 		return err
 	}
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
-	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now); err != nil && !errors.Is(err, store.ErrDenied) {
+	damaged := &MergeError{}
+	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now, damaged); err != nil && !errors.Is(err, store.ErrDenied) {
 		return err
 	}
-	return nil
+	return damaged.error
 }
 
 // inspected passes on the stored data of segments, one after the other. It fails if the data does not match their manifests.

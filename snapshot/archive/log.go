@@ -259,6 +259,9 @@ func (l *Log) read(ctx context.Context, data *dataReader, m *Manifest, fn func(E
 	if begun && errors.Is(err, store.ErrNotExist) { // a retry would keep entries whose hash was never checked
 		return hint.With(fmt.Errorf("log segment %s disappeared while it was read", m.Name), "run the command again")
 	}
+	if m.pack != "" && errors.Is(err, ErrDamaged) {
+		return fmt.Errorf("in %s: %w", path.Base(m.pack), err)
+	}
 	return err
 }
 

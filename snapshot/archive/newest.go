@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -51,7 +50,7 @@ func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int
 	// A writer that was paused may have stored an old segment after a newer one of another writer.
 	last := all[len(all)-1].Key
 	further := slices.MaxFunc(all, func(a, b store.Object) int { return cmp.Compare(reach(a.Key, revision), reach(b.Key, revision)) })
-	if reach(further.Key, revision) <= lastIn(last) {
+	if reach(further.Key, revision) <= LastIn(last) {
 		return l.segment(ctx, last)
 	}
 	other, _ := l.segment(ctx, further.Key) // without it, the newest one is good enough
@@ -78,7 +77,7 @@ func (l *Log) segment(ctx context.Context, key string) (*Manifest, error) {
 
 // manifestsIn returns the manifests in a listing, the one that was stored last at the end.
 func manifestsIn(objects []store.Object) []store.Object {
-	all := slices.DeleteFunc(slices.Clone(objects), func(o store.Object) bool { return lastIn(o.Key) == 0 })
+	all := slices.DeleteFunc(slices.Clone(objects), func(o store.Object) bool { return LastIn(o.Key) == 0 })
 	order.Sort(all, func(a, b store.Object) int {
 		return cmp.Or(a.Modified.Compare(b.Modified), cmp.Compare(a.Key, b.Key))
 	})
@@ -95,36 +94,18 @@ func NewestManifest(objects []store.Object) string {
 
 // reach returns the last revision of a segment, or 0 if the cluster has not reached it.
 func reach(key string, revision int64) int64 {
-	if last := lastIn(key); last <= revision {
+	if last := LastIn(key); last <= revision {
 		return last
 	}
 	return 0
 }
 
-// lastIn returns the last revision in the name of a segment's manifest, or 0 for other objects. A pack never
+// LastIn returns the last revision in the name of a segment's manifest, or 0 for other objects. A pack never
 // contains the newest segment.
-func lastIn(key string) int64 {
+func LastIn(key string) int64 {
 	s := parseName(path.Base(key))
 	if s == nil || s.packed || !strings.HasSuffix(key, manifestSuffix) {
 		return 0
 	}
 	return s.last
-}
-
-// EndOfOtherLineage returns the last segment of a log that was written after a time, and that has none of these
-// lineages, or nil. It only sends requests if the listing shows such a segment.
-func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, lineages []string, after time.Time) *Manifest {
-	known := make(map[string]bool)
-	for _, lineage := range lineages {
-		known[tagOf(lineage)] = true
-	}
-	others := slices.DeleteFunc(manifestsIn(objects), func(o store.Object) bool {
-		return known[parseName(path.Base(o.Key)).tag] || o.Modified.Before(after.Truncate(time.Second))
-	})
-	for _, m := range EndsBeyond(ctx, repo, clusterID, others, 0) {
-		if mark := m.NewestMark(); mark != nil && mark.To.After(after) { // the times of objects change if they are copied
-			return m
-		}
-	}
-	return nil
 }

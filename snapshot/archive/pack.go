@@ -79,22 +79,25 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 		return 0, fmt.Errorf("list the log: %w", err)
 	}
 	spans := spansOf(l.ClusterID, objects)
-	removed, err = l.removePacked(ctx, spans, now)
+	damaged := &MergeError{} // a failure in one hour does not stop the other hours
+	removed, err = l.removePacked(ctx, spans, now, damaged)
 	if err != nil {
 		return removed, err
 	}
-	spans = slices.DeleteFunc(spans, func(s *span) bool { return s.packed || len(s.keys) == 0 || l.CannotSign && s.isSigned() })
+	spans = slices.DeleteFunc(spans, func(s *span) bool {
+		inDamagedPack := slices.ContainsFunc(damaged.packs, func(p *span) bool { return p.mayContain(s) })
+		return s.packed || len(s.keys) == 0 || l.CannotSign && s.isSigned() || inDamagedPack
+	})
 	all, _, err := l.manifests(ctx, spans, 0, End)
 	if err != nil {
 		return removed, err
 	}
-	damaged := &MergeError{Last: make(map[string]int64)} // a failure in one hour does not stop the other hours
 	for _, group := range hoursOf(newLinker(all, nil, 0, End).all, now) {
 		lock, stays, err := l.lockOf(ctx, group, now)
 		if err == nil && !stays {
 			err = l.storePack(ctx, group, run, lock)
 		}
-		if IsDamage(err) || errors.Is(err, store.ErrNotExist) {
+		if isLost(err) {
 			damaged.add(err, group[len(group)-1])
 			continue
 		}
@@ -119,11 +122,16 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 type MergeError struct {
 	error
 	Last map[string]int64 // the last revision of these hours, by lineage
+
+	packs []*span // damaged ones, whose remaining segments must stay
 }
 
 func (e *MergeError) Unwrap() error { return e.error }
 
 func (e *MergeError) add(err error, last *Manifest) {
+	if e.Last == nil {
+		e.Last = make(map[string]int64)
+	}
 	e.error, e.Last[last.Lineage] = errors.Join(e.error, err), max(e.Last[last.Lineage], last.Last)
 }
 
@@ -169,10 +177,6 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string, l
 	if err != nil {
 		return err
 	}
-	size := int64(0)
-	for _, m := range segments {
-		size += m.StoredBytes
-	}
 	if only := segments[0].Writer.Run; !slices.ContainsFunc(segments, func(m *Manifest) bool { return m.Writer.Run != only }) {
 		run = only // the name then shows that the log was not interrupted
 	} else { // two such packs in a row must not look like one run
@@ -180,12 +184,7 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string, l
 		run = hex.EncodeToString(sum[:4])
 	}
 	key := Folder(l.ClusterID) + nameOf(segments[0].First, segments[len(segments)-1].Last, segments[0].Lineage, run) + packSuffix
-	data := &packedData{ctx: ctx, repo: l.Repository, rest: segments}
-	_, err = l.Repository.Put(ctx, key, data, store.PutOptions{Size: size})
-	if err := errors.Join(err, data.close()); err != nil {
-		return fmt.Errorf("merge log segments: %w", err)
-	}
-	if err := l.checkPack(ctx, key, segments); err != nil {
+	if err := l.storePackData(ctx, key, segments); err != nil {
 		return err
 	}
 	if _, err := l.Repository.Put(ctx, key+manifestSuffix, bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))}); err != nil {
@@ -201,6 +200,20 @@ func (l *Log) storePack(ctx context.Context, segments []*Manifest, run string, l
 	return l.lockPack(ctx, key, lock)
 }
 
+// storePackData stores the data of segments as one object, and reads it back.
+func (l *Log) storePackData(ctx context.Context, key string, segments []*Manifest) error {
+	size := int64(0)
+	for _, m := range segments {
+		size += m.StoredBytes
+	}
+	data := &packedData{ctx: ctx, repo: l.Repository, rest: segments}
+	_, err := l.Repository.Put(ctx, key, data, store.PutOptions{Size: size})
+	if err := errors.Join(err, data.close()); err != nil {
+		return fmt.Errorf("merge log segments: %w", err)
+	}
+	return l.checkPack(ctx, key, segments)
+}
+
 // checkPack reads the data of a pack and compares it with its segments, whose only copy it is about to become.
 func (l *Log) checkPack(ctx context.Context, key string, segments []*Manifest) error {
 	body, _, err := l.Repository.Get(ctx, key)
@@ -211,8 +224,9 @@ func (l *Log) checkPack(ctx context.Context, key string, segments []*Manifest) e
 	return errors.Join(err, body.Close())
 }
 
-// removePacked removes segments that are also in a pack, because an earlier Merge was killed.
-func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (removed int, err error) {
+// removePacked removes segments that are also in a pack, because an earlier Merge was killed. It writes a damaged pack
+// again from its segments, or else adds it to damaged.
+func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time, damaged *MergeError) (removed int, err error) {
 	for _, p := range spans {
 		if !p.packed || !p.listed || !slices.ContainsFunc(spans, p.mayContain) {
 			continue
@@ -232,8 +246,13 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 		if stays {
 			return removed, err
 		}
-		if err := l.checkPack(ctx, segments[0].pack, segments); IsDamage(err) { // readers prefer the pack
-			return removed, &MergeError{err, map[string]int64{segments[0].Lineage: p.last}}
+		if err = l.checkPack(ctx, segments[0].pack, segments); isLost(err) && l.areIntactAlone(ctx, segments) {
+			err = l.storePackData(ctx, segments[0].pack, segments)
+		}
+		if isLost(err) {
+			damaged.add(err, segments[len(segments)-1])
+			damaged.packs = append(damaged.packs, p)
+			continue
 		} else if err != nil {
 			return removed, err
 		}
@@ -248,6 +267,13 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time) (r
 	return removed, nil
 }
 
+// areIntactAlone reports whether all segments of a pack still have intact data of their own.
+func (l *Log) areIntactAlone(ctx context.Context, segments []*Manifest) bool {
+	data := &packedData{ctx: ctx, repo: l.Repository, rest: segments}
+	_, err := io.Copy(io.Discard, data)
+	return errors.Join(err, data.close()) == nil
+}
+
 // copiedInto returns the segments of a pack that also exist alone, with the same manifest or without a usable one. An equal name
 // proves nothing, because anyone who can add objects can forge a pack.
 func (l *Log) copiedInto(ctx context.Context, pack []*Manifest, spans []*span) (copied []*Manifest, err error) {
@@ -257,7 +283,7 @@ func (l *Log) copiedInto(ctx context.Context, pack []*Manifest, spans []*span) (
 			continue
 		}
 		own, err := l.readSpan(ctx, spans[i])
-		if err != nil && !IsDamage(err) && !errors.Is(err, store.ErrNotExist) {
+		if err != nil && !isLost(err) {
 			return nil, err
 		}
 		if err != nil || sameManifest(own[0], m) {

@@ -29,3 +29,12 @@ func TestASummaryNeverHidesAnUntimedPeriod(t *testing.T) {
 		}
 	}
 }
+
+func TestAPeriodAfterTheEndOfAWindowIsIgnored(t *testing.T) {
+	t.Parallel()
+	end := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	timing := Timing{Untimed: []Period{{end.Add(-time.Hour), end}, {end.Add(time.Hour), end.Add(2 * time.Hour)}}}
+	if got := timing.untimedIn(&Window{To: end}); !slices.Equal(got, timing.Untimed[:1]) {
+		t.Errorf("got %v, want only the first period", got)
+	}
+}

@@ -50,7 +50,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 	w.Untimed = nil
 	for i := 1; i < len(timed); i++ {
 		before, next := timed[i-1][1], timed[i][0]
-		if isUntimed(before, next) {
+		if isUntimed(before, next) && before.To.Before(w.To) {
 			w.Untimed = append(w.Untimed, Period{before.To, next.To})
 		}
 		if timed[i][1].To.Before(before.To) { // a base inside a run

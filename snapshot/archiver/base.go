@@ -50,9 +50,10 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	a.saving.Lock()
 	defer a.saving.Unlock()
 	a.note("saving a base: %s", reason)
+	a.state.startBase()
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
-	opts.RequireQuorum, opts.Confirm, opts.LastBase = true, confirm, a.state.latestBase()
+	opts.RequireQuorum, opts.Confirm = true, confirm
 	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst.required
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {

@@ -34,6 +34,9 @@ const probeKey = "etcdkit-archive"
 // archive follows the cluster until ctx is done, and continues after every failure that can pass.
 func (a *archiver) archive(ctx context.Context) error {
 	if err := a.resume(ctx); err != nil {
+		if ctx.Err() != nil {
+			a.warn("interrupted while looking for the end of the log; new changes were not archived")
+		}
 		return ignoreEnd(ctx, err)
 	}
 	a.standbyEnd = nil
@@ -162,6 +165,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer client.Close()
+	defer a.checkFinalLag(ctx, client)
 	defer a.trackRevision(ctx, client)()
 	if size := a.out.segmentBytes(); a.out.checkRoom(size) != nil && a.end != nil { // the changes would be received again and again
 		a.fallBehind(now.Header.GetRevision())

@@ -254,6 +254,19 @@ func TestManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 	}
 }
 
+func TestManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	for range 10 {
+		r.write(1)
+		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
+		fail(t, err)
+	}
+	end := r.write(3)
+	r.once()
+	r.checkComplete(r.bases()[0].Revision, end)
+}
+
 type writeOnly struct{ store.Store }
 
 func (writeOnly) Get(context.Context, string) (io.ReadCloser, int64, error) {

@@ -17,8 +17,7 @@ var errStore = errors.New("the changes could not be stored, and remain in the cl
 // usualLag is the number of revisions that do not count as a backlog. A watch receives them at once.
 const usualLag = 100
 
-// trackRevision reads the revision of the cluster every second, until stop is called. The lag therefore also grows while
-// there is no watch.
+// trackRevision reads the revision of the cluster every second, until stop is called. This keeps the lag current without a watch.
 func (a *archiver) trackRevision(ctx context.Context, client Client) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var reading sync.WaitGroup
@@ -39,11 +38,29 @@ func (a *archiver) trackRevision(ctx context.Context, client Client) (stop func(
 // the log contains them fails.
 func (a *archiver) fallBehind(revision int64) { a.overdue = max(a.overdue, revision) }
 
+// checkFinalLag looks for a large backlog at the end of a run. A process that was paused has not seen it yet. If the lock
+// is gone, another run may have archived these changes.
+func (a *archiver) checkFinalLag(ctx context.Context, client Client) {
+	if ctx.Err() == nil || a.end == nil || a.state.lockKey() == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	lock, err := client.Get(ctx, a.state.lockKey())
+	if err == nil && lock.Count > 0 && lock.Header.GetRevision()-a.end.First >= a.MaxBacklog {
+		a.fallBehind(lock.Header.GetRevision())
+	}
+}
+
 // unstored returns the error of a stopped run. It names the first missing revision if the log lacks changes that were
 // passed to fallBehind. A standby leaves them to the active run. cause can be nil.
 func (a *archiver) unstored(cause error) error {
-	if a.end != nil && a.end.First <= a.overdue && !a.state.current().Standby {
-		return fmt.Errorf("the archive lacks the revisions from %d on: %w", a.end.First, cmp.Or(cause, errStore))
+	if a.end == nil || a.end.First > a.overdue || a.state.current().Standby {
+		return cause
 	}
-	return cause
+	lacking := "the archive lacks"
+	if waiting, _ := a.out.waiting(); waiting > 0 {
+		lacking = "the archive and the spool lack"
+	}
+	return fmt.Errorf("%s the revisions from %d on: %w", lacking, a.end.First, cmp.Or(cause, errStore))
 }

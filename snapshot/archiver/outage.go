@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // outage is the time from a failure until archiving works again.
@@ -52,4 +53,23 @@ func (a *archiver) reportRecovery(storedSegment bool) {
 	}
 	a.note("archiving works again after %s, with %s", output.Duration(max(time.Second, time.Since(o.since).Round(time.Second))), a.state.watched())
 	o.since, o.reported = time.Time{}, nil
+}
+
+// slowUpload is the time after which an upload is reported, unless the interval is longer.
+const slowUpload = 10 * time.Second
+
+// reportIfSlow warns unless done is called soon, because a store can retry for minutes before it fails. Of several slow
+// uploads in a row, it reports only the first.
+func (o *outbox) reportIfSlow(m *archive.Manifest) (done func()) {
+	limit := max(o.Interval, slowUpload)
+	timer := time.AfterFunc(limit, func() {
+		if !o.slow.Swap(true) {
+			o.warn("the repository has not accepted %s within %s; still waiting", archive.Revisions(m.First, m.Last), output.Duration(limit))
+		}
+	})
+	return func() {
+		if timer.Stop() {
+			o.slow.Store(false)
+		}
+	}
 }

@@ -33,6 +33,7 @@ type outbox struct {
 	bypassed bool // the last segment did not go through the spool; only used by put
 
 	afterIdle atomic.Bool // an Idle may have been stored since the last segment
+	slow      atomic.Bool // the last upload was reported as slow
 
 	lastStored atomic.Pointer[archive.Manifest] // nil before the first segment
 
@@ -73,6 +74,7 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		return nil, fmt.Errorf("open the spool %s: %w", dir, err)
 	}
 	o.spool, o.dir = store.NewFolder(dir), dir
+	o.recoverIntact(ctx)
 	if err := o.sweep(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
@@ -142,6 +144,7 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 
 // store stores a segment in the repository, and protects it from deletion if requested.
 func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
+	defer o.reportIfSlow(m)()
 	awaitIdle := func(data store.Object) { // the data is stored before the manifest
 		if o.afterIdle.Swap(false) {
 			archive.AwaitSecondAfterIdle(ctx, o.Repository, m.ClusterID, data.Modified)
@@ -153,11 +156,7 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state.isActive() { // another run may have these revisions, too
 		o.requestIndex()
 	}
-	keys := []string{m.DataKey(), m.Key()} // a listing may not show them yet
-	if repository.IsSigning(o.Repository) {
-		keys = append(keys, m.Key()+repository.SignatureSuffix)
-	}
-	return o.protect(ctx, m, keys...)
+	return o.protect(ctx, m, repository.StoredKeys(o.Repository, m.DataKey(), m.Key())...) // a listing may not show them yet
 }
 
 // protectListed is protect for a segment of an earlier run, which may lack a signature, or still be in the spool.

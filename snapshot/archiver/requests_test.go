@@ -138,6 +138,43 @@ func (r *rig) checkAge(repo store.Store) {
 	}
 }
 
+// Such a backup cannot update the index, so it costs one request until the archiver does that.
+func TestIndexedBackupsWithTheirOwnLineagesCostNoRequest(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	server := s3test.Start(t, s3test.Options{})
+	r.useS3(server, server.Bucket(t))
+	opts := r.Options
+	opts.Repository = withoutNewBases{r.Repository}
+	r.write(1)
+	r.once()
+	stop := start(t, opts)
+	r.awaitArchived(r.write(1))
+	for range 3 {
+		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
+		fail(t, err)
+	}
+	saved := time.Now().Add(time.Second)
+	etcdtest.Until(t, "a log that is newer than the backups", func(ctx context.Context) bool {
+		found, err := repository.Age(ctx, r.Repository, "", 0, 0, time.Now())
+		return err == nil && found.LogEnd.After(saved)
+	})
+	fail(t, stop())
+	_, err := repository.UpdateIndex(t.Context(), r.Repository, r.bases()[0].ClusterID)
+	fail(t, err)
+	r.checkAge(r.Repository)
+}
+
+// withoutNewBases is a repository that only accepts the log.
+type withoutNewBases struct{ store.Store }
+
+func (s withoutNewBases) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if !strings.Contains(key, "/log/") {
+		return 0, store.ErrDenied
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
 // refusingIdle is a repository that keeps its old Idle, as if each run were killed after its last segment.
 type refusingIdle struct{ store.Store }
 

@@ -154,6 +154,13 @@ func newRigOf(t *testing.T, servers etcdtest.ServerOptions) *rig {
 	r.lease = lease.ID
 	r.Options = options(r.servers.Endpoints(), store.NewFolder(t.TempDir()))
 	r.Report = r.report
+	t.Cleanup(func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if t.Failed() {
+			t.Logf("the archiver reported:\n%s", strings.Join(r.events, "\n"))
+		}
+	})
 	return r
 }
 

@@ -60,23 +60,24 @@ func (o *outbox) sweep(ctx context.Context) error {
 	for _, part := range parts {
 		errs = append(errs, o.spool.Abort(ctx, part))
 	}
-	manifests, err := o.list(ctx)
+	objects, err := o.spool.List(ctx, "")
 	if err != nil {
 		return err
 	}
-	objects, err := o.spool.List(ctx, "")
-	errs = append(errs, err)
+	exists := make(map[string]bool, len(objects))
+	for _, object := range objects {
+		exists[object.Key] = true
+	}
 	for _, object := range objects {
 		name, _, _ := strings.Cut(object.Key, ".")
-		switch {
+		switch manifest := name + manifestSuffix; {
 		case object.Key == lockName, strings.HasSuffix(object.Key, damagedSuffix):
-		case strings.HasSuffix(object.Key, sumSuffix) && slices.Contains(manifests, name+manifestSuffix):
-		case strings.HasSuffix(object.Key, manifestSuffix):
-			o.enqueue(object.Key, 0)
-		case slices.Contains(manifests, name+manifestSuffix):
-			o.enqueue(name+manifestSuffix, object.Size)
-		default:
+		case !exists[manifest]:
 			errs = append(errs, o.spool.Delete(ctx, object.Key))
+		case strings.HasPrefix(object.Key, manifest): // only the data counts for the size
+			o.enqueue(manifest, 0)
+		default:
+			o.enqueue(manifest, object.Size)
 		}
 	}
 	return errors.Join(errs...)
@@ -90,17 +91,6 @@ func (o *outbox) reportOtherSpools() {
 		o.warn("the spool also contains %s for another repository, such as %s; to upload them, run snapshot archive with that repository",
 			output.Count(len(others), "segment"), filepath.Join(o.Spool, others[0]))
 	}
-}
-
-// list returns the keys of the manifests in the spool, in the order of their revisions.
-func (o *outbox) list(ctx context.Context) (manifests []string, err error) {
-	objects, err := o.spool.List(ctx, "")
-	for _, object := range objects {
-		if strings.HasSuffix(object.Key, manifestSuffix) {
-			manifests = append(manifests, object.Key)
-		}
-	}
-	return manifests, err
 }
 
 // waiting returns the number and the size of the segments in the spool.
@@ -183,7 +173,7 @@ func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Mani
 		if !strings.HasSuffix(object.Key, manifestSuffix) {
 			continue
 		}
-		if m, err := o.manifest(ctx, object.Key); err == nil && (last == nil || m.Lineage == last.Lineage && m.Last > last.Last) {
+		if m, err := readManifest(ctx, o.spool, object.Key); err == nil && (last == nil || m.Lineage == last.Lineage && m.Last > last.Last) {
 			last = m
 		}
 	}

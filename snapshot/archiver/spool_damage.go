@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,7 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
-// damagedSuffix marks files in the spool that runs ignore. They are kept, because they may be the only copy of some changes.
+// damagedSuffix marks files in the spool that are not uploaded. They are kept, because they may be the only copy of some changes.
 const damagedSuffix = ".damaged"
 
 var errVanished = errors.New("it was deleted from the spool before its upload")
@@ -47,8 +47,8 @@ func (s summingStore) Put(ctx context.Context, key string, src io.Reader, opts s
 }
 
 // readFile reads a file of the spool. An unreadable one counts as damaged, or it would block all later segments.
-func (o *outbox) readFile(ctx context.Context, key string) ([]byte, error) {
-	raw, err := readAll(ctx, o.spool, key)
+func readFile(ctx context.Context, spool store.Store, key string) ([]byte, error) {
+	raw, err := readAll(ctx, spool, key)
 	errno, _ := errors.AsType[syscall.Errno](err)
 	if err == nil || ctx.Err() != nil || errors.Is(err, store.ErrNotExist) || errno.Temporary() || errno == syscall.ENOMEM {
 		return raw, err
@@ -56,13 +56,13 @@ func (o *outbox) readFile(ctx context.Context, key string) ([]byte, error) {
 	return nil, fmt.Errorf("%w: %w", archive.ErrDamaged, err)
 }
 
-// manifest reads a manifest of the spool, and checks its SHA-256 if that can be read.
-func (o *outbox) manifest(ctx context.Context, key string) (*archive.Manifest, error) {
-	raw, err := o.readFile(ctx, key)
+// readManifest reads a manifest of the spool, and checks its SHA-256 if that can be read.
+func readManifest(ctx context.Context, spool store.Store, key string) (*archive.Manifest, error) {
+	raw, err := readFile(ctx, spool, key)
 	if err != nil {
 		return nil, err
 	}
-	if sum, err := o.readFile(ctx, key+sumSuffix); err == nil && string(sum) != sumOf(raw) {
+	if sum, err := readFile(ctx, spool, key+sumSuffix); err == nil && string(sum) != sumOf(raw) {
 		return nil, fmt.Errorf("%s: %w: its manifest does not match its checksum", path.Base(key), archive.ErrDamaged)
 	}
 	return archive.Parse(key, raw)
@@ -79,14 +79,14 @@ func (o *outbox) remove(ctx context.Context, m *archive.Manifest) {
 }
 
 // readSegment reads and checks a segment of the spool. If only its data is missing, it returns the manifest and store.ErrNotExist.
-func (o *outbox) readSegment(ctx context.Context, key string) (*archive.Manifest, []byte, error) {
-	m, err := o.manifest(ctx, key)
+func readSegment(ctx context.Context, spool store.Store, key string) (*archive.Manifest, []byte, error) {
+	m, err := readManifest(ctx, spool, key)
 	if errors.Is(err, store.ErrNotExist) {
 		return nil, nil, fmt.Errorf("%s: %w", path.Base(key), errVanished)
 	} else if err != nil {
 		return nil, nil, err
 	}
-	data, err := o.readFile(ctx, m.DataKey())
+	data, err := readFile(ctx, spool, m.DataKey())
 	if err == nil && (sumOf(data) != m.StoredSHA256 || int64(len(data)) != m.StoredBytes) {
 		err = fmt.Errorf("%s: %w: its data does not match its manifest", m.Name, archive.ErrDamaged)
 	}
@@ -96,7 +96,7 @@ func (o *outbox) readSegment(ctx context.Context, key string) (*archive.Manifest
 // dropDamagedEnd sets damaged segments at the end of the spool aside, so that the log continues before them.
 func (o *outbox) dropDamagedEnd(ctx context.Context) {
 	for _, key := range slices.Backward(o.queue()) {
-		_, _, err := o.readSegment(ctx, key)
+		_, _, err := readSegment(ctx, o.spool, key)
 		if !archive.IsDamage(err) {
 			return
 		}
@@ -110,13 +110,39 @@ func (o *outbox) dropDamagedEnd(ctx context.Context) {
 func (o *outbox) setAside(ctx context.Context, key string) {
 	name := strings.TrimSuffix(key, manifestSuffix)
 	objects, err := o.spool.List(ctx, name+".")
-	for _, object := range objects {
-		file := filepath.Join(o.dir, object.Key)
-		err = errors.Join(err, os.Rename(file, file+damagedSuffix))
+	for _, object := range slices.Backward(objects) { // the manifest is last, because sweep deletes data without one
+		if file := o.spool.Path(object.Key); !strings.HasSuffix(file, damagedSuffix) {
+			err = errors.Join(err, os.Rename(file, file+damagedSuffix))
+		}
 	}
-	if files := filepath.Join(o.dir, name) + ".*"; err != nil {
+	if files := o.spool.Path(name) + ".*"; err != nil {
 		o.warn("%s; move %s out of the spool", oneLine(err), files)
 	} else {
-		o.note("renamed the damaged segment to %s; you can delete these files", files+damagedSuffix)
+		o.note("renamed the segment to %s; the next run uploads these files if they are readable and intact again", files+damagedSuffix)
+	}
+}
+
+// asideStore reads the files that setAside has renamed.
+type asideStore struct{ store.Store }
+
+func (s asideStore) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	return s.Store.Get(ctx, key+damagedSuffix)
+}
+
+// recoverIntact undoes setAside for the segments that were only unreadable, for example because of wrong permissions.
+func (o *outbox) recoverIntact(ctx context.Context) {
+	manifests, _ := fs.Glob(os.DirFS(o.dir), "*/log/*"+manifestSuffix+damagedSuffix) // the pattern is valid
+	for _, file := range manifests {
+		m, _, err := readSegment(ctx, asideStore{o.spool}, strings.TrimSuffix(file, damagedSuffix))
+		if err != nil {
+			continue
+		}
+		o.note("log segment %s in the spool is intact again", m.Name)
+		for _, key := range []string{m.Key(), m.DataKey(), m.Key() + sumSuffix} {
+			if err := os.Rename(o.spool.Path(key)+damagedSuffix, o.spool.Path(key)); err != nil {
+				o.warn("%v", err)
+				break
+			}
+		}
 	}
 }

@@ -1,7 +1,9 @@
 package archiver_test
 
 import (
+	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -166,4 +168,50 @@ func TestDamageThatAMergeFindsCausesOneBase(t *testing.T) {
 		}
 		r.checkEnd(end)
 	}
+}
+
+// refusingLog is a repository that accepts only bases while down is set.
+type refusingLog struct{ unreliable }
+
+func (s *refusingLog) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.Contains(key, "/log/") {
+		return s.unreliable.Put(ctx, key, src, opts)
+	}
+	return s.Store.Put(ctx, key, src, opts)
+}
+
+func TestALossBeforeTheLatestBaseNeedsNoOtherBase(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.spoolChanges(3)
+	files, repo := r.spoolChanges(3), &refusingLog{unreliable{Store: r.Repository}}
+	repo.down.Store(true)
+	r.Repository, r.Saved = repo, func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
+	stop := start(t, r.Options)
+	r.awaitReport("until stopped")
+	fail(t, os.Remove(files[0]))
+	r.awaitReport("saved a base")
+	fail(t, os.Remove(files[len(files)-1]))
+	repo.down.Store(false)
+	end := r.write(3)
+	r.awaitArchived(end)
+	if err := stop(); err != nil || len(r.bases()) != 2 {
+		t.Errorf("%d bases, %v; want 2", len(r.bases()), err)
+	}
+	r.checkEnd(end)
+}
+
+func TestASegmentThatIsReadableAgainClosesItsGap(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.spoolChanges(3)
+	data, intact := r.spoolChanges(3)[0], filepath.Join(t.TempDir(), "intact")
+	fail(t, errors.Join(os.Rename(data, intact), os.Symlink("/proc/self/mem", data)))
+	end := r.write(3)
+	r.once()
+	fail(t, os.Rename(intact, data+".damaged"))
+	if r.once(); !r.reported("is intact again") {
+		t.Error("the segment was ignored")
+	}
+	r.checkComplete(r.bases()[0].Revision, end)
 }

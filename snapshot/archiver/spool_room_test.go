@@ -100,13 +100,9 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 			r := newRig(t, 1)
 			repo := &unreliable{Store: r.Repository}
 			r.Repository, r.Spool, r.MaxSpool = repo, t.TempDir(), 10_000
-			ended := make(chan error, 1)
-			go func() { ended <- archiver.Run(t.Context(), r.Options) }()
-			t.Cleanup(func() {
-				if err := <-ended; !errors.Is(err, archiver.ErrNoBase) { // the test does not wait until no base is due
-					fail(t, err)
-				}
-			})
+			var bases atomic.Int64
+			r.Saved = func(*snapshot.Saved) { bases.Add(1) }
+			start(t, r.Options)
 			r.awaitLog()
 			repo.down.Store(true)
 			etcdtest.Until(t, "a full spool", func(context.Context) bool { r.write(5); return r.reported("the spool is full") })
@@ -116,7 +112,7 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 			}
 			repo.down.Store(false)
 			r.awaitReport("gap in the log")
-			etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) > 1 })
+			etcdtest.Until(t, "a new base", func(context.Context) bool { return bases.Load() > 1 })
 			end := r.write(3)
 			r.awaitArchived(end)
 			r.checkEnd(end)
@@ -185,5 +181,37 @@ func TestASingleRunThatIsStoppedFails(t *testing.T) {
 	r.Once, r.Report = true, func(archiver.Event) { stop() }
 	if err := archiver.Run(ctx, r.Options); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want the cause of the stop", err)
+	}
+}
+
+// racingAhead is a member that has many more revisions once ahead is set.
+type racingAhead struct {
+	archiver.Client
+	ahead *atomic.Bool
+}
+
+func (c racingAhead) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	found, err := c.Client.Get(ctx, key, opts...)
+	if err == nil && c.ahead.Load() {
+		found.Header.Revision += 2 * archiver.DefaultMaxBacklog
+	}
+	return found, err
+}
+
+func TestAStoppedRunFindsABacklogThatItHasNotSeen(t *testing.T) {
+	t.Parallel()
+	r, ahead, ended := newRig(t, 1), new(atomic.Bool), make(chan error, 1)
+	r.Dial = func(_ context.Context, endpoint string) (archiver.Client, error) {
+		client, err := dial(endpoint)
+		return racingAhead{client, ahead}, err
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	go func() { ended <- archiver.Run(ctx, r.Options) }()
+	r.awaitLog()
+	ahead.Store(true)
+	stop()
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "lacks the revisions") {
+		t.Errorf("got %v, want the first missing revision", err)
 	}
 }

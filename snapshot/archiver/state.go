@@ -68,7 +68,8 @@ type state struct {
 	// For the decision whether a new base is due.
 	base     *repository.Manifest // nil if there is none from which the log can be applied
 	why      string               // why a new one is needed, "" if it is not
-	logBytes int64                // of the log after it
+	lostUpTo int64                // end of the gaps that were found since the last base was started
+	logBytes int64                // of the log after the base
 	baseAuth mvccdb.Auth          // the users and roles in it
 	auth     mvccdb.Auth
 }
@@ -147,7 +148,7 @@ func (s *state) begin(end follower.Position) {
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.lineage != "" || s.why != noBase {
+	if s.why != noBase || s.lineage != "" && revisionOf(base) >= s.lostUpTo {
 		s.why = ""
 	}
 	s.base, s.logBytes, s.baseAuth = base, 0, cmp.Or(base.Auth, s.auth)
@@ -223,21 +224,6 @@ func (s *state) log() (cluster, lineage string) {
 	return s.cluster, s.lineage
 }
 
-// lose adds a gap inside the log, after which a new base is due.
-func (s *state) lose() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Gaps++
-	s.why = noBase
-}
-
-// awaitsBase reports whether the base after a gap is still missing.
-func (s *state) awaitsBase() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.why == noBase
-}
-
 // renew makes a new base due, and stores the reason.
 func (s *state) renew(why string) {
 	s.mu.Lock()
@@ -249,12 +235,6 @@ func (s *state) setReached(revision int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reached = revision
-}
-
-func (s *state) addGap() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Gaps++
 }
 
 func (s *state) setActive(active bool) {

@@ -3,7 +3,9 @@ package archiver
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -75,4 +77,37 @@ func TestAFailureIsReportedOnceForAllSegments(t *testing.T) {
 	if reports != 2 {
 		t.Errorf("got %d reports, want one for each cause", reports)
 	}
+}
+
+func TestALossDuringABaseRequiresAtMostOneMore(t *testing.T) {
+	t.Parallel()
+	for lost, want := range map[int64]bool{10: false, 11: true} {
+		s, base := &state{lineage: "l"}, &repository.Manifest{Revision: 10}
+		s.loseUpTo(lost)
+		if s.setBase(base); s.awaitsBase() != want {
+			t.Errorf("after the loss of revision %d, want another base: %t", lost, want)
+		}
+		s.startBase()
+		if s.setBase(base); s.awaitsBase() {
+			t.Errorf("the loss of revision %d requires a third base", lost)
+		}
+	}
+}
+
+func TestSlowUploadsAreReportedOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var reports atomic.Int64
+		o := &outbox{archiver: &archiver{Options: Options{Report: func(Event) { reports.Add(1) }}}}
+		for i, upload := range []struct {
+			takes   time.Duration
+			reports int64
+		}{{time.Second, 0}, {time.Minute, 1}, {time.Minute, 1}, {time.Second, 1}, {time.Minute, 2}} {
+			done := o.reportIfSlow(&archive.Manifest{})
+			if time.Sleep(upload.takes); reports.Load() != upload.reports {
+				t.Errorf("%d reports during upload %d, want %d", reports.Load(), i, upload.reports)
+			}
+			done()
+		}
+	})
 }

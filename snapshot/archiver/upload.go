@@ -70,8 +70,8 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	for _, key := range o.queue() {
 		switch err := o.uploadOne(ctx, key); {
 		case errors.Is(err, errVanished), archive.IsDamage(err):
-			o.state.lose()
-			if o.warn("gap in the log: %v; a new base is needed", err); archive.IsDamage(err) {
+			o.state.loseUpTo(archive.LastIn(key))
+			if o.warn("gap in the log: %v", err); archive.IsDamage(err) {
 				o.setAside(ctx, key)
 			}
 		case err != nil:
@@ -86,7 +86,7 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 }
 
 func (o *outbox) uploadOne(ctx context.Context, key string) error {
-	m, data, err := o.readSegment(ctx, key)
+	m, data, err := readSegment(ctx, o.spool, key)
 	switch {
 	case errors.Is(err, store.ErrNotExist):
 		return o.removeUploaded(ctx, m)

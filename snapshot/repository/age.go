@@ -60,7 +60,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if err != nil {
 		return nil, err
 	}
-	x.skipOutdated(l.Manifests)
+	useOutdated := x.skipOutdated(l.Manifests)
 	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -89,13 +89,10 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 			return nil, err
 		}
 		unread = append(unread, unreadToo...)
-		bases, base := all, l.baseBehindStrays(ctx, newest)
-		if base != newest {
-			bases = []*Backup{base}
+		if l.mayHideLog(newest) { // more backups are needed
+			useOutdated()
 		}
-		if f.readLogEnd(ctx, l, bases, base); f.LogRevision > 0 {
-			good = append(good, dated{base.Name, f.LogEnd})
-		}
+		good = append(good, f.readLogEnd(ctx, l, all, newest)...)
 	}
 	f.Notes = append(f.Notes, behind...)
 	f.noteUnusable(newer)
@@ -128,23 +125,33 @@ func (l *Listing) stampsOf(ctx context.Context, all []*Backup, newest *Backup, v
 	return good, proven, append(unread, unreadRecords(all)...), nil
 }
 
-// readLogEnd finds the end of the log that continues the newest backup without a gap.
-func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, newest *Backup) {
-	windows, err := l.Windows(ctx, all)
+// readLogEnd finds the end of the log that continues the newest backup without a gap. It returns the base with this time, or nil.
+func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, newest *Backup) []dated {
+	var w *archive.Window
+	var err error
+	base := newest.Name
+	if l.mayHideLog(newest) {
+		w, err = l.windowBehindStrays(ctx, all)
+	}
+	if w != nil {
+		base = w.Bases[0]
+	} else if err == nil {
+		w, err = l.windowOf(ctx, newest, all)
+	}
 	if err != nil {
 		f.Notes = append(f.Notes, "the end of the log could not be read: "+err.Error())
 	}
-	for _, w := range windows {
-		if w.Lineage == newest.Lineage && slices.Contains(w.Bases, newest.Name) {
-			f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
-			if f.broken = w.BrokenUpTo > 0; f.broken {
-				f.Notes = append(f.Notes, w.Break())
-			}
-			if w.EndInDoubt {
-				f.Notes = append(f.Notes, w.Doubt)
-			}
-		}
+	if w == nil {
+		return nil
 	}
+	f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
+	if f.broken = w.BrokenUpTo > 0; f.broken {
+		f.Notes = append(f.Notes, w.Break())
+	}
+	if w.EndInDoubt {
+		f.Notes = append(f.Notes, w.Doubt)
+	}
+	return []dated{{base, w.To}}
 }
 
 // ageAbove formats an age that is above a limit, so that rounding does not make them look equal.
@@ -215,14 +222,8 @@ const provenTries = 3 * Readers
 // newestProven reads older backups that have a verification until one of them is proven. It
 // reads all backups that are newer than limit, and at least provenTries.
 func (l *Listing) newestProven(ctx context.Context, read []*Backup, lineage string, limit time.Time) ([]*Backup, error) {
-	verified := *l
-	verified.Manifests = nil
-	for _, o := range l.Manifests {
-		known := slices.ContainsFunc(read, func(b *Backup) bool { return b.Name == o.Base })
-		if !known && len(l.Records[o.Base]) > 0 {
-			verified.Manifests = append(verified.Manifests, o)
-		}
-	}
+	verified := l.without(read)
+	verified.Manifests = slices.DeleteFunc(verified.Manifests, func(o Object) bool { return len(l.Records[o.Base]) == 0 })
 	all, err := verified.Newest(ctx, FirstBatch, func(all []*Backup) bool {
 		_, proven := datedBackups(all, lineage, nil)
 		return len(proven) > 0 || len(all) >= provenTries && all[0].CreatedAt.Before(limit)

@@ -23,19 +23,23 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 	if !errors.Is(err, archive.ErrOtherHistory) {
 		return err
 	}
-	return hint.With(fmt.Errorf("%w: %w", ErrBase, err),
-		"the cluster was probably rolled back; restore this backup without the log, or restore the log from another backup:%s",
-		hint.Command("etcdkit", "snapshot", "restore", r.spare, "--to-revision", fmt.Sprint(r.revision)))
-}
-
-// spareBase returns the source of the best backup for the revision of a route except its base, or a placeholder.
-func (f *routeFinder) spareBase(r *route) string {
-	for _, b := range newestFirst(f.bases()) {
-		if b != r.base && b.LatestRevision() <= r.revision {
-			return f.location + b.Name
+	advice := "the cluster was probably rolled back; restore this backup without the log"
+	if r.spare != nil {
+		if _, err := r.witness.CheckAfter(ctx, r.spare.LatestRevision(), r.revision); err == nil {
+			advice += ", or restore the log from another backup:" + hint.Command("etcdkit", "snapshot", "restore", r.location+r.spare.Name, "--to-revision", fmt.Sprint(r.revision))
 		}
 	}
-	return f.location + "BACKUP"
+	return hint.With(fmt.Errorf("%w: %w", ErrBase, err), "%s", advice)
+}
+
+// spareBase returns the best backup for the revision of a route except its base, or nil.
+func (f *routeFinder) spareBase(r *route) *Backup {
+	for _, b := range newestFirst(f.bases()) {
+		if b != r.base && b.LatestRevision() <= r.revision {
+			return b
+		}
+	}
+	return nil
 }
 
 // newestFirst sorts backups by revision and then by time. A log that begins at a revision belongs to its last backup.
@@ -93,7 +97,11 @@ func (f *routeFinder) baseOfNewestLog(ctx context.Context, latest *Backup) (_ *B
 	if !isLatest(f.choice.Name) {
 		return latest, nil
 	}
-	end := archive.Beyond(ctx, f.Repo, latest.ClusterID, f.Logs[latest.ClusterID], latest.LatestRevision())
+	log := f.Logs[latest.ClusterID]
+	end, err := archive.Beyond(ctx, f.Repo, latest.ClusterID, log, latest.LatestRevision())
+	if err := newerLogError(err, latest); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.CreatedAt) {
+		return nil, hint.With(err, "to use this backup without the log, select %s", f.location+latest.Name)
+	}
 	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) ||
 		end.NewestMark() != nil && end.NewestMark().To.Before(latest.CreatedAt) {
 		return latest, nil
@@ -145,7 +153,7 @@ func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
 		return
 	}
 	all, _ := f.Backups(ctx) // the route does not need the earlier history
-	windows, _ := f.windows(ctx, all, archive.Overlaps{})
+	windows, _ := f.windowsUpToForks(ctx, all)
 	for _, w := range windows {
 		if slices.Contains(r.base.Apart, w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
 			r.noteDoubt("an earlier history also has a revision %d; to select it, use a time, or this revision of the backup %s", r.revision, f.location+w.Bases[0])

@@ -141,13 +141,20 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 
 // skipOutdated ignores each index that is older than one of these manifests. It would only cost a request if the newest backup is all
 // that a command needs.
-func (x *indexed) skipOutdated(manifests []Object) {
+func (x *indexed) skipOutdated(manifests []Object) (undo func()) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	skipped := make(map[string]store.Object)
 	for _, o := range manifests {
-		if key := indexKey(o.Cluster); o.Arrived.After(x.listed[key].Modified) {
-			delete(x.listed, key)
+		if index, exists := x.listed[indexKey(o.Cluster)]; exists && o.Arrived.After(index.Modified) {
+			skipped[index.Key] = index
+			delete(x.listed, index.Key)
 		}
+	}
+	return func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		maps.Copy(x.listed, skipped)
 	}
 }
 

@@ -45,7 +45,8 @@ const baseTries = 3
 // route leads to a moment: a backup, and the log after it.
 type route struct {
 	base     *Backup
-	spare    string           // source to suggest if base has another history than the log
+	spare    *Backup          // to suggest if base is damaged or has another history than the log; it can be nil
+	location string           // of the repository, for hints
 	revision int64            // to restore
 	log      *archive.Log     // nil if the backup contains the revision
 	witness  *archive.Log     // must not contradict the backup; nil if the backup alone says which state is meant
@@ -82,7 +83,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 	o.Revision, o.At, o.Auth, o.Notes = r.revision, r.at, r.auth, r.notes
 	o.After, o.Reached, o.Provisional = r.after, r.reached, r.provisional
 	if r.log != nil {
-		o.Changes = r.log
+		o.Changes, o.older = r.log, r.spare
 	}
 	if r.witness != nil {
 		o.checkBase = r.checkBase
@@ -167,7 +168,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 	if err := f.readBases(ctx); err != nil {
 		return nil, err
 	}
-	r := &route{revision: m.Revision}
+	r := &route{revision: m.Revision, location: f.location}
 	if m.RequiresLog() {
 		if err := f.resolve(ctx, r); err != nil {
 			return nil, err

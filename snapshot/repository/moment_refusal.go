@@ -23,7 +23,7 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if err != nil {
 		return cause
 	}
-	windows, err := f.windows(ctx, all, archive.Overlaps{}) // the hint must not offer revisions after a fork
+	windows, err := f.windowsUpToForks(ctx, all)
 	if err != nil {
 		return cause
 	}

@@ -128,6 +128,8 @@ func (l *timeline) failToRead(n int64) {
 	l.Errs["Get "+repositorytest.ManifestKey(l.backup(n))] = store.ErrUnreachable
 }
 
+func (l *timeline) failToReadEnd(err error) { l.Errs["Get "+l.segments[36].Key()] = err }
+
 func atRevision(n int64) repository.Moment { return repository.Moment{Revision: n} }
 
 // during returns a moment between the revisions n and n+1.
@@ -407,6 +409,8 @@ func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
 		"named":          {moment: atRevision(20), base: 20, change: func(l *timeline) { orphaned(l); l.name = l.backup(20).Name }},
 		"allowed":        {moment: atRevision(20), base: 20, says: "no usable backup", change: func(l *timeline) { orphaned(l); l.opts.OlderOK = true }},
 		"a newer backup": {moment: atRevision(20), base: 20, change: func(l *timeline) { l.addBackups(50); orphaned(l) }},
+		"unreadable":     {moment: atRevision(20), err: store.ErrDenied, change: func(l *timeline) { orphaned(l); l.failToReadEnd(store.ErrDenied) }},
+		"forged":         {moment: atRevision(20), base: 20, change: func(l *timeline) { orphaned(l); l.failToReadEnd(repository.ErrUntrusted) }},
 	})
 }
 
@@ -418,6 +422,8 @@ func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
 		"a time":              {moment: during(35), base: 30, revision: 35, change: stray},
 		"another history":     {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
 		"newer than the log":  {moment: atRevision(35), err: repository.ErrMoment, says: "select the backup", change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+		"an unreadable end":   {moment: atRevision(archive.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
+		"a damaged end":       {moment: atRevision(archive.End), err: archive.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(archive.ErrManifest) }},
 		"a quiet cluster":     {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // CheckOrphans returns ErrBase if a log is newer than the latest backup of its cluster, and has lost all backups of its
-// lineage. An earlier history then looks like the newest one.
+// lineage. An earlier history then looks like the newest one. Any other error means that such a log could not be read.
 func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 	for _, cluster := range Clusters(all) {
 		own := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.ClusterID != cluster })
@@ -23,12 +23,22 @@ func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 		for _, b := range own {
 			known = append(known, b.Lineage)
 		}
-		if m := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt); m != nil {
+		m, unread := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt)
+		if err = errors.Join(err, newerLogError(unread, latest)); m != nil {
 			err = errors.Join(err, fmt.Errorf("%w: lineage %s has no usable backup, but its log is newer than backup %s, and ends at %s",
 				ErrBase, m.Lineage, ShortID(latest.Name), archive.Dated(m.Last, m.NewestMark())))
 		}
 	}
 	return err
+}
+
+// newerLogError explains a failure to read a log that may be newer than a backup. It ignores a segment that is not trusted, because
+// anyone may have stored that. err can be nil.
+func newerLogError(err error, b *Backup) error {
+	if err == nil || errors.Is(err, ErrUntrusted) {
+		return nil
+	}
+	return fmt.Errorf("check whether a log is newer than backup %s: %w", ShortID(b.Name), err)
 }
 
 // checkNewestHistory refuses a revision of an earlier history, unless a time, a name or --older-ok has selected it.

@@ -187,6 +187,14 @@ func IsSigning(repo store.Store) bool {
 	return ok && s.Key != nil
 }
 
+// StoredKeys returns the keys of a backup or a segment, including its signature, in the order in which they are stored.
+func StoredKeys(repo store.Store, data, manifest string) []string {
+	if IsSigning(repo) {
+		return []string{data, manifest + SignatureSuffix, manifest}
+	}
+	return []string{data, manifest}
+}
+
 // Trusted returns a repository with only those records that have a trusted signature. For a run that signs, that is by default its own.
 func Trusted(repo store.Store) store.Store {
 	if s, ok := repo.(*signed); ok {

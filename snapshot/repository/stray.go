@@ -8,14 +8,14 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
-// newestLog is the log that got the last segment. The zero value means that there is no such log.
+// newestLog describes the log with the newest segment. The zero value means that it is unknown.
 type newestLog struct {
 	lineage string
 	until   time.Time // up to which it is complete
 }
 
 func (l *Listing) newestLog(ctx context.Context, cluster string) newestLog {
-	end := archive.Beyond(ctx, l.Repo, cluster, l.Logs[cluster], 0)
+	end, _ := archive.Beyond(ctx, l.Repo, cluster, l.Logs[cluster], 0) // without it, the moment stays refused
 	if end == nil || end.NewestMark() == nil {
 		return newestLog{}
 	}
@@ -23,24 +23,50 @@ func (l *Listing) newestLog(ctx context.Context, cluster string) newestLog {
 	return newestLog{end.Lineage, completeUntil(end.NewestMark(), end.Last, log.LastIdle(ctx)).To}
 }
 
-// isStray reports whether a backup has got another lineage although the archiver continued the log. This happens if a save cannot read
+// isStray reports whether a backup has another lineage although the archiver continued the log. This happens if a save cannot read
 // the earlier backups.
 func (b *Backup) isStray(log newestLog) bool {
 	return b.Good() && !b.IsFromArchiver() && b.Lineage != log.lineage && !slices.Contains(b.Apart, log.lineage) && log.until.After(b.CreatedAt)
 }
 
-// baseBehindStrays returns newest. If that is a stray, it returns the last base of the newest log instead.
-func (l *Listing) baseBehindStrays(ctx context.Context, newest *Backup) *Backup {
-	if newest.IsFromArchiver() || archive.HasLineage(newest.ClusterID, l.Logs[newest.ClusterID], newest.Lineage) { // needs no request
-		return newest
-	}
-	if log := l.newestLog(ctx, newest.ClusterID); newest.isStray(log) {
-		all, _ := l.Backups(ctx) // without them, the log does not count
-		if base, _ := NewestGood(slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.isStray(log) }), false); base != nil && base.Lineage == log.lineage {
-			return base
+// mayHideLog reports whether the listing suggests that a backup is a stray. It sends no request.
+func (l *Listing) mayHideLog(b *Backup) bool {
+	log := l.Logs[b.ClusterID]
+	return !b.IsFromArchiver() && archive.NewestManifest(log) != "" && !archive.HasLineage(b.ClusterID, log, b.Lineage) && archive.StoredSince(log, b.CreatedAt)
+}
+
+// windowBehindStrays returns the window of the newest log if only strays follow its last base, else nil. read are the newest backups.
+func (l *Listing) windowBehindStrays(ctx context.Context, read []*Backup) (*archive.Window, error) {
+	isBase := func(b *Backup) bool { return b.Good() && archive.EndsIn(l.Logs[b.ClusterID], b.Lineage) }
+	all := slices.Clone(read)
+	if !slices.ContainsFunc(all, isBase) {
+		older, err := l.without(read).Newest(ctx, 1, func(all []*Backup) bool { return slices.ContainsFunc(all, isBase) })
+		if err != nil {
+			return nil, err
 		}
+		all = append(older, all...)
 	}
-	return newest
+	slices.Reverse(all)
+	i := slices.IndexFunc(all, isBase)
+	if i < 0 {
+		return nil, nil
+	}
+	w, err := l.windowOf(ctx, all[i], all[i:i+1])
+	if w == nil || slices.ContainsFunc(all[:i], func(b *Backup) bool { return b.Good() && !b.isStray(newestLog{w.Lineage, w.To}) }) {
+		return nil, err
+	}
+	return w, nil
+}
+
+// without returns a copy of the listing that lacks some backups.
+func (l *Listing) without(some []*Backup) *Listing {
+	names := make(map[string]bool, len(some))
+	for _, b := range some {
+		names[b.Name] = true
+	}
+	rest := *l
+	rest.Manifests = slices.DeleteFunc(slices.Clone(l.Manifests), func(o Object) bool { return names[o.Base] })
+	return &rest
 }
 
 // findWithoutStrays is find without the backups for which isStray is true. It returns nil if that does not help.
@@ -50,16 +76,12 @@ func (f *routeFinder) findWithoutStrays(ctx context.Context, listed *Listing, lo
 	if latest == nil {
 		return nil
 	}
-	log, strays := f.newestLog(ctx, latest.ClusterID), make(map[string]bool)
-	for _, b := range all {
-		strays[b.Name] = b.isStray(log)
-	}
-	rest := *f.Listing
-	rest.Manifests = slices.DeleteFunc(slices.Clone(rest.Manifests), func(o Object) bool { return strays[o.Base] })
-	if len(rest.Manifests) == len(f.Manifests) {
+	log := f.newestLog(ctx, latest.ClusterID)
+	strays := slices.DeleteFunc(all, func(b *Backup) bool { return !b.isStray(log) })
+	if len(strays) == 0 {
 		return nil
 	}
-	f.Listing = &rest
+	f.Listing = f.without(strays)
 	r, _ := f.find(ctx, listed, logOptional)
 	if r == nil || r.base.Lineage != log.lineage {
 		return nil

@@ -72,6 +72,14 @@ func (l *Listing) Windows(ctx context.Context, all []*Backup) ([]archive.Window,
 	return l.windows(ctx, all, overlaps)
 }
 
+// windowsUpToForks is Windows for a hint, which must not offer revisions after a fork.
+func (l *Listing) windowsUpToForks(ctx context.Context, all []*Backup) ([]archive.Window, error) {
+	if _, ok := WithoutSigning(l.Repo).(*indexed); ok {
+		return l.Windows(ctx, all)
+	}
+	return l.windows(ctx, all, archive.Overlaps{})
+}
+
 // windows is Windows with the overlaps of archive.Windows.
 func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.Overlaps) (windows []archive.Window, err error) {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
@@ -82,6 +90,17 @@ func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.O
 		windows = append(windows, some...)
 	}
 	return windows, nil
+}
+
+// windowOf returns the window that has a backup among its bases, or nil.
+func (l *Listing) windowOf(ctx context.Context, base *Backup, all []*Backup) (*archive.Window, error) {
+	windows, err := l.Windows(ctx, all)
+	for _, w := range windows {
+		if w.Lineage == base.Lineage && slices.Contains(w.Bases, base.Name) {
+			return &w, nil
+		}
+	}
+	return nil, err
 }
 
 // basesOf returns the backups of a cluster from which a log can be replayed.

@@ -52,16 +52,14 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 // keepBaseOfJoinedLog keeps the last base of the newest log if that has a joined lineage. Later backups cannot replace this base,
 // because a log is only applied to backups of its own lineage.
 func (d *decider) keepBaseOfJoinedLog(ctx context.Context, cluster string) error {
-	if len(d.joined) == 0 {
-		return nil
-	}
-	end := archive.Beyond(ctx, d.Repo, cluster, d.Logs[cluster], 0)
-	if end == nil || !slices.Contains(d.joined, end.Lineage) {
+	i := slices.IndexFunc(d.joined, func(lineage string) bool { return archive.EndsIn(d.Logs[cluster], lineage) })
+	if i < 0 {
 		return nil
 	}
 	all, err := d.Backups(ctx)
+	d.keepUnread(all)
 	for _, b := range slices.Backward(all) {
-		if b.Lineage == end.Lineage && b.Good() {
+		if b.Lineage == d.joined[i] && b.Good() {
 			d.keepFor("the last base of the log", b.Name)
 			break
 		}

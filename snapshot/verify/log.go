@@ -2,7 +2,6 @@ package verify
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/freespace"
@@ -48,6 +45,33 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 	if err != nil {
 		return nil, err
 	}
+	links, err := verifyListed(ctx, l, opts)
+	if err == nil && !slices.ContainsFunc(links, (*Link).hasFailed) {
+		return links, nil
+	}
+	if now, listErr := repository.ReadListing(ctx, repo, cluster); listErr == nil && hasLostObjects(l, now) { // pruning may have caused the failure
+		return verifyListed(ctx, now, opts)
+	}
+	return links, err
+}
+
+func (l *Link) hasFailed() bool { return l.Result != repository.ResultOK && l.Result != ResultGap }
+
+// hasLostObjects reports whether a backup or the beginning of a log was deleted between two listings.
+func hasLostObjects(before, now *repository.Listing) bool {
+	for cluster, log := range before.Logs {
+		if len(log) > 0 && !slices.ContainsFunc(now.Logs[cluster], func(o store.Object) bool { return o.Key == log[0].Key }) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(before.Manifests, func(old repository.Object) bool {
+		return !slices.ContainsFunc(now.Manifests, func(o repository.Object) bool { return o.Base == old.Base })
+	})
+}
+
+// verifyListed is Log for the objects in a listing.
+func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*Link, error) {
+	repo := l.Repo
 	all, err := l.Backups(ctx)
 	if err != nil {
 		return nil, err
@@ -189,7 +213,7 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 
 // explainUndecodable returns the damage of a backup instead of an error that a damaged header causes, too. A backup can be nil.
 func (v *chainVerifier) explainUndecodable(ctx context.Context, err error, backups ...*repository.Backup) error {
-	if wrongKey := errors.Is(err, codec.ErrNoIdentity) && len(v.opts.Identities) > 0; !wrongKey && !errors.Is(err, zstd.ErrWindowSizeExceeded) {
+	if wrongKey := errors.Is(err, codec.ErrNoIdentity) && len(v.opts.Identities) > 0; !wrongKey && !errors.Is(err, codec.ErrWindowSize) {
 		return err
 	}
 	for _, b := range backups {
@@ -276,96 +300,4 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	}
 	_, err = restore.Run(ctx, src, into)
 	return errors.Join(freespace.SuggestFlag(err, "--scratch"), o.Close())
-}
-
-// storedChange is a change in a database. Two are equal if etcd stores the same.
-type storedChange struct {
-	rev mvccdb.Revision
-	key string
-	sum [sha256.Size]byte // of everything that is stored
-}
-
-// compareChanges compares all changes in two databases with their places in their transactions. It returns their
-// number.
-func compareChanges(ctx context.Context, replayed, taken string) (n int, err error) {
-	ctx, stop := context.WithCancel(ctx)
-	batches, ended := make(chan []storedChange), make(chan error, 1)
-	defer func() {
-		stop()
-		for range batches { // until the other scan has ended
-		}
-	}()
-	go func() {
-		defer close(batches)
-		ended <- eachChange(ctx, taken, func(some []storedChange) error {
-			select {
-			case batches <- some:
-				return nil
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-		})
-	}()
-	other := &changeQueue{batches: batches}
-	err = eachChange(ctx, replayed, func(some []storedChange) error {
-		for _, a := range some {
-			b, more := other.next()
-			if !more {
-				if err := <-ended; err != nil {
-					return err
-				}
-			}
-			if !more || a != b {
-				return differsAt(a, b, more)
-			}
-			n++
-		}
-		return nil
-	})
-	if err != nil {
-		return n, err
-	}
-	if b, more := other.next(); more {
-		return n, differsAt(b, b, true)
-	}
-	return n, <-ended
-}
-
-// changeQueue returns changes one by one.
-type changeQueue struct {
-	batches <-chan []storedChange
-	rest    []storedChange
-}
-
-func (q *changeQueue) next() (c storedChange, more bool) {
-	for more = true; more && len(q.rest) == 0; {
-		q.rest, more = <-q.batches
-	}
-	if more {
-		c, q.rest = q.rest[0], q.rest[1:]
-	}
-	return c, more
-}
-
-// differsAt returns errReplayed with the first of two changes. The second one may be missing.
-func differsAt(a, b storedChange, more bool) error {
-	if more && b.rev.Main < a.rev.Main {
-		a = b
-	}
-	return fmt.Errorf("%w: the first difference is key %s at revision %d", errReplayed, output.Printable(a.key), a.rev.Main)
-}
-
-// eachChange calls fn with all changes in a database, in the order of their revisions.
-func eachChange(ctx context.Context, path string, fn func([]storedChange) error) error {
-	db, err := dbfile.Open(ctx, path, time.Second)
-	if err != nil {
-		return err
-	}
-	err = mvccdb.Scan(ctx, db.DB, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}, func(b *mvccdb.Batch) (some []storedChange, _ error) {
-		for _, r := range b.Records {
-			some = append(some, storedChange{r.Rev, string(r.Key), sha256.Sum256(slices.Concat(r.RawKey, r.RawValue))})
-		}
-		return some, nil
-	}, fn)
-	return errors.Join(err, db.Close())
 }

@@ -228,7 +228,7 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 		return false, nil
 	}
 	if errors.Is(decodeErr, codec.ErrNoIdentity) {
-		v.withoutIdentity(opts)
+		v.withoutIdentity(opts, decodeErr)
 		return false, nil
 	}
 	return v.checkSnapshot(s.manifest, plain, orNotDatabase(to, decodeErr), opts.Now().Sub(start)), nil
@@ -277,11 +277,11 @@ func (v verifier) checkStored(m *repository.Manifest, stored *stream.Counted, to
 
 // withoutIdentity ends a verification that cannot decrypt the data. The check is unknown
 // if a level was requested or an identity was given that does not match, else skipped.
-func (v verifier) withoutIdentity(opts Options) {
+func (v verifier) withoutIdentity(opts Options, cause error) {
 	result, detail := repository.ResultSkipped, "the backup is encrypted, and no identity was given"
 	switch {
 	case len(opts.Identities) > 0:
-		result, detail = repository.ResultUnknown, "no matching identity: it is encrypted for another key"
+		result, detail = repository.ResultUnknown, cause.Error()
 	case opts.Level != "" || v.Level == "":
 		result = repository.ResultUnknown
 	}
