@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -76,14 +77,15 @@ func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository
 		return context.Cause(ctx)
 	}
 	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
-	if i < 0 || moment.Revision < found.Windows[i].First {
+	last := min(moment.Revision, cmp.Or(r.revision, moment.Revision))
+	if i < 0 || last < found.Windows[i].First {
 		return nil
 	}
 	w := found.Windows[i]
 	if w.MissingBefore > 0 {
 		r.app.Note("ignored the log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
 	}
-	w.Last, w.BrokenUpTo = min(w.Last, moment.Revision), 0
+	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	first := slices.DeleteFunc(found.Backups, func(b *repository.Backup) bool { return b.Name != w.Bases[0] })
 	if r.revision = 0; w.Bases[0] != moment.Manifest.Name { // all its revisions are earlier
 		r.readBackup(ctx, place, first[0])

@@ -74,7 +74,6 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		return nil, fmt.Errorf("open the spool %s: %w", dir, err)
 	}
 	o.spool, o.dir = store.NewFolder(dir), dir
-	o.recoverIntact(ctx)
 	if err := o.sweep(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
@@ -118,31 +117,6 @@ func (o *outbox) setAside(ctx context.Context, key string) {
 	if files := o.spool.Path(name) + ".*"; err != nil {
 		o.warn("%s; move %s out of the spool", oneLine(err), files)
 	} else {
-		o.note("renamed the segment to %s; the next run uploads these files if they are readable and intact again", files+damagedSuffix)
-	}
-}
-
-// asideStore reads the files that setAside has renamed.
-type asideStore struct{ store.Store }
-
-func (s asideStore) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	return s.Store.Get(ctx, key+damagedSuffix)
-}
-
-// recoverIntact undoes setAside for the segments that were only unreadable, for example because of wrong permissions.
-func (o *outbox) recoverIntact(ctx context.Context) {
-	manifests, _ := fs.Glob(os.DirFS(o.dir), "*/log/*"+manifestSuffix+damagedSuffix) // the pattern is valid
-	for _, file := range manifests {
-		m, _, err := readSegment(ctx, asideStore{o.spool}, strings.TrimSuffix(file, damagedSuffix))
-		if err != nil {
-			continue
-		}
-		o.note("log segment %s in the spool is intact again", m.Name)
-		for _, key := range []string{m.Key(), m.DataKey(), m.Key() + sumSuffix} {
-			if err := os.Rename(o.spool.Path(key)+damagedSuffix, o.spool.Path(key)); err != nil {
-				o.warn("%v", err)
-				break
-			}
-		}
+		o.note("renamed the segment to %s; if you can repair these files and need their changes, remove the ending %s before the next run", files+damagedSuffix, damagedSuffix)
 	}
 }

@@ -210,8 +210,10 @@ func TestASegmentThatIsReadableAgainClosesItsGap(t *testing.T) {
 	end := r.write(3)
 	r.once()
 	fail(t, os.Rename(intact, data+".damaged"))
-	if r.once(); !r.reported("is intact again") {
-		t.Error("the segment was ignored")
+	aside, _ := filepath.Glob(filepath.Dir(data) + "/*.damaged")
+	for _, file := range aside {
+		fail(t, os.Rename(file, strings.TrimSuffix(file, ".damaged")))
 	}
+	r.once()
 	r.checkComplete(r.bases()[0].Revision, end)
 }
