@@ -151,8 +151,8 @@ func TestAHistoryUpToAMomentReadsTheEarlierLog(t *testing.T) {
 	if out := do(0, "db history DIR/@14 a", `(?s)\n *2 .*\n *5 .*\n *8 .*\n *11 .*\n *14 `); regexp.MustCompile(`missing|\n *17 `).MatchString(out) {
 		t.Errorf("want exactly the revisions up to 14:\n%s", out)
 	}
-	do(0, "snapshot save DIR/", "") // the end now needs no log
-	do(0, "db history DIR/@end a", `(?s)\n *2 .*\n *17 `)
+	do(0, "snapshot archive DIR/ --once --base-every 1ms", "") // this base has the last revision of the log
+	do(0, "db history DIR/@end a", `(?s)\n *2 .*\n *17 .*which contains revision`)
 }
 
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
