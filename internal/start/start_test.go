@@ -11,14 +11,20 @@ import (
 // The setting changes only until the first collection.
 func TestTheFirstCollectionRestoresTheSetting(t *testing.T) {
 	const usual = 70
+	awaitSetting(t, uint64(percent.Load())) // the cleanup from the start of this process must not run later
 	defer debug.SetGCPercent(debug.SetGCPercent(usual))
 	if p := postpone(); p.Load() != usual {
 		t.Fatalf("the setting to restore is %d, want %d", p.Load(), usual)
 	}
-	for deadline := time.Now().Add(time.Minute); setting() != usual; runtime.Gosched() {
+	awaitSetting(t, usual)
+}
+
+func awaitSetting(t *testing.T, want uint64) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); setting() != want; runtime.Gosched() {
 		runtime.GC()
 		if time.Now().After(deadline) {
-			t.Fatalf("the setting is still %d after a collection, want %d", setting(), usual)
+			t.Fatalf("the setting is still %d after a collection, want %d", setting(), want)
 		}
 	}
 }
