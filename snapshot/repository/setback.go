@@ -53,7 +53,7 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 		return err
 	}
 	c := Contents{Backups: all}
-	c.Windows, _ = l.windowsUpToForks(ctx, all) // without the log, the backups still show a setback
+	c.Windows, _ = l.Windows(ctx, all) // without the log, the backups still show a setback
 	if s := c.findSetback(latest); s != nil {
 		return s
 	}
