@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -21,17 +22,18 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
-// Each backup proves the log before it: one other byte in a value is found.
+// Each backup proves the log before it: one other byte in a value is found, even if a later change has replaced it.
 func TestEachBackupProvesTheLogBeforeIt(t *testing.T) {
 	t.Parallel()
-	for _, changed := range []bool{false, true} {
+	for _, back := range []int64{-1, 0, 3} { // from the second backup to the changed revision
+		changed := back >= 0
 		l := newLogged(t, store.NewFolder(t.TempDir()))
 		l.write(9)
 		second := l.save()
 		last := l.write(3)
 		changes := snapshottest.Changes(t, snapshottest.Take(t, l.client), l.first.Revision)
 		for i, r := range changes {
-			if changed && r.Rev.Main == second.Revision {
+			if changed && r.Rev.Main == second.Revision-back {
 				raw := bytes.Replace(r.RawValue, []byte("value"), []byte("VALUE"), 1)
 				other, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: r.RawKey, RawValue: raw})
 				if err != nil {
@@ -47,10 +49,10 @@ func TestEachBackupProvesTheLogBeforeIt(t *testing.T) {
 		}
 		want, detail := repository.ResultOK, "compared"
 		if changed {
-			want, detail = repository.ResultBad, fmt.Sprintf("key at revision %d", second.Revision)
+			want, detail = repository.ResultBad, fmt.Sprintf("key at revision %d", second.Revision-back)
 		}
-		if links[0].Result != want || !strings.Contains(links[0].Detail, detail) || links[1].Result != want { // a restore compares the same change
-			t.Errorf("changed %t: %+v and %+v, want %s with %q", changed, links[0], links[1], want, detail)
+		if links[0].Result != want || !strings.Contains(links[0].Detail, detail) || (links[1].Result == repository.ResultBad) != (back == 0) { // a restore compares the same change
+			t.Errorf("%d back: %+v and %+v, want %s with %q", back, links[0], links[1], want, detail)
 		}
 	}
 }
@@ -169,5 +171,35 @@ func TestNoBackupOfAnotherHistoryIsCopied(t *testing.T) {
 	l.archive()
 	if copied, err := snapshot.CopyBackups(t.Context(), l.repo, to, snapshot.CopyOptions{}); len(copied) > 0 || !errors.Is(err, archive.ErrForked) {
 		t.Errorf("%+v, %v; want no backup, and ErrForked", copied, err)
+	}
+}
+
+// forgetting is a repository whose listings lack a backup after its data was read.
+type forgetting struct {
+	store.Store
+	backup *repository.Manifest
+	read   atomic.Bool
+}
+
+func (f *forgetting) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
+	f.read.CompareAndSwap(false, strings.HasSuffix(key, f.backup.Data))
+	return f.Store.Get(ctx, key)
+}
+
+func (f *forgetting) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	all, err := f.Store.List(ctx, prefix)
+	return slices.DeleteFunc(all, func(o store.Object) bool { return f.read.Load() && strings.Contains(o.Key, f.backup.Name) }), err
+}
+
+func TestAWrongListingDoesNotHideABadBase(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
+	l.write(3)
+	second := l.save()
+	l.archive()
+	l.damage(second)
+	links, err := verify.Log(t.Context(), &forgetting{Store: l.repo, backup: second}, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || links[0].Result != repository.ResultBad {
+		t.Errorf("%+v, %v; want damage", links, err)
 	}
 }

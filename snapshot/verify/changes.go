@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
@@ -20,9 +21,16 @@ type storedChange struct {
 	sum [sha256.Size]byte // of everything that is stored
 }
 
-// compareChanges compares all changes in two databases with their places in their transactions. It returns their
+func storedChangeOf(r *mvccdb.Record) storedChange {
+	return storedChange{r.Rev, string(r.Key), sha256.Sum256(slices.Concat(r.RawKey, r.RawValue))}
+}
+
+// changeSource calls fn with changes, in the order of their revisions.
+type changeSource func(ctx context.Context, fn func([]storedChange) error) error
+
+// compareChanges compares all changes of two sources with their places in their transactions. It returns their
 // number.
-func compareChanges(ctx context.Context, replayed, taken string) (n int, err error) {
+func compareChanges(ctx context.Context, replayed, taken changeSource) (n int, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	batches, ended := make(chan []storedChange), make(chan error, 1)
 	defer func() {
@@ -32,7 +40,7 @@ func compareChanges(ctx context.Context, replayed, taken string) (n int, err err
 	}()
 	go func() {
 		defer close(batches)
-		ended <- eachChange(ctx, taken, func(some []storedChange) error {
+		ended <- taken(ctx, func(some []storedChange) error {
 			select {
 			case batches <- some:
 				return nil
@@ -42,7 +50,7 @@ func compareChanges(ctx context.Context, replayed, taken string) (n int, err err
 		})
 	}()
 	other := &changeQueue{batches: batches}
-	err = eachChange(ctx, replayed, func(some []storedChange) error {
+	err = replayed(ctx, func(some []storedChange) error {
 		for _, a := range some {
 			b, more := other.next()
 			if !more {
@@ -90,17 +98,42 @@ func differsAt(a, b storedChange, more bool) error {
 	return fmt.Errorf("%w: the first difference is key %s at revision %d", errReplayed, output.Printable(a.key), a.rev.Main)
 }
 
-// eachChange calls fn with all changes in a database, in the order of their revisions.
-func eachChange(ctx context.Context, path string, fn func([]storedChange) error) error {
-	db, err := dbfile.Open(ctx, path, time.Second)
-	if err != nil {
-		return err
-	}
-	err = mvccdb.Scan(ctx, db.DB, mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}}, func(b *mvccdb.Batch) (some []storedChange, _ error) {
-		for _, r := range b.Records {
-			some = append(some, storedChange{r.Rev, string(r.Key), sha256.Sum256(slices.Concat(r.RawKey, r.RawValue))})
+// changesInDir returns the wanted changes in a data directory.
+func changesInDir(dir string, isWanted func(*mvccdb.Record) bool) changeSource {
+	return func(ctx context.Context, fn func([]storedChange) error) error {
+		db, err := dbfile.Open(ctx, dbfile.PathIn(dir), time.Second)
+		if err != nil {
+			return err
 		}
-		return some, nil
-	}, fn)
-	return errors.Join(err, db.Close())
+		return errors.Join(changesInDatabase(db.DB, isWanted)(ctx, fn), db.Close())
+	}
+}
+
+// changesInDatabase returns the wanted changes in a database. If ranges are given, it skips the pages outside them.
+func changesInDatabase(db *mvccdb.DB, isWanted func(*mvccdb.Record) bool, ranges ...mvccdb.RevisionRange) changeSource {
+	opts := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Revisions: ranges}
+	return func(ctx context.Context, fn func([]storedChange) error) error {
+		return mvccdb.Scan(ctx, db, opts, func(b *mvccdb.Batch) (some []storedChange, _ error) {
+			for i := range b.Records {
+				if r := &b.Records[i]; isWanted(r) {
+					some = append(some, storedChangeOf(r))
+				}
+			}
+			return some, nil
+		}, fn)
+	}
+}
+
+// compareHistory compares the changes after one revision up to another in a log and in a database, which must not have compacted them.
+func compareHistory(ctx context.Context, log *archive.Log, db *mvccdb.DB, after, upTo int64) error {
+	if after >= upTo {
+		return nil
+	}
+	logged := func(ctx context.Context, fn func([]storedChange) error) error {
+		change := func(r *mvccdb.Record) error { return fn([]storedChange{storedChangeOf(r)}) }
+		return log.Each(ctx, after, upTo, change, func(int64, int64) error { return nil })
+	}
+	isBetween := func(r *mvccdb.Record) bool { return after < r.Rev.Main && r.Rev.Main <= upTo }
+	_, err := compareChanges(ctx, logged, changesInDatabase(db, isBetween, mvccdb.RevisionRange{First: after + 1, Last: upTo}))
+	return err
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
-	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -49,7 +48,7 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 	if err == nil && !slices.ContainsFunc(links, (*Link).hasFailed) {
 		return links, nil
 	}
-	if now, listErr := repository.ReadListing(ctx, repo, cluster); listErr == nil && hasLostObjects(l, now) { // pruning may have caused the failure
+	if now, listErr := repository.ReadListing(ctx, repo, cluster); listErr == nil && wasPruned(ctx, l, now) { // pruning may have caused the failure
 		return verifyListed(ctx, now, opts)
 	}
 	return links, err
@@ -57,15 +56,23 @@ func Log(ctx context.Context, repo store.Store, cluster string, opts Options) ([
 
 func (l *Link) hasFailed() bool { return l.Result != repository.ResultOK && l.Result != ResultGap }
 
-// hasLostObjects reports whether a backup or the beginning of a log was deleted between two listings.
-func hasLostObjects(before, now *repository.Listing) bool {
+// wasPruned reports whether a backup or the beginning of a log was deleted between two listings. It asks for each such object,
+// because a listing that lacks a bad backup would hide the failure.
+func wasPruned(ctx context.Context, before, now *repository.Listing) bool {
+	var unlisted []string
 	for cluster, log := range before.Logs {
 		if len(log) > 0 && !slices.ContainsFunc(now.Logs[cluster], func(o store.Object) bool { return o.Key == log[0].Key }) {
-			return true
+			unlisted = append(unlisted, log[0].Key)
 		}
 	}
-	return slices.ContainsFunc(before.Manifests, func(old repository.Object) bool {
-		return !slices.ContainsFunc(now.Manifests, func(o repository.Object) bool { return o.Base == old.Base })
+	for _, old := range before.Manifests {
+		if !slices.ContainsFunc(now.Manifests, func(o repository.Object) bool { return o.Base == old.Base }) {
+			unlisted = append(unlisted, old.Cluster+"/"+old.Base+repository.ManifestSuffix)
+		}
+	}
+	return len(unlisted) > 0 && !slices.ContainsFunc(unlisted, func(key string) bool {
+		_, err := now.Repo.Stat(ctx, key)
+		return !errors.Is(err, store.ErrNotExist)
 	})
 }
 
@@ -234,7 +241,7 @@ func (v *chainVerifier) readToEnd(ctx context.Context, from *repository.Backup, 
 	}
 	if from != v.proven {
 		err := v.inScratch(func(dir string) error {
-			return v.rebuild(ctx, from, from.LatestRevision()+1, filepath.Join(dir, "replayed"))
+			return v.rebuild(ctx, from, from.LatestRevision()+1, filepath.Join(dir, "replayed"), nil)
 		})
 		if err != nil {
 			return "", err
@@ -268,25 +275,38 @@ func (v *chainVerifier) inScratch(fn func(dir string) error) error {
 // errReplayed means that the log leads to other data than the next backup contains.
 var errReplayed = errors.New("the replayed log and the next backup differ")
 
-// compare restores one revision from two backups, and compares the results.
+// compare restores one revision from two backups, and compares the results. It also compares the superseded changes that the
+// second backup still has.
 func (v *chainVerifier) compare(ctx context.Context, from, to *repository.Backup, revision int64) (detail string, err error) {
 	var n int
+	var compacted int64
+	checkHistory := func(ctx context.Context, db *mvccdb.DB) error {
+		state, err := db.State(ctx)
+		if err != nil {
+			return err
+		}
+		compacted = state.CompactRevision()
+		return compareHistory(ctx, v.log, db, max(compacted, from.LatestRevision()), to.EarliestRevision())
+	}
+	// Before 3.5.16, a compaction also removes the deletions at its own revision.
+	isKept := func(r *mvccdb.Record) bool { return !r.Tombstone || r.Rev.Main > compacted }
 	err = v.inScratch(func(dir string) (err error) {
 		replayed, taken := filepath.Join(dir, "replayed"), filepath.Join(dir, "taken")
-		if err := v.rebuild(ctx, from, revision, replayed); err != nil {
+		if err := v.rebuild(ctx, from, revision, replayed, nil); err != nil {
 			return err
 		}
-		if err := v.rebuild(ctx, to, revision, taken); err != nil {
+		if err := v.rebuild(ctx, to, revision, taken, checkHistory); err != nil {
 			return err
 		}
-		n, err = compareChanges(ctx, dbfile.PathIn(replayed), dbfile.PathIn(taken))
+		n, err = compareChanges(ctx, changesInDir(replayed, isKept), changesInDir(taken, isKept))
 		return err
 	})
 	return "compared " + output.Count(n, "change"), err
 }
 
-// rebuild restores a revision from a backup and the log after it.
-func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revision int64, dir string) error {
+// rebuild restores a revision from a backup and the log after it. For the revision of the backup itself, it calls check with
+// its database, unless check is nil.
+func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revision int64, dir string, check func(context.Context, *mvccdb.DB) error) error {
 	o, err := b.Open(ctx, v.repo, repository.OpenOptions{Identities: v.opts.Identities})
 	if err != nil {
 		return err
@@ -295,7 +315,7 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	into.DataDir, into.ToRevision, into.Now, into.Progress = dir, revision, v.opts.Now, v.opts.Progress
 	into.NoWAL, o.Changes = true, v.log
 	src := o.Source()
-	if revision > b.LatestRevision() {
+	if src.CheckBase = check; revision > b.LatestRevision() {
 		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
 	}
 	_, err = restore.Run(ctx, src, into)
