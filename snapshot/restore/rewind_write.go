@@ -113,8 +113,11 @@ func (w *rewinder) writeState(tx *bolt.Tx) error {
 	for _, id := range slices.Sorted(maps.Keys(uses)) {
 		ttl, stored := w.ttls[id], new(leasepb.Lease)
 		raw := leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id)))
-		if raw != nil && (uses[id].fromSnapshot || proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) {
-			continue
+		if raw != nil && (proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl || uses[id].fromSnapshot) {
+			if stored.GetRemainingTTL() == 0 || w.at == w.old.Revision {
+				continue
+			}
+			ttl = stored.GetTTL() // the checkpoint is from another moment, and would end the lease too early
 		}
 		if ttl == 0 && w.locks[id] {
 			ttl = lockTTL
@@ -127,5 +130,17 @@ func (w *rewinder) writeState(tx *bolt.Tx) error {
 		mvcc.UnsafeSetScheduledCompact(out, w.at)
 		mvcc.UnsafeSetFinishedCompact(out, w.at)
 	}
-	return out.err
+	return errors.Join(out.err, w.dropOldAlarms(tx))
+}
+
+// dropOldAlarms removes the alarms of the snapshot if the log shows that they were disarmed: each alarm refuses every put.
+func (w *rewinder) dropOldAlarms(tx *bolt.Tx) error {
+	if !w.logHasPut || len(w.old.State.Alarms) == 0 {
+		return nil
+	}
+	if err := tx.DeleteBucket(schema.Alarm.Name()); err != nil {
+		return err
+	}
+	_, err := tx.CreateBucket(schema.Alarm.Name())
+	return err
 }

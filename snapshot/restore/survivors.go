@@ -29,9 +29,10 @@ type survivors struct {
 	locks   map[int64]bool   // leases of the locks of etcdkit
 	count   uint32
 
-	inLog  uint32          // number of records in the log; the highest number while the log is read
-	ttls   map[int64]int64 // of the leases in the log, in seconds
-	digest []byte          // of the log, nil if it was not needed
+	inLog     uint32          // number of records in the log; the highest number while the log is read
+	ttls      map[int64]int64 // of the leases in the log, in seconds
+	digest    []byte          // of the log, nil if it was not needed
+	logHasPut bool
 }
 
 func newSurvivors(opts Options) *survivors {
