@@ -13,7 +13,9 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // lineChecker returns a function that runs a command line against an endpoint, and checks its exit code and output.
@@ -153,6 +155,40 @@ func TestAHistoryUpToAMomentReadsTheEarlierLog(t *testing.T) {
 	}
 	do(0, "snapshot archive DIR/ --once --base-every 1ms", "") // this base has the last revision of the log
 	do(0, "db history DIR/@end a", `(?s)\n *2 .*\n *17 .*which contains revision`)
+	do(0, "snapshot save DIR/", "") // the end of the lock is not in the log
+	do(0, "db history DIR/@end a", "ignored the log")
+}
+
+func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for _, name := range []string{"old", "new"} {
+		recipient, err := repository.CreateIdentity(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the last change has revision 11
+			do(0, "put a 1", "")
+			do(0, "snapshot archive DIR/repo/ --once --encrypt-to "+recipient, "")
+		}
+	}
+	do(4, "db history DIR/repo/ a --identity DIR/new", `(?s)\n *11 .*changes may be missing`)
+}
+
+// etcd 3.7 shows the revision of the users to everybody.
+func TestAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35}).Endpoints()[0])
+	const once = "snapshot archive DIR/repo/ --once"
+	for _, line := range []string{
+		"user add root:secret", "user grant-role root root", "user add all:secret", "role add all", "user grant-role all all",
+		"role grant-permission all readwrite \x00 --from-key", once, once, "auth enable",
+	} {
+		do(0, line, "")
+	}
+	do(0, once+" --user all:secret", "lacks the role root")
+	do(0, "snapshot restore DIR/repo/@end --data-dir DIR/new", "authentication was turned on")
 }
 
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {

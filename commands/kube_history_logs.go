@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -43,14 +44,8 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 	reader := &objects.Reader{Prefixes: r.prefixes, Opener: opener}
 	keys := r.history.Selection.Keys(r.prefixes)
 	for _, w := range r.windowsOf(found) {
-		begin := archive.Mark{Revision: w.First}
-		for _, b := range found.Backups {
-			if b.Name == w.Bases[0] {
-				begin.From = b.CreatedAt
-			}
-		}
 		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
-		changes, err := log.Changes(ctx, begin, w.Last, func(key []byte) bool { return slices.Contains(keys, string(key)) })
+		changes, err := changesIn(ctx, log, w, found.Backups, func(key []byte) bool { return slices.Contains(keys, string(key)) })
 		if err != nil && ctx.Err() == nil {
 			r.app.Warn("changes may be missing: %v", err)
 			r.unread++
@@ -60,6 +55,22 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 		}
 	}
 	return nil
+}
+
+// changesIn returns the changes of the wanted keys in a window. If the log begins with other recipients, it returns that error
+// with the changes after the first base that the identities can decrypt.
+func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func([]byte) bool) (changes []archive.Change, err error) {
+	for i, name := range w.Bases {
+		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
+		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
+			continue
+		}
+		some, failure := log.Changes(ctx, archive.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
+		if changes, err = append(changes, some...), cmp.Or(err, failure); !errors.Is(failure, codec.ErrNoIdentity) {
+			break
+		}
+	}
+	return changes, err
 }
 
 // readWindowBefore adds the revisions and times in the log before a moment, back to the last gap. Only this part has certainly
@@ -78,6 +89,9 @@ func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository
 	}
 	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
 	last := min(moment.Revision, cmp.Or(r.revision, moment.Revision))
+	if i < 0 && len(found.Windows) > 0 && found.Windows[0].First < last {
+		r.app.Note("ignored the log, because it does not reach this backup; to read it, omit the moment")
+	}
 	if i < 0 || last < found.Windows[i].First {
 		return nil
 	}
@@ -86,11 +100,11 @@ func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository
 		r.app.Note("ignored the log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
-	first := slices.DeleteFunc(found.Backups, func(b *repository.Backup) bool { return b.Name != w.Bases[0] })
+	bases := slices.DeleteFunc(found.Backups, func(b *repository.Backup) bool { return !slices.Contains(w.Bases, b.Name) })
 	if r.revision = 0; w.Bases[0] != moment.Manifest.Name { // all its revisions are earlier
-		r.readBackup(ctx, place, first[0])
+		r.readBackup(ctx, place, bases[slices.IndexFunc(bases, func(b *repository.Backup) bool { return b.Name == w.Bases[0] })])
 	}
-	return errors.Join(r.readLogs(ctx, repo, &repository.Contents{Backups: first, Windows: []archive.Window{w}}), context.Cause(ctx))
+	return errors.Join(r.readLogs(ctx, repo, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}), context.Cause(ctx))
 }
 
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change

@@ -146,6 +146,8 @@ func (h *History) add(v *version) {
 	}
 	if old := h.versions[at]; old.earliest.IsZero() && !v.earliest.IsZero() {
 		old.earliest, old.latest = v.earliest, v.latest
+	} else if old.earliest.IsZero() && !v.latest.IsZero() && v.latest.Before(old.latest) {
+		old.latest = v.latest
 	}
 }
 

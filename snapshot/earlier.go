@@ -95,8 +95,8 @@ func (k *keeper) loggedLineage(ctx context.Context, c *candidate, m *repository.
 	return ""
 }
 
-// forkedLineages returns the lineages of logs that end near the revision of the cluster, but with another transaction.
-// A restore would take these logs for the history of the new backup.
+// forkedLineages returns the lineages of logs whose end the cluster contradicts. A restore would take these logs for the
+// history of the new backup.
 func (k *keeper) forkedLineages(ctx context.Context, c *candidate, m *repository.Manifest) (lineages []string) {
 	client, ok := c.client.(follower.Client)
 	if !ok || !m.Quorum {
@@ -104,8 +104,12 @@ func (k *keeper) forkedLineages(ctx context.Context, c *candidate, m *repository
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for _, end := range k.logEnds(ctx, m.ClusterID, m.EarliestRevision()-follower.SafeBacklog) {
-		if errors.Is(follower.AfterSegment(end).Check(ctx, client), follower.ErrHistory) {
+	for _, end := range k.logEnds(ctx, m.ClusterID, 0) {
+		check := follower.Position.Check
+		if m.EarliestRevision()-end.Last >= follower.SafeBacklog {
+			check = follower.Position.CheckWithoutWatch
+		}
+		if errors.Is(check(follower.AfterSegment(end), ctx, client), follower.ErrHistory) {
 			lineages = append(lineages, end.Lineage)
 		}
 	}
@@ -131,8 +135,8 @@ func (k *keeper) contradictingLogs(ctx context.Context, m *repository.Manifest) 
 
 // logEnds returns the ends of the logs that go beyond a revision. An unreadable log must not prevent a backup, so it only causes a warning.
 func (k *keeper) logEnds(ctx context.Context, cluster string, revision int64) []*archive.Manifest {
-	ends, err := archive.EndsBeyond(ctx, k.repo, cluster, k.logs[cluster], revision)
-	if err != nil && k.earlier.err == nil {
+	ends, unread := archive.EndsBeyond(ctx, k.repo, cluster, k.logs[cluster], revision)
+	if err := repository.FirstFailure(unread); err != nil && k.earlier.err == nil {
 		if text := "cannot check whether the cluster was rolled back: " + err.Error(); !slices.Contains(k.warnings, text) {
 			k.warnings = append(k.warnings, text)
 		}

@@ -153,7 +153,7 @@ func TestTheListOfOtherHistoriesIsLimited(t *testing.T) {
 		}
 		second := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "second", Lineage: "b", Quorum: true}}
 		s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}}
-		s.beginLineage([]*repository.Backup{first, second}, map[string]answer{"first": {relation: another}, "second": {relation: another}})
+		s.addOtherHistories(heads([]*repository.Backup{first, second}), map[string]answer{"first": {relation: another}, "second": {relation: another}})
 		if got := len(s.Manifest.Apart); got != want {
 			t.Errorf("%d joined lineages: the manifest lists %d, want %d", joined, got, want)
 		}

@@ -59,15 +59,55 @@ func (s *Saved) setLineage(e earlier) error {
 	} else {
 		s.joinBefore(e)
 	}
-	s.setSupersedes(heads(all))
+	s.addOtherHistories(heads(all), e.answers)
+	s.setSupersedes(s.candidates(all))
 	return nil
+}
+
+// candidates returns the backups whose lineage the new one may continue.
+func (s *Saved) candidates(all []*repository.Backup) []*repository.Backup {
+	if s.lastBase == nil {
+		return heads(all)
+	}
+	return append(heads(all), s.lastBase)
+}
+
+// addOtherHistories records each lineage that the cluster contradicts. It does so even if the backup continues a lineage: a
+// cluster can fall back into an older one, and the save that began it may have been unable to read the others.
+func (s *Saved) addOtherHistories(heads []*repository.Backup, answers map[string]answer) {
+	if !s.Manifest.Quorum {
+		return
+	}
+	for _, b := range slices.Backward(heads) {
+		if found, _ := s.relationTo(b, answers); found == another {
+			addApart(s.Manifest, append([]string{b.Lineage}, b.Joined...))
+		}
+	}
+	addApart(s.Manifest, s.apart)
+}
+
+// addApart records that some lineages have another history.
+func addApart(m *repository.Manifest, lineages []string) {
+	if len(m.Apart) >= maxApart {
+		return
+	}
+	for _, lineage := range lineages {
+		if !isRecorded(m, lineage) {
+			m.Apart = append(m.Apart, lineage)
+		}
+	}
+}
+
+// isRecorded reports whether a manifest already says if a lineage has the same history.
+func isRecorded(m *repository.Manifest, lineage string) bool {
+	return lineage == m.Lineage || slices.Contains(m.Joined, lineage) || slices.Contains(m.Apart, lineage)
 }
 
 // setSupersedes records the earlier histories that the operator has replaced on purpose, in this run or before the last backup.
 func (s *Saved) setSupersedes(heads []*repository.Backup) {
 	m, accepted := s.Manifest, slices.Clone(s.supersede)
 	for i, b := range heads {
-		if i == 0 || b.Lineage == m.Lineage {
+		if i == 0 || b.Lineage == m.Lineage || slices.Contains(m.Joined, b.Lineage) {
 			accepted = append(accepted, b.Supersedes...)
 		}
 		if slices.Contains(s.supersede, b.Lineage) {
@@ -88,11 +128,7 @@ func (s *Saved) setSupersedes(heads []*repository.Backup) {
 func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]answer) bool {
 	m := s.Manifest
 	var proven []*repository.Backup
-	candidates := heads(all)
-	if s.lastBase != nil {
-		candidates = append(candidates, s.lastBase)
-	}
-	for _, b := range candidates {
+	for _, b := range s.candidates(all) {
 		if found, _ := s.relationTo(b, answers); found == same {
 			proven = append(proven, b)
 		}
@@ -136,10 +172,11 @@ func joinLineage(m *repository.Manifest, b *repository.Backup) {
 		return
 	}
 	for _, lineage := range append([]string{b.Lineage}, b.Joined...) {
-		if lineage != m.Lineage && !slices.Contains(m.Joined, lineage) && !slices.Contains(m.Apart, lineage) {
+		if !isRecorded(m, lineage) {
 			m.Joined = append(m.Joined, lineage)
 		}
 	}
+	addApart(m, b.Apart)
 }
 
 // joinBefore tries again to prove that the lineage continues the one before it.
@@ -179,9 +216,6 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 		}
 		if m.Unproven == "" {
 			before = b.Lineage
-		}
-		if len(m.Apart) < maxApart {
-			m.Apart = append(append(m.Apart, b.Lineage), b.Joined...)
 		}
 		wrong = fmt.Sprintf("%s (compared with backup %s)", why, b.Name)
 	}

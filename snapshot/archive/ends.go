@@ -25,7 +25,7 @@ func StoredSince(objects []store.Object, t time.Time) bool {
 	})
 }
 
-// isLost reports whether a manifest is damaged or deleted. The segment before it then shows which lineage was written.
+// isLost reports whether an object is damaged or deleted, so that reading it again cannot help.
 func isLost(err error) bool { return IsDamage(err) || errors.Is(err, store.ErrNotExist) }
 
 // Beyond returns the newest intact segment in a listing that contains a later revision than the given one, or nil.
@@ -42,8 +42,8 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 }
 
 // EndsBeyond returns the last intact segment of each lineage whose log has a later revision than the given one. If some
-// cannot be read, it returns the others with the first error.
-func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest, unread error) {
+// cannot be read, it returns the others with the errors.
+func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest, unread []error) {
 	l, found := &Log{Repository: repo, ClusterID: clusterID}, map[string]bool{}
 	spans := slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed || s.last <= revision })
 	order.Sort(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
@@ -55,7 +55,9 @@ func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects
 		if isLost(err) {
 			continue
 		}
-		if found[s.tag], unread = true, cmp.Or(unread, err); err == nil {
+		if found[s.tag] = true; err != nil {
+			unread = append(unread, err)
+		} else {
 			ends = append(ends, segments[len(segments)-1])
 		}
 	}
@@ -64,7 +66,7 @@ func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects
 
 // EndOfOtherLineage returns the last segment of a log that was written after a time, or nil. It ignores the given lineages, and
 // only sends requests if the listing shows another one.
-func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, ignored []string, after time.Time) (*Manifest, error) {
+func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, ignored []string, after time.Time) (_ *Manifest, unread []error) {
 	known := make(map[string]bool)
 	for _, lineage := range ignored {
 		known[tagOf(lineage)] = true
@@ -72,13 +74,13 @@ func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, 
 	others := slices.DeleteFunc(manifestsIn(objects), func(o store.Object) bool {
 		return known[parseName(path.Base(o.Key)).tag] || o.Modified.Before(after.Truncate(time.Second))
 	})
-	ends, err := EndsBeyond(ctx, repo, clusterID, others, 0)
+	ends, unread := EndsBeyond(ctx, repo, clusterID, others, 0)
 	for _, m := range ends {
 		if mark := m.NewestMark(); mark != nil && mark.To.After(after) { // the times of objects change if they are copied
 			return m, nil
 		}
 	}
-	return nil, err
+	return nil, unread
 }
 
 // LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
@@ -92,4 +94,31 @@ func LastLock(ctx context.Context, repo store.Store, clusterID string, objects [
 		return m.Lineage, m.Lock, m.Last
 	}
 	return "", "", 0
+}
+
+// ListedEnds has the last archived revision of each lineage. It trusts the names of the objects, and ignores gaps.
+type ListedEnds struct{ byTag map[string]int64 }
+
+// NewListedEnds returns the ends of the logs in a listing.
+func NewListedEnds(clusterID string, objects []store.Object) ListedEnds {
+	ends := ListedEnds{make(map[string]int64)}
+	for _, s := range spansOf(clusterID, objects) {
+		if s.listed {
+			ends.byTag[s.tag] = max(ends.byTag[s.tag], s.last)
+		}
+	}
+	return ends
+}
+
+// Of returns the end of a lineage, or 0 if it has no log.
+func (e ListedEnds) Of(lineage string) int64 { return e.byTag[tagOf(lineage)] }
+
+// HighestExcept returns the highest end of all other lineages, or 0.
+func (e ListedEnds) HighestExcept(lineages []string) (highest int64) {
+	for tag, last := range e.byTag {
+		if !slices.ContainsFunc(lineages, func(lineage string) bool { return tagOf(lineage) == tag }) {
+			highest = max(highest, last)
+		}
+	}
+	return highest
 }

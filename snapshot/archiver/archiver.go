@@ -145,6 +145,7 @@ type archiver struct {
 	member    int                // index of the endpoint to watch
 	begun     bool               // something was archived, so every failure counts as transient
 	behind    bool               // the clock is behind the last time in the log, which was reported
+	denied    bool               // the user lacks the role root, which was reported
 }
 
 func (a *archiver) note(format string, args ...any) {

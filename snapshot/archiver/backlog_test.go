@@ -8,11 +8,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // stalling is a repository that calls wait before it stores an object.
@@ -170,5 +172,33 @@ func TestBasesBecomeRareIfTheLogCannotBeStored(t *testing.T) {
 	etcdtest.Until(t, "a longer pause", func(context.Context) bool { return r.reported("the next base follows in 2 s") || len(r.bases()) > 4 })
 	if stop(); <-done == nil || !r.reported("the next base follows in 2 s") {
 		t.Errorf("want a pause that doubles, and an error at the end: %q", r.events)
+	}
+}
+
+func TestChangesDuringTheUploadOfABaseGetTheirTimes(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.MaxBacklog = 10
+	r.write(3)
+	r.once()
+	r.write(30)
+	during := r.holdUpload(".json")
+	start(t, r.Options)
+	const reads = `grpc_server_started_total{grpc_method="Status",grpc_service="etcdserverpb.Maintenance",grpc_type="unary"}`
+	var want, end int64
+	var at time.Time
+	during(func() {
+		want = r.attach("key", 0)
+		before := r.metric(reads)
+		etcdtest.Until(t, "a complete mark", func(context.Context) bool { return r.metric(reads) >= before+3 })
+		at, end = time.Now(), r.attach("key", 0)
+	})
+	r.awaitArchived(end)
+	etcdtest.Until(t, "a later end of the log", func(context.Context) bool { return r.endOf().After(at) })
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: at}})
+	fail(t, err)
+	defer o.Close()
+	if o.Revision != want || r.reported("clock") {
+		t.Errorf("a time during the upload selects revision %d, want %d and no warning about the clock", o.Revision, want)
 	}
 }

@@ -164,9 +164,12 @@ func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manif
 
 // catchUp saves a base and continues the log with the changes in it.
 func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason string) error {
-	c := &databaseCopy{dir: a.Temp}
+	if err := a.end.CheckWithoutWatch(ctx, f.Client); err != nil { // the base may have compacted every other sign of a rollback
+		a.member++
+		return fmt.Errorf("%s: %w", a.state.watched(), err)
+	}
+	c := &databaseCopy{dir: a.Temp, now: a.Save.Now, taken: follower.Taken{From: a.Save.Now()}}
 	defer c.close()
-	from := a.Save.Now()
 	base, err := a.save(ctx, reason, archive.LaterBase, c, nil)
 	if err != nil && a.baseFirst.reason != "" { // the log continues without it, because the changes could be lost meanwhile
 		a.state.renew(reason)
@@ -176,13 +179,12 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 		return err
 	}
 	a.begun, a.lastBase = true, base.Name
-	to := a.Save.Now()
 	db, err := c.openDatabase()
 	switch {
 	case base.Lineage != a.end.Lineage:
 		err = cmp.Or(err, fmt.Errorf("base %s has another lineage, so it may have another history", base.Name))
 	case err == nil:
-		if err = a.fill(ctx, f, db, from, to); !errors.Is(err, follower.ErrCompacted) {
+		if err = a.fill(ctx, f, db, c.taken); !errors.Is(err, follower.ErrCompacted) {
 			return err
 		}
 	case revisionOf(base)-a.end.First < a.MaxBacklog: // a watch can read these changes
@@ -198,16 +200,16 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	return nil
 }
 
-// fill continues the log with the changes in a base that was saved between two times. It waits for room in the spool even
+// fill continues the log with the changes in a base. It waits for room in the spool even
 // while the repository fails, because the cluster may have compacted these changes by now.
-func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, from, to time.Time) error {
+func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, taken follower.Taken) error {
 	segments := a.state.current().Segments
 	waiting := *f
 	waiting.Store = func(storing context.Context, m *archive.Manifest, data []byte) error {
 		a.out.awaitRoom(ctx, m.StoredBytes, !a.Once)
 		return f.Store(storing, m, data)
 	}
-	end, err := waiting.Fill(ctx, *a.end, db, from, to)
+	end, err := waiting.Fill(ctx, *a.end, db, taken)
 	a.end = &end
 	a.fresh = err == nil
 	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {
@@ -221,10 +223,12 @@ func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB
 
 // databaseCopy is a temporary copy of a base. A failure to write it does not affect the base.
 type databaseCopy struct {
-	dir  string
-	file *scratch.File
-	size int64
-	err  error
+	dir   string
+	now   func() time.Time
+	taken follower.Taken
+	file  *scratch.File
+	size  int64
+	err   error
 }
 
 // create begins a new copy of a database with this size.
@@ -237,6 +241,9 @@ func (c *databaseCopy) create(size int64) io.Writer {
 }
 
 func (c *databaseCopy) Write(p []byte) (int, error) {
+	if c.size == 0 { // the snapshot has no change from after its first byte
+		c.taken.To, c.taken.Monotonic = c.now(), time.Now()
+	}
 	if c.err == nil {
 		var n int
 		n, c.err = c.file.Write(p)

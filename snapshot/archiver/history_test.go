@@ -222,8 +222,7 @@ func TestABaseKeepsTheLineageOfItsLog(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	r.write(3)
-	_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
-	fail(t, err)
+	r.saveWriteOnly()
 	end := r.write(3)
 	r.once()
 	all := r.bases()
@@ -244,8 +243,7 @@ func TestManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 	const others = 10 // more than a save compares
 	for range others {
 		r.write(1)
-		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
-		fail(t, err)
+		r.saveWriteOnly()
 	}
 	ahead.Store(int64(archiver.DefaultBaseEvery))
 	etcdtest.Until(t, "the next base", func(context.Context) bool { return len(r.bases()) > 1+others })
@@ -259,8 +257,7 @@ func TestManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 	r := newRigWithSpool(t)
 	for range 10 {
 		r.write(1)
-		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
-		fail(t, err)
+		r.saveWriteOnly()
 	}
 	end := r.write(3)
 	r.once()

@@ -20,6 +20,9 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
 	}
+	if err := a.checkMounted(idle.ClusterID); err != nil {
+		return err
+	}
 	if base := a.state.latestBase(); base != nil && base != a.idleBase {
 		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
 	}

@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"crypto/rand"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
 // checkBases writes, runs the archiver once, and checks the number of bases.
@@ -159,5 +161,28 @@ func TestOnlyABaseThatTheLogCannotReplaceIsRequired(t *testing.T) {
 	r.checkBases("with another recipient", 3)
 	if all := r.bases(); all[1].Writer.Required || !all[2].Writer.Required {
 		t.Errorf("%+v and %+v; want that only the last base is required", all[1].Writer, all[2].Writer)
+	}
+}
+
+func TestABackupWithOtherKeysDoesNotReplaceTheLastBase(t *testing.T) {
+	t.Parallel()
+	r := newEncryptedRig(t)
+	r.checkBases("at first", 1)
+	r.checkBases("with a log", 1)
+	keepsBase := func(later time.Duration) bool {
+		now := func() time.Time { return time.Now().Add(later) }
+		pruned, err := retention.Prune(t.Context(), clockless{r.Repository}, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Now: now, Force: true, DryRun: true})
+		fail(t, err)
+		return slices.ContainsFunc(pruned.Decisions, func(d *retention.Decision) bool { return d.Keep && d.Backup.IsFromArchiver() })
+	}
+	if r.saveBackup(); keepsBase(0) {
+		t.Error("the base is kept beside a backup with the same keys")
+	}
+	r.Save.Recipients = nil
+	if r.saveBackup(); !keepsBase(0) {
+		t.Error("a backup with other keys replaces the base")
+	}
+	if keepsBase(72 * time.Hour) {
+		t.Error("the base of an abandoned log is kept")
 	}
 }

@@ -3,7 +3,10 @@ package archiver_test
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -118,4 +121,23 @@ func TestACopiedLockBlocksNoRun(t *testing.T) {
 	_, err := r.client.Put(t.Context(), archiver.LockKey+"/1234", "copied")
 	fail(t, err)
 	r.once()
+}
+
+func TestSegmentsWaitWhileTheFolderIsNotMounted(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.Connect = nil
+	end := r.write(1)
+	folder, away := r.Repository.URL()+r.bases()[0].ClusterID, filepath.Join(t.TempDir(), "disk")
+	var unmount sync.Once
+	r.Report = func(e archiver.Event) {
+		if r.report(e); strings.HasPrefix(e.Text, "storing new changes") {
+			unmount.Do(func() { _ = os.Rename(folder, away) }) // the test fails without it
+		}
+	}
+	start(t, r.Options)
+	r.awaitReport("is missing: mount its disk")
+	fail(t, os.Rename(away, folder))
+	r.awaitArchived(end)
+	r.checkComplete(r.bases()[0].Revision, end)
 }

@@ -10,14 +10,18 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
+// Taken is the period in which a member has begun a snapshot.
+type Taken struct {
+	From, To  time.Time // by Follower.Now
+	Monotonic time.Time // To by time.Now
+}
+
 // Fill continues a log at a position with the changes in a snapshot of the cluster, and returns the
-// new end of the log. Reading many old changes with a watch would slow the cluster down. The snapshot was
-// taken between two times, of which the second is the present.
+// new end of the log. Reading many old changes with a watch would slow the cluster down.
 //
 // The error is a *CompactedError if the snapshot lacks changes after the log, and ErrHistory if the
 // snapshot has another history.
-func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, to time.Time) (Position, error) {
-	readAt := time.Now()
+func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, taken Taken) (Position, error) {
 	state, err := db.State(ctx)
 	if err != nil {
 		return at, err
@@ -30,6 +34,9 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 	defer cancel()
 	s := f.begin(at)
 	s.members = state.MemberIDs()
+	if s.auth.AuthRevision > 0 { // else it must stay unknown: etcd 3.4 would never report a later change
+		s.auth = state.Auth()
+	}
 	if s.stored, err = db.LeaseTTLs(ctx); err != nil {
 		return at, err
 	}
@@ -56,7 +63,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, from, t
 		return s.end, fmt.Errorf("continue the log with a snapshot: %w", err)
 	}
 	if s.open != nil {
-		mark, _, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: from, To: to}, readAt)
+		mark, _, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: taken.From, To: taken.To}, taken.Monotonic)
 		s.pending = []archive.Mark{mark}
 		err = s.writeMarks()
 	}

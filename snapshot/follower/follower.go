@@ -57,6 +57,8 @@ type Follower struct {
 type Seen struct {
 	archive.Mark // with the times that the log gets
 	mvccdb.Auth
+	// AuthDenied means that the user lacks the role root, so changes of users and roles go unnoticed.
+	AuthDenied bool
 	// Behind is how much the clock is behind the last time in the log, 0 if that is little.
 	Behind time.Duration
 	// Corrected means that the last times in the log were wrong, and that Mark has the right one again.
@@ -94,11 +96,11 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	storing, cancel := withGrace(ctx)
 	defer cancel()
 	s := f.begin(at)
-	s.watch, s.wantMark = w, make(chan struct{}, 1)
+	s.watch = w
 	s.raise(w.member.offset)
-	marks := f.marks(running, w, s.wantMark)
+	f.startMarks(w)
 	if err = s.add(storing, changes); err == nil {
-		err = s.receive(storing, w, marks)
+		err = s.receive(storing, w)
 	}
 	w.Close()
 	if errors.Is(err, errStore) {
@@ -132,8 +134,6 @@ type segments struct {
 	silent  bool            // the cluster did not answer the last lease request
 	offset  *int64          // highest raft log offset, nil if unknown
 	auth    mvccdb.Auth
-
-	wantMark chan struct{} // see marks
 }
 
 // begin returns an empty log that continues at a position.
@@ -170,21 +170,21 @@ func (s *segments) raise(offset int64) {
 }
 
 // receive adds changes and marks until the log is complete or an error occurs. The error of the watch follows its last change.
-func (s *segments) receive(ctx context.Context, w *Watch, marks <-chan reading) (err error) {
+func (s *segments) receive(ctx context.Context, w *Watch) (err error) {
 	tick := time.NewTicker(s.interval())
 	defer tick.Stop()
 	for ticks := 0; err == nil && !s.complete(); {
 		select {
 		case <-w.queue.ready:
-			err = s.addNext(ctx, w, marks)
-		case m := <-marks:
+			err = s.addNext(ctx, w)
+		case m := <-w.marks:
 			err = s.addReading(ctx, m)
 		case <-tick.C:
 			ticks++
 		}
 		// After a slow upload, the next segment is already due. It first gets the changes that have waited.
 		if err == nil && (ticks > 1 || ticks == 1 && len(w.queue.ready) == 0) {
-			if err, ticks = s.awaitLastMark(ctx, marks), 0; err == nil {
+			if err, ticks = s.awaitLastMark(ctx, w), 0; err == nil {
 				err = s.seal(ctx)
 			}
 		}
@@ -193,9 +193,9 @@ func (s *segments) receive(ctx context.Context, w *Watch, marks <-chan reading) 
 }
 
 // addNext adds the next response of a watch. Waiting marks are added first, or they could miss their segment.
-func (s *segments) addNext(ctx context.Context, w *Watch, marks <-chan reading) error {
-	for range len(marks) {
-		if err := s.addReading(ctx, <-marks); err != nil {
+func (s *segments) addNext(ctx context.Context, w *Watch) error {
+	for range len(w.marks) {
+		if err := s.addReading(ctx, <-w.marks); err != nil {
 			return err
 		}
 	}
@@ -211,15 +211,19 @@ func (s *segments) addNext(ctx context.Context, w *Watch, marks <-chan reading) 
 
 // addReading adds what was read from the cluster at one moment.
 func (s *segments) addReading(ctx context.Context, m reading) error {
+	if m.readAt.Before(s.times.readAt) { // the snapshot that has filled the log is newer
+		return nil
+	}
 	s.silent = false
 	s.raise(m.offset)
 	if m.auth.AuthRevision != 0 {
 		s.auth = m.auth
 	}
+	s.auth.AuthEnabled = s.auth.AuthEnabled || m.denied
 	mark, behind, corrected := s.times.add(m.Mark, m.readAt)
 	s.end.BehindSince, s.end.times = s.times.behind, s.times
 	if s.Seen != nil {
-		s.Seen(Seen{Mark: mark, Auth: s.auth, Behind: behind, Corrected: corrected})
+		s.Seen(Seen{Mark: mark, Auth: s.auth, AuthDenied: m.denied, Behind: behind, Corrected: corrected})
 	}
 	if corrected { // the times in one segment never decrease
 		if err := s.seal(ctx); err != nil {

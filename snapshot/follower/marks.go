@@ -33,14 +33,18 @@ type reading struct {
 	readAt time.Time   // To by the monotonic clock
 	offset int64       // see Manifest.RaftOffset
 	auth   mvccdb.Auth // zero if it was not read
+	denied bool        // the user may not read auth
 }
 
-// marks returns a channel with a mark for each linearizable read that succeeds. A member that
+// startMarks sends a mark to w.marks for each linearizable read that succeeds. A member that
 // is cut off from the cluster fails these reads, which ends the watch after a while. There are no marks after
 // the end of the watch, because the cluster may then have a different history from the queued changes.
-// A value in wanted causes the next read at once.
-func (f *Follower) marks(ctx context.Context, w *Watch, wanted <-chan struct{}) <-chan reading {
-	out := make(chan reading, waitingMarks)
+func (f *Follower) startMarks(w *Watch) {
+	if w.marks != nil {
+		return
+	}
+	ctx := w.ctx
+	w.marks, w.wantMark = make(chan reading, waitingMarks), make(chan struct{}, 1)
 	go func() {
 		tick := time.NewTicker(markInterval)
 		defer tick.Stop()
@@ -60,32 +64,31 @@ func (f *Follower) marks(ctx context.Context, w *Watch, wanted <-chan struct{}) 
 				w.cancel(fmt.Errorf("%w: no read has succeeded for %s: %w", ErrSilent, output.Duration(silent.Round(time.Second)), err))
 			case err == nil:
 				select {
-				case out <- m:
+				case w.marks <- m:
 				case <-ctx.Done():
 				}
 				answered = time.Now()
 			}
 			select {
 			case <-tick.C:
-			case <-wanted:
+			case <-w.wantMark:
 			case <-ctx.Done():
 				return
 			}
 		}
 	}()
-	return out
 }
 
 // awaitLastMark waits briefly for a mark of the last change in the open segment, or of a later one. The cluster may then be quiet for
 // hours, and without this mark, only the memory of this run would say that the change came before all that time.
-func (s *segments) awaitLastMark(ctx context.Context, marks <-chan reading) error {
+func (s *segments) awaitLastMark(ctx context.Context, w *Watch) error {
 	for timeout := time.After(markInterval); s.lacksLastMark(); {
 		select {
-		case s.wantMark <- struct{}{}:
+		case w.wantMark <- struct{}{}:
 		default: // it is already wanted
 		}
 		select {
-		case m := <-marks:
+		case m := <-w.marks:
 			if err := s.addReading(ctx, m); err != nil {
 				return err
 			}
@@ -117,7 +120,7 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	m.offset = index - m.Revision
 	if withAuth {
 		status, err := etcdserverpb.NewAuthClient(f.Client.ActiveConnection()).AuthStatus(ctx, &etcdserverpb.AuthStatusRequest{})
-		if err == nil { // it may be denied, or refused because of an alarm
+		if m.denied = etcd.Is(err, rpctypes.ErrPermissionDenied); err == nil { // it may also be refused because of an alarm
 			m.auth = mvccdb.Auth{AuthRevision: status.GetAuthRevision(), AuthEnabled: status.GetEnabled()}
 		}
 	}

@@ -163,6 +163,14 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	return m, err
 }
 
+// CheckWithoutWatch is the part of Check that works after any backlog, and after a compaction.
+func (p Position) CheckWithoutWatch(ctx context.Context, c Client) error {
+	ctx, cancel := context.WithTimeout(ctx, silence)
+	defer cancel()
+	_, err := p.checkCluster(ctx, c)
+	return err
+}
+
 // ErrProxy means that a connection does not lead to a single process of etcd, so a check proves nothing about the watch.
 var ErrProxy = errors.New("cannot archive through a gRPC proxy")
 
@@ -197,7 +205,7 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 		return rest, nil
 	}
 	// A compaction at the last revision keeps only a part of its transaction.
-	if _, err := c.Get(ctx, readKey, clientv3.WithRev(last-1), clientv3.WithCountOnly()); errors.Is(err, rpctypes.ErrCompacted) {
+	if isCompacted(ctx, c, last-1) {
 		return nil, fmt.Errorf("%w: revision %d can no longer be compared", ErrCompacted, last)
 	}
 	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, last)

@@ -142,7 +142,7 @@ func TestSlowUploadsDoNotSplitTheWaitingChanges(t *testing.T) {
 			return nil
 		}})
 		s.addPuts(t, 5, 0)
-		if err := s.receive(t.Context(), w, nil); err != nil {
+		if err := s.receive(t.Context(), w); err != nil {
 			t.Error(err)
 		}
 	})
@@ -246,7 +246,7 @@ func TestManyLeasesDoNotDelayTheLog(t *testing.T) {
 				_ = w.queue.push(&etcdserverpb.WatchResponse{Events: putsOf(5+i, fromEtcd+i)})
 			}
 			w.queue.end(ErrSilent)
-			err := s.receive(t.Context(), w, nil)
+			err := s.receive(t.Context(), w)
 			if took := time.Since(started); !errors.Is(err, ErrSilent) || took > leaseTimeout || len(s.leases.ids) != want || s.open.LastRevision() != 1004 {
 				t.Errorf("%d leases up to revision %d in %s, %v; want %d up to 1004", len(s.leases.ids), s.open.LastRevision(), took, err, want)
 			}

@@ -29,6 +29,7 @@ var ErrBacklog = errors.New("the log is too far behind the cluster")
 // watch of the client library, which silently continues in another history after the cluster was restored.
 type Watch struct {
 	stream     etcdserverpb.Watch_WatchClient
+	ctx        context.Context // ends with the watch
 	cancel     context.CancelCauseFunc
 	clusterID  string // of the log
 	member     checkedMember
@@ -38,12 +39,19 @@ type Watch struct {
 	answered   chan struct{} // has a value if the member has answered the request of ping
 	broken     atomic.Bool   // the member has ended the stream, or the connection to it was lost
 	ended      chan struct{} // closed when receiving has stopped
+
+	marks    chan reading  // see startMarks; nil before that
+	wantMark chan struct{} // a value causes the next read at once
 }
 
 // WatchFrom starts a watch at the present revision of a cluster, before a base is saved. Join and FollowWatch continue the log
 // after this base. The caller must close the watch.
 func (f *Follower) WatchFrom(ctx context.Context, clusterID string, revision int64) (*Watch, error) {
-	return f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision + 1}}, true)
+	w, err := f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision + 1}}, true)
+	if err == nil {
+		f.startMarks(w) // the changes during the upload need their times, too
+	}
+	return w, err
 }
 
 // openWatch checks the cluster and starts a watch at a position. If withLast is set, the watch begins with the
@@ -60,7 +68,8 @@ func (f *Follower) openWatch(ctx context.Context, at Position, withLast bool) (*
 	if withLast {
 		w.from--
 	}
-	ctx, w.cancel = context.WithCancelCause(clientv3.WithRequireLeader(ctx))
+	w.ctx, w.cancel = context.WithCancelCause(ctx)
+	ctx = clientv3.WithRequireLeader(w.ctx)
 	// A response contains complete transactions, so it can exceed any limit.
 	w.stream, err = etcdserverpb.NewWatchClient(f.Client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	if err == nil {
@@ -165,10 +174,18 @@ func (w *Watch) next() ([]*mvccdb.Record, error) {
 	return recordsOf(r.GetEvents())
 }
 
-// skipTo waits for the first changes that are not before a revision.
-func (w *Watch) skipTo(revision int64) ([]*mvccdb.Record, error) {
+// skipTo waits for the first changes that are not before a revision. It returns nil if the cluster has no such changes. c can be
+// nil if the watch has ended.
+func (w *Watch) skipTo(ctx context.Context, c Client, revision int64) ([]*mvccdb.Record, error) {
 	for {
-		<-w.queue.ready
+		select {
+		case <-w.queue.ready:
+		case <-time.After(markTimeout):
+			if c != nil && mayEndWithoutChange(ctx, c, revision) && len(w.queue.ready) == 0 {
+				return nil, nil
+			}
+			continue
+		}
 		changes, err := w.next()
 		for len(changes) > 0 && changes[0].Rev.Main < revision {
 			changes = changes[1:]
@@ -177,6 +194,23 @@ func (w *Watch) skipTo(revision int64) ([]*mvccdb.Record, error) {
 			return changes, err
 		}
 	}
+}
+
+// mayEndWithoutChange reports whether the cluster is at a revision for which a watch may return nothing: the first one, or a
+// compacted one. A restore bumps the revision without a change, and etcd before 3.5.16 compacts deletions at once.
+func mayEndWithoutChange(ctx context.Context, c Client, revision int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, markTimeout)
+	defer cancel()
+	if now, err := c.Get(ctx, readKey, clientv3.WithCountOnly()); err != nil || now.Header.GetRevision() != revision {
+		return false
+	}
+	return revision == 1 || isCompacted(ctx, c, revision-1)
+}
+
+// isCompacted reports whether the cluster says that it has compacted a revision.
+func isCompacted(ctx context.Context, c Client, revision int64) bool {
+	_, err := c.Get(ctx, readKey, clientv3.WithRev(revision), clientv3.WithCountOnly())
+	return errors.Is(err, rpctypes.ErrCompacted)
 }
 
 // Join checks a watch that is older than the base at whose end the log continues. The watch must still be running: otherwise,
@@ -213,7 +247,7 @@ func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Rec
 	if w.from == at.First {
 		return nil, nil
 	}
-	changes, err := w.skipTo(at.First - 1)
+	changes, err := w.skipTo(ctx, c, at.First-1)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -83,66 +84,61 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	unread := unreadableBackups(newer)
 	var good, proven []dated
 	f := &Freshness{MaxSeconds: limit.Seconds(), VerifiedMaxSeconds: verifiedLimit.Seconds()}
+	var lost error
 	if newest != nil {
+		base, logEnd := f.readLogEnd(ctx, l, all, newest, useOutdated)
 		var unreadToo []*Backup
-		if good, proven, unreadToo, err = l.stampsOf(ctx, all, newest, verifiedLimit, now); err != nil {
+		if good, proven, unreadToo, err = l.stampsOf(ctx, all, []string{newest.Lineage, base.Lineage}, verifiedLimit, now); err != nil {
 			return nil, err
 		}
-		unread = append(unread, unreadToo...)
-		if l.mayHideLog(newest) { // more backups are needed
-			useOutdated()
-		}
-		good = append(good, f.readLogEnd(ctx, l, all, newest)...)
+		good, unread, lost = append(good, logEnd...), append(unread, unreadToo...), l.CheckSetback(ctx, base)
 	}
 	f.Notes = append(f.Notes, behind...)
 	f.noteUnusable(newer)
 	f.noteLostQuorum(all)
 	err = f.judge(f.blameArchive(judgeAge("good backup", good, limit, now), now).withUnread(unread),
 		judgeAge("verified backup", proven, verifiedLimit, now).withUnread(unread))
-	if newest != nil {
-		if lost := l.CheckSetback(ctx, newest); lost != nil { // a recent backup of an emptied cluster protects nothing
-			f.OK, f.Problems, err = false, append(f.Problems, lost.Error()), lost
-		}
+	if lost != nil { // a recent backup of an emptied cluster protects nothing
+		f.OK, f.Problems, err = false, append(f.Problems, lost.Error()), lost
 	}
 	return f, err
 }
 
-// stampsOf returns the good and the proven backups in the lineage of newest, and those that could not be read.
-func (l *Listing) stampsOf(ctx context.Context, all []*Backup, newest *Backup, verifiedLimit time.Duration, now time.Time) (good, proven []dated, unread []*Backup, err error) {
+// stampsOf returns the good and the proven backups of some lineages, and those that could not be read.
+func (l *Listing) stampsOf(ctx context.Context, all []*Backup, lineages []string, verifiedLimit time.Duration, now time.Time) (good, proven []dated, unread []*Backup, err error) {
 	seen, err := l.lastSeen(ctx, now)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	good, proven = datedBackups(all, newest.Lineage, seen)
+	good, proven = datedBackups(all, lineages, seen)
 	if len(proven) == 0 {
-		older, err := l.newestProven(ctx, all, newest.Lineage, now.Add(-verifiedLimit))
+		older, err := l.newestProven(ctx, all, lineages, now.Add(-verifiedLimit))
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		_, proven = datedBackups(older, newest.Lineage, seen)
+		_, proven = datedBackups(older, lineages, seen)
 		unread = append(unread, unreadRecords(older)...)
 	}
 	return good, proven, append(unread, unreadRecords(all)...), nil
 }
 
-// readLogEnd finds the end of the log that continues the newest backup without a gap. It returns the base with this time, or nil.
-func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, newest *Backup) []dated {
+// readLogEnd finds the end of the log that continues the newest backup, or the base that this backup hides. It returns that base,
+// and its time if it has a log. It calls useIndex before it reads more backups.
+func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, newest *Backup, useIndex func()) (base *Backup, end []dated) {
 	var w *archive.Window
 	var err error
-	base := newest.Name
 	if l.mayHideLog(newest) {
-		w, err = l.windowBehindStrays(ctx, all)
+		useIndex()
+		base, w, err = l.windowBehindStrays(ctx, all)
 	}
-	if w != nil {
-		base = w.Bases[0]
-	} else if err == nil {
+	if base = cmp.Or(base, newest); w == nil && err == nil {
 		w, err = l.windowOf(ctx, newest, all)
 	}
 	if err != nil {
 		f.Notes = append(f.Notes, "the end of the log could not be read: "+err.Error())
 	}
 	if w == nil {
-		return nil
+		return base, nil
 	}
 	f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
 	if f.broken = w.BrokenUpTo > 0; f.broken {
@@ -151,7 +147,7 @@ func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, n
 	if w.EndInDoubt {
 		f.Notes = append(f.Notes, w.Doubt)
 	}
-	return []dated{{base, w.To}}
+	return base, []dated{{base.Name, w.To}}
 }
 
 // ageAbove formats an age that is above a limit, so that rounding does not make them look equal.
@@ -221,11 +217,11 @@ const provenTries = 3 * Readers
 
 // newestProven reads older backups that have a verification until one of them is proven. It
 // reads all backups that are newer than limit, and at least provenTries.
-func (l *Listing) newestProven(ctx context.Context, read []*Backup, lineage string, limit time.Time) ([]*Backup, error) {
+func (l *Listing) newestProven(ctx context.Context, read []*Backup, lineages []string, limit time.Time) ([]*Backup, error) {
 	verified := l.without(read)
 	verified.Manifests = slices.DeleteFunc(verified.Manifests, func(o Object) bool { return len(l.Records[o.Base]) == 0 })
 	all, err := verified.Newest(ctx, FirstBatch, func(all []*Backup) bool {
-		_, proven := datedBackups(all, lineage, nil)
+		_, proven := datedBackups(all, lineages, nil)
 		return len(proven) > 0 || len(all) >= provenTries && all[0].CreatedAt.Before(limit)
 	})
 	if errors.Is(err, store.ErrDenied) { // the backups in read were readable
@@ -266,11 +262,11 @@ type dated struct {
 	at   time.Time
 }
 
-// datedBackups returns the good backups of a lineage with their times, and the proven ones among
+// datedBackups returns the good backups of some lineages with their times, and the proven ones among
 // them.
-func datedBackups(all []*Backup, lineage string, seen *Seen) (good, proven []dated) {
+func datedBackups(all []*Backup, lineages []string, seen *Seen) (good, proven []dated) {
 	for _, b := range all {
-		if b.Lineage != lineage || !b.Good() || b.unreadRecord != nil { // the unread record may report damage
+		if !slices.Contains(lineages, b.Lineage) || !b.Good() || b.unreadRecord != nil { // the unread record may report damage
 			continue
 		}
 		mine := []dated{{b.Name, b.CreatedAt}}

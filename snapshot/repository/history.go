@@ -99,7 +99,7 @@ func (f *routeFinder) baseOfNewestLog(ctx context.Context, latest *Backup) (_ *B
 	}
 	log := f.Logs[latest.ClusterID]
 	end, err := archive.Beyond(ctx, f.Repo, latest.ClusterID, log, latest.LatestRevision())
-	if err := newerLogError(err, latest); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.CreatedAt) {
+	if err := newerLogError(latest, err); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.CreatedAt) {
 		return nil, hint.With(err, "to use this backup without the log, select %s", f.location+latest.Name)
 	}
 	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) ||

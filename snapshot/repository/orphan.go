@@ -24,7 +24,7 @@ func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 			known = append(known, b.Lineage)
 		}
 		m, unread := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt)
-		if err = errors.Join(err, newerLogError(unread, latest)); m != nil {
+		if err = errors.Join(err, newerLogError(latest, unread...)); m != nil {
 			err = errors.Join(err, fmt.Errorf("%w: lineage %s has no usable backup, but its log is newer than backup %s, and ends at %s",
 				ErrBase, m.Lineage, ShortID(latest.Name), archive.Dated(m.Last, m.NewestMark())))
 		}
@@ -32,10 +32,21 @@ func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 	return err
 }
 
-// newerLogError explains a failure to read a log that may be newer than a backup. It ignores a segment that is not trusted, because
-// anyone may have stored that. err can be nil.
-func newerLogError(err error, b *Backup) error {
-	if err == nil || errors.Is(err, ErrUntrusted) {
+// FirstFailure returns the first error of reading segments, or nil. It ignores a segment that is not trusted, because anyone may
+// have stored that.
+func FirstFailure(unread []error) error {
+	for _, err := range unread {
+		if !errors.Is(err, ErrUntrusted) {
+			return err
+		}
+	}
+	return nil
+}
+
+// newerLogError explains the FirstFailure to read a log that may be newer than a backup, if there is one.
+func newerLogError(b *Backup, unread ...error) error {
+	err := FirstFailure(unread)
+	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("check whether a log is newer than backup %s: %w", ShortID(b.Name), err)

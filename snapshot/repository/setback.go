@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -23,8 +24,10 @@ const lockRevisions = 10
 // SetbackError describes an earlier history that reached a higher revision than the newest one. Members that lose
 // their disks start empty with the same cluster ID, and the next backup makes this state the latest.
 type SetbackError struct {
-	latest, earlier   *Backup // the last good backup of each history
-	revision, reached int64   // where each history ends, including its log
+	latest, earlier   *Backup  // the last good backup of each history
+	revision, reached int64    // where each history ends, including its log
+	restorable        int64    // the last revision of the earlier history before a missing segment or a fork
+	lineages          []string // that --supersede must name
 }
 
 func (s *SetbackError) Error() string {
@@ -39,12 +42,17 @@ func (m *Manifest) rivals() []string {
 // CheckSetback returns a *SetbackError if an earlier history is ahead of the latest backup. It reads
 // backups only down to the last one of each earlier history.
 func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
-	rivals := latest.rivals()
-	if len(rivals) == 0 {
+	rivals, ends := latest.rivals(), archive.NewListedEnds(latest.ClusterID, l.Logs[latest.ClusterID])
+	furthest := ends.HighestExcept(latest.Supersedes)
+	logIsAhead := furthest > max(latest.LatestRevision(), ends.Of(latest.Lineage))
+	if len(rivals) == 0 && !logIsAhead {
 		return nil
 	}
 	l = l.Of(latest.ClusterID)
 	all, err := l.Newest(ctx, FirstBatch, func(all []*Backup) bool {
+		if logIsAhead && !slices.ContainsFunc(all, func(b *Backup) bool { return b.Good() && ends.Of(b.Lineage) == furthest }) {
+			return false
+		}
 		return !slices.ContainsFunc(rivals, func(lineage string) bool {
 			return !slices.ContainsFunc(all, func(b *Backup) bool { return b.Good() && (b.Lineage == lineage || slices.Contains(b.Joined, lineage)) })
 		})
@@ -52,8 +60,8 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 	if err != nil {
 		return err
 	}
-	c := Contents{Backups: all}
-	c.Windows, _ = l.Windows(ctx, all) // without the log, the backups still show a setback
+	c := Contents{Backups: all, logs: l.Logs}
+	c.Windows, _ = l.windowsUpToForks(ctx, all) // without the log, the backups still show a setback
 	if s := c.findSetback(latest); s != nil {
 		return s
 	}
@@ -63,24 +71,44 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 // findSetback compares a backup with the histories before its own. It returns nil if they are not ahead.
 // It selects the history that went furthest, because members can lose their data several times in a row.
 func (c *Contents) findSetback(latest *Backup) (furthest *SetbackError) {
-	rivals, revision := latest.rivals(), c.endAfter(latest)
+	ends, lineages := archive.NewListedEnds(latest.ClusterID, c.logs[latest.ClusterID]), latest.rivals()
+	revision, _ := c.endAfter(latest)
 	for _, b := range slices.Backward(c.Backups) {
-		if b.ClusterID != latest.ClusterID || !b.Good() || !slices.Contains(rivals, b.Lineage) {
+		if b.ClusterID != latest.ClusterID || !b.Good() || b.Lineage == latest.Lineage {
 			continue
 		}
-		if reached := c.endAfter(b); reached > revision && (furthest == nil || reached > furthest.reached) {
-			furthest = &SetbackError{latest: latest, earlier: b, revision: revision, reached: reached}
+		restorable, until := c.endAfter(b)
+		// The revision never falls in one history. This also counts if the latest save could not read the log, and so recorded nothing.
+		fell := latest.Quorum && restorable > latest.LatestRevision() && !until.IsZero() && until.Before(latest.CreatedAt)
+		reached := max(restorable, ends.Of(b.Lineage))
+		if reached <= revision || !fell && !slices.Contains(latest.Apart, b.Lineage) || c.isSuperseded(b, latest) {
+			continue
 		}
+		if !slices.Contains(lineages, b.Lineage) {
+			lineages = append(lineages, b.Lineage)
+		}
+		if furthest == nil || reached > furthest.reached {
+			furthest = &SetbackError{latest: latest, earlier: b, revision: revision, reached: reached, restorable: restorable}
+		}
+		furthest.lineages = lineages
 	}
 	return furthest
 }
 
-// endAfter returns the last revision that can be restored from a backup.
-func (c *Contents) endAfter(b *Backup) int64 {
+// isSuperseded reports whether an operator has replaced the history of a backup on purpose. The latest backup lacks this mark
+// if its save could not read the others.
+func (c *Contents) isSuperseded(b, latest *Backup) bool {
+	return slices.Contains(latest.Supersedes, b.Lineage) || slices.ContainsFunc(c.Backups, func(later *Backup) bool {
+		return slices.Contains(later.Supersedes, b.Lineage) && b.isOlder(later)
+	})
+}
+
+// endAfter returns the last revision that can be restored from a backup, and the time at which its log ends, if it has one.
+func (c *Contents) endAfter(b *Backup) (revision int64, until time.Time) {
 	if i := slices.IndexFunc(c.Windows, b.isIn); i >= 0 {
-		return c.Windows[i].Last
+		return c.Windows[i].Last, c.Windows[i].To
 	}
-	return b.LatestRevision()
+	return b.LatestRevision(), time.Time{}
 }
 
 // warning describes the setback, and how to restore the earlier history. location ends with a slash.
@@ -95,13 +123,13 @@ func (s *SetbackError) contrast() string {
 // Advice says how to restore the earlier history, and how to accept the new one. location ends with a slash.
 func (s *SetbackError) Advice(location string) string {
 	return s.restoreAdvice(location) + "\nif you restored or reinstalled the cluster on purpose, add this flag to one snapshot save:\n" +
-		hint.Indent + "--supersede " + strings.Join(s.latest.rivals(), ",")
+		hint.Indent + "--supersede " + strings.Join(s.lineages, ",")
 }
 
 func (s *SetbackError) restoreAdvice(location string) string {
 	args := []string{"etcdkit", "snapshot", "restore", location + s.earlier.Name, "--plan"}
-	if s.reached > s.earlier.LatestRevision() {
-		args = append(args, "--to-revision", fmt.Sprint(s.reached))
+	if s.restorable > s.earlier.LatestRevision() {
+		args = append(args, "--to-revision", fmt.Sprint(s.restorable))
 	}
 	return "if the members have lost their data, restore the earlier history:" + hint.Command(args...)
 }

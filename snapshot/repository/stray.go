@@ -35,27 +35,28 @@ func (l *Listing) mayHideLog(b *Backup) bool {
 	return !b.IsFromArchiver() && archive.NewestManifest(log) != "" && !archive.HasLineage(b.ClusterID, log, b.Lineage) && archive.StoredSince(log, b.CreatedAt)
 }
 
-// windowBehindStrays returns the window of the newest log if only strays follow its last base, else nil. read are the newest backups.
-func (l *Listing) windowBehindStrays(ctx context.Context, read []*Backup) (*archive.Window, error) {
+// windowBehindStrays returns the last base of the newest log and its window if only strays follow this base, else nil. read are
+// the newest backups.
+func (l *Listing) windowBehindStrays(ctx context.Context, read []*Backup) (*Backup, *archive.Window, error) {
 	isBase := func(b *Backup) bool { return b.Good() && archive.EndsIn(l.Logs[b.ClusterID], b.Lineage) }
 	all := slices.Clone(read)
 	if !slices.ContainsFunc(all, isBase) {
 		older, err := l.without(read).Newest(ctx, 1, func(all []*Backup) bool { return slices.ContainsFunc(all, isBase) })
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		all = append(older, all...)
 	}
 	slices.Reverse(all)
 	i := slices.IndexFunc(all, isBase)
 	if i < 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 	w, err := l.windowOf(ctx, all[i], all[i:i+1])
 	if w == nil || slices.ContainsFunc(all[:i], func(b *Backup) bool { return b.Good() && !b.isStray(newestLog{w.Lineage, w.To}) }) {
-		return nil, err
+		return nil, nil, err
 	}
-	return w, nil
+	return all[i], w, nil
 }
 
 // without returns a copy of the listing that lacks some backups.

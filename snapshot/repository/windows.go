@@ -74,6 +74,9 @@ func (l *Listing) Windows(ctx context.Context, all []*Backup) ([]archive.Window,
 
 // windowsUpToForks is Windows for a hint, which must not offer revisions after a fork.
 func (l *Listing) windowsUpToForks(ctx context.Context, all []*Backup) ([]archive.Window, error) {
+	if _, ok := WithoutSigning(l.Repo).(*indexed); ok {
+		return l.Windows(ctx, all)
+	}
 	return l.windows(ctx, all, archive.Overlaps{})
 }
 

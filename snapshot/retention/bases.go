@@ -18,15 +18,15 @@ type windowBases struct {
 	byAge      []*repository.Backup // oldest first
 	lastOwn    int                  // index in byAge of the newest backup that an archiver has saved, else 0
 
-	keys   map[*repository.Backup]string // results of KeyNames
+	keyComparer
 	intact map[*repository.Backup]bool
 }
 
 // basesOf returns the backups of a window. all is sorted by age.
 func basesOf(repo store.Store, w archive.Window, all []*repository.Backup) *windowBases {
 	bases := &windowBases{
-		log:  &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage},
-		keys: map[*repository.Backup]string{}, intact: map[*repository.Backup]bool{},
+		log:         &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage},
+		keyComparer: newKeyComparer(repo), intact: map[*repository.Backup]bool{},
 	}
 	for _, name := range w.Bases {
 		bases.byRevision = append(bases.byRevision, all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })])
@@ -114,25 +114,35 @@ func (w *windowBases) hasSubstitute(ctx context.Context, kept []*repository.Back
 	return false
 }
 
-// haveSameKeys reports whether two backups are known to be encrypted and signed with the same keys.
-func (w *windowBases) haveSameKeys(ctx context.Context, a, b *repository.Backup) bool {
-	for _, backup := range []*repository.Backup{a, b} {
-		if _, known := w.keys[backup]; known {
-			continue
-		}
-		names, err := backup.KeyNames(ctx, w.log.Repository)
-		if err != nil {
-			return false
-		}
-		w.keys[backup] = names
-	}
-	return w.keys[a] == w.keys[b]
-}
-
 // isIntact reports whether the data of a backup matches its manifest. Like [archive.Log.Connects], it reads only in a folder.
 func (w *windowBases) isIntact(ctx context.Context, b *repository.Backup) bool {
 	if _, known := w.intact[b]; !known {
 		w.intact[b] = store.IsS3(w.log.Repository.URL()) || b.IsIntact(ctx, w.log.Repository)
 	}
 	return w.intact[b]
+}
+
+// keyComparer compares the keys of backups, and reads each signature only once.
+type keyComparer struct {
+	repo  store.Store
+	names map[*repository.Backup]string // results of KeyNames
+}
+
+func newKeyComparer(repo store.Store) keyComparer {
+	return keyComparer{repo, map[*repository.Backup]string{}}
+}
+
+// haveSameKeys reports whether two backups are known to be encrypted and signed with the same keys.
+func (c keyComparer) haveSameKeys(ctx context.Context, a, b *repository.Backup) bool {
+	for _, backup := range []*repository.Backup{a, b} {
+		if _, known := c.names[backup]; known {
+			continue
+		}
+		names, err := backup.KeyNames(ctx, c.repo)
+		if err != nil {
+			return false
+		}
+		c.names[backup] = names
+	}
+	return c.names[a] == c.names[b]
 }

@@ -67,6 +67,36 @@ func (d *decider) keepBaseOfJoinedLog(ctx context.Context, cluster string) error
 	return err
 }
 
+// abandonedAfter is the time without a new object after which a log is no longer expected to continue.
+const abandonedAfter = 48 * time.Hour
+
+// keepBaseWithKeysOfLog keeps the last base of a running archiver, unless a later backup with the same keys stays. Whoever can
+// decrypt the log, or trusts its signature, could not restore it from any other backup. With a rule for the log, keepLogBases does this.
+func (d *decider) keepBaseWithKeysOfLog(ctx context.Context, cluster string) error {
+	isDoomedBase := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
+	if d.Log > 0 || !slices.ContainsFunc(d.decisions, isDoomedBase) || !archive.StoredSince(d.Logs[cluster], d.now.Add(-abandonedAfter)) {
+		return nil
+	}
+	all, err := d.Backups(ctx)
+	d.keepUnread(all)
+	keys, kept := newKeyComparer(d.Repo), []*repository.Backup(nil)
+	for _, b := range slices.Backward(all) {
+		if !d.covers(b) || !b.Good() {
+			continue
+		}
+		if !d.isDoomed(b.Name) {
+			kept = append(kept, b)
+		}
+		if b.IsFromArchiver() {
+			if !slices.ContainsFunc(kept, func(k *repository.Backup) bool { return keys.haveSameKeys(ctx, k, b) }) {
+				d.keepFor("the last base with the keys of the log", b.Name)
+			}
+			break
+		}
+	}
+	return err
+}
+
 // keepNewBases keeps the bases that an archiver has saved after a time, and that are in no window. Their log may be on its way.
 func (d *decider) keepNewBases(windows []archive.Window, since time.Time) {
 	for _, decision := range d.decisions {

@@ -109,6 +109,9 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 		if err := d.keepBaseOfJoinedLog(ctx, cluster); err != nil {
 			return nil, nil, err
 		}
+		if err := d.keepBaseWithKeysOfLog(ctx, cluster); err != nil {
+			return nil, nil, err
+		}
 		upTo, err := d.keepLogBases(ctx)
 		if err != nil {
 			return nil, nil, err

@@ -1,0 +1,121 @@
+package archiver_test
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/lease/leasepb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
+)
+
+// withBucket calls fn with a bucket of the database in a data directory.
+func withBucket(t *testing.T, dataDir, name string, fn func(*bolt.Bucket) error) {
+	t.Helper()
+	db, err := bolt.Open(dbfile.PathIn(dataDir), 0o600, nil)
+	fail(t, err)
+	fail(t, errors.Join(db.Update(func(tx *bolt.Tx) error { return fn(tx.Bucket([]byte(name))) }), db.Close()))
+}
+
+// editBucket restarts the member with a changed database.
+func (r *rig) editBucket(name string, edit func(*bolt.Bucket) error) {
+	r.t.Helper()
+	snapshottest.Take(r.t, r.client) // commits the database
+	m := r.servers.Members[0]
+	m.Kill()
+	withBucket(r.t, m.DataDir, name, edit)
+	m.Start()
+	r.client = etcdtest.Client(r.t, r.servers.Endpoints()...)
+}
+
+func TestAPutInTheLogDisarmsTheAlarmOfTheBase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	alarm := func(action pb.AlarmRequest_AlarmAction) {
+		_, err := pb.NewMaintenanceClient(r.client.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: 1, Alarm: pb.AlarmType_NOSPACE})
+		fail(t, err)
+	}
+	r.attach("large", 0)
+	alarm(pb.AlarmRequest_ACTIVATE)
+	r.once()
+	deleted := r.delete("large")
+	alarm(pb.AlarmRequest_DEACTIVATE)
+	written := r.attach("small", 0)
+	r.once()
+	for revision, want := range map[int64]int{deleted: 1, written: 0} {
+		if got := r.restoreAs(revision, snapshottest.Single(t.TempDir())).Report.State.Alarms; len(got) != want {
+			t.Errorf("revision %d has the alarms %v, want %d", revision, got, want)
+		}
+	}
+}
+
+// etcd writes a checkpoint only after 5 minutes, so the test writes it.
+func TestALeaseCheckpointOnlyAppliesToItsOwnRevision(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.attach("leased", r.lease)
+	key := binary.BigEndian.AppendUint64(nil, uint64(r.lease))
+	raw, err := proto.Marshal(&leasepb.Lease{ID: int64(r.lease), TTL: 3600, RemainingTTL: 600})
+	fail(t, err)
+	r.editBucket("lease", func(b *bolt.Bucket) error { return b.Put(key, raw) })
+	r.once()
+	r.once()
+	for later, want := range []int64{600, 0} {
+		var lease leasepb.Lease
+		restored := r.restoreAs(r.bases()[0].Revision+int64(later), snapshottest.Single(t.TempDir()))
+		withBucket(t, restored.DataDir, "lease", func(b *bolt.Bucket) error { return proto.Unmarshal(b.Get(key), &lease) })
+		if lease.TTL != 3600 || lease.RemainingTTL != want {
+			t.Errorf("%d revisions after the base: %v, want %d of 3600 seconds", later, &lease, want)
+		}
+	}
+}
+
+func TestABacklogFromABaseShowsChangedUsers(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.MaxBacklog = 10
+	_, err := r.client.RoleAdd(t.Context(), "new")
+	fail(t, err)
+	r.write(30)
+	r.once()
+	if all := r.segments(); len(r.bases()) != 2 || !all[len(all)-1].ChangedSince(r.bases()[0].Auth) {
+		t.Error("want a second base, and a log that shows the new role")
+	}
+}
+
+// etcd before 3.5.16 removes a deletion if it compacts exactly that revision. The test does this by hand.
+func TestACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect = nil // a lock would be a later change
+	r.create("key", 5)
+	r.once()
+	last := r.delete("key4")
+	r.once()
+	_, err := r.client.Compact(t.Context(), last, clientv3.WithCompactPhysical())
+	fail(t, err)
+	r.editBucket("key", func(b *bolt.Bucket) error {
+		deletion, _ := b.Cursor().Last()
+		return b.Delete(deletion)
+	})
+	start(t, r.Options)
+	etcdtest.Until(t, "an archive that continues after a new base", func(context.Context) bool {
+		all := r.bases()
+		return len(all) == 2 && r.endOf().After(all[1].CompletedAt())
+	})
+	links, err := verify.Log(t.Context(), r.Repository, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if fail(t, err); links[0].To == "" || links[0].Result != repository.ResultOK {
+		t.Errorf("%+v, want a good link between both bases", links[0])
+	}
+}
