@@ -61,6 +61,9 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		if err == nil {
 			saved.Manifest, saved.after = m, c.after
 			saved.warn(c)
+			if c.isCorrupt() {
+				saved.Warnings = append(saved.Warnings, c.endpoint+" has the alarm CORRUPT, so this snapshot may have wrong data; also save one from another member")
+			}
 			if c.unexamined != "" {
 				saved.Warnings = append(saved.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", opts.Target)))
 			}

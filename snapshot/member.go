@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -117,19 +118,25 @@ func describeClusters(clusters map[string]string) string {
 }
 
 // compareCandidates sorts the best candidate first. Members with quorum come before those
-// without, and voting members before learners. Of the members with quorum, those that are
+// without, intact members before corrupt ones, and voting members before learners. Of the members with quorum, those that are
 // being defragmented come last, and followers come before the leader, which has more work.
 // Then the most advanced member comes first.
 func compareCandidates(a, b *candidate) int {
 	leads := func(c *candidate) bool { return c.quorum && c.status.Leader == c.status.Header.GetMemberId() }
 	return cmp.Or(
 		order.TrueLast(b.quorum, a.quorum),
+		order.TrueLast(a.isCorrupt(), b.isCorrupt()),
 		order.TrueLast(a.status.IsLearner, b.status.IsLearner),
 		order.TrueLast(a.quorum && a.busy, b.quorum && b.busy),
 		order.TrueLast(leads(a), leads(b)),
 		cmp.Compare(b.revision, a.revision),
 		cmp.Compare(b.status.RaftAppliedIndex, a.status.RaftAppliedIndex),
 	)
+}
+
+// isCorrupt reports whether an alarm says that the member has wrong data.
+func (c *candidate) isCorrupt() bool {
+	return slices.Contains(etcd.CorruptMembers(c.status.Errors), c.status.Header.GetMemberId())
 }
 
 func closeAll(all []*candidate) error {

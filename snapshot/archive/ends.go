@@ -25,6 +25,13 @@ func StoredSince(objects []store.Object, t time.Time) bool {
 	})
 }
 
+// StoredAfter reports whether a listing has a segment of a lineage from after a time, by the clock of the store.
+func StoredAfter(objects []store.Object, lineage string, t time.Time) bool {
+	return slices.ContainsFunc(objects, func(o store.Object) bool {
+		return o.Modified.After(t) && LastIn(o.Key) > 0 && parseName(path.Base(o.Key)).tag == tagOf(lineage)
+	})
+}
+
 // isLost reports whether an object is damaged or deleted, so that reading it again cannot help.
 func isLost(err error) bool { return IsDamage(err) || errors.Is(err, store.ErrNotExist) }
 

@@ -145,7 +145,7 @@ type archiver struct {
 	member    int                // index of the endpoint to watch
 	begun     bool               // something was archived, so every failure counts as transient
 	behind    bool               // the clock is behind the last time in the log, which was reported
-	denied    bool               // the user lacks the role root, which was reported
+	problems  follower.Problems  // that were reported
 }
 
 func (a *archiver) note(format string, args ...any) {

@@ -4,17 +4,26 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -39,18 +48,83 @@ func (r *rig) editBucket(name string, edit func(*bolt.Bucket) error) {
 	r.client = etcdtest.Client(r.t, r.servers.Endpoints()...)
 }
 
+func (r *rig) raiseAlarm(alarm pb.AlarmType, member uint64) (disarm func()) {
+	send := func(action pb.AlarmRequest_AlarmAction) {
+		_, err := pb.NewMaintenanceClient(r.client.ActiveConnection()).Alarm(r.t.Context(), &pb.AlarmRequest{Action: action, MemberID: member, Alarm: alarm})
+		fail(r.t, err)
+	}
+	send(pb.AlarmRequest_ACTIVATE)
+	return func() { send(pb.AlarmRequest_DEACTIVATE) }
+}
+
+func TestABaseOfACorruptClusterKeepsItsAlarm(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.write(3)
+	disarm := r.raiseAlarm(pb.AlarmType_CORRUPT, 0)
+	r.once()
+	disarm()
+	written := r.attach("key", 0)
+	r.once()
+	if got := r.restoreAs(written, snapshottest.Single(t.TempDir())).Report.State.Alarms; len(got) != 1 {
+		t.Errorf("the restore has the alarms %v, want CORRUPT", got)
+	}
+}
+
+func TestACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	start(t, r.Options)
+	r.awaitLog()
+	usual := r.saveBackup()
+	id, err := strconv.ParseUint(usual.MemberID, 16, 64)
+	fail(t, err)
+	disarm := r.raiseAlarm(pb.AlarmType_CORRUPT, id)
+	r.awaitReport("has the alarm CORRUPT")
+	if r.saveBackup().MemberID == usual.MemberID {
+		t.Error("the backup comes from the corrupt member")
+	}
+	r.Source.Endpoints = []string{usual.Endpoint}
+	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	if fail(t, err); !strings.Contains(strings.Join(saved.Warnings, " "), "CORRUPT") {
+		t.Errorf("no warning about the only endpoint: %q", saved.Warnings)
+	}
+	disarm()
+	etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) == 5 })
+}
+
+// The tests have no etcd 3.4, so this one imitates the answer of a member that has such peers.
+func TestUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
+	t.Parallel()
+	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
+	var upgraded atomic.Bool
+	answer := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if strings.HasSuffix(method, "/Downgrade") && !upgraded.Load() {
+			return rpctypes.ErrGRPCInvalidDowngradeTargetVersion
+		}
+		return send(ctx, method, request, reply, conn, opts...)
+	}
+	r.Dial = func(_ context.Context, endpoint string) (archiver.Client, error) {
+		return clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(answer)}})
+	}
+	r.once()
+	for _, done := range []bool{false, true} {
+		upgraded.Store(done)
+		r.once()
+		if n := r.metric(`grpc_server_started_total{grpc_method="AuthStatus",grpc_service="etcdserverpb.Auth",grpc_type="unary"}`); n > 0 != done {
+			t.Errorf("upgraded: %t: %g requests for the users", done, n)
+		}
+	}
+}
+
 func TestAPutInTheLogDisarmsTheAlarmOfTheBase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	alarm := func(action pb.AlarmRequest_AlarmAction) {
-		_, err := pb.NewMaintenanceClient(r.client.ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{Action: action, MemberID: 1, Alarm: pb.AlarmType_NOSPACE})
-		fail(t, err)
-	}
 	r.attach("large", 0)
-	alarm(pb.AlarmRequest_ACTIVATE)
+	disarm := r.raiseAlarm(pb.AlarmType_NOSPACE, 1)
 	r.once()
 	deleted := r.delete("large")
-	alarm(pb.AlarmRequest_DEACTIVATE)
+	disarm()
 	written := r.attach("small", 0)
 	r.once()
 	for revision, want := range map[int64]int{deleted: 1, written: 0} {

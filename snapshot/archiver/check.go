@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -58,6 +59,22 @@ func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end in
 	case ctx.Err() == nil:
 		a.warn("check the archive: %v", err)
 	}
+}
+
+// handleProblems reports each new problem of the cluster. After an alarm CORRUPT, it makes a new base due, because the last one
+// may come from the member with wrong data.
+func (a *archiver) handleProblems(now follower.Problems) {
+	if now.AuthDenied && !a.problems.AuthDenied {
+		a.warn("this user lacks the role root: the next base will fail, and changes of users and roles go unnoticed; grant this role, or restart with another user")
+		a.problems.AuthDenied = true
+	}
+	switch {
+	case now.Corrupt && !a.problems.Corrupt:
+		a.warn("the cluster has the alarm CORRUPT, so the last base may have wrong data; a new base follows when the alarm is disarmed")
+	case !now.Corrupt && a.problems.Corrupt:
+		a.state.renew("the alarm CORRUPT was disarmed")
+	}
+	a.problems.Corrupt = now.Corrupt
 }
 
 // checkSignature reports whether readers that trust this run also trust the latest base. Otherwise, it makes a new one due.

@@ -323,10 +323,7 @@ func (a *archiver) seen(s follower.Seen) {
 	a.state.setFollowing(true)
 	a.state.seen(s.Mark, s.Auth)
 	a.reportRecovery(false)
-	if s.AuthDenied && !a.denied {
-		a.warn("this user lacks the role root: the next base will fail, and changes of users and roles go unnoticed; grant this role, or restart with another user")
-		a.denied = true
-	}
+	a.handleProblems(s.Problems)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
 		a.warn("times in the log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)

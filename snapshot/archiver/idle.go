@@ -20,7 +20,7 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
 	}
-	if err := a.checkMounted(idle.ClusterID); err != nil {
+	if err := a.checkMounted(); err != nil {
 		return err
 	}
 	if base := a.state.latestBase(); base != nil && base != a.idleBase {

@@ -141,12 +141,13 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 	return size, nil
 }
 
-// checkMounted returns an error if the folder with the bases of a cluster is missing. A log below an empty mount point has no
-// base, and vanishes when the disk returns.
-func (a *archiver) checkMounted(cluster string) error {
-	if folder, ok := repository.FolderOf(a.Repository); ok {
-		if _, err := os.Stat(folder.Path(cluster)); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("the folder %s is missing: mount its disk, or restart this run to begin a new archive", folder.Path(cluster))
+// checkMounted returns an error if the folder with the base of this run has vanished. A log below an empty mount point has no
+// base, and is hidden when the disk returns.
+func (a *archiver) checkMounted() error {
+	folder, isFolder := repository.FolderOf(a.Repository)
+	if base := a.state.latestBase(); isFolder && base != nil {
+		if _, err := os.Stat(folder.Path(base.ClusterID)); errors.Is(err, os.ErrNotExist) {
+			return fmt.Errorf("the folder %s is missing: mount its disk, or restart this run to begin a new archive", folder.Path(base.ClusterID))
 		}
 	}
 	return nil
@@ -155,7 +156,7 @@ func (a *archiver) checkMounted(cluster string) error {
 // store stores a segment in the repository, and protects it from deletion if requested.
 func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) error {
 	defer o.reportIfSlow(m)()
-	if err := o.checkMounted(m.ClusterID); err != nil {
+	if err := o.checkMounted(); err != nil {
 		return err
 	}
 	awaitIdle := func(data store.Object) { // the data is stored before the manifest

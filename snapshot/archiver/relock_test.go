@@ -141,3 +141,13 @@ func TestSegmentsWaitWhileTheFolderIsNotMounted(t *testing.T) {
 	r.awaitArchived(end)
 	r.checkComplete(r.bases()[0].Revision, end)
 }
+
+func TestASingleRunBeginsAgainOnANewDisk(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.spoolChanges(3)
+	fail(t, os.RemoveAll(r.Repository.URL()))
+	end := r.write(3)
+	r.once()
+	r.checkEnd(end)
+}

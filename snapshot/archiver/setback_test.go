@@ -137,3 +137,16 @@ func TestALargeBacklogDoesNotHideARollback(t *testing.T) {
 		})
 	}
 }
+
+func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	r.awaitLog()
+	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
+	r.saveWriteOnly()
+	for range 2 { // the time of a file is coarse
+		r.awaitArchived(r.attach("later", 0))
+	}
+	r.checkSetback("beside the archiver", false)
+}

@@ -57,12 +57,17 @@ type Follower struct {
 type Seen struct {
 	archive.Mark // with the times that the log gets
 	mvccdb.Auth
-	// AuthDenied means that the user lacks the role root, so changes of users and roles go unnoticed.
-	AuthDenied bool
+	Problems
 	// Behind is how much the clock is behind the last time in the log, 0 if that is little.
 	Behind time.Duration
 	// Corrected means that the last times in the log were wrong, and that Mark has the right one again.
 	Corrected bool
+}
+
+// Problems are faults of a cluster that do not end a watch.
+type Problems struct {
+	AuthDenied bool // the user lacks the role root, so changes of users and roles go unnoticed
+	Corrupt    bool // a member has the alarm CORRUPT
 }
 
 func (f *Follower) interval() time.Duration {
@@ -98,7 +103,7 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 	s := f.begin(at)
 	s.watch = w
 	s.raise(w.member.offset)
-	f.startMarks(w)
+	f.startMarks(running, w)
 	if err = s.add(storing, changes); err == nil {
 		err = s.receive(storing, w)
 	}
@@ -219,11 +224,11 @@ func (s *segments) addReading(ctx context.Context, m reading) error {
 	if m.auth.AuthRevision != 0 {
 		s.auth = m.auth
 	}
-	s.auth.AuthEnabled = s.auth.AuthEnabled || m.denied
+	s.auth.AuthEnabled = s.auth.AuthEnabled || m.AuthDenied
 	mark, behind, corrected := s.times.add(m.Mark, m.readAt)
 	s.end.BehindSince, s.end.times = s.times.behind, s.times
 	if s.Seen != nil {
-		s.Seen(Seen{Mark: mark, Auth: s.auth, AuthDenied: m.denied, Behind: behind, Corrected: corrected})
+		s.Seen(Seen{Mark: mark, Auth: s.auth, Problems: m.Problems, Behind: behind, Corrected: corrected})
 	}
 	if corrected { // the times in one segment never decrease
 		if err := s.seal(ctx); err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -33,17 +32,17 @@ type reading struct {
 	readAt time.Time   // To by the monotonic clock
 	offset int64       // see Manifest.RaftOffset
 	auth   mvccdb.Auth // zero if it was not read
-	denied bool        // the user may not read auth
+	Problems
 }
 
 // startMarks sends a mark to w.marks for each linearizable read that succeeds. A member that
 // is cut off from the cluster fails these reads, which ends the watch after a while. There are no marks after
 // the end of the watch, because the cluster may then have a different history from the queued changes.
-func (f *Follower) startMarks(w *Watch) {
+func (f *Follower) startMarks(ctx context.Context, w *Watch) {
 	if w.marks != nil {
 		return
 	}
-	ctx := w.ctx
+	users := &authReader{client: f.Client}
 	w.marks, w.wantMark = make(chan reading, waitingMarks), make(chan struct{}, 1)
 	go func() {
 		tick := time.NewTicker(markInterval)
@@ -51,7 +50,7 @@ func (f *Follower) startMarks(w *Watch) {
 		answered, askedAuth := time.Now(), time.Time{}
 		for {
 			withAuth := time.Since(askedAuth) >= f.interval()
-			m, err := f.read(ctx, withAuth)
+			m, err := f.read(ctx, users, withAuth)
 			if withAuth && err == nil {
 				askedAuth = time.Now()
 			}
@@ -65,14 +64,14 @@ func (f *Follower) startMarks(w *Watch) {
 			case err == nil:
 				select {
 				case w.marks <- m:
-				case <-ctx.Done():
+				case <-w.ended:
 				}
 				answered = time.Now()
 			}
 			select {
 			case <-tick.C:
 			case <-w.wantMark:
-			case <-ctx.Done():
+			case <-w.ended:
 				return
 			}
 		}
@@ -104,11 +103,11 @@ func (s *segments) lacksLastMark() bool {
 }
 
 // read reads the revision, and if requested that of users and roles.
-func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err error) {
+func (f *Follower) read(ctx context.Context, users *authReader, withAuth bool) (m reading, err error) {
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	m.From = f.Now()
-	index, _, err := raftIndex(ctx, f.Client) // read before the revision, so the offset is not too high
+	index, status, err := raftIndex(ctx, f.Client) // read before the revision, so the offset is not too high
 	if err != nil {
 		return m, err
 	}
@@ -118,11 +117,10 @@ func (f *Follower) read(ctx context.Context, withAuth bool) (m reading, err erro
 	}
 	m.Revision, m.To, m.readAt = r.Header.GetRevision(), f.Now(), time.Now()
 	m.offset = index - m.Revision
+	m.Corrupt = len(etcd.CorruptMembers(status.GetErrors())) > 0
 	if withAuth {
-		status, err := etcdserverpb.NewAuthClient(f.Client.ActiveConnection()).AuthStatus(ctx, &etcdserverpb.AuthStatusRequest{})
-		if m.denied = etcd.Is(err, rpctypes.ErrPermissionDenied); err == nil { // it may also be refused because of an alarm
-			m.auth = mvccdb.Auth{AuthRevision: status.GetAuthRevision(), AuthEnabled: status.GetEnabled()}
-		}
+		m.auth, err = users.read(ctx, status.GetVersion()) // it may also be refused because of an alarm
+		m.AuthDenied = etcd.Is(err, rpctypes.ErrPermissionDenied)
 	}
 	return m, nil
 }

@@ -149,7 +149,7 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	}
 	revision := now.Header.GetRevision()
 	m = checkedMember{now.Header.GetMemberId(), before - revision}
-	if err := cmp.Or(checkMember(first, m.id), checkMember(last, m.id)); err != nil {
+	if err := cmp.Or(checkMember(first.GetHeader().GetMemberId(), m.id), checkMember(last.GetHeader().GetMemberId(), m.id)); err != nil {
 		return m, err
 	}
 	switch id := output.ID(now.Header.GetClusterId()); {
@@ -186,13 +186,13 @@ func checkMember(got, want uint64) error {
 	return refuseProxy(fmt.Sprintf("different members answer at this endpoint: %s and %s", output.ID(want), output.ID(got)))
 }
 
-// raftIndex returns the index of the last raft entry that a member has applied, and the ID of this member.
-func raftIndex(ctx context.Context, c Client) (index int64, member uint64, err error) {
+// raftIndex returns the index of the last raft entry that a member has applied, and the status that contains it.
+func raftIndex(ctx context.Context, c Client) (int64, *etcdserverpb.StatusResponse, error) {
 	r, err := etcdserverpb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
 	if err != nil {
-		return 0, 0, fmt.Errorf("read the raft index: %w", rpctypes.Error(err))
+		return 0, nil, fmt.Errorf("read the raft index: %w", rpctypes.Error(err))
 	}
-	return int64(r.GetRaftAppliedIndex()), r.GetHeader().GetMemberId(), nil
+	return int64(r.GetRaftAppliedIndex()), r, nil
 }
 
 // readKey is a key for reads that only need the revision. It need not exist.

@@ -29,7 +29,6 @@ var ErrBacklog = errors.New("the log is too far behind the cluster")
 // watch of the client library, which silently continues in another history after the cluster was restored.
 type Watch struct {
 	stream     etcdserverpb.Watch_WatchClient
-	ctx        context.Context // ends with the watch
 	cancel     context.CancelCauseFunc
 	clusterID  string // of the log
 	member     checkedMember
@@ -49,7 +48,7 @@ type Watch struct {
 func (f *Follower) WatchFrom(ctx context.Context, clusterID string, revision int64) (*Watch, error) {
 	w, err := f.openWatch(ctx, Position{Origin: archive.Origin{ClusterID: clusterID, First: revision + 1}}, true)
 	if err == nil {
-		f.startMarks(w) // the changes during the upload need their times, too
+		f.startMarks(ctx, w) // the changes during the upload need their times, too
 	}
 	return w, err
 }
@@ -68,8 +67,7 @@ func (f *Follower) openWatch(ctx context.Context, at Position, withLast bool) (*
 	if withLast {
 		w.from--
 	}
-	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	ctx = clientv3.WithRequireLeader(w.ctx)
+	ctx, w.cancel = context.WithCancelCause(clientv3.WithRequireLeader(ctx))
 	// A response contains complete transactions, so it can exceed any limit.
 	w.stream, err = etcdserverpb.NewWatchClient(f.Client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 	if err == nil {

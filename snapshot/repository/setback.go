@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -60,7 +59,7 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 	if err != nil {
 		return err
 	}
-	c := Contents{Backups: all, logs: l.Logs}
+	c := Contents{Backups: all, logs: l.Logs, manifests: l.Manifests}
 	c.Windows, _ = l.windowsUpToForks(ctx, all) // without the log, the backups still show a setback
 	if s := c.findSetback(latest); s != nil {
 		return s
@@ -72,16 +71,14 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 // It selects the history that went furthest, because members can lose their data several times in a row.
 func (c *Contents) findSetback(latest *Backup) (furthest *SetbackError) {
 	ends, lineages := archive.NewListedEnds(latest.ClusterID, c.logs[latest.ClusterID]), latest.rivals()
-	revision, _ := c.endAfter(latest)
+	revision := c.endAfter(latest)
 	for _, b := range slices.Backward(c.Backups) {
 		if b.ClusterID != latest.ClusterID || !b.Good() || b.Lineage == latest.Lineage {
 			continue
 		}
-		restorable, until := c.endAfter(b)
-		// The revision never falls in one history. This also counts if the latest save could not read the log, and so recorded nothing.
-		fell := latest.Quorum && restorable > latest.LatestRevision() && !until.IsZero() && until.Before(latest.CreatedAt)
+		restorable := c.endAfter(b)
 		reached := max(restorable, ends.Of(b.Lineage))
-		if reached <= revision || !fell && !slices.Contains(latest.Apart, b.Lineage) || c.isSuperseded(b, latest) {
+		if reached <= revision || !slices.Contains(latest.Apart, b.Lineage) && !c.wasAheadBefore(b, latest) || c.isSuperseded(b, latest) {
 			continue
 		}
 		if !slices.Contains(lineages, b.Lineage) {
@@ -103,12 +100,23 @@ func (c *Contents) isSuperseded(b, latest *Backup) bool {
 	})
 }
 
-// endAfter returns the last revision that can be restored from a backup, and the time at which its log ends, if it has one.
-func (c *Contents) endAfter(b *Backup) (revision int64, until time.Time) {
-	if i := slices.IndexFunc(c.Windows, b.isIn); i >= 0 {
-		return c.Windows[i].Last, c.Windows[i].To
+// wasAheadBefore reports whether the log after a backup had a higher revision than the latest backup before that was saved. This shows
+// another history even if that save could not read the log. The times of the writers and those of the store must agree on the order.
+func (c *Contents) wasAheadBefore(b, latest *Backup) bool {
+	i := slices.IndexFunc(c.Windows, b.isIn)
+	j := slices.IndexFunc(c.manifests, func(o Object) bool { return o.Base == latest.Name })
+	if i < 0 || j < 0 || !latest.Quorum || c.Windows[i].Last <= max(latest.LatestRevision(), latest.RevisionAfter) {
+		return false
 	}
-	return b.LatestRevision(), time.Time{}
+	return c.Windows[i].To.Before(latest.CreatedAt) && !archive.StoredAfter(c.logs[b.ClusterID], b.Lineage, c.manifests[j].Arrived)
+}
+
+// endAfter returns the last revision that can be restored from a backup.
+func (c *Contents) endAfter(b *Backup) int64 {
+	if i := slices.IndexFunc(c.Windows, b.isIn); i >= 0 {
+		return c.Windows[i].Last
+	}
+	return b.LatestRevision()
 }
 
 // warning describes the setback, and how to restore the earlier history. location ends with a slash.

@@ -16,9 +16,10 @@ type Contents struct {
 	Backups []*Backup
 	Windows []archive.Window // spans of revisions, each of which can be restored
 
-	repo    store.Store
-	logs    map[string][]store.Object // by cluster
-	orphans error                     // see CheckOrphans
+	repo      store.Store
+	manifests []Object
+	logs      map[string][]store.Object // by cluster
+	orphans   error                     // see CheckOrphans
 }
 
 // ReadContents returns the backups of a repository like List, and the windows of its logs. If only a log cannot be
@@ -42,7 +43,7 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows, repo: l.Repo, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
+	return &Contents{Backups: all, Windows: windows, repo: l.Repo, manifests: l.Manifests, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
 }
 
 // mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.

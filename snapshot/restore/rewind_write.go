@@ -134,8 +134,10 @@ func (w *rewinder) writeState(tx *bolt.Tx) error {
 }
 
 // dropOldAlarms removes the alarms of the snapshot if the log shows that they were disarmed: each alarm refuses every put.
+// It keeps them if one is CORRUPT, because the snapshot may then contain the wrong data.
 func (w *rewinder) dropOldAlarms(tx *bolt.Tx) error {
-	if !w.logHasPut || len(w.old.State.Alarms) == 0 {
+	alarms := w.old.State.Alarms
+	if !w.logHasPut || len(alarms) == 0 || slices.ContainsFunc(alarms, func(a mvccdb.Alarm) bool { return a.Type != "NOSPACE" }) {
 		return nil
 	}
 	if err := tx.DeleteBucket(schema.Alarm.Name()); err != nil {
