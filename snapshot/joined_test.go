@@ -193,3 +193,16 @@ func TestWhichEarlierBackupsCanBeCompared(t *testing.T) {
 		}
 	})
 }
+
+func TestAContinuedLineageLearnsOfOtherHistories(t *testing.T) {
+	t.Parallel()
+	older := &repository.Backup{Manifest: repository.Manifest{
+		Schema: 1, Name: "older", Lineage: "a", Quorum: true, Apart: []string{"lost", "replaced"}, Supersedes: []string{"replaced"},
+	}}
+	newer := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "newer", Lineage: "b", Quorum: true}}
+	s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}, apart: []string{"logged"}}
+	err := s.setLineage(earlier{backups: []*repository.Backup{older, newer}, answers: map[string]answer{"older": {relation: same}, "newer": {relation: same}}})
+	if got, want := fmt.Sprint(s.Manifest.Apart, s.Manifest.Supersedes), "[lost replaced logged] [replaced]"; err != nil || got != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}

@@ -23,7 +23,7 @@ func (r *rig) saveWriteOnly() {
 }
 
 // checkSetback checks that age and a restore of the end both report lost data, or that both do not.
-func (r *rig) checkSetback(when string, want bool) *repository.SetbackError {
+func (r *rig) checkSetback(when string, want bool) (advice string) {
 	r.t.Helper()
 	_, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now())
 	lost, found := errors.AsType[*repository.SetbackError](err)
@@ -36,7 +36,10 @@ func (r *rig) checkSetback(when string, want bool) *repository.SetbackError {
 	if (o.Warning != "") != want {
 		r.t.Errorf("%s: a restore warns %q; want a setback: %t", when, o.Warning, want)
 	}
-	return lost
+	if !found {
+		return ""
+	}
+	return lost.Advice("")
 }
 
 // newSetBackRig returns a cluster that lacks the last two segments of its log.
@@ -59,7 +62,7 @@ func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	r := newSetBackRig(t)
 	lost := r.bases()[0].Lineage
 	r.saveWriteOnly()
-	if advice := r.checkSetback("after a write-only save", true).Advice(""); !strings.HasSuffix(advice, "--supersede "+lost) {
+	if advice := r.checkSetback("after a write-only save", true); !strings.HasSuffix(advice, "--supersede "+lost) {
 		t.Errorf("the advice does not name the lost lineage: %s", advice)
 	}
 	r.once()
@@ -92,7 +95,7 @@ func TestAMissingSegmentDoesNotHideASetback(t *testing.T) {
 	all := r.segments()
 	r.once()
 	fail(t, r.Repository.Delete(t.Context(), all[0].Key()))
-	if advice := r.checkSetback("without a segment", true).Advice(""); strings.Contains(advice, "--to-revision") {
+	if advice := r.checkSetback("without a segment", true); strings.Contains(advice, "--to-revision") {
 		t.Errorf("the advice offers a revision after the missing segment: %s", advice)
 	}
 }

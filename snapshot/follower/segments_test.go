@@ -343,3 +343,18 @@ func TestTheLeasesOfABacklogComeFromItsSnapshot(t *testing.T) {
 		t.Errorf("asked %d times, and read %v", c.asked.Load(), s.ttls)
 	}
 }
+
+// The watch begins before a base, so its first marks are older than the end of a log that this base has filled.
+func TestAMarkFromBeforeTheEndOfTheLogIsNoWrongClock(t *testing.T) {
+	t.Parallel()
+	s := newSegments(Follower{Seen: func(seen Seen) {
+		if seen.Behind > 0 {
+			t.Errorf("the clock is reported as %s behind", seen.Behind)
+		}
+	}})
+	for _, at := range []time.Time{time.Now(), time.Now().Add(-time.Minute)} {
+		if err := s.addReading(t.Context(), reading{Mark: archive.Mark{Revision: 1, From: at, To: at}, readAt: at}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
