@@ -244,6 +244,9 @@ func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manif
 	m.RevisionAfter = max(m.RevisionAfter, status.Header.GetRevision())
 	if read == nil { // the member has applied everything that was committed before
 		c.after = position{status.RaftAppliedIndex, status.RaftTerm}
+		if status.RaftIndex > status.RaftAppliedIndex { // after a raft snapshot, both numbers are outdated until the next entry
+			c.after = position{index: status.RaftIndex}
+		}
 	}
 	return nil
 }

@@ -115,11 +115,13 @@ type archiver struct {
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
-	indexDue    chan struct{} // has a value after a base, a merge, or a segment that may overlap another one
-	checkDue    atomic.Bool   // an update of the index has found that the end of the log may have two histories
-	indexFailed bool          // the last time; only used by updateIndex
+	indexDue    chan struct{}                       // has a value after a base, a merge, or a segment that may overlap another one
+	checkDue    atomic.Bool                         // the end of the log may have two histories, or no base
+	missingBase atomic.Pointer[repository.Manifest] // the last base that has set checkDue
+	indexFailed bool                                // the last time; only used by updateIndex
 
-	lockOwner string // random; the value of each lock of this run begins with it
+	isStopped func() bool // reports whether the context of Run is done
+	lockOwner string      // random; the value of each lock of this run begins with it
 
 	endpoints *endpoints
 	surveyor  surveyor
@@ -161,6 +163,7 @@ func (a *archiver) warn(format string, args ...any) {
 func Run(ctx context.Context, o Options) (err error) {
 	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), turn: make(chan struct{}, 1), indexDue: make(chan struct{}, 1)}
 	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
+	a.isStopped = func() bool { return ctx.Err() != nil }
 	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
 	if a.out, err = openOutbox(ctx, a); err != nil {

@@ -15,7 +15,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/lease/leasepb"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
@@ -105,7 +104,7 @@ func TestUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
 		return send(ctx, method, request, reply, conn, opts...)
 	}
 	r.Dial = func(_ context.Context, endpoint string) (archiver.Client, error) {
-		return clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(answer)}})
+		return dialThrough(endpoint, answer)
 	}
 	r.once()
 	for _, done := range []bool{false, true} {

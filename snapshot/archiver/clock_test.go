@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -92,5 +93,25 @@ func TestTheLastChangeBeforeAQuietTimeHasItsMark(t *testing.T) {
 		if last := all[len(all)-1].LastMark; last == nil || last.Revision != revision {
 			t.Errorf("the last mark of revision %d is %+v", revision, last)
 		}
+	}
+}
+
+// lateBucket is a bucket whose clock is behind.
+type lateBucket struct{ store.Store }
+
+func (lateBucket) URL() string { return "s3://late/" }
+
+func (lateBucket) Now(context.Context) (time.Time, error) {
+	return time.Now().Add(-2 * time.Minute), nil
+}
+
+func TestARestoreToATimeNamesAWrongClock(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	o, err := repository.OpenBackup(t.Context(), lateBucket{r.Repository}, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: r.endOf()}})
+	fail(t, err)
+	defer o.Close()
+	if !strings.Contains(strings.Join(o.Notes, " "), "differ by 2 min") {
+		t.Errorf("no note about the clocks: %q", o.Notes)
 	}
 }

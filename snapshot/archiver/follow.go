@@ -211,12 +211,13 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		a.member++
 		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
 	}
+	saving, stop := a.outlastLock(ctx, client)
 	if a.end == nil || a.unsure {
-		err = a.begin(ctx, reason)
+		err = a.begin(saving, reason)
 	} else {
-		err = a.catchUp(ctx, f, reason)
+		err = a.catchUp(saving, f, reason)
 	}
-	if err != nil {
+	if stop(); err != nil {
 		return false, err
 	}
 	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // reduces the load on the member if the watch keeps failing

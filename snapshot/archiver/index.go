@@ -47,7 +47,7 @@ func (a *archiver) updateIndex(ctx context.Context) {
 		return
 	}
 	forked, err := repository.UpdateIndex(ctx, a.Repository, base.ClusterID)
-	a.checkDue.Store(forked)
+	a.checkDue.CompareAndSwap(false, forked)
 	failed := err != nil && ctx.Err() == nil
 	if failed && !a.indexFailed {
 		a.note("%v; it only saves requests, and you can delete it", err)

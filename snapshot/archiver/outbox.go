@@ -142,13 +142,19 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 }
 
 // checkMounted returns an error if the folder with the base of this run has vanished. A log below an empty mount point has no
-// base, and is hidden when the disk returns.
+// base, and is hidden when the disk returns. If only the base is missing, a check is due: the disk may have been mounted after the start.
 func (a *archiver) checkMounted() error {
 	folder, isFolder := repository.FolderOf(a.Repository)
-	if base := a.state.latestBase(); isFolder && base != nil {
-		if _, err := os.Stat(folder.Path(base.ClusterID)); errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("the folder %s is missing: mount its disk, or restart this run to begin a new archive", folder.Path(base.ClusterID))
-		}
+	base := a.state.latestBase()
+	if !isFolder || base == nil {
+		return nil
+	}
+	dir := folder.Path(base.ClusterID)
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("the folder %s is missing: mount its disk, or restart this run to begin a new archive", dir)
+	}
+	if _, err := os.Stat(filepath.Join(dir, base.Data)); errors.Is(err, os.ErrNotExist) && a.missingBase.Swap(base) != base {
+		a.checkDue.Store(true)
 	}
 	return nil
 }

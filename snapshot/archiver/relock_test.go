@@ -2,6 +2,7 @@ package archiver_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // absent is a repository that also cannot be listed while it is down.
@@ -150,4 +152,37 @@ func TestASingleRunBeginsAgainOnANewDisk(t *testing.T) {
 	end := r.write(3)
 	r.once()
 	r.checkEnd(end)
+}
+
+func TestADiskThatIsMountedAfterTheStartGetsABase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	r.awaitLog()
+	for range 2 { // the check at the start of a run can replace the first base
+		base := r.bases()[0]
+		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Name+repository.ManifestSuffix)))
+		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Data)))
+		etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) > 0 })
+	}
+}
+
+func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.MaxBacklog = 10
+	end := r.write(30)
+	var lost atomic.Bool
+	r.Connect = func(ctx context.Context, own ...string) (*clientv3.Client, error) {
+		context.AfterFunc(ctx, func() { lost.CompareAndSwap(false, errors.Is(context.Cause(ctx), archiver.ErrLost)) })
+		return dial(own...)
+	}
+	during := r.holdUpload(".json")
+	start(t, r.Options)
+	during(func() {
+		r.servers.Members[0].Kill()
+		etcdtest.Until(t, "the loss of the lock", func(context.Context) bool { return lost.Load() })
+	})
+	r.awaitArchived(end)
+	r.servers.Members[0].Start() // so that the run can release its lock
 }

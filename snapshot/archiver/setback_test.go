@@ -3,10 +3,16 @@ package archiver_test
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -42,10 +48,9 @@ func (r *rig) checkSetback(when string, want bool) (advice string) {
 	return lost.Advice("")
 }
 
-// newSetBackRig returns a cluster that lacks the last two segments of its log.
-func newSetBackRig(t *testing.T) *rig {
-	t.Helper()
-	r := newRig(t, 1)
+// loseTwoSegments archives a cluster, and rolls it back by the last two segments.
+func (r *rig) loseTwoSegments() {
+	r.t.Helper()
 	r.create("first", 12)
 	r.once()
 	rollBack := r.copyDisk()
@@ -54,12 +59,12 @@ func newSetBackRig(t *testing.T) *rig {
 		r.once()
 	}
 	rollBack()
-	return r
 }
 
 func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	t.Parallel()
-	r := newSetBackRig(t)
+	r := newRig(t, 1)
+	r.loseTwoSegments()
 	lost := r.bases()[0].Lineage
 	r.saveWriteOnly()
 	if advice := r.checkSetback("after a write-only save", true); !strings.HasSuffix(advice, "--supersede "+lost) {
@@ -91,7 +96,8 @@ func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 
 func TestAMissingSegmentDoesNotHideASetback(t *testing.T) {
 	t.Parallel()
-	r := newSetBackRig(t)
+	r := newRig(t, 1)
+	r.loseTwoSegments()
 	all := r.segments()
 	r.once()
 	fail(t, r.Repository.Delete(t.Context(), all[0].Key()))
@@ -123,7 +129,8 @@ func TestALargeBacklogDoesNotHideARollback(t *testing.T) {
 	for name, next := range map[string]func(*rig){"a base": (*rig).once, "a backup": func(r *rig) { r.saveBackup() }} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newSetBackRig(t)
+			r := newRig(t, 1)
+			r.loseTwoSegments()
 			for range follower.SafeBacklog + 100 {
 				_, err := r.client.Put(t.Context(), "new", "")
 				fail(t, err)
@@ -152,4 +159,43 @@ func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
 		r.awaitArchived(r.attach("later", 0))
 	}
 	r.checkSetback("beside the archiver", false)
+}
+
+func TestACopyShowsASetback(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Repository, r.Save.Now = clockless{r.Repository}, func() time.Time { return time.Now().Add(-2 * time.Minute) }
+	r.loseTwoSegments()
+	r.Save.Now = time.Now
+	r.saveWriteOnly()
+	for _, m := range r.segments() { // a copy stores the log last
+		later := time.Now().Add(time.Second)
+		fail(t, os.Chtimes(r.Repository.URL()+m.Key(), later, later))
+	}
+	r.checkSetback("in the copy", true)
+}
+
+// dialThrough returns a client whose requests pass through an interceptor.
+func dialThrough(endpoint string, intercept grpc.UnaryClientInterceptor) (*clientv3.Client, error) {
+	return clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}})
+}
+
+// A member that has installed a raft snapshot shows its old applied index and term until the next entry. The test imitates this,
+// because the archiver itself causes such an entry.
+func TestAnOutdatedAppliedIndexIsNoRollback(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	outdate := func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		err := send(ctx, method, request, reply, conn, opts...)
+		if status, ok := reply.(*pb.StatusResponse); ok {
+			status.RaftAppliedIndex, status.RaftTerm = 1, 1
+		}
+		return err
+	}
+	r.Source.Dial = func(_ context.Context, endpoint string) (snapshot.Client, error) {
+		return dialThrough(endpoint, outdate)
+	}
+	if m := r.saveBackup(); m.Lineage != r.bases()[0].Lineage {
+		t.Error("the backup begins a new lineage")
+	}
 }

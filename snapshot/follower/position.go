@@ -147,6 +147,7 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	if err != nil {
 		return m, err
 	}
+	after = max(after, int64(last.GetRaftIndex())) // after a raft snapshot, etcd shows an old applied index until the next entry
 	revision := now.Header.GetRevision()
 	m = checkedMember{now.Header.GetMemberId(), before - revision}
 	if err := cmp.Or(checkMember(first.GetHeader().GetMemberId(), m.id), checkMember(last.GetHeader().GetMemberId(), m.id)); err != nil {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // ErrUnsureTime means that nothing is deleted by age because the time is uncertain.
@@ -40,4 +42,15 @@ func StorageNow(ctx context.Context, repo store.Store, local time.Time, trusted 
 	}
 	return there, hint.With(fmt.Errorf("%w: the clock of this machine says %s, the clock of the store %s", ErrUnsureTime,
 		local.UTC().Format(time.RFC3339), there.UTC().Format(time.RFC3339)), "synchronize both clocks with NTP")
+}
+
+// noteClockOfBucket adds a note if the log and a time that the user has given depend on clocks that differ.
+func (r *route) noteClockOfBucket(ctx context.Context, repo store.Store) {
+	if !store.IsS3(repo.URL()) { // reading the clock of a folder writes a file
+		return
+	}
+	if there, err := repo.Now(ctx); err == nil && time.Since(there).Abs() > archive.MaxSkew {
+		r.noteDoubt("the clocks of this machine and of the repository differ by %s, so the selected moment can be wrong by that much; "+
+			"the times in the log are those of the repository", output.Duration(time.Since(there).Abs().Round(time.Second)))
+	}
 }

@@ -287,6 +287,7 @@ func (f *routeFinder) resolve(ctx context.Context, r *route) error {
 	if f.Time.IsZero() {
 		return f.resolveEnd(ctx, r, before)
 	}
+	r.noteClockOfBucket(ctx, f.Repo)
 	return f.resolveTime(ctx, r, before, after)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -101,14 +102,17 @@ func (c *Contents) isSuperseded(b, latest *Backup) bool {
 }
 
 // wasAheadBefore reports whether the log after a backup had a higher revision than the latest backup before that was saved. This shows
-// another history even if that save could not read the log. The times of the writers and those of the store must agree on the order.
+// another history even if that save could not read the log.
 func (c *Contents) wasAheadBefore(b, latest *Backup) bool {
 	i := slices.IndexFunc(c.Windows, b.isIn)
 	j := slices.IndexFunc(c.manifests, func(o Object) bool { return o.Base == latest.Name })
 	if i < 0 || j < 0 || !latest.Quorum || c.Windows[i].Last <= max(latest.LatestRevision(), latest.RevisionAfter) {
 		return false
 	}
-	return c.Windows[i].To.Before(latest.CreatedAt) && !archive.StoredAfter(c.logs[b.ClusterID], b.Lineage, c.manifests[j].Arrived)
+	end, arrived := c.Windows[i].To, c.manifests[j].Arrived
+	pause := min(latest.CreatedAt.Sub(end), arrived.Add(time.Second).Sub(end)) // the clock of the save can be ahead; a store may omit fractions
+	// The archiver tolerates MaxSkew, so the order of the objects must confirm a shorter pause. A copy or a spool changes this order.
+	return pause > archive.MaxSkew || pause > 0 && !archive.StoredAfter(c.logs[b.ClusterID], b.Lineage, arrived)
 }
 
 // endAfter returns the last revision that can be restored from a backup.
