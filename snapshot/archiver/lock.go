@@ -177,12 +177,15 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 }
 
 // outlastLock returns a context that ends with ctx, except while the lock is lost and the member does not answer. A base that
-// is being stored may then be the last copy of the cluster.
+// is being stored may then be the last copy of the cluster. A stopped run waits at most lastUpload for it.
 func (a *archiver) outlastLock(ctx context.Context, client Client) (_ context.Context, stop func()) {
 	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	unregister := context.AfterFunc(ctx, func() {
 		defer cancel(context.Cause(ctx))
-		for errors.Is(context.Cause(ctx), ErrLost) && !a.isStopped() {
+		for running := time.Now(); errors.Is(context.Cause(ctx), ErrLost) && time.Since(running) < lastUpload; {
+			if !a.isStopped() {
+				running = time.Now()
+			}
 			if _, err := readRevision(late, client); err == nil || sleep.For(late, time.Second) != nil {
 				return
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -157,13 +158,15 @@ func TestASingleRunBeginsAgainOnANewDisk(t *testing.T) {
 func TestADiskThatIsMountedAfterTheStartGetsABase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
+	var saved atomic.Int32
+	r.Saved = func(*snapshot.Saved) { saved.Add(1) }
 	start(t, r.Options)
 	r.awaitLog()
-	for range 2 { // the check at the start of a run can replace the first base
+	for i := range int32(2) { // the check at the start of a run can replace the first base
 		base := r.bases()[0]
 		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Name+repository.ManifestSuffix)))
 		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Data)))
-		etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) > 0 })
+		etcdtest.Until(t, "a new base", func(context.Context) bool { return saved.Load() == i+2 })
 	}
 }
 
