@@ -155,19 +155,31 @@ func TestASingleRunBeginsAgainOnANewDisk(t *testing.T) {
 	r.checkEnd(end)
 }
 
-func TestADiskThatIsMountedAfterTheStartGetsABase(t *testing.T) {
+// A disk that is mounted after the start hides the base. The check at the start of a run can only find the first loss.
+func TestAVanishedBaseIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	var saved atomic.Int32
-	r.Saved = func(*snapshot.Saved) { saved.Add(1) }
-	start(t, r.Options)
-	r.awaitLog()
-	for i := range int32(2) { // the check at the start of a run can replace the first base
-		base := r.bases()[0]
-		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Name+repository.ManifestSuffix)))
-		fail(t, r.Repository.Delete(t.Context(), base.Key(base.Data)))
-		etcdtest.Until(t, "a new base", func(context.Context) bool { return saved.Load() == i+2 })
+	var losses atomic.Int32
+	r.Report = func(e archiver.Event) {
+		if r.report(e); strings.Contains(e.Text, "cannot be restored") {
+			losses.Add(1)
+		}
 	}
+	r.Saved = func(saved *snapshot.Saved) {
+		if m := saved.Manifest; losses.Load() < 2 {
+			for _, name := range []string{m.Name + repository.ManifestSuffix, m.Data} {
+				_ = r.Repository.Delete(t.Context(), m.ClusterID+"/"+name) // the test fails without it
+			}
+		}
+	}
+	start(t, r.Options)
+	etcdtest.Until(t, "a restorable log after the second loss", func(ctx context.Context) bool {
+		if losses.Load() < 2 {
+			return false
+		}
+		found, err := repository.ReadContents(ctx, r.Repository, "")
+		return err == nil && len(found.Windows) > 0
+	})
 }
 
 func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
