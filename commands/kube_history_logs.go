@@ -60,8 +60,7 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 // changesIn returns the changes of the wanted keys in a window. If the log begins with other recipients, it returns that error
 // with the changes after the first base that the identities can decrypt.
 func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func([]byte) bool) (changes []archive.Change, err error) {
-	for i, name := range w.Bases {
-		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })]
+	for i, b := range repository.BasesIn(w, all) {
 		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
 			continue
 		}
@@ -100,9 +99,9 @@ func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository
 		r.app.Note("ignored the log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
-	bases := slices.DeleteFunc(found.Backups, func(b *repository.Backup) bool { return !slices.Contains(w.Bases, b.Name) })
+	bases := repository.BasesIn(w, found.Backups)
 	if r.revision = 0; w.Bases[0] != moment.Manifest.Name { // all its revisions are earlier
-		r.readBackup(ctx, place, bases[slices.IndexFunc(bases, func(b *repository.Backup) bool { return b.Name == w.Bases[0] })])
+		r.readBackup(ctx, place, bases[0])
 	}
 	return errors.Join(r.readLogs(ctx, repo, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}), context.Cause(ctx))
 }

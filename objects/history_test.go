@@ -200,3 +200,19 @@ func TestHistory(t *testing.T) {
 		})
 	}
 }
+
+func TestARevisionIsDatedByItsOldestSource(t *testing.T) {
+	t.Parallel()
+	for _, taken := range [][]int64{{5, 9}, {9, 5}} {
+		h := objects.History{Selection: objects.Selection{Resource: widgets(), Name: "w"}, Opaque: true}
+		for _, at := range taken {
+			reader := &objects.Reader{Keys: &records{all: []*keyspace.Record{widget(2, 2, 1, "a")}, newest: at}, Prefixes: []string{"/registry"}}
+			if _, err := h.Add(t.Context(), fmt.Sprint(at), second(at), reader); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := h.Events("w"); len(got) != 1 || !got[0].Latest.Equal(second(5)) {
+			t.Errorf("sources %v: %+v, want one event before %s", taken, got, second(5))
+		}
+	}
+}

@@ -61,12 +61,6 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		if err == nil {
 			saved.Manifest, saved.after = m, c.after
 			saved.warn(c)
-			if c.isCorrupt() {
-				saved.Warnings = append(saved.Warnings, c.endpoint+" has the alarm CORRUPT, so this snapshot may have wrong data; also save one from another member")
-			}
-			if c.unexamined != "" {
-				saved.Warnings = append(saved.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", opts.Target)))
-			}
 			return saved, nil
 		}
 		broken, ok := errors.AsType[*MemberError](err)
@@ -99,7 +93,14 @@ func (s *Saved) failures() error {
 	return etcd.JoinByCause(endpoints, errs)
 }
 
+// warn adds the warnings about the member that has sent the snapshot.
 func (s *Saved) warn(c *candidate) {
+	if c.isCorrupt() {
+		s.Warnings = append(s.Warnings, c.endpoint+" has the alarm CORRUPT, so this snapshot may have wrong data; also save one from another member")
+	}
+	if c.unexamined != "" {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", s.target)))
+	}
 	if s.Manifest.MemberLost {
 		s.Warnings = append(s.Warnings, c.endpoint+" stopped answering after it had sent the snapshot; the snapshot is complete. Check the cluster:"+hint.Command("etcdkit", "health"))
 	}

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -104,8 +105,8 @@ func statusProblems(result []byte, failure app.Problem) (problems []app.Problem)
 
 // statusError returns an error in a status for people. etcd gives an alarm the ID of its member as a decimal number.
 func statusError(text string) string {
-	member, alarm := uint64(0), ""
-	if _, err := fmt.Sscanf(text, "memberID:%d alarm:%s", &member, &alarm); err != nil {
+	alarm, member := etcd.ParseAlarm(text)
+	if member == 0 {
 		return strings.TrimSpace(text)
 	}
 	return "alarm " + alarm + " on member " + output.ID(member)

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // saveWriteOnly saves a backup that cannot be compared with the repository.
@@ -73,16 +74,9 @@ func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	r.once()
 	r.checkSetback("after a base", true)
 	stop := start(t, r.Options)
-	awaitLater := func(t time.Time) {
-		etcdtest.Until(r.t, "a later end of the log", func(context.Context) bool {
-			return slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.LastMark != nil && m.LastMark.To.After(t) })
-		})
-	}
-	awaitLater(r.bases()[2].CompletedAt())
+	r.archiveUntil(r.bases()[2].CompletedAt())
 	r.saveWriteOnly()
-	saved := time.Now()
-	r.attach("later", 0)
-	awaitLater(saved)
+	r.archiveUntil(time.Now())
 	fail(t, stop())
 	r.checkSetback("after a save beside the archiver", true)
 
@@ -159,6 +153,45 @@ func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
 		r.awaitArchived(r.attach("later", 0))
 	}
 	r.checkSetback("beside the archiver", false)
+
+	end := r.archiveUntil(time.Now().Add(2 * time.Second))
+	r.checkEnd(end)
+	if age, err := repository.Age(t.Context(), r.Repository, "", time.Hour, 0, time.Now()); err != nil || age.LogRevision != end {
+		t.Errorf("%+v, %v; want the log up to revision %d", age, err, end)
+	}
+}
+
+// archiveUntil writes until the running archiver has stored a change from after a time. It returns the last revision.
+func (r *rig) archiveUntil(at time.Time) (last int64) {
+	r.t.Helper()
+	etcdtest.Until(r.t, "a later end of the log", func(context.Context) bool {
+		last = r.attach("later", 0)
+		r.awaitArchived(last)
+		return slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.LastMark != nil && m.LastMark.To.After(at) })
+	})
+	return last
+}
+
+// The lost history has no log, so only the base of the archiver knows about the loss.
+func TestAStrayHidesNeitherTheSetbackNorTheVerificationOfABase(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.create("first", 12)
+	rollBack := r.copyDisk()
+	r.create("lost", 200)
+	r.saveBackup()
+	rollBack()
+	start(t, r.Options)
+	r.awaitLog()
+	base := r.bases()[1]
+	_, err := verify.Backup(t.Context(), r.Repository, base, verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	fail(t, err)
+	r.saveWriteOnly()
+	r.archiveUntil(time.Now())
+	r.checkSetback("behind a write-only save", true)
+	if age, _ := repository.Age(t.Context(), r.Repository, "", 0, time.Hour, time.Now()); age.Verified != base.Name {
+		t.Errorf("the newest verified backup is %q, want the base", age.Verified)
+	}
 }
 
 func TestACopyShowsASetback(t *testing.T) {
@@ -168,11 +201,31 @@ func TestACopyShowsASetback(t *testing.T) {
 	r.loseTwoSegments()
 	r.Save.Now = time.Now
 	r.saveWriteOnly()
-	for _, m := range r.segments() { // a copy stores the log last
-		later := time.Now().Add(time.Second)
-		fail(t, os.Chtimes(r.Repository.URL()+m.Key(), later, later))
-	}
+	r.storeLogLast()
 	r.checkSetback("in the copy", true)
+}
+
+// storeLogLast gives the objects the order that they have in a copy.
+func (r *rig) storeLogLast() {
+	later := time.Now().Add(time.Second)
+	for _, m := range r.segments() {
+		fail(r.t, os.Chtimes(r.Repository.URL()+m.Key(), later, later))
+	}
+}
+
+// The save follows the loss so soon that a wrong clock could also explain its lower revision.
+func TestALogWithLaterRevisionsIsNeverIgnoredSilently(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.loseTwoSegments()
+	r.saveWriteOnly()
+	r.storeLogLast()
+	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
+	fail(t, err)
+	defer o.Close()
+	if !strings.Contains(strings.Join(o.Notes, " "), "ignoring the log up to revision") {
+		t.Errorf("no note names the log: %q", o.Notes)
+	}
 }
 
 // dialThrough returns a client whose requests pass through an interceptor.

@@ -107,7 +107,7 @@ func (f *Follower) read(ctx context.Context, users *authReader, withAuth bool) (
 	ctx, cancel := context.WithTimeout(ctx, markTimeout)
 	defer cancel()
 	m.From = f.Now()
-	index, status, err := raftIndex(ctx, f.Client) // read before the revision, so the offset is not too high
+	status, err := readStatus(ctx, f.Client) // read before the revision, so the offset is not too high
 	if err != nil {
 		return m, err
 	}
@@ -116,7 +116,7 @@ func (f *Follower) read(ctx context.Context, users *authReader, withAuth bool) (
 		return m, err
 	}
 	m.Revision, m.To, m.readAt = r.Header.GetRevision(), f.Now(), time.Now()
-	m.offset = index - m.Revision
+	m.offset = int64(status.GetRaftAppliedIndex()) - m.Revision
 	m.Corrupt = len(etcd.CorruptMembers(status.GetErrors())) > 0
 	if withAuth {
 		m.auth, err = users.read(ctx, status.GetVersion()) // it may also be refused because of an alarm

@@ -135,7 +135,7 @@ type checkedMember struct {
 // checkCluster returns ErrHistory if the cluster has another ID than the log, is at an earlier
 // revision, or has a shorter raft log. All answers must come from one member.
 func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, err error) {
-	before, first, err := raftIndex(ctx, c)
+	first, err := readStatus(ctx, c)
 	if err != nil {
 		return m, err
 	}
@@ -143,13 +143,13 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	if err != nil {
 		return m, fmt.Errorf("read the revision: %w", err)
 	}
-	after, last, err := raftIndex(ctx, c)
+	last, err := readStatus(ctx, c)
 	if err != nil {
 		return m, err
 	}
-	after = max(after, int64(last.GetRaftIndex())) // after a raft snapshot, etcd shows an old applied index until the next entry
+	after := int64(max(last.GetRaftAppliedIndex(), last.GetRaftIndex())) // after a raft snapshot, etcd shows an old applied index until the next entry
 	revision := now.Header.GetRevision()
-	m = checkedMember{now.Header.GetMemberId(), before - revision}
+	m = checkedMember{now.Header.GetMemberId(), int64(first.GetRaftAppliedIndex()) - revision}
 	if err := cmp.Or(checkMember(first.GetHeader().GetMemberId(), m.id), checkMember(last.GetHeader().GetMemberId(), m.id)); err != nil {
 		return m, err
 	}
@@ -187,13 +187,13 @@ func checkMember(got, want uint64) error {
 	return refuseProxy(fmt.Sprintf("different members answer at this endpoint: %s and %s", output.ID(want), output.ID(got)))
 }
 
-// raftIndex returns the index of the last raft entry that a member has applied, and the status that contains it.
-func raftIndex(ctx context.Context, c Client) (int64, *etcdserverpb.StatusResponse, error) {
+// readStatus returns the status of the member at the other end of the connection.
+func readStatus(ctx context.Context, c Client) (*etcdserverpb.StatusResponse, error) {
 	r, err := etcdserverpb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
 	if err != nil {
-		return 0, nil, fmt.Errorf("read the raft index: %w", rpctypes.Error(err))
+		return nil, fmt.Errorf("read the raft index: %w", rpctypes.Error(err))
 	}
-	return int64(r.GetRaftAppliedIndex()), r, nil
+	return r, nil
 }
 
 // readKey is a key for reads that only need the revision. It need not exist.

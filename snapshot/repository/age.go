@@ -65,7 +65,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}
-	now, behind := laterNow(ctx, repo, now)
+	now, clockNotes := nowForAge(ctx, repo, now, len(l.Logs) > 0)
 	batch := FirstBatch
 	if len(l.Logs) > 0 { // the log contains what the newest backup lacks
 		batch = 1
@@ -93,7 +93,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		}
 		good, unread, lost = append(good, logEnd...), append(unread, unreadToo...), l.CheckSetback(ctx, base)
 	}
-	f.Notes = append(f.Notes, behind...)
+	f.Notes = append(f.Notes, clockNotes...)
 	f.noteUnusable(newer)
 	f.noteLostQuorum(all)
 	err = f.judge(f.blameArchive(judgeAge("good backup", good, limit, now), now).withUnread(unread),
@@ -170,19 +170,6 @@ func (f *Freshness) blameArchive(j judged, now time.Time) judged {
 			ageAbove(now.Sub(f.LogEnd), output.Seconds(f.MaxSeconds)), f.LogRevision, output.Seconds(f.MaxSeconds))
 	}
 	return j
-}
-
-// laterNow returns the time from which ages are counted: the local time, or that of the
-// bucket if the local clock is behind it. Otherwise backups would look newer than they are.
-func laterNow(ctx context.Context, repo store.Store, local time.Time) (now time.Time, notes []string) {
-	if _, folder := FolderOf(repo); folder { // its clock is usually the local one, and reading it writes a file
-		return local, nil
-	}
-	there, err := repo.Now(ctx)
-	if err != nil || there.Sub(local) <= maxSkew {
-		return local, nil
-	}
-	return there, []string{fmt.Sprintf("the clock of this machine is %s behind the clock of the store, which is used to calculate the age: synchronize both with NTP", output.Duration(there.Sub(local).Round(time.Second)))}
 }
 
 // noteUnusable adds a note about the newest backup that does not count, and the number of

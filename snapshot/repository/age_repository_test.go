@@ -179,6 +179,12 @@ func TestTheAgeOfTheNewestVerifiedBackup(t *testing.T) {
 
 // A run that found the cluster unchanged makes its backup newer. A wrong clock does not.
 func TestTheAgeDependsOnRecordsAndClocks(t *testing.T) {
+	withLog := func(ahead time.Duration) func(*testing.T, *repositorytest.Memory, []*repository.Manifest) {
+		return func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
+			s.Ahead = ahead
+			s.PutJSON(t, b[0].ClusterID+"/log/idle.json", nil)
+		}
+	}
 	checkAges(t, map[string]ageCase{
 		"the good one is behind three of a wrong clock": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
 			b[11].Quorum = false
@@ -205,7 +211,9 @@ func TestTheAgeDependsOnRecordsAndClocks(t *testing.T) {
 		"the clock of the store is ahead by a little more than it may": {func(_ *testing.T, s *repositorytest.Memory, _ []*repository.Manifest) {
 			s.Ahead = maxSkew + time.Second
 		}, day, 0, 1, 0, repository.ErrTooOld, "", "behind the clock of the store"},
-		"the clock of the store is ahead by minutes": {func(_ *testing.T, s *repositorytest.Memory, _ []*repository.Manifest) { s.Ahead = maxSkew }, day, 0, 1, 0, nil, "", ""},
+		"the clock of the store is ahead by minutes":  {func(_ *testing.T, s *repositorytest.Memory, _ []*repository.Manifest) { s.Ahead = maxSkew }, day, 0, 1, 0, nil, "", ""},
+		"with a log, two minutes are too much":        {withLog(2 * time.Minute), day, 0, 1, 0, repository.ErrTooOld, "", "2 min behind the clock of the store"},
+		"with a log, a store that is behind is named": {withLog(-2 * time.Minute), day, 0, 1, 0, nil, "", "2 min ahead of the clock of the store"},
 		"the store has no clock": {func(_ *testing.T, s *repositorytest.Memory, _ []*repository.Manifest) {
 			s.Ahead, s.Errs["Now"] = time.Hour, store.ErrNoClock
 		}, day, 0, 1, 0, nil, "", ""},

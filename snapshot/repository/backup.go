@@ -34,9 +34,10 @@ type Backup struct {
 	// Assumed is true if only the name was read.
 	Assumed bool `json:"-"`
 
-	records    []string // keys of its verification records
-	signatures []string // keys of the signatures of its manifest and its records
-	cause      error    // why it could not be read
+	arrived    time.Time // of its manifest, by the clock of the store; zero if it is unknown
+	records    []string  // keys of its verification records
+	signatures []string  // keys of the signatures of its manifest and its records
+	cause      error     // why it could not be read
 	// unreadRecord is the error of a verification record that could not be read and may
 	// report damage.
 	unreadRecord error

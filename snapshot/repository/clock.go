@@ -22,6 +22,37 @@ const maxSkew = 5 * time.Minute
 // of the clocks must be wrong.
 func InFuture(at, now time.Time) bool { return at.After(now.Add(maxSkew)) }
 
+// beganBy returns the time of a backup for a comparison with the log. The archiver follows the clock of the store, but a save does
+// not, so its own time can be later than its arrival.
+func (b *Backup) beganBy() time.Time {
+	if arrived := b.arrived.Add(time.Second); !b.arrived.IsZero() && arrived.Before(b.CreatedAt) { // a store may omit fractions
+		return arrived
+	}
+	return b.CreatedAt
+}
+
+// nowForAge returns the time from which ages are counted: the local time, or that of the bucket if the local clock is behind
+// it. Otherwise backups would look newer than they are. The times in a log follow the bucket more closely than those of backups.
+func nowForAge(ctx context.Context, repo store.Store, local time.Time, hasLog bool) (now time.Time, notes []string) {
+	if _, folder := FolderOf(repo); folder { // its clock is usually the local one, and reading it writes a file
+		return local, nil
+	}
+	there, err := repo.Now(ctx)
+	if err != nil {
+		return local, nil
+	}
+	const note = "the clock of this machine is %s %s: synchronize both with NTP"
+	behind := there.Sub(local)
+	by := output.Duration(behind.Abs().Round(time.Second))
+	switch {
+	case behind > maxSkew, hasLog && behind > archive.MaxSkew:
+		return there, []string{fmt.Sprintf(note, by, "behind the clock of the store, which is used to calculate the age")}
+	case hasLog && -behind > archive.MaxSkew:
+		return local, []string{fmt.Sprintf(note, by, "ahead of the clock of the store, so the archive can look older than it is")}
+	}
+	return local, nil
+}
+
 // StorageNow returns the time by the clock of the store, which sets the times of stored
 // objects. It returns ErrUnsureTime if that clock and the local one differ by more than
 // maxSkew, or if the store does not report its time. With trusted it returns the earlier of

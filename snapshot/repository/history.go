@@ -53,12 +53,9 @@ func newestFirst(all []*Backup) []*Backup {
 
 // resolveEnd finds the last revision of the newest history. latest is the newest usable backup.
 func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) error {
-	base, err := f.baseOfNewestLog(ctx, latest)
+	base, err := f.baseOfNewestLog(ctx, r, latest)
 	if err != nil {
 		return err
-	}
-	if base != latest {
-		r.noteDoubt("ignoring backup %s: the log is newer, and has another lineage", latest.Name)
 	}
 	f.lineage = base.Lineage
 	log := f.logOf(base)
@@ -92,20 +89,26 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 }
 
 // baseOfNewestLog returns latest, unless the log of another lineage has continued after it. An encrypted backup begins a new
-// lineage if it finds no proof, even beside a running archiver.
-func (f *routeFinder) baseOfNewestLog(ctx context.Context, latest *Backup) (_ *Backup, err error) {
+// lineage if it finds no proof, even beside a running archiver. Clocks decide between both, so a note names what is ignored.
+func (f *routeFinder) baseOfNewestLog(ctx context.Context, r *route, latest *Backup) (_ *Backup, err error) {
 	if !isLatest(f.choice.Name) {
 		return latest, nil
 	}
 	log := f.Logs[latest.ClusterID]
 	end, err := archive.Beyond(ctx, f.Repo, latest.ClusterID, log, latest.LatestRevision())
-	if err := newerLogError(latest, err); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.CreatedAt) {
+	if err := newerLogError(latest, err); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.beganBy()) {
 		return nil, hint.With(err, "to use this backup without the log, select %s", f.location+latest.Name)
 	}
-	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) ||
-		end.NewestMark() != nil && end.NewestMark().To.Before(latest.CreatedAt) {
+	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) {
 		return latest, nil
 	}
+	if mark := end.NewestMark(); mark != nil && mark.To.Before(latest.beganBy()) {
+		if !slices.Contains(latest.Supersedes, end.Lineage) {
+			r.noteDoubt("ignoring the log up to revision %d: backup %s is newer, and has another lineage", end.Last, latest.Name)
+		}
+		return latest, nil
+	}
+	r.noteDoubt("ignoring backup %s: the log is newer, and has another lineage", latest.Name)
 	if f.all, err = f.Backups(ctx); err != nil {
 		return nil, err
 	}

@@ -251,7 +251,9 @@ func (l *Listing) ReadEach(ctx context.Context, manifests []Object) ([]*Backup, 
 	g.SetLimit(Readers)
 	for i, o := range manifests {
 		g.Go(func() (err error) {
-			all[i], err = l.backup(gctx, o)
+			if all[i], err = l.backup(gctx, o); all[i] != nil {
+				all[i].arrived = o.Arrived
+			}
 			return err
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -60,7 +59,7 @@ func (l *Listing) CheckSetback(ctx context.Context, latest *Backup) error {
 	if err != nil {
 		return err
 	}
-	c := Contents{Backups: all, logs: l.Logs, manifests: l.Manifests}
+	c := Contents{Backups: all, logs: l.Logs}
 	c.Windows, _ = l.windowsUpToForks(ctx, all) // without the log, the backups still show a setback
 	if s := c.findSetback(latest); s != nil {
 		return s
@@ -105,14 +104,12 @@ func (c *Contents) isSuperseded(b, latest *Backup) bool {
 // another history even if that save could not read the log.
 func (c *Contents) wasAheadBefore(b, latest *Backup) bool {
 	i := slices.IndexFunc(c.Windows, b.isIn)
-	j := slices.IndexFunc(c.manifests, func(o Object) bool { return o.Base == latest.Name })
-	if i < 0 || j < 0 || !latest.Quorum || c.Windows[i].Last <= max(latest.LatestRevision(), latest.RevisionAfter) {
+	if i < 0 || !latest.Quorum || c.Windows[i].Last <= max(latest.LatestRevision(), latest.RevisionAfter) {
 		return false
 	}
-	end, arrived := c.Windows[i].To, c.manifests[j].Arrived
-	pause := min(latest.CreatedAt.Sub(end), arrived.Add(time.Second).Sub(end)) // the clock of the save can be ahead; a store may omit fractions
+	pause := latest.beganBy().Sub(c.Windows[i].To)
 	// The archiver tolerates MaxSkew, so the order of the objects must confirm a shorter pause. A copy or a spool changes this order.
-	return pause > archive.MaxSkew || pause > 0 && !archive.StoredAfter(c.logs[b.ClusterID], b.Lineage, arrived)
+	return pause > archive.MaxSkew || pause > 0 && !archive.StoredAfter(c.logs[b.ClusterID], b.Lineage, latest.arrived)
 }
 
 // endAfter returns the last revision that can be restored from a backup.

@@ -74,7 +74,7 @@ func TestALateClockMakesNoBackupYounger(t *testing.T) {
 		"an hour ahead":     {clockStore{now: local.Add(-time.Hour)}, 0, 0},
 		"no answer":         {clockStore{now: local.Add(time.Hour), err: errors.New("no answer")}, 0, 0},
 	} {
-		if now, notes := laterNow(t.Context(), tc.store, local); now.Sub(local) != tc.want || len(notes) != tc.notes {
+		if now, notes := nowForAge(t.Context(), tc.store, local, false); now.Sub(local) != tc.want || len(notes) != tc.notes {
 			t.Errorf("%s: %s after the local clock, notes %q", name, now.Sub(local), notes)
 		}
 	}

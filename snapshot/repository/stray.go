@@ -26,13 +26,13 @@ func (l *Listing) newestLog(ctx context.Context, cluster string) newestLog {
 // isStray reports whether a backup has another lineage although the archiver continued the log. This happens if a save cannot read
 // the earlier backups.
 func (b *Backup) isStray(log newestLog) bool {
-	return b.Good() && !b.IsFromArchiver() && b.Lineage != log.lineage && !slices.Contains(b.Apart, log.lineage) && log.until.After(b.CreatedAt)
+	return b.Good() && !b.IsFromArchiver() && b.Lineage != log.lineage && !slices.Contains(b.Apart, log.lineage) && log.until.After(b.beganBy())
 }
 
 // mayHideLog reports whether the listing suggests that a backup is a stray. It sends no request.
 func (l *Listing) mayHideLog(b *Backup) bool {
 	log := l.Logs[b.ClusterID]
-	return !b.IsFromArchiver() && archive.NewestManifest(log) != "" && !archive.HasLineage(b.ClusterID, log, b.Lineage) && archive.StoredSince(log, b.CreatedAt)
+	return !b.IsFromArchiver() && archive.NewestManifest(log) != "" && !archive.HasLineage(b.ClusterID, log, b.Lineage) && archive.StoredSince(log, b.beganBy())
 }
 
 // windowBehindStrays returns the last base of the newest log and its window if only strays follow this base, else nil. read are

@@ -16,10 +16,9 @@ type Contents struct {
 	Backups []*Backup
 	Windows []archive.Window // spans of revisions, each of which can be restored
 
-	repo      store.Store
-	manifests []Object
-	logs      map[string][]store.Object // by cluster
-	orphans   error                     // see CheckOrphans
+	repo    store.Store
+	logs    map[string][]store.Object // by cluster
+	orphans error                     // see CheckOrphans
 }
 
 // ReadContents returns the backups of a repository like List, and the windows of its logs. If only a log cannot be
@@ -43,7 +42,7 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows, repo: l.Repo, manifests: l.Manifests, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
+	return &Contents{Backups: all, Windows: windows, repo: l.Repo, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
 }
 
 // mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.
@@ -102,6 +101,16 @@ func (l *Listing) windowOf(ctx context.Context, base *Backup, all []*Backup) (*a
 		}
 	}
 	return nil, err
+}
+
+// BasesIn returns the bases of a window in its order. all must contain the backups from which the window was found.
+func BasesIn(w archive.Window, all []*Backup) (bases []*Backup) {
+	for _, name := range w.Bases {
+		if i := slices.IndexFunc(all, func(b *Backup) bool { return b.Name == name && b.ClusterID == w.ClusterID }); i >= 0 {
+			bases = append(bases, all[i])
+		}
+	}
+	return bases
 }
 
 // basesOf returns the backups of a cluster from which a log can be replayed.

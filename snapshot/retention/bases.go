@@ -27,9 +27,7 @@ func basesOf(repo store.Store, w archive.Window, all []*repository.Backup) *wind
 	bases := &windowBases{
 		log:         &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage},
 		keyComparer: newKeyComparer(repo), intact: map[*repository.Backup]bool{},
-	}
-	for _, name := range w.Bases {
-		bases.byRevision = append(bases.byRevision, all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name })])
+		byRevision: repository.BasesIn(w, all),
 	}
 	for _, b := range all {
 		if slices.Contains(bases.byRevision, b) {

@@ -70,10 +70,12 @@ func wasPruned(ctx context.Context, before, now *repository.Listing) bool {
 			unlisted = append(unlisted, old.Cluster+"/"+old.Base+repository.ManifestSuffix)
 		}
 	}
-	return len(unlisted) > 0 && !slices.ContainsFunc(unlisted, func(key string) bool {
-		_, err := now.Repo.Stat(ctx, key)
-		return !errors.Is(err, store.ErrNotExist)
-	})
+	for _, err := range repository.ConfirmAbsent(ctx, now.Repo, unlisted, false) {
+		if !errors.Is(err, store.ErrNotExist) {
+			return false
+		}
+	}
+	return len(unlisted) > 0
 }
 
 // verifyListed is Log for the objects in a listing.
@@ -173,8 +175,7 @@ type chainVerifier struct {
 // verifyWindow returns the links of a window. Each of its backups is in at least one link.
 func (v *chainVerifier) verifyWindow(ctx context.Context, w archive.Window, all []*repository.Backup) (links []*Link) {
 	var before *repository.Backup
-	for _, name := range w.Bases {
-		b := all[slices.IndexFunc(all, func(b *repository.Backup) bool { return b.Name == name && b.ClusterID == w.ClusterID })]
+	for _, b := range repository.BasesIn(w, all) {
 		if before != nil {
 			links = append(links, v.verify(ctx, before, b, b.LatestRevision()))
 		}
