@@ -172,7 +172,11 @@ func (k *keeper) hiddenBase(ctx context.Context, cluster, lineage string) *repos
 	if lineage == "" || slices.ContainsFunc(heads(k.earlier.backups), decides) {
 		return nil
 	}
-	all := k.readUntil(ctx, cluster, func(all []*repository.Backup) bool { return slices.ContainsFunc(all, decides) })
+	enough := func(all []*repository.Backup) bool { return slices.ContainsFunc(all, decides) }
+	all := k.readUntil(ctx, cluster, enough)
+	if !enough(all) { // one wrong answer must not end the log
+		all = k.readUntil(ctx, cluster, enough)
+	}
 	if all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !decides(b) }); len(all) == 0 || all[len(all)-1].Lineage != lineage {
 		return nil
 	}

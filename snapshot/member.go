@@ -44,6 +44,8 @@ type Client interface {
 type Source struct {
 	Endpoints []string
 	Dial      func(ctx context.Context, endpoint string) (Client, error)
+	// Avoid is an endpoint with other work. It is only used if no other member is as healthy.
+	Avoid string
 	// Explain, if set, returns an error that explains why a member cannot be used.
 	Explain func(ctx context.Context, endpoint string, err error) error
 	// Defragmenting, if set, reports whether a member is currently being defragmented.
@@ -69,6 +71,7 @@ type candidate struct {
 	quorum   bool  // true if it served a linearizable read
 	revision int64 // lowest revision that it can have
 	busy     bool  // it is being defragmented and may not answer until that ends
+	avoided  bool  // see Source.Avoid
 	err      error // why it cannot be used
 
 	unexamined string   // why its snapshot was not examined
@@ -119,7 +122,7 @@ func describeClusters(clusters map[string]string) string {
 
 // compareCandidates sorts the best candidate first. Members with quorum come before those
 // without, intact members before corrupt ones, and voting members before learners. Of the members with quorum, those that are
-// being defragmented come last, and followers come before the leader, which has more work.
+// being defragmented come last, after the avoided one. Followers come before the leader, which has more work.
 // Then the most advanced member comes first.
 func compareCandidates(a, b *candidate) int {
 	leads := func(c *candidate) bool { return c.quorum && c.status.Leader == c.status.Header.GetMemberId() }
@@ -128,6 +131,7 @@ func compareCandidates(a, b *candidate) int {
 		order.TrueLast(a.isCorrupt(), b.isCorrupt()),
 		order.TrueLast(a.status.IsLearner, b.status.IsLearner),
 		order.TrueLast(a.quorum && a.busy, b.quorum && b.busy),
+		order.TrueLast(a.avoided, b.avoided),
 		order.TrueLast(leads(a), leads(b)),
 		cmp.Compare(b.revision, a.revision),
 		cmp.Compare(b.status.RaftAppliedIndex, a.status.RaftAppliedIndex),
@@ -151,7 +155,7 @@ func closeAll(all []*candidate) error {
 
 // ask checks whether a member responds, and whether it has quorum.
 func (s Source) ask(ctx context.Context, endpoint string) *candidate {
-	c := &candidate{endpoint: endpoint}
+	c := &candidate{endpoint: endpoint, avoided: endpoint == s.Avoid}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if c.client, c.err = s.Dial(ctx, endpoint); c.err != nil {

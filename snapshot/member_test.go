@@ -16,7 +16,7 @@ import (
 func TestWhichMemberASaveSelects(t *testing.T) {
 	t.Parallel()
 	// Each word is a member: its properties, then its revision. l: leader, d: being
-	// defragmented, x: no quorum, n: learner.
+	// defragmented, x: no quorum, n: learner, a: avoided, c: corrupt.
 	for name, tc := range map[string]struct{ members, want string }{
 		"a follower before the leader":               {"l9 9", "9"},
 		"the leader where it is alone":               {"l9", "l9"},
@@ -28,6 +28,8 @@ func TestWhichMemberASaveSelects(t *testing.T) {
 		"the leader before one being defragmented":   {"d9 d9 l9", "l9"},
 		"of two being defragmented the follower":     {"dl9 d9", "d9"},
 		"without quorum, defragmentation is ignored": {"xd9 x5", "xd9"},
+		"the leader before an avoided follower":      {"a9 l9", "l9"},
+		"an avoided member before a corrupt one":     {"c9 a9", "a9"},
 		"a learner last":                             {"n9 x5 l9", "l9"},
 		"a learner after one without quorum":         {"n9 x5", "x5"},
 	} {
@@ -37,11 +39,14 @@ func TestWhichMemberASaveSelects(t *testing.T) {
 				traits := strings.TrimRight(word, "0123456789")
 				c := &candidate{
 					endpoint: word, quorum: !strings.ContainsAny(traits, "xn"), busy: strings.Contains(traits, "d"),
-					revision: int64(word[len(traits)] - '0'),
-					status:   &clientv3.StatusResponse{Header: &pb.ResponseHeader{MemberId: uint64(i + 1)}, Leader: 99, IsLearner: strings.Contains(traits, "n")},
+					revision: int64(word[len(traits)] - '0'), avoided: strings.Contains(traits, "a"),
+					status: &clientv3.StatusResponse{Header: &pb.ResponseHeader{MemberId: uint64(i + 1)}, Leader: 99, IsLearner: strings.Contains(traits, "n")},
 				}
 				if strings.Contains(traits, "l") {
 					c.status.Leader = c.status.Header.MemberId
+				}
+				if strings.Contains(traits, "c") {
+					c.status.Errors = []string{(&pb.AlarmMember{MemberID: c.status.Header.MemberId, Alarm: pb.AlarmType_CORRUPT}).String()}
 				}
 				all = append(all, c)
 			}

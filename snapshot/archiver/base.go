@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/freespace"
@@ -71,19 +70,12 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 			opts.Lock.Until = opts.Lock.Until.Add(a.BaseEvery)
 		}
 	}
-	all, err := a.ownSource(ctx)
+	src, err := a.ownSource(ctx)
 	if err != nil {
 		return nil, err
 	}
-	others := all
-	others.Endpoints = slices.DeleteFunc(slices.Clone(all.Endpoints), func(endpoint string) bool { return endpoint == a.state.watched() })
-	var saved *snapshot.Saved
-	if err = snapshot.ErrNoMember; len(others.Endpoints) > 0 {
-		saved, err = snapshot.Save(ctx, others, a.Repository, opts)
-	}
-	if errors.Is(err, snapshot.ErrNoMember) {
-		saved, err = snapshot.Save(ctx, all, a.Repository, opts)
-	}
+	src.Avoid = a.state.watched()
+	saved, err := snapshot.Save(ctx, src, a.Repository, opts)
 	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
 		if store.IsTransient(err) {

@@ -264,6 +264,37 @@ func TestManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 	r.checkComplete(r.bases()[0].Revision, end)
 }
 
+func TestOneFailedListingDoesNotHideTheBaseOfALog(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	lineage := r.bases()[0].Lineage
+	for range 10 {
+		r.write(1)
+		r.saveWriteOnly()
+	}
+	repo := &failingList{Store: r.Repository}
+	r.Repository, r.Save.Continues = repo, func(string) string {
+		repo.next.Store(true)
+		return lineage
+	}
+	if r.saveBackup().Lineage != lineage {
+		t.Error("the base has another lineage than the log")
+	}
+}
+
+// failingList fails one listing after next is set.
+type failingList struct {
+	store.Store
+	next atomic.Bool
+}
+
+func (s *failingList) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	if s.next.Swap(false) {
+		return nil, store.ErrUnreachable
+	}
+	return s.Store.List(ctx, prefix)
+}
+
 type writeOnly struct{ store.Store }
 
 func (writeOnly) Get(context.Context, string) (io.ReadCloser, int64, error) {

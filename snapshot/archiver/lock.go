@@ -176,13 +176,13 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 	}
 }
 
-// outlastLock returns a context that ends with ctx, except while the lock is lost and the member does not answer. A base that
-// is being stored may then be the last copy of the cluster. A stopped run waits at most lastUpload for it.
+// outlastLock returns a context that ends with ctx, except while the member does not answer after a stop or the loss of the lock.
+// A base that is being stored may then be the last copy of the cluster. A stopped run waits at most lastUpload for it.
 func (a *archiver) outlastLock(ctx context.Context, client Client) (_ context.Context, stop func()) {
 	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	unregister := context.AfterFunc(ctx, func() {
 		defer cancel(context.Cause(ctx))
-		for running := time.Now(); errors.Is(context.Cause(ctx), ErrLost) && time.Since(running) < lastUpload; {
+		for running := time.Now(); (a.isStopped() || errors.Is(context.Cause(ctx), ErrLost)) && time.Since(running) < lastUpload; {
 			if !a.isStopped() {
 				running = time.Now()
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -200,4 +201,35 @@ func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 	})
 	r.awaitArchived(end)
 	r.servers.Members[0].Start() // so that the run can release its lock
+}
+
+// A node that shuts down stops etcd and the archiver at about the same time.
+func TestAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
+	t.Parallel()
+	r := newRigWithSpool(t)
+	r.MaxBacklog = 10
+	end := r.write(30)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.Repository = afterBaseData{r.Repository, func() {
+		r.servers.Members[0].Kill()
+		stop()
+	}}
+	err := archiver.Run(ctx, r.Options)
+	if all := r.bases(); all[len(all)-1].Revision < end {
+		t.Errorf("no base has revision %d; the run returned %v", end, err)
+	}
+}
+
+// afterBaseData calls a function between the data of a base and its manifest.
+type afterBaseData struct {
+	store.Store
+	call func()
+}
+
+func (s afterBaseData) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
+	if strings.Contains(key, repository.DataSuffix) {
+		defer s.call()
+	}
+	return s.Store.Put(ctx, key, src, opts)
 }
