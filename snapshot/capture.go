@@ -59,7 +59,7 @@ func (s Source) capture(ctx context.Context, opts SaveOptions, run string, put s
 		}
 		m, err := c.save(ctx, opts, run, put)
 		if err == nil {
-			saved.Manifest, saved.after = m, c.after
+			saved.Manifest, saved.after, saved.replaced = m, c.after, c.replaced
 			saved.warn(c)
 			return saved, nil
 		}
@@ -102,7 +102,11 @@ func (s *Saved) warn(c *candidate) {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the snapshot was stored without a check of its content: %s; verify it:%s", c.unexamined, hint.Command("etcdkit", "snapshot", "verify", s.target)))
 	}
 	if s.Manifest.MemberLost {
-		s.Warnings = append(s.Warnings, c.endpoint+" stopped answering after it had sent the snapshot; the snapshot is complete. Check the cluster:"+hint.Command("etcdkit", "health"))
+		event := " stopped answering"
+		if c.replaced {
+			event = " lost data or was replaced"
+		}
+		s.Warnings = append(s.Warnings, c.endpoint+event+" after it had sent the snapshot; the snapshot is complete. Check the cluster:"+hint.Command("etcdkit", "health"))
 	}
 	if c.status.IsLearner {
 		s.Warnings = append(s.Warnings, fmt.Sprintf(
@@ -140,7 +144,7 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 	}
 	if err := c.recordRevisionAfter(context.WithoutCancel(ctx), m); err != nil {
 		// The snapshot is complete, and it may be the last one of this cluster.
-		m.MemberLost, m.RevisionAfter = true, max(m.RevisionAfter, m.EarliestRevision())
+		m.MemberLost, m.RevisionAfter = true, m.EarliestRevision()
 	}
 	m.TookSeconds = opts.Now().Sub(start).Seconds()
 	return m, nil

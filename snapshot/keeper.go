@@ -207,6 +207,9 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 	if folder, ok := repository.FolderOf(k.repo); ok && k.opts.examineFile {
 		err = examine(ctx, m, folder.Path(m.ClusterID+"/"+m.Data))
 	}
+	if saved.replaced { // its answers do not describe the snapshot
+		k.earlier.answers, k.earlier.forked, k.earlier.logged = nil, nil, ""
+	}
 	if err == nil {
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
 			saved.logged = k.opts.Continues(saved.logged)

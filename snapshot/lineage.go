@@ -241,10 +241,10 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (relation, string) {
 	m := s.Manifest
 	// A faster run may have stored a newer snapshot in the meantime. The revision of the
-	// cluster after this snapshot is therefore what counts.
+	// cluster after this snapshot is therefore what counts. Only a member with quorum knows it.
 	reached := max(m.Revision, m.RevisionAfter)
 	switch {
-	case m.Quorum && reached < b.EarliestRevision():
+	case m.Quorum && reached < b.EarliestRevision() && (s.after.index > 0 || !s.arrivedMeanwhile(b)):
 		return another, fmt.Sprintf("the revision of the cluster decreased: it was at least %d, and is now at most %d", b.EarliestRevision(), reached)
 	case logIsShorter(m, b):
 		return another, fmt.Sprintf("the log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
@@ -273,6 +273,11 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 		return same, ""
 	}
 	return found, why
+}
+
+// arrivedMeanwhile reports whether a backup was stored during this save.
+func (s *Saved) arrivedMeanwhile(b *repository.Backup) bool {
+	return s.before != nil && !slices.ContainsFunc(s.before.Manifests, func(o repository.Object) bool { return o.Base == b.Name })
 }
 
 // logIsShorter reports whether a higher revision than that of before was reached with fewer

@@ -75,6 +75,7 @@ type candidate struct {
 	err      error // why it cannot be used
 
 	unexamined string   // why its snapshot was not examined
+	replaced   bool     // after the snapshot, it answered with older data, or for another cluster
 	after      position // of the cluster, after the snapshot and after the earlier backups were read
 }
 
@@ -228,15 +229,15 @@ func (c *candidate) name(ctx context.Context) string {
 }
 
 // recordRevisionAfter records the revision after the snapshot, and the log index and raft
-// term. Without quorum it records the revision of the member itself.
+// term. Without quorum it records the revision of the member itself. It returns an error if the member that sent the snapshot is gone.
 func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manifest) error {
-	read := errors.New("no quorum")
+	read, revision := errors.New("no quorum"), int64(0)
 	if c.quorum {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout) // a member that has lost quorum uses all of this time
 		defer cancel()
 		var resp *clientv3.GetResponse
 		if resp, read = c.client.Get(ctx, probeKey, clientv3.WithCountOnly()); read == nil {
-			m.RevisionAfter = resp.Header.GetRevision()
+			revision = resp.Header.GetRevision()
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -245,7 +246,11 @@ func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manif
 	if err != nil {
 		return err
 	}
-	m.RevisionAfter = max(m.RevisionAfter, status.Header.GetRevision())
+	revision = max(revision, status.Header.GetRevision())
+	if c.replaced = revision < m.EarliestRevision() || status.Header.GetClusterId() != c.status.Header.GetClusterId(); c.replaced {
+		return errors.New("the member has other data now")
+	}
+	m.RevisionAfter = revision
 	if read == nil { // the member has applied everything that was committed before
 		c.after = position{status.RaftAppliedIndex, status.RaftTerm}
 		if status.RaftIndex > status.RaftAppliedIndex { // after a raft snapshot, both numbers are outdated until the next entry

@@ -130,12 +130,14 @@ type Saved struct {
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
 
-	target    string             // see SaveOptions
-	after     position           // of the cluster, after the snapshot
-	supersede []string           // see SaveOptions
-	apart     []string           // lineages whose logs of changes contradict the snapshot
-	logged    string             // lineage whose log of changes leads to the snapshot
-	lastBase  *repository.Backup // see keeper.hiddenBase
+	target    string              // see SaveOptions
+	after     position            // of the cluster, after the snapshot
+	replaced  bool                // see candidate
+	before    *repository.Listing // from before the snapshot; nil if it is unknown
+	supersede []string            // see SaveOptions
+	apart     []string            // lineages whose logs of changes contradict the snapshot
+	logged    string              // lineage whose log of changes leads to the snapshot
+	lastBase  *repository.Backup  // see keeper.hiddenBase
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
@@ -164,6 +166,7 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	if saved == nil {
 		saved = &Saved{}
 	}
+	saved.before = k.listing
 	if k.again && err == nil {
 		if err := k.clean(ctx); err != nil {
 			k.warn(err) // the backup exists anyway

@@ -115,10 +115,11 @@ type archiver struct {
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
-	indexDue    chan struct{}                       // has a value after a base, a merge, or a segment that may overlap another one
-	checkDue    atomic.Bool                         // the end of the log may have two histories, or no base
-	missingBase atomic.Pointer[repository.Manifest] // the last base that has set checkDue
-	indexFailed bool                                // the last time; only used by updateIndex
+	indexDue       chan struct{}                       // has a value after a base, a merge, or a segment that may overlap another one
+	checkDue       atomic.Bool                         // the end of the log may have two histories, or no base
+	missingBase    atomic.Pointer[repository.Manifest] // the last base that has set checkDue
+	missingSegment atomic.Pointer[archive.Manifest]    // the last segment that has set checkDue
+	indexFailed    bool                                // the last time; only used by updateIndex
 
 	isStopped func() bool // reports whether the context of Run is done
 	lockOwner string      // random; the value of each lock of this run begins with it

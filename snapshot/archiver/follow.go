@@ -181,6 +181,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return a.saveAndWatch(ctx, client, now, "a new log begins")
 	}
 	a.checkAbsence(ctx)
+	a.dropLostBacklog(now.Header.GetRevision())
 	behind := now.Header.GetRevision() - a.end.First + 1
 	if behind > min(a.MaxBacklog, usualLag) {
 		a.fallBehind(now.Header.GetRevision())
@@ -211,7 +212,7 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		a.member++
 		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
 	}
-	saving, stop := a.outlastLock(ctx, client)
+	saving, stop := a.outlastLock(ctx, client, now)
 	if a.end == nil || a.unsure {
 		err = a.begin(saving, reason)
 	} else {

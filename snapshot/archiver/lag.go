@@ -38,6 +38,14 @@ func (a *archiver) trackRevision(ctx context.Context, client Client) (stop func(
 // the log contains them fails.
 func (a *archiver) fallBehind(revision int64) { a.overdue = max(a.overdue, revision) }
 
+// dropLostBacklog reports overdue changes that the cluster no longer has, because it is at an earlier revision now.
+func (a *archiver) dropLostBacklog(revision int64) {
+	if a.overdue > revision && a.overdue >= a.end.First {
+		a.warn("the cluster went back from revision %d to %d; the changes after revision %d were not archived before that", a.overdue, revision, a.end.First-1)
+		a.overdue = revision
+	}
+}
+
 // checkFinalLag looks for a large backlog at the end of a run. A process that was paused has not seen it yet. If the lock
 // is gone, another run may have archived these changes.
 func (a *archiver) checkFinalLag(ctx context.Context, client Client) {

@@ -176,17 +176,19 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 	}
 }
 
-// outlastLock returns a context that ends with ctx, except while the member does not answer after a stop or the loss of the lock.
-// A base that is being stored may then be the last copy of the cluster. A stopped run waits at most lastUpload for it.
-func (a *archiver) outlastLock(ctx context.Context, client Client) (_ context.Context, stop func()) {
+// outlastLock returns a context that ends with ctx, unless a base that is being stored may be the last copy of the cluster. That
+// is so while the member does not answer with at least the data that it had before. A stopped run waits at most lastUpload.
+func (a *archiver) outlastLock(ctx context.Context, client Client, before *clientv3.GetResponse) (_ context.Context, stop func()) {
 	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	unregister := context.AfterFunc(ctx, func() {
 		defer cancel(context.Cause(ctx))
-		for running := time.Now(); (a.isStopped() || errors.Is(context.Cause(ctx), ErrLost)) && time.Since(running) < lastUpload; {
+		for running := time.Now(); time.Since(running) < lastUpload; {
 			if !a.isStopped() {
 				running = time.Now()
 			}
-			if _, err := readRevision(late, client); err == nil || sleep.For(late, time.Second) != nil {
+			now, err := readRevision(late, client)
+			intact := err == nil && now.Header.GetClusterId() == before.Header.GetClusterId() && now.Header.GetRevision() >= before.Header.GetRevision()
+			if intact || sleep.For(late, time.Second) != nil {
 				return
 			}
 		}

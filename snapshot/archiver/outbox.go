@@ -142,7 +142,7 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 }
 
 // checkMounted returns an error if the folder with the base of this run has vanished. A log below an empty mount point has no
-// base, and is hidden when the disk returns. If only the base is missing, a check is due: the disk may have been mounted after the start.
+// base, and is hidden when the disk returns. If only the base or the last segment is missing, a check is due: another disk may be there now.
 func (a *archiver) checkMounted() error {
 	folder, isFolder := repository.FolderOf(a.Repository)
 	base := a.state.latestBase()
@@ -155,6 +155,11 @@ func (a *archiver) checkMounted() error {
 	}
 	if _, err := os.Stat(filepath.Join(dir, base.Data)); errors.Is(err, os.ErrNotExist) && a.missingBase.Swap(base) != base {
 		a.checkDue.Store(true)
+	}
+	if last := a.out.lastStored.Load(); last != nil { // a merge also removes it, which costs one check
+		if _, err := os.Stat(folder.Path(last.Key())); errors.Is(err, os.ErrNotExist) && a.missingSegment.Swap(last) != last {
+			a.checkDue.Store(true)
+		}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -218,6 +219,62 @@ func TestAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 	err := archiver.Run(ctx, r.Options)
 	if all := r.bases(); all[len(all)-1].Revision < end {
 		t.Errorf("no base has revision %d; the run returned %v", end, err)
+	}
+}
+
+func TestTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	toEmpty := r.copyDisk()
+	r.create("first", 3)
+	r.once()
+	r.once()
+	r.MaxBacklog = 10
+	end := r.write(30)
+	opts := r.Options
+	var lost atomic.Bool
+	opts.Connect = func(ctx context.Context, own ...string) (*clientv3.Client, error) {
+		context.AfterFunc(ctx, func() { lost.CompareAndSwap(false, errors.Is(context.Cause(ctx), archiver.ErrLost)) })
+		return dial(own...)
+	}
+	opts.Once, opts.Repository = true, afterBaseData{r.Repository, func() {
+		toEmpty()
+		etcdtest.Until(t, "the loss of the lock", func(context.Context) bool { return lost.Load() })
+		time.Sleep(time.Second) // a wrong cancellation needs one read
+	}}
+	err := archiver.Run(t.Context(), opts)
+	if all := r.bases(); len(all) != 2 || all[1].Revision < end || all[1].Lineage != all[0].Lineage || !all[1].MemberLost {
+		t.Errorf("want a second base with revision %d in the same lineage: %v, %q", end, err, r.events)
+	}
+}
+
+func TestALostMemberDoesNotContradictAFasterSave(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.create("first", 3)
+	saved, err := snapshot.Save(t.Context(), r.Source, afterBaseData{r.Repository, func() {
+		r.create("later", 3)
+		r.saveBackup()
+		r.servers.Members[0].Kill()
+	}}, r.Save)
+	if fail(t, err); len(saved.Manifest.Apart) > 0 {
+		t.Errorf("the slower save reports another history: %q", saved.Warnings)
+	}
+}
+
+// The folder below a mount point can have an old copy of the base. The first loss may be found by the check after the start.
+func TestAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	start(t, r.Options)
+	r.awaitLog()
+	for bases := 2; bases <= 3; bases++ {
+		r.awaitArchived(r.attach("key", 0))
+		stored := time.Now()
+		etcdtest.Until(t, "the end of the upload", func(context.Context) bool { return r.endOf().After(stored) })
+		all := r.segments()
+		fail(t, r.Repository.Delete(t.Context(), all[len(all)-1].Key()))
+		etcdtest.Until(t, "a new base", func(context.Context) bool { return len(r.bases()) >= bases })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/archiver"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -192,6 +194,35 @@ func TestAStrayHidesNeitherTheSetbackNorTheVerificationOfABase(t *testing.T) {
 	if age, _ := repository.Age(t.Context(), r.Repository, "", 0, time.Hour, time.Now()); age.Verified != base.Name {
 		t.Errorf("the newest verified backup is %q, want the base", age.Verified)
 	}
+}
+
+func TestABaseFromAClockThatWasAheadDoesNotHideASetback(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
+	r.loseTwoSegments()
+	r.Save.Now = time.Now
+	r.once()
+	r.checkSetback("after the clock was corrected", true)
+}
+
+func TestABacklogThatTheClusterHasLostIsReported(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect, r.MaxBacklog = nil, 10
+	r.once()
+	r.create("first", 3)
+	r.once()
+	rollBack := sync.OnceFunc(r.copyDisk())
+	r.create("lost", 30)
+	r.Report = func(e archiver.Event) {
+		if r.report(e); strings.HasPrefix(e.Text, "saving a base") {
+			rollBack()
+		}
+	}
+	stop := start(t, r.Options)
+	r.awaitReport("the cluster went back from revision")
+	fail(t, stop())
 }
 
 func TestACopyShowsASetback(t *testing.T) {

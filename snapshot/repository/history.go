@@ -104,7 +104,8 @@ func (f *routeFinder) baseOfNewestLog(ctx context.Context, r *route, latest *Bac
 	}
 	if mark := end.NewestMark(); mark != nil && mark.To.Before(latest.beganBy()) {
 		if !slices.Contains(latest.Supersedes, end.Lineage) {
-			r.noteDoubt("ignoring the log up to revision %d: backup %s is newer, and has another lineage", end.Last, latest.Name)
+			last := archive.NewListedEnds(latest.ClusterID, log).Of(end.Lineage)
+			r.noteDoubt("ignoring the log up to revision %d: backup %s is newer, and has another lineage", last, latest.Name)
 		}
 		return latest, nil
 	}

@@ -207,11 +207,11 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 	return all, allDenied(all)
 }
 
-// batchStart returns the first index of a batch that ends before end. Names contain the
-// time in seconds, so backups of the same second are always in the same batch.
+// batchStart returns the first index of a batch that ends before end. Backups whose
+// names do not show their order are always in the same batch.
 func (l *Listing) batchStart(end, batch int) int {
 	start := max(0, end-batch)
-	for start > 0 && l.Manifests[start-1].At.Equal(l.Manifests[start].At) {
+	for start > 0 && l.Manifests[start-1].mayFollow(l.Manifests[start]) {
 		start--
 	}
 	return start

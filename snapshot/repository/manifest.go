@@ -62,7 +62,7 @@ type Manifest struct {
 	RevisionBefore int64 `json:"revisionBefore"`
 	RevisionAfter  int64 `json:"revisionAfter"`
 	Revision       int64 `json:"revision,omitempty"`
-	// MemberLost means that the member stopped answering after it had sent the whole snapshot.
+	// MemberLost means that the member stopped answering, or lost its data, after it had sent the whole snapshot.
 	// RevisionAfter is then only the highest revision that is known.
 	MemberLost bool `json:"memberLost,omitempty"`
 	// AppliedIndex is the index of the last log entry in an examined backup. Every change

@@ -136,7 +136,7 @@ func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*r
 	case !m.Time.IsZero() && !opts.LogOptional:
 		return l.routeWithoutLog(ctx, c, m.Time, location)
 	case m.RequiresLog() && !opts.LogOptional:
-		return nil, hint.With(fmt.Errorf("find a moment: %w", ErrNoLog), "select a revision that a backup contains; to restore any revision in future, archive the cluster:%s", hint.Command("etcdkit", "snapshot", "archive", location))
+		return nil, hint.With(fmt.Errorf("find a moment: %w", ErrNoLog), "use %slatest, or select a revision that a backup contains; to restore any revision in future, archive the cluster:%s", location, hint.Command("etcdkit", "snapshot", "archive", location))
 	default:
 		return nil, nil
 	}
