@@ -44,8 +44,8 @@ type Client interface {
 type Source struct {
 	Endpoints []string
 	Dial      func(ctx context.Context, endpoint string) (Client, error)
-	// Avoid is an endpoint with other work. It is only used if no other member is as healthy.
-	Avoid string
+	// Avoid is the ID of a member with other work. It is only used if no other member is as healthy.
+	Avoid uint64
 	// Explain, if set, returns an error that explains why a member cannot be used.
 	Explain func(ctx context.Context, endpoint string, err error) error
 	// Defragmenting, if set, reports whether a member is currently being defragmented.
@@ -156,7 +156,7 @@ func closeAll(all []*candidate) error {
 
 // ask checks whether a member responds, and whether it has quorum.
 func (s Source) ask(ctx context.Context, endpoint string) *candidate {
-	c := &candidate{endpoint: endpoint, avoided: endpoint == s.Avoid}
+	c := &candidate{endpoint: endpoint}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if c.client, c.err = s.Dial(ctx, endpoint); c.err != nil {
@@ -177,7 +177,7 @@ func (s Source) ask(ctx context.Context, endpoint string) *candidate {
 		c.client = nil
 		return c
 	}
-	c.revision = c.status.Header.GetRevision()
+	c.revision, c.avoided = c.status.Header.GetRevision(), c.status.Header.GetMemberId() == s.Avoid
 	if !c.status.IsLearner {
 		c.probe(ctx)
 	}

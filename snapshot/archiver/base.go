@@ -74,7 +74,7 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	if err != nil {
 		return nil, err
 	}
-	src.Avoid = a.state.watched()
+	src.Avoid = a.state.watchedID()
 	saved, err := snapshot.Save(ctx, src, a.Repository, opts)
 	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
@@ -350,7 +350,12 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	if reason == "" {
 		return false, nil
 	}
+	ctx, stop := a.state.untilApart(ctx)
+	defer stop()
 	base, err := a.save(ctx, reason, archive.LaterBase, nil, nil)
+	if err != nil && errors.Is(context.Cause(ctx), follower.ErrHistory) {
+		return false, errors.New("discarded a base, because the history of the cluster changed while it was saved")
+	}
 	if err == nil {
 		a.state.checkLineage(base)
 	}

@@ -122,7 +122,7 @@ func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.Ge
 			err = errors.Join(errors.New("another cluster answers there"), client.Close())
 		}
 		if err == nil {
-			a.state.setWatched(endpoint)
+			a.state.setWatched(endpoint, now.Header.GetMemberId())
 			a.state.setReached(now.Header.GetRevision())
 			return client, now, nil
 		}

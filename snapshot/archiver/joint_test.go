@@ -222,17 +222,19 @@ func TestAFailedBaseIsSoonRetried(t *testing.T) {
 	etcdtest.Until(t, "a third attempt", func(context.Context) bool { return attempts.Load() >= 3 })
 }
 
-// The first endpoint is watched.
+// The first endpoint is watched. The last one leads to the same member.
 func TestABaseComesFromAnotherMember(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
+	members := r.servers.Endpoints()
 	for range 2 {
+		r.Source.Endpoints = []string{members[0], members[1], strings.Replace(members[0], "127.0.0.1", "localhost", 1)}
 		r.Repository = store.NewFolder(t.TempDir())
 		r.write(1)
 		r.once()
 		if got, want := r.bases()[0].Endpoint, r.Source.Endpoints[1]; got != want {
 			t.Errorf("the base is from %s, want %s", got, want)
 		}
-		slices.Reverse(r.Source.Endpoints)
+		slices.Reverse(members)
 	}
 }

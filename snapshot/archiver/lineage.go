@@ -1,5 +1,11 @@
 package archiver
 
+import (
+	"context"
+
+	"github.com/etcdkit/etcdkit/snapshot/follower"
+)
+
 // A backup can only be compared with an encrypted one by a few of its keys. The archiver knows more, because it
 // has followed the cluster from one base to the next.
 
@@ -35,7 +41,19 @@ func (s *state) setFollowing(following bool) {
 func (s *state) setApart(lineage string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.apart = lineage
+	if s.apart = lineage; s.onApart != nil {
+		s.onApart(follower.ErrHistory)
+	}
+}
+
+// untilApart returns a context that ends with follower.ErrHistory at the next setApart. A base that is being saved then could
+// belong to either history. Only the newest of these contexts is ended.
+func (s *state) untilApart(ctx context.Context) (_ context.Context, stop func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ctx, cancel := context.WithCancelCause(ctx)
+	s.onApart = cancel
+	return ctx, func() { cancel(nil) }
 }
 
 func (s *state) apartLineage() string {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -223,6 +224,36 @@ func TestABacklogThatTheClusterHasLostIsReported(t *testing.T) {
 	stop := start(t, r.Options)
 	r.awaitReport("the cluster went back from revision")
 	fail(t, stop())
+}
+
+func TestARegularBaseDoesNotSpanARollback(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.Connect = nil // the loss of the lock would also end the base
+	r.create("first", 3)
+	rollBack := r.copyDisk()
+	var ahead atomic.Int64
+	opts := r.Options
+	opts.Save.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	spanRollback := sync.OnceFunc(func() {
+		rollBack()
+		r.awaitReport("does not continue the history")
+	})
+	opts.Repository = afterBaseData{clockless{r.Repository}, func() {
+		if ahead.Load() > 0 {
+			spanRollback()
+		}
+	}}
+	start(t, opts)
+	r.awaitLog()
+	r.create("lost", 30)
+	lost := r.revision()
+	r.awaitArchived(lost)
+	ahead.Store(int64(archiver.DefaultBaseEvery))
+	etcdtest.Until(t, "a second base", func(context.Context) bool { return len(r.bases()) > 1 })
+	if all := r.bases(); all[1].Revision == lost {
+		t.Errorf("a base of the lost history begins the lineage %s", all[1].Lineage)
+	}
 }
 
 func TestACopyShowsASetback(t *testing.T) {

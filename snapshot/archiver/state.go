@@ -48,18 +48,20 @@ type state struct {
 	status    Status
 	cluster   string // its ID
 	lineage   string
-	live      archive.Mark         // the newest one, archived or not
-	since     archive.Mark         // the first one of the same revision
-	reached   int64                // revision of the cluster; during an upload, it is newer than live
-	endpoint  string               // of the watched member
-	interrupt func()               // ends the watch
-	stray     *repository.Manifest // a regular base that does not belong to the log
-	apart     string               // the last lineage whose log the cluster did not continue
-	lastTxn   string               // fingerprint of the transaction with which the log ends, "" if it is unknown
-	proof     archive.ContentProof // of the same transaction
-	previous  string               // SHA-256 of the segment with which the log ends, "" after a base
-	timing    *archive.Timing      // at the end of the log, nil if it is unknown
-	changed   chan struct{}        // has a value if a status report is due
+	live      archive.Mark            // the newest one, archived or not
+	since     archive.Mark            // the first one of the same revision
+	reached   int64                   // revision of the cluster; during an upload, it is newer than live
+	endpoint  string                  // of the watched member
+	memberID  uint64                  // of the watched member, which can have several endpoints
+	interrupt func()                  // ends the watch
+	stray     *repository.Manifest    // a regular base that does not belong to the log
+	apart     string                  // the last lineage whose log the cluster did not continue
+	onApart   context.CancelCauseFunc // see untilApart; it can be nil
+	lastTxn   string                  // fingerprint of the transaction with which the log ends, "" if it is unknown
+	proof     archive.ContentProof    // of the same transaction
+	previous  string                  // SHA-256 of the segment with which the log ends, "" after a base
+	timing    *archive.Timing         // at the end of the log, nil if it is unknown
+	changed   chan struct{}           // has a value if a status report is due
 
 	// For the proof that a new backup belongs to the lineage.
 	lock      string // key of this run's lock
@@ -257,10 +259,16 @@ func (s *state) setStandby() {
 	s.notify()
 }
 
-func (s *state) setWatched(endpoint string) {
+func (s *state) setWatched(endpoint string, memberID uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.endpoint = endpoint
+	s.endpoint, s.memberID = endpoint, memberID
+}
+
+func (s *state) watchedID() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.memberID
 }
 
 func (s *state) watched() string {
