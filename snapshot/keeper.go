@@ -208,7 +208,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		err = examine(ctx, m, folder.Path(m.ClusterID+"/"+m.Data))
 	}
 	if saved.replaced { // its answers do not describe the snapshot
-		k.earlier.answers, k.earlier.forked, k.earlier.logged = nil, nil, ""
+		k.earlier.answers, k.earlier.forked, k.earlier.logged, k.opts.Apart = nil, nil, "", nil
 	}
 	if err == nil {
 		if saved.logged = k.earlier.logged; k.opts.Continues != nil {

@@ -228,7 +228,9 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 		case <-active.Done():
 		}
 	}()
+	ended := a.reportIfStuck(active)
 	err = a.archive(active)
+	ended()
 	a.state.setActive(false)
 	if cause := context.Cause(active); errors.Is(cause, ErrLost) {
 		err = errors.Join(err, cause)

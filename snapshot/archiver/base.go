@@ -350,7 +350,7 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	if reason == "" {
 		return false, nil
 	}
-	ctx, stop := a.state.untilApart(ctx)
+	ctx, stop := a.dueBaseContext(ctx)
 	defer stop()
 	base, err := a.save(ctx, reason, archive.LaterBase, nil, nil)
 	if err != nil && errors.Is(context.Cause(ctx), follower.ErrHistory) {

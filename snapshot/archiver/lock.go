@@ -175,26 +175,3 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 		}
 	}
 }
-
-// outlastLock returns a context that ends with ctx, unless a base that is being stored may be the last copy of the cluster. That
-// is so while the member does not answer with at least the data that it had before. A stopped run waits at most lastUpload.
-func (a *archiver) outlastLock(ctx context.Context, client Client, before *clientv3.GetResponse) (_ context.Context, stop func()) {
-	late, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	unregister := context.AfterFunc(ctx, func() {
-		defer cancel(context.Cause(ctx))
-		for running := time.Now(); time.Since(running) < lastUpload; {
-			if !a.isStopped() {
-				running = time.Now()
-			}
-			now, err := readRevision(late, client)
-			intact := err == nil && now.Header.GetClusterId() == before.Header.GetClusterId() && now.Header.GetRevision() >= before.Header.GetRevision()
-			if intact || sleep.For(late, time.Second) != nil {
-				return
-			}
-		}
-	})
-	return late, func() {
-		unregister()
-		cancel(nil)
-	}
-}

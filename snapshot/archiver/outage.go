@@ -1,6 +1,7 @@
 package archiver
 
 import (
+	"context"
 	"errors"
 	"regexp"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -71,5 +73,25 @@ func (o *outbox) reportIfSlow(m *archive.Manifest) (done func()) {
 		if timer.Stop() {
 			o.slow.Store(false)
 		}
+	}
+}
+
+// reportIfStuck warns unless ended is called soon after the end of ctx. A call to a filesystem that hangs cannot be cancelled.
+func (a *archiver) reportIfStuck(ctx context.Context) (ended func()) {
+	waiting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-waiting.Done():
+		}
+		if sleep.For(waiting, slowUpload) == nil {
+			a.state.setActive(false)
+			a.warn("new changes are not archived: %v, and the last write has not ended yet; if this continues, check the repository and the spool", context.Cause(ctx))
+		}
+	})
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }

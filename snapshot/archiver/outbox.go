@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/dirfd"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -93,7 +94,11 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 	if err := o.checkRoom(m.StoredBytes); err != nil {
 		return err
 	}
-	if err := m.Store(ctx, summingStore{o.spool}, bytes.NewReader(data)); err != nil {
+	slow := time.AfterFunc(slowUpload, func() {
+		o.warn("a write to the spool %s has not ended within %s; check its disk", o.dir, output.Duration(slowUpload))
+	})
+	err := m.Store(ctx, summingStore{o.spool}, bytes.NewReader(data))
+	if slow.Stop(); err != nil {
 		return o.bypass(ctx, m, data, err)
 	}
 	o.bypassed = false

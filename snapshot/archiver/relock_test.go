@@ -278,6 +278,27 @@ func TestAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	}
 }
 
+func TestARepairingBaseOutlivesTheDataOfItsMember(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	toEmpty := r.copyDisk()
+	for range 4 {
+		r.create("key", 3)
+		r.once()
+	}
+	fail(t, r.Repository.Delete(t.Context(), r.segments()[0].Key()))
+	end, opts := r.revision(), r.Options
+	opts.Repository = afterBaseData{r.Repository, sync.OnceFunc(func() {
+		toEmpty()
+		r.awaitReport("the last write has not ended yet") // follows the loss of the lock
+	})}
+	start(t, opts)
+	etcdtest.Until(t, "another base", func(context.Context) bool { return len(r.bases()) > 1 })
+	if all := r.bases(); all[1].Revision < end || len(all[1].Apart) > 0 {
+		t.Errorf("the second base has revision %d and contradicts %q; want at least revision %d, and no other history", all[1].Revision, all[1].Apart, end)
+	}
+}
+
 // afterBaseData calls a function between the data of a base and its manifest.
 type afterBaseData struct {
 	store.Store
