@@ -75,7 +75,7 @@ func segmentAt(segments []*Manifest, at time.Time) (in *Manifest, next *Mark) {
 // the time.
 func (l *Log) At(ctx context.Context, h *History, base Mark, at time.Time) (found, next *Mark, err error) {
 	i := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, h.Last)
-	if i != nil && !at.Before(i.Since.To) && !at.After(i.Until.To) {
+	if i != nil && !at.Before(i.Since.To) && at.Sub(i.Until.To) < time.Millisecond { // FormatTime rounds up
 		return &i.Since, nil, nil
 	}
 	in, next := segmentAt(h.Segments, at)

@@ -116,25 +116,6 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 	}
 }
 
-// addLostEnd sets BrokenUpTo if the log once ended later than its last window and its backups. idle can be nil.
-func addLostEnd(all []Window, bases []Base, idle *Idle) {
-	if idle == nil || slices.ContainsFunc(bases, func(b Base) bool { return b.Lineage == idle.Lineage && b.Revision >= idle.Until.Revision }) {
-		return
-	}
-	for i := range slices.Backward(all) {
-		if w := &all[i]; w.Lineage == idle.Lineage {
-			if idle.Until.Revision > w.Last && w.MissingAfter == 0 {
-				w.BrokenUpTo = max(w.BrokenUpTo, idle.Until.Revision)
-			}
-			return
-		}
-	}
-}
-
-func isBroken(all []Window) bool {
-	return slices.ContainsFunc(all, func(w Window) bool { return w.BrokenUpTo > 0 })
-}
-
 // windowFinder finds the windows of a cluster.
 type windowFinder struct {
 	repo       store.Store
@@ -285,8 +266,8 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		if i > 0 {
 			w.MissingBefore = w.First - all[i-1].Last - 1
 		}
-		if i+1 == len(all) && lineage == f.bases[len(f.bases)-1].Lineage {
-			w.BrokenUpTo = f.endAfter(lineage, log, max(w.Last, bases[len(bases)-1].Revision))
+		if i+1 == len(all) {
+			w.BrokenUpTo = f.brokenUpTo(ctx, &w, log)
 		}
 		switch idle := f.idle.endOf(lineage, w.Last); {
 		case len(used[i]) > 0:
@@ -318,19 +299,6 @@ func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*str
 		last.MissingAfter = max(0, bases[len(bases)-1].Revision-last.Last-1)
 	}
 	return some, nil
-}
-
-// endAfter returns the last revision of a log if it is after the last one that can be restored, else 0.
-func (f *windowFinder) endAfter(lineage string, log []*stretch, restorable int64) (end int64) {
-	if len(log) > 0 && log[len(log)-1].last > restorable {
-		end = log[len(log)-1].last
-	}
-	for _, b := range f.bad {
-		if b.tag == tagOf(lineage) && b.first <= restorable+1 && restorable < b.last {
-			end = max(end, b.last)
-		}
-	}
-	return end
 }
 
 // complete sets the size and the end of a window. For the latter, it reads Idle or the last manifest.

@@ -350,6 +350,9 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	if reason == "" {
 		return false, nil
 	}
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
 	ctx, stop := a.dueBaseContext(ctx)
 	defer stop()
 	base, err := a.save(ctx, reason, archive.LaterBase, nil, nil)

@@ -182,11 +182,8 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	}
 	a.checkAbsence(ctx)
 	a.dropLostBacklog(now.Header.GetRevision())
-	behind := now.Header.GetRevision() - a.end.First + 1
-	if behind > min(a.MaxBacklog, usualLag) {
-		a.fallBehind(now.Header.GetRevision())
-	}
-	switch {
+	a.noteBacklog(now.Header.GetRevision())
+	switch behind := now.Header.GetRevision() - a.end.First + 1; {
 	case behind > a.MaxBacklog && a.Once && !a.nextBase.IsZero(): // the base contains all changes from before this run
 		return true, nil
 	case behind > a.MaxBacklog && time.Now().Before(a.nextBase):
@@ -218,6 +215,7 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 	} else {
 		err = a.catchUp(saving, f, reason)
 	}
+	a.noteBacklog(a.state.reachedRevision())
 	if stop(); err != nil {
 		return false, err
 	}

@@ -194,6 +194,11 @@ func TestTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 		if w := firstWindow(); !r.reported("gap") || w.To.Before(quiet) {
 			t.Errorf("the first window ends at %s, want %s or later: %q", w.To, quiet, r.events)
 		}
+		printed, err := time.Parse(time.RFC3339, archive.FormatTime(firstWindow().To))
+		fail(t, err)
+		o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Time: printed}})
+		fail(t, err)
+		fail(t, o.Close())
 	}
 }
 

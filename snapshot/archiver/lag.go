@@ -38,6 +38,13 @@ func (a *archiver) trackRevision(ctx context.Context, client Client) (stop func(
 // the log contains them fails.
 func (a *archiver) fallBehind(revision int64) { a.overdue = max(a.overdue, revision) }
 
+// noteBacklog calls fallBehind if the log is further behind a revision of the cluster than usual.
+func (a *archiver) noteBacklog(revision int64) {
+	if a.end != nil && revision-a.end.First+1 > min(a.MaxBacklog, usualLag) {
+		a.fallBehind(revision)
+	}
+}
+
 // dropLostBacklog reports overdue changes that the cluster no longer has, because it is at an earlier revision now.
 func (a *archiver) dropLostBacklog(revision int64) {
 	if a.overdue > revision && a.overdue >= a.end.First {

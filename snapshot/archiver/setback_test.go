@@ -157,7 +157,14 @@ func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
 	}
 	r.checkSetback("beside the archiver", false)
 
-	end := r.archiveUntil(time.Now().Add(2 * time.Second))
+	end := r.revision()
+	etcdtest.Until(t, "a quiet time after the save", func(ctx context.Context) bool {
+		age, err := repository.Age(ctx, r.Repository, "", time.Hour, 0, time.Now())
+		return err == nil && age.LogRevision == end
+	})
+	r.checkEnd(end)
+
+	end = r.archiveUntil(time.Now().Add(2 * time.Second))
 	r.checkEnd(end)
 	if age, err := repository.Age(t.Context(), r.Repository, "", time.Hour, 0, time.Now()); err != nil || age.LogRevision != end {
 		t.Errorf("%+v, %v; want the log up to revision %d", age, err, end)
@@ -201,6 +208,8 @@ func TestABaseFromAClockThatWasAheadDoesNotHideASetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
+	r.saveBackup() // its name is between those of the next two bases
+	r.Save.Now = func() time.Time { return time.Now().Add(55 * time.Second) }
 	r.loseTwoSegments()
 	r.Save.Now = time.Now
 	r.once()

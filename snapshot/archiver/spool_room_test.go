@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // newRigWithBacklog returns a cluster that is ahead of its log by more than fits into the spool. The repository fails after the next base.
@@ -213,5 +214,30 @@ func TestAStoppedRunFindsABacklogThatItHasNotSeen(t *testing.T) {
 	stop()
 	if err := <-ended; err == nil || !strings.Contains(err.Error(), "lacks the revisions") {
 		t.Errorf("got %v, want the first missing revision", err)
+	}
+}
+
+func TestABacklogThatGrowsDuringABaseFailsAStoppedRun(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	r.write(1)
+	r.saveBackup() // the log does not lead to it, so the next run begins with a base
+	during := r.holdUpload(repository.DataSuffix)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.Observe = func(s archiver.Status) {
+		if s.Lag >= 150 {
+			stop()
+		}
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- archiver.Run(ctx, r.Options) }()
+	during(func() {
+		r.create("during", 150)
+		etcdtest.Until(t, "the lag", func(context.Context) bool { return ctx.Err() != nil })
+	})
+	if err := <-ended; !strings.Contains(fmt.Sprint(err), "lacks the revisions") {
+		t.Errorf("got %v, want the first missing revision: %q", err, r.events)
 	}
 }

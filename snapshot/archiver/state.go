@@ -239,6 +239,12 @@ func (s *state) setReached(revision int64) {
 	s.reached = revision
 }
 
+func (s *state) reachedRevision() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reached
+}
+
 func (s *state) setActive(active bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -125,20 +125,21 @@ var errStore = errors.New("store a log segment")
 // segments cuts the changes of a cluster into segments.
 type segments struct {
 	*Follower
-	end     Position               // of the stored segments
-	open    *archive.SegmentWriter // nil if there was no change since the last segment
-	data    bytes.Buffer
-	times   timeline
-	timing  archive.Timing // including the open segment
-	pending []archive.Mark // marks of revisions that were not received yet, and two before the next change
-	leases  knownLeases
-	members []uint64        // their IDs; empty until they have been read
-	stored  map[int64]int64 // the leases of the snapshot from which the changes come, else nil
-	watch   *Watch          // nil if the changes come from a snapshot
-	ttls    map[int64]grant // of the leases that were read for the open segment
-	silent  bool            // the cluster did not answer the last lease request
-	offset  *int64          // highest raft log offset, nil if unknown
-	auth    mvccdb.Auth
+	end        Position               // of the stored segments
+	open       *archive.SegmentWriter // nil if there was no change since the last segment
+	markBefore *archive.Mark          // end.LastMark before the open segment
+	data       bytes.Buffer
+	times      timeline
+	timing     archive.Timing // including the open segment
+	pending    []archive.Mark // marks of revisions that were not received yet, and two before the next change
+	leases     knownLeases
+	members    []uint64        // their IDs; empty until they have been read
+	stored     map[int64]int64 // the leases of the snapshot from which the changes come, else nil
+	watch      *Watch          // nil if the changes come from a snapshot
+	ttls       map[int64]grant // of the leases that were read for the open segment
+	silent     bool            // the cluster did not answer the last lease request
+	offset     *int64          // highest raft log offset, nil if unknown
+	auth       mvccdb.Auth
 }
 
 // begin returns an empty log that continues at a position.
@@ -245,7 +246,7 @@ func (s *segments) addReading(ctx context.Context, m reading) error {
 func (s *segments) add(ctx context.Context, changes []*mvccdb.Record) (err error) {
 	defer func() {
 		if err != nil {
-			s.open = nil
+			s.dropOpen()
 		}
 	}()
 	limit := s.MaxBytes
@@ -266,9 +267,13 @@ func (s *segments) add(ctx context.Context, changes []*mvccdb.Record) (err error
 	return s.writeMarks()
 }
 
+// dropOpen discards the open segment with its marks.
+func (s *segments) dropOpen() { s.open, s.end.LastMark = nil, s.markBefore }
+
 func (s *segments) addChange(r *mvccdb.Record) (err error) {
 	if s.open == nil {
 		s.data.Reset()
+		s.markBefore = s.end.LastMark
 		if s.open, err = archive.NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec); err != nil {
 			return err
 		}
@@ -344,6 +349,7 @@ func (s *segments) seal(ctx context.Context) error {
 	s.open, m.RaftOffset, m.Auth, m.ClockBehindSince = nil, s.offset, s.auth, s.times.behind
 	m.Timing = new(s.timing)
 	if err := s.Store(ctx, m, s.data.Bytes()); err != nil {
+		s.dropOpen()
 		if ctx.Err() != nil { // its error would look like a normal end of the run
 			err = hint.With(fmt.Errorf("timed out after %s; the revisions from %d are not archived", output.Duration(storeTimeout), m.First),
 				"check the repository, and archive the cluster again before etcd compacts these revisions")

@@ -358,3 +358,17 @@ func TestAMarkFromBeforeTheEndOfTheLogIsNoWrongClock(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedSegmentDoesNotDateTheEndOfTheLog(t *testing.T) {
+	t.Parallel()
+	var refusal error
+	s := newSegments(Follower{Store: func(context.Context, *archive.Manifest, []byte) error { return refusal }})
+	for _, revision := range []int64{5, 6} {
+		s.pending = []archive.Mark{{Revision: revision, From: time.Unix(revision, 0), To: time.Unix(revision, 0)}}
+		s.addPuts(t, revision, 0)
+		if err := s.seal(t.Context()); !errors.Is(err, refusal) || s.end.LastMark == nil || s.end.LastMark.Revision != 5 {
+			t.Errorf("%v, %+v; want the mark of revision 5", err, s.end.LastMark)
+		}
+		refusal = errors.New("the disk is full")
+	}
+}

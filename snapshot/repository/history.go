@@ -102,7 +102,7 @@ func (f *routeFinder) baseOfNewestLog(ctx context.Context, r *route, latest *Bac
 	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) {
 		return latest, nil
 	}
-	if mark := end.NewestMark(); mark != nil && mark.To.Before(latest.beganBy()) {
+	if end.NewestMark() != nil && f.logEndingWith(ctx, end).until.Before(latest.beganBy()) {
 		if !slices.Contains(latest.Supersedes, end.Lineage) {
 			last := archive.NewListedEnds(latest.ClusterID, log).Of(end.Lineage)
 			r.noteDoubt("ignoring the log up to revision %d: backup %s is newer, and has another lineage", last, latest.Name)

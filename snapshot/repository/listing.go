@@ -211,8 +211,12 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 // names do not show their order are always in the same batch.
 func (l *Listing) batchStart(end, batch int) int {
 	start := max(0, end-batch)
-	for start > 0 && l.Manifests[start-1].mayFollow(l.Manifests[start]) {
-		start--
+	for i, o := range slices.Backward(l.Manifests[:start]) {
+		if o.mayFollow(l.Manifests[start]) {
+			start = i
+		} else if !o.At.After(o.Arrived) { // otherwise its name may hide a newer backup, too
+			break
+		}
 	}
 	return start
 }

@@ -64,7 +64,7 @@ func (o Object) ahead(now time.Time) bool {
 	return InFuture(o.At, now) || !o.Arrived.IsZero() && InFuture(o.At, o.Arrived)
 }
 
-// mayFollow reports whether an object may be newer than the one with the next name. Names contain the time in seconds, and
+// mayFollow reports whether an object may be newer than one with a later name. Names contain the time in seconds, and
 // its clock can be ahead by less than maxSkew.
 func (o Object) mayFollow(next Object) bool {
 	return o.At.Equal(next.At) || next.At.After(next.Arrived) && o.Arrived.After(next.Arrived)

@@ -19,7 +19,12 @@ func (l *Listing) newestLog(ctx context.Context, cluster string) newestLog {
 	if end == nil || end.NewestMark() == nil {
 		return newestLog{}
 	}
-	log := &archive.Log{Repository: l.Repo, ClusterID: cluster, Lineage: end.Lineage}
+	return l.logEndingWith(ctx, end)
+}
+
+// logEndingWith describes a log by its last segment, which must have a mark.
+func (l *Listing) logEndingWith(ctx context.Context, end *archive.Manifest) newestLog {
+	log := &archive.Log{Repository: l.Repo, ClusterID: end.ClusterID, Lineage: end.Lineage}
 	return newestLog{end.Lineage, completeUntil(end.NewestMark(), end.Last, log.LastIdle(ctx)).To}
 }
 

@@ -1,0 +1,42 @@
+package archive_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+)
+
+func TestTheEndOfAnEarlierLineageIsChecked(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		segment      int
+		key          func(*archive.Manifest) string // that is deleted
+		idle, pruned bool
+		last, broken int64 // 0 without a window
+	}{
+		"the first data":    {segment: 0, key: (*archive.Manifest).DataKey, last: 10, broken: 40},
+		"the last data":     {segment: 2, key: (*archive.Manifest).DataKey, last: 30, broken: 40},
+		"a middle manifest": {segment: 1, key: (*archive.Manifest).Key, last: 20, broken: 40},
+		"the last manifest": {segment: 2, key: (*archive.Manifest).Key, idle: true, last: 30, broken: 40},
+		"pruned":            {segment: 0, key: (*archive.Manifest).Key, idle: true, pruned: true},
+	} {
+		repo := store.NewFolder(t.TempDir())
+		fail(t, repo.Delete(t.Context(), tc.key(stored(t, repo, "old")[tc.segment])))
+		if end := (archive.Mark{Revision: 40}); tc.idle {
+			fail(t, archive.Idle{ClusterID: cluster, Lineage: "new", Earlier: []archive.Idle{{Lineage: "old", Since: end, Until: end}}}.Store(t.Context(), repo))
+		}
+		if tc.pruned {
+			archive.RecordPruned(t.Context(), repo, cluster, 20, "old")
+		}
+		objects, err := repo.List(t.Context(), archive.Folder(cluster))
+		fail(t, err)
+		bases := []archive.Base{{Name: "a", Lineage: "old", Revision: 10, At: start}, {Name: "b", Lineage: "new", Revision: 2, At: start.Add(time.Hour)}}
+		all, err := archive.Windows(t.Context(), repo, cluster, objects, bases, nil)
+		fail(t, err)
+		if w := append(all, archive.Window{})[0]; w.Last != tc.last || w.BrokenUpTo != tc.broken {
+			t.Errorf("%s: %+v; want a window up to %d, broken up to %d", name, all, tc.last, tc.broken)
+		}
+	}
+}
