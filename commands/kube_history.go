@@ -15,7 +15,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
@@ -208,11 +207,14 @@ func (r *historyReader) readAll(ctx context.Context) (err error) {
 			return r.readBackups(ctx, place)
 		}
 	}
-	if _, err = r.read(ctx, r.from); err != nil || r.replayed == nil || place.Name != "" {
+	if _, err = r.read(ctx, r.from); err != nil && !lacksResource(err) || r.replayed == nil || place.Name != "" {
 		return err
 	}
 	r.from = repo // hints add their own moment
-	return r.readWindowBefore(ctx, r.replayed)
+	if logErr := r.readWindowBefore(ctx, r.replayed); logErr != nil || r.hasResource() {
+		return logErr
+	}
+	return err
 }
 
 // place returns where the object was expected, for messages.
@@ -244,7 +246,7 @@ func (r *historyReader) read(ctx context.Context, source string) (last int64, er
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	r.prefixes = s.Prefixes // further backups have the same ones
-	if r.history.Selection.Name == "" {
+	if !r.hasResource() {
 		if err := r.choose(ctx, s); err != nil {
 			return 0, err
 		}
@@ -270,27 +272,6 @@ func sourceName(source string) string {
 		return "live"
 	}
 	return source
-}
-
-// choose finds the resource in the first source.
-func (r *historyReader) choose(ctx context.Context, s *kubeSource) error {
-	name, namespace := r.target.Name, r.namespace
-	if r.target.Key != "" {
-		key, ok := kube.Locate(s.Prefixes, []byte(r.target.Key))
-		if !ok {
-			return cli.Usagef("%s is not the key of a Kubernetes object", output.Printable(r.target.Key))
-		}
-		r.target.Resource, name, namespace = key.GroupResource(), key.Name, key.Namespace
-	}
-	found, err := s.FindResource(ctx, r.target.Resource, func(err error) { r.app.Warn("%v", err) })
-	if err != nil {
-		return sourceError(sourceName(r.from), adviseResource(err))
-	}
-	r.history.Selection = objects.Selection{Resource: found, Name: name}
-	if found.Namespaced {
-		r.history.Selection.Namespace = namespace
-	}
-	return nil
 }
 
 // readLog adds the requests in the write-ahead log of a data directory. Without them, the

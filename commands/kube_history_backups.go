@@ -9,7 +9,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
-	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -48,10 +47,12 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 			r.readBackup(ctx, place, b)
 		}
 	}
-	if err := r.readEarly(ctx, place, len(found.Windows) > 0); err != nil {
+	r.hasLog = len(found.Windows) > 0
+	found.Windows = r.windowsOf(found)
+	if err := r.readEarly(ctx, place, repo, found); err != nil {
 		return err
 	}
-	if r.unread-skipped >= len(backups) || r.history.Selection.Name == "" {
+	if r.unread-skipped >= len(backups) || !r.hasResource() {
 		return cli.CannotTell(fmt.Errorf("no backup in %s could be read", place.Repository))
 	}
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
@@ -114,7 +115,7 @@ func (r *historyReader) readBetween(ctx context.Context, place repository.Place,
 // counted, and the others are shown.
 func (r *historyReader) readBackup(ctx context.Context, place repository.Place, b *repository.Backup) (last int64) {
 	last, err := r.read(ctx, place.Source(b))
-	if errors.Is(err, errNotKubernetes) || errors.Is(err, objects.ErrUnknownResource) {
+	if lacksResource(err) {
 		if r.early = append(r.early, b); r.earlyErr == nil {
 			r.earlyErr = err
 		}
@@ -127,18 +128,11 @@ func (r *historyReader) readBackup(ctx context.Context, place repository.Place, 
 	return last
 }
 
-// readEarly rereads the backups that lacked the resource. If no other backup defines it, the end of the
+// readEarly rereads the backups that lacked the resource. If no other backup defines it, the
 // log may: an archive can be older than Kubernetes, or than a custom resource.
-func (r *historyReader) readEarly(ctx context.Context, place repository.Place, hasLog bool) error {
-	if len(r.early) > 0 && r.history.Selection.Name == "" {
-		if !hasLog {
-			return r.earlyErr
-		}
-		err := r.with(ctx, r.app, store.WithSlash(r.from)+"@end", func(s *kubeSource) error {
-			r.prefixes = s.Prefixes
-			return r.choose(ctx, s)
-		})
-		if err != nil {
+func (r *historyReader) readEarly(ctx context.Context, place repository.Place, repo store.Store, found *repository.Contents) error {
+	if len(r.early) > 0 && !r.hasResource() {
+		if err := r.chooseInLogs(ctx, repo, found); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
@@ -29,7 +30,7 @@ func withoutLogged(backups []*repository.Backup, windows []archive.Window) []*re
 // readLogs adds the revisions in the logs of changes, which also contain the time of each. A log that cannot be read
 // is reported and counted.
 func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *repository.Contents) (err error) {
-	if r.hasLog = len(found.Windows) > 0; !r.hasLog {
+	if len(found.Windows) == 0 {
 		return nil
 	}
 	identities, err := r.identities(r.app)
@@ -43,29 +44,30 @@ func (r *historyReader) readLogs(ctx context.Context, repo store.Store, found *r
 	defer func() { err = errors.Join(err, closeOpener()) }()
 	reader := &objects.Reader{Prefixes: r.prefixes, Opener: opener}
 	keys := r.history.Selection.Keys(r.prefixes)
-	for _, w := range r.windowsOf(found) {
+	for _, w := range found.Windows {
 		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
-		changes, err := changesIn(ctx, log, w, found.Backups, func(key []byte) bool { return slices.Contains(keys, string(key)) })
+		changes, err := changesIn(ctx, log, w, found.Backups, func(c *mvccdb.Record) bool { return slices.Contains(keys, string(c.Key)) })
 		if err != nil && ctx.Err() == nil {
 			r.app.Warn("changes may be missing: %v", err)
 			r.unread++
 		}
-		for _, c := range changes {
-			r.history.AddChange(ctx, logSource, reader, recordOf(c), c.After, c.Before)
-		}
+		r.history.AddChanges(ctx, logSource, reader, changes)
 	}
 	return nil
 }
 
-// changesIn returns the changes of the wanted keys in a window. If the log begins with other recipients, it returns that error
+// changesIn returns the wanted changes in a window. If the log begins with other recipients, it returns that error
 // with the changes after the first base that the identities can decrypt.
-func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func([]byte) bool) (changes []archive.Change, err error) {
+func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []objects.LoggedChange, err error) {
 	for i, b := range repository.BasesIn(w, all) {
 		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
 			continue
 		}
 		some, failure := log.Changes(ctx, archive.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
-		if changes, err = append(changes, some...), cmp.Or(err, failure); !errors.Is(failure, codec.ErrNoIdentity) {
+		for _, c := range some {
+			changes = append(changes, objects.LoggedChange{Record: recordOf(c), After: c.After, Before: c.Before})
+		}
+		if err = cmp.Or(err, failure); !errors.Is(failure, codec.ErrNoIdentity) {
 			break
 		}
 	}
@@ -100,10 +102,14 @@ func (r *historyReader) readWindowBefore(ctx context.Context, moment *repository
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	bases := repository.BasesIn(w, found.Backups)
-	if r.revision = 0; w.Bases[0] != moment.Manifest.Name { // all its revisions are earlier
+	r.hasLog, found = true, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}
+	if r.revision = 0; w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
 		r.readBackup(ctx, place, bases[0])
 	}
-	return errors.Join(r.readLogs(ctx, repo, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}), context.Cause(ctx))
+	if err := r.readEarly(ctx, place, repo, found); err != nil || !r.hasResource() {
+		return err
+	}
+	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
 }
 
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change

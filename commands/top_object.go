@@ -218,9 +218,11 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 	if len(records) > 0 && kube.Classify(records[0].Value).Format == kube.Encrypted {
 		h.Opaque, page.Facts = true, append(page.Facts, [2]string{"value", "encrypted"})
 	}
-	for _, record := range records {
-		h.AddChange(ctx, "live", r, record, time.Time{}, time.Time{})
+	changes := make([]objects.LoggedChange, len(records))
+	for i, record := range records {
+		changes[i].Record = record
 	}
+	h.AddChanges(ctx, "live", r, changes)
 	events := historyOf(h.Events("object"), !h.Opaque).Events
 	if page.Header = []string{"REVISION", "ACTION", "SIZE"}; !h.Opaque {
 		page.Header = append(page.Header, "TIME", "MANAGER", "CHANGES")

@@ -53,15 +53,9 @@ type Catalog struct{ resources []Resource }
 // NewCatalog returns the resources below the etcd prefixes of Kubernetes. A
 // definition that cannot be read is passed to skipped.
 func NewCatalog(ctx context.Context, keys keyspace.Source, prefixes []string, revision int64, skipped func(error)) (*Catalog, error) {
-	c := &Catalog{}
-	for _, r := range kube.BuiltIns() {
-		c.resources = append(c.resources, Resource{Resource: r})
-	}
-	crds, _ := kube.BuiltIn(definitions())
-	d := NewDecoder()
+	c, d := builtInCatalog(), NewDecoder()
 	for _, prefix := range prefixes {
-		r := keyspace.Range{Prefix: prefix + "/" + crds.Path + "/", Revision: revision}
-		_, err := keys.Each(ctx, r, func(rec *keyspace.Record) error {
+		_, err := keys.Each(ctx, definitionKeys(prefix, revision), func(rec *keyspace.Record) error {
 			o, err := d.Decode(string(rec.Key), rec.Value)
 			if err != nil {
 				skipped(err)
@@ -75,6 +69,20 @@ func NewCatalog(ctx context.Context, keys keyspace.Source, prefixes []string, re
 		}
 	}
 	return c, nil
+}
+
+func builtInCatalog() *Catalog {
+	c := &Catalog{}
+	for _, r := range kube.BuiltIns() {
+		c.resources = append(c.resources, Resource{Resource: r})
+	}
+	return c
+}
+
+// definitionKeys selects the CustomResourceDefinitions below an etcd prefix.
+func definitionKeys(prefix string, revision int64) keyspace.Range {
+	crds, _ := kube.BuiltIn(definitions())
+	return keyspace.Range{Prefix: prefix + "/" + crds.Path + "/", Revision: revision}
 }
 
 // definitions returns the name of the resource that defines the custom resources.

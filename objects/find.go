@@ -44,18 +44,25 @@ func (r *Reader) Present(ctx context.Context) ([]Resource, error) {
 			return nil, err
 		}
 	}
-	var all []Resource
+	all := resourcesOf(namespaced)
+	for i := range all {
+		all[i].Objects = counts[all[i].GroupResource.String()]
+	}
+	return all, nil
+}
+
+// resourcesOf returns the resources that were found in keys, in the order of their names.
+func resourcesOf(namespaced map[kube.GroupResource]bool) (all []Resource) {
 	for gr := range maps.Keys(namespaced) {
 		found := Resource{Custom: true}
 		found.GroupResource, found.Namespaced = gr, namespaced[gr]
 		if known, ok := kube.BuiltIn(gr); ok {
 			found = Resource{Resource: known}
 		}
-		found.Objects = counts[gr.String()]
 		all = append(all, found)
 	}
 	order.Sort(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
-	return all, nil
+	return all
 }
 
 // Resources returns the known resources and those that have objects, sorted by group and name. It reads all
@@ -156,7 +163,7 @@ func (f *finder) learn(ctx context.Context) (err error) {
 	return err
 }
 
-func (f *finder) unknown(name string) error {
+func (f *finder) unknown(name string) *UnknownResourceError {
 	e := &UnknownResourceError{Name: name}
 	for _, r := range f.catalog.resources {
 		e.Known = append(e.Known, r.GroupResource.Resource)

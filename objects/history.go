@@ -36,9 +36,10 @@ type absence struct {
 // version is a revision of the object, or a request for one.
 type version struct {
 	*Item
-	stored    []byte // the value as etcd stores it
-	source    string
-	compacted int64 // last compaction of the source
+	stored     []byte // the value as etcd stores it
+	source     string
+	compacted  int64 // last compaction of the source
+	followedBy int   // number of later changes of the key in the same transaction
 
 	earliest, latest time.Time // bound the time of a deletion, or of any revision from a log
 	logged           time.Time // see Event
@@ -79,8 +80,8 @@ func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Re
 		}
 		for _, v := range found {
 			v.compacted = compacted
-			h.add(v)
 		}
+		h.addAll(found)
 		if len(found) > 0 {
 			if exists {
 				return 0, ErrPrefixes
@@ -104,16 +105,25 @@ func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Re
 	return last, nil
 }
 
-// AddChange adds a revision from a log of changes, which was written between two times. They are zero if they are
-// unknown.
-func (h *History) AddChange(ctx context.Context, source string, r *Reader, rec *keyspace.Record, after, before time.Time) {
-	if item, ok := h.item(ctx, r, rec); ok {
-		v := &version{Item: item, stored: rec.Value, source: source, earliest: after, latest: before}
-		if before.Sub(after) < LogPrecision {
-			v.logged = before
+// LoggedChange is a revision from a log of changes, which was written between two times. They are zero if they are unknown.
+type LoggedChange struct {
+	*keyspace.Record
+	After, Before time.Time
+}
+
+// AddChanges adds the revisions from a log of changes, in their order.
+func (h *History) AddChanges(ctx context.Context, source string, r *Reader, changes []LoggedChange) {
+	var found []*version
+	for _, c := range changes {
+		if item, ok := h.item(ctx, r, c.Record); ok {
+			v := &version{Item: item, stored: c.Value, source: source, earliest: c.After, latest: c.Before}
+			if c.Before.Sub(c.After) < LogPrecision {
+				v.logged = c.Before
+			}
+			found = append(found, v)
 		}
-		h.add(v)
 	}
+	h.addAll(found)
 }
 
 // item returns the object of a record. ok is false if the key does not belong to one.
@@ -132,10 +142,23 @@ func (h *History) writtenBy(taken time.Time) time.Time {
 	return time.Time{}
 }
 
+// addAll adds the revisions of one source, in their order. A transaction can both write and delete a key. Its changes are
+// counted from its end, because a compaction keeps only the last one.
+func (h *History) addAll(found []*version) {
+	for i := len(found) - 1; i > 0; i-- {
+		if v, next := found[i-1], found[i]; v.ModRevision == next.ModRevision && v.Deleted != next.Deleted {
+			v.followedBy = next.followedBy + 1
+		}
+	}
+	for _, v := range found {
+		h.add(v)
+	}
+}
+
 // add adds a revision. If it is known, only its time can become more exact.
 func (h *History) add(v *version) {
-	at, known := slices.BinarySearchFunc(h.versions, v.ModRevision, func(v *version, revision int64) int {
-		return cmp.Compare(v.ModRevision, revision)
+	at, known := slices.BinarySearchFunc(h.versions, v, func(a, b *version) int {
+		return cmp.Or(cmp.Compare(a.ModRevision, b.ModRevision), cmp.Compare(b.followedBy, a.followedBy))
 	})
 	if !known {
 		h.versions = slices.Insert(h.versions, at, v)

@@ -13,8 +13,8 @@ type Change struct {
 	After, Before time.Time
 }
 
-// Changes returns the changes of the wanted keys after a moment, up to a revision.
-func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func(key []byte) bool) (all []Change, err error) {
+// Changes returns the wanted changes after a moment, up to a revision. isWanted must not keep its argument.
+func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func(*mvccdb.Record) bool) (all []Change, err error) {
 	dated, since := 0, begin.From // number of changes whose times are final
 	marked := *l
 	marked.mark = func(m Mark) {
@@ -24,7 +24,7 @@ func (l *Log) Changes(ctx context.Context, begin Mark, upTo int64, isWanted func
 		since = m.From
 	}
 	err = marked.Each(ctx, begin.Revision, upTo, func(r *mvccdb.Record) error {
-		if isWanted(r.Key) {
+		if isWanted(r) {
 			kept := *r
 			kept.Key, kept.Value = append([]byte{}, r.Key...), append([]byte{}, r.Value...)
 			all = append(all, Change{Record: &kept, After: since})

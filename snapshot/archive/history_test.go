@@ -294,7 +294,7 @@ func TestChangesBeforeAnErrorDoNotGetTheIdleTime(t *testing.T) {
 	fail(t, err)
 	fail(t, repo.Delete(t.Context(), last.DataKey()))
 	log := archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}
-	all, err := log.Changes(t.Context(), archive.Mark{Revision: 280}, end.Revision, func([]byte) bool { return true })
+	all, err := log.Changes(t.Context(), archive.Mark{Revision: 280}, end.Revision, func(*mvccdb.Record) bool { return true })
 	if err == nil || len(all) == 0 || !all[0].Before.IsZero() {
 		t.Errorf("%d changes, %v; want an error, and changes without a time", len(all), err)
 	}
