@@ -24,8 +24,11 @@ func TestAHistoryFindsTheObjectsOfADeletedDefinition(t *testing.T) {
 	for _, name := range []string{"default", "kube-system"} {
 		do(0, fmt.Sprintf(`put /registry/namespaces/%s {"kind":"Namespace","apiVersion":"v1","metadata":{"name":%[1]q}}`, name), "")
 	}
-	do(0, "put "+definition+` {"kind":"CustomResourceDefinition","apiVersion":"apiextensions.k8s.io/v1","metadata":{"name":"widgets.example.com"},`+
-		`"spec":{"group":"example.com","scope":"Namespaced","names":{"plural":"widgets","kind":"Widget","shortNames":["wd"]}}}`, "")
+	define := func(scope string) {
+		do(0, "put "+definition+` {"kind":"CustomResourceDefinition","apiVersion":"apiextensions.k8s.io/v1","metadata":{"name":"widgets.example.com"},`+
+			`"spec":{"group":"example.com","scope":"`+scope+`","names":{"plural":"widgets","kind":"Widget","shortNames":["wd"]}}}`, "")
+	}
+	define("Namespaced")
 	do(0, "put "+widget+` {"kind":"Widget","apiVersion":"example.com/v1","metadata":{"name":"w","namespace":"shop"}}`, "")
 	do(0, "del --yes "+widget, "")
 	do(0, "del --yes "+definition, "")
@@ -38,6 +41,9 @@ func TestAHistoryFindsTheObjectsOfADeletedDefinition(t *testing.T) {
 		do(0, "kube history "+widget+" --from "+source, deleted)
 		do(2, "kube history widgest w --from "+source, "unknown resource.*widgets.example.com")
 	}
+	define("Cluster")
+	do(0, "snapshot archive DIR/ --once", "")
+	do(0, "kube history "+widget+" --from DIR/", deleted)
 }
 
 func TestAHistoryShowsEachChangeOfAKeyInOneTransaction(t *testing.T) {

@@ -108,3 +108,14 @@ func keptOfADay(t *testing.T, rules [][2]string) (kept int) {
 	}
 	return kept
 }
+
+func TestEachRuleIsASettingOfARepository(t *testing.T) {
+	t.Parallel()
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(keepFlags).bind(flags)
+	flags.VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(config.RepositorySettings(), f.Name) {
+			t.Errorf("--%s has no key in the configuration file", f.Name)
+		}
+	})
+}

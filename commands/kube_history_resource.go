@@ -45,6 +45,9 @@ func (r *historyReader) chooseWith(find func(name string) (objects.Resource, err
 	if err != nil {
 		return sourceError(sourceName(r.from), adviseResource(err))
 	}
+	if r.target.Key != "" && found.Custom { // an earlier definition can have had another scope
+		found.Namespaced = namespace != ""
+	}
 	r.history.Selection = objects.Selection{Resource: found, Name: name}
 	if found.Namespaced {
 		r.history.Selection.Namespace = namespace
@@ -59,6 +62,12 @@ func (r *historyReader) chooseInLogs(ctx context.Context, repo store.Store, foun
 		var finder kube.Finder
 		unread = r.eachLoggedValue(ctx, repo, found, finder.Add)
 		r.prefixes = finder.Prefixes()
+	}
+	if len(r.prefixes) == 0 && len(found.Windows) > 0 && unread == nil { // with few objects, only base and log together show the prefix
+		unread = r.with(ctx, r.app, store.WithSlash(r.from)+"@end", func(s *kubeSource) error {
+			r.prefixes = s.Prefixes
+			return nil
+		})
 	}
 	if len(r.prefixes) == 0 || len(found.Windows) == 0 {
 		return cmp.Or(unread, r.earlyErr)

@@ -44,7 +44,7 @@ delete from the default repository only after confirmation, or with --yes.
 
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
 configuration; 5 refused: a clock may be wrong, the backups may belong to
-another cluster, or not confirmed.`,
+another cluster, a whole log would be deleted, or not confirmed.`,
 		Example: "  etcdkit snapshot prune s3://backups/prod/ --keep-hourly 48 --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -57,7 +57,7 @@ another cluster, or not confirmed.`,
 	f.bindSigning()
 	f.keep.bind(cmd.Flags())
 	fs := cmd.Flags()
-	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong")
+	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong; with --lineage, also delete a log that has no backup")
 	fs.BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, and why, without deleting it")
 	bindCluster(fs, &opts.Cluster, "prune only backups of this cluster")
 	fs.StringVar(&opts.Lineage, "lineage", "", "ID of the lineage to prune (default the newest lineage)")
@@ -104,7 +104,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *repoFlags, args []stri
 	if err == nil {
 		err = unreadBackups(pruned.Backups())
 	}
-	if errors.Is(err, repository.ErrUnsureTime) {
+	if errors.Is(err, repository.ErrUnsureTime) || errors.Is(err, retention.ErrWholeLog) {
 		return cli.Guard(err)
 	}
 	return storeKind(err)

@@ -59,3 +59,10 @@ unshare -rm sh -ec '`+setup+`; etcdkit config validate --config v/config.yaml'`)
 		}
 	}
 }
+
+func TestTheConfigMapIsValid(t *testing.T) {
+	t.Parallel()
+	if out, err := runScript(t, t.TempDir(), nil, `etcdkit config validate --config "$SOURCE/packaging/kubernetes/base/config.yaml"`); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}

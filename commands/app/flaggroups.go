@@ -85,7 +85,7 @@ func backupFlagGroups(path string) []flagGroup {
 		}
 	case "config set-repository":
 		return []flagGroup{
-			{"Which backups to keep", "keep-last keep-hourly keep-daily keep-weekly keep-monthly keep-yearly keep-within max-size keep-by-member"},
+			{"Which backups to keep", rules},
 			{"Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"},
 		}
 	case "snapshot prune":

@@ -6,13 +6,14 @@ import (
 )
 
 // brokenUpTo returns BrokenUpTo for the last window of a lineage. An earlier lineage is checked like the newest one, because it
-// has the data that an emptied cluster has lost. Only pruning may remove its end.
+// has the data that an emptied cluster has lost. Its end may only be missing if it was superseded or pruned.
 func (f *windowFinder) brokenUpTo(ctx context.Context, w *Window, log []*stretch) int64 {
 	end := f.endAfter(w.Lineage, log, w.Last)
 	if w.Lineage == f.bases[len(f.bases)-1].Lineage {
 		return end
 	}
-	if end = max(end, f.idle.earlierEnd(w.Lineage)); end <= w.Last || f.prunedUpTo(ctx, w) > w.Last {
+	superseded := slices.ContainsFunc(f.bases, func(b Base) bool { return slices.Contains(b.Supersedes, w.Lineage) })
+	if end = max(end, f.idle.earlierEnd(w.Lineage)); end <= w.Last || superseded || f.prunedUpTo(ctx, w) > w.Last {
 		return 0
 	}
 	return end

@@ -257,6 +257,10 @@ func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 		t.Errorf("with backups in the gap: %q, want %q", got, want)
 	}
 	next := archive.Base{Name: "n", Lineage: "other", Revision: 33, At: at(33), Bytes: 1000, Role: archive.LaterBase, Unproven: true}
+	if got, want := windows(repo, b, base("x", 24), next), "12-20 b 0 0 0; 24-24 x 4 3 0; 33-40 n 9 8 0"; got != want {
+		t.Errorf("with a broken log after x: %q, want %q", got, want)
+	}
+	next.Supersedes = []string{"l"} // its broken end no longer counts
 	if got, want := windows(repo, b, base("x", 24), next), "12-20 b 0 0 0; 33-40 n 13 12 0"; got != want {
 		t.Errorf("before an unproven lineage: %q, want %q", got, want)
 	}

@@ -14,16 +14,17 @@ import (
 
 // Base is a backup, after which the log can be replayed.
 type Base struct {
-	Name     string
-	Lineage  string
-	Revision int64
-	Oldest   int64     // the first revision that can be restored from it, 0 if that is unknown
-	Began    time.Time // when the backup was started
-	At       time.Time // when the cluster had certainly reached Revision
-	Bytes    int64     // of its stored data
-	Role     Role
-	Unproven bool     // its lineage may continue an earlier one
-	Apart    []string // lineages that have another history
+	Name       string
+	Lineage    string
+	Revision   int64
+	Oldest     int64     // the first revision that can be restored from it, 0 if that is unknown
+	Began      time.Time // when the backup was started
+	At         time.Time // when the cluster had certainly reached Revision
+	Bytes      int64     // of its stored data
+	Role       Role
+	Unproven   bool     // its lineage may continue an earlier one
+	Apart      []string // lineages that have another history
+	Supersedes []string // lineages that an operator has replaced on purpose
 }
 
 // Window is a span of revisions and time without a gap. Each state in it can be restored.

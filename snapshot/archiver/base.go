@@ -112,6 +112,9 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 	}
 	base, err := a.save(ctx, reason, role, nil, a.checkSameCluster)
 	if err != nil {
+		if role == archive.FirstBase && a.isStopped() {
+			a.warn("stopped before the first base was saved; nothing was archived")
+		}
 		return err
 	}
 	if a.end == nil && role == archive.LaterBase || a.end != nil && base.Lineage != a.end.Lineage {

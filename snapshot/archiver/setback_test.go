@@ -157,14 +157,7 @@ func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
 	}
 	r.checkSetback("beside the archiver", false)
 
-	end := r.revision()
-	etcdtest.Until(t, "a quiet time after the save", func(ctx context.Context) bool {
-		age, err := repository.Age(ctx, r.Repository, "", time.Hour, 0, time.Now())
-		return err == nil && age.LogRevision == end
-	})
-	r.checkEnd(end)
-
-	end = r.archiveUntil(time.Now().Add(2 * time.Second))
+	end := r.archiveUntil(time.Now().Add(2 * time.Second))
 	r.checkEnd(end)
 	if age, err := repository.Age(t.Context(), r.Repository, "", time.Hour, 0, time.Now()); err != nil || age.LogRevision != end {
 		t.Errorf("%+v, %v; want the log up to revision %d", age, err, end)
@@ -322,4 +315,27 @@ func TestAnOutdatedAppliedIndexIsNoRollback(t *testing.T) {
 	if m := r.saveBackup(); m.Lineage != r.bases()[0].Lineage {
 		t.Error("the backup begins a new lineage")
 	}
+}
+
+func TestAQuietLogIsNewerThanASaveBesideIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	opts := r.Options
+	opts.Source.Dial = func(context.Context, string) (snapshot.Client, error) {
+		return nil, errors.New("another base would hide the save")
+	}
+	start(t, opts)
+	r.awaitArchived(r.attach("earlier", 0))
+	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
+	r.saveWriteOnly()
+	end := r.attach("later", 0)
+	r.awaitArchived(end)
+	save, now := r.bases()[1], time.Now() // only the quiet time is after the arrival of the backup
+	fail(t, os.Chtimes(r.Repository.URL()+save.Key(save.Name+repository.ManifestSuffix), now, now))
+	etcdtest.Until(t, "a quiet time after the save", func(ctx context.Context) bool {
+		age, err := repository.Age(ctx, r.Repository, "", time.Hour, 0, time.Now())
+		return err == nil && age.LogRevision == end
+	})
+	r.checkEnd(end)
 }

@@ -241,3 +241,18 @@ func TestABacklogThatGrowsDuringABaseFailsAStoppedRun(t *testing.T) {
 		t.Errorf("got %v, want the first missing revision: %q", err, r.events)
 	}
 }
+
+func TestARunThatIsStoppedBeforeItsFirstBaseWarns(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	r.Source.Dial = func(saving context.Context, _ string) (snapshot.Client, error) {
+		stop()
+		<-saving.Done()
+		return nil, saving.Err()
+	}
+	if err := archiver.Run(ctx, r.Options); !r.reported("nothing was archived") {
+		t.Errorf("%v; want a warning: %q", err, r.events)
+	}
+}

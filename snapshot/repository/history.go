@@ -188,7 +188,7 @@ func (c *Contents) LostBases() (lines []string) {
 	if len(lines) == 0 && c.orphans != nil {
 		return []string{c.orphans.Error()}
 	}
-	return lines
+	return append(lines, EarlierOrphans(c.logs, c.Backups)...)
 }
 
 // DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -30,6 +31,29 @@ func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 		}
 	}
 	return err
+}
+
+// EarlierOrphans describes each log of an earlier history that has lost all its backups. logs are listings by cluster.
+func EarlierOrphans(logs map[string][]store.Object, all []*Backup) (lines []string) {
+	seen := make(map[string]bool)
+	for _, b := range all {
+		for _, lineage := range b.Apart {
+			if seen[lineage] {
+				continue
+			}
+			seen[lineage] = true
+			if last := archive.NewListedEnds(b.ClusterID, logs[b.ClusterID]).Of(lineage); last > 0 && !MayHaveLineage(all, lineage) {
+				lines = append(lines, fmt.Sprintf("the log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
+					"if you have deleted them, delete this log with snapshot prune --lineage %s", last, lineage))
+			}
+		}
+	}
+	return lines
+}
+
+// MayHaveLineage reports whether a backup belongs to a lineage, or has an unreadable manifest.
+func MayHaveLineage(all []*Backup, lineage string) bool {
+	return slices.ContainsFunc(all, func(b *Backup) bool { return b.Lineage == lineage || b.Schema == 0 })
 }
 
 // FirstFailure returns the first error of reading segments, or nil. It ignores a segment that is not trusted, because anyone may

@@ -129,7 +129,7 @@ func (m *Manifest) IsFromArchiver() bool { return m.Writer.Base != "" }
 // AsBase describes the backup as the base of a log.
 func (m *Manifest) AsBase() archive.Base {
 	b := archive.Base{Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), At: m.CompletedAt(), Bytes: m.StoredBytes, Role: m.Writer.Base}
-	b.Began, b.Unproven, b.Apart = m.CreatedAt, m.Unproven != "", m.Apart
+	b.Began, b.Unproven, b.Apart, b.Supersedes = m.CreatedAt, m.Unproven != "", m.Apart, m.Supersedes
 	if m.CompactRevision != nil && m.Revision > 0 {
 		b.Oldest = max(1, *m.CompactRevision)
 	}

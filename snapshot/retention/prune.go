@@ -116,7 +116,12 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 		if err != nil {
 			return nil, nil, err
 		}
-		found = found || d.found
+		if opts.Lineage != "" && !d.found {
+			if upTo, err = d.afterOrphanedLog(ctx, cluster); err != nil {
+				return nil, nil, err
+			}
+		}
+		found = found || d.found || upTo > 0
 		p.Decisions = append(p.Decisions, d.decisions...)
 		plans = append(plans, logPlan{d, cluster, upTo})
 		silent[cluster] = checkSilence(cluster, d.Times(opts.Own), now, shortSilence)
@@ -131,11 +136,8 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 // uncertain.
 func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts PruneOptions, unsure error) error {
 	doomed := p.deletesAny()
-	command := func(cluster string) string {
-		return hint.Command(append([]string{"etcdkit", "snapshot", "prune", repository.PlaceOf(l.Repo)}, opts.arguments(cluster)...)...)
-	}
 	for _, cluster := range p.spared {
-		p.Notes = append(p.Notes, fmt.Sprintf("the backups of cluster %s are kept because it has not been saved for a long time; if the cluster no longer exists, prune them:%s", cluster, command(cluster)))
+		p.Notes = append(p.Notes, fmt.Sprintf("the backups of cluster %s are kept because it has not been saved for a long time; if the cluster no longer exists, prune them:%s", cluster, opts.forcedCommand(l.Repo, cluster)))
 	}
 	switch {
 	case opts.DryRun:
@@ -145,7 +147,7 @@ func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts Prune
 		return nil
 	case doomed && unsure != nil:
 		first := cmp.Or(hint.Of(unsure), "check that the time is correct")
-		return hint.Replace(unsure, "%s\nif the time is correct, delete the backups:%s", first, command(opts.Cluster))
+		return hint.Replace(unsure, "%s\nif the time is correct, delete the backups:%s", first, opts.forcedCommand(l.Repo, opts.Cluster))
 	}
 	p.confirmBroken(ctx, l.Repo)
 	if err := p.delete(ctx, l.Repo, opts.Runs); err != nil {
@@ -157,6 +159,11 @@ func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts Prune
 // deletesAny reports whether any backup is to be deleted.
 func (p *Pruned) deletesAny() bool {
 	return slices.ContainsFunc(p.Decisions, func(d *Decision) bool { return !d.Keep })
+}
+
+// forcedCommand returns the line of a hint that repeats this run with --force.
+func (o PruneOptions) forcedCommand(repo store.Store, cluster string) string {
+	return hint.Command(append([]string{"etcdkit", "snapshot", "prune", repository.PlaceOf(repo)}, o.arguments(cluster)...)...)
 }
 
 // arguments returns the command-line arguments that repeat this run for one cluster with

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
@@ -120,6 +121,9 @@ func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*
 	}
 	if len(damaged) > 0 { // their lineage may be unknown
 		return links, nil
+	}
+	for _, line := range repository.EarlierOrphans(l.Logs, all) {
+		links[0].Warning = strings.TrimPrefix(links[0].Warning+"; "+line, "; ")
 	}
 	return links, l.CheckOrphans(ctx, all)
 }

@@ -8,3 +8,4 @@ repositories:
     keepHourly: 48
     keepDaily: 14
     keepWeekly: 8
+    keepLog: 7d # for the component archive

@@ -1,0 +1,70 @@
+package archiver_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+	"github.com/etcdkit/etcdkit/snapshot/verify"
+)
+
+// unlistedOnce omits a key from its first listing.
+type unlistedOnce struct {
+	store.Store
+	key string
+}
+
+func (s *unlistedOnce) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	defer func() { s.key = "" }()
+	all, err := s.Store.List(ctx, prefix)
+	return slices.DeleteFunc(all, func(o store.Object) bool { return o.Key == s.key }), err
+}
+
+func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.loseTwoSegments()
+	base, segment := r.bases()[0], r.Repository.URL()+r.segments()[0].Key()
+	manifest := base.Key(base.Name + repository.ManifestSuffix)
+	r.once()
+	end := r.write(3)
+	r.once()
+	prune := func(when string, repo store.Store, force bool, want error) {
+		opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Lineage: base.Lineage, Force: force, Now: time.Now}
+		_, err := retention.Prune(t.Context(), repo, opts)
+		kept := slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.Lineage == base.Lineage })
+		if !errors.Is(err, want) || kept != (want != nil) {
+			t.Fatalf("%s: %v, want %v; the log is kept: %t", when, err, want, kept)
+		}
+	}
+	checkWarning := func(want bool) {
+		found, err := repository.ReadContents(t.Context(), r.Repository, "")
+		fail(t, err)
+		links, err := verify.Log(t.Context(), r.Repository, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
+		fail(t, err)
+		if len(found.LostBases()) > 0 != want || strings.Contains(links[0].Warning, base.Lineage) != want {
+			t.Errorf("%q and %q; want warnings: %t", found.LostBases(), links[0].Warning, want)
+		}
+	}
+	checkWarning(false)
+	prune("with a wrong listing", &unlistedOnce{r.Repository, manifest}, true, retention.ErrWholeLog)
+	fail(t, os.WriteFile(r.Repository.URL()+manifest, []byte("{"), 0o600))
+	prune("with a damaged manifest", r.Repository, true, retention.ErrWholeLog)
+	fail(t, r.Repository.Delete(t.Context(), manifest))
+	checkWarning(true)
+	prune("without --force", r.Repository, false, retention.ErrWholeLog)
+	fail(t, os.Chtimes(segment, time.Time{}, time.Now()))
+	prune("without a newer backup", r.Repository, true, retention.ErrWholeLog)
+	r.saveBackup()
+	prune("with --force", r.Repository, true, nil)
+	checkWarning(false)
+	r.checkEnd(end)
+}

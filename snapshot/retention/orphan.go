@@ -1,0 +1,39 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// ErrWholeLog means that a log without backups was not deleted.
+var ErrWholeLog = errors.New("refusing to delete the whole log")
+
+// afterOrphanedLog returns the first revision after the log of the selected lineage, which has no backup, or 0 if it has no log.
+// A copy of a base would make this log usable again, so deleting it requires Force and a newer backup.
+func (d *decider) afterOrphanedLog(ctx context.Context, cluster string) (int64, error) {
+	last := archive.NewListedEnds(cluster, d.Logs[cluster]).Of(d.Lineage)
+	if last == 0 {
+		return 0, nil
+	}
+	all, err := repository.List(ctx, d.Repo, cluster) // the first listing may have lacked the base
+	if err != nil {
+		return 0, err
+	}
+	refuse := func(reason string) error {
+		return fmt.Errorf("%w of lineage %s: %s", ErrWholeLog, d.Lineage, reason)
+	}
+	switch latest, _ := repository.NewestGood(all, false); {
+	case repository.MayHaveLineage(all, d.Lineage):
+		return 0, hint.With(refuse("a backup may still need it"), "look for damaged backups with snapshot list")
+	case latest == nil || archive.StoredAfter(d.Logs[cluster], d.Lineage, latest.CreatedAt):
+		return 0, hint.With(refuse("it is newer than all good backups"), "save a backup first")
+	case !d.Force && !d.DryRun:
+		return 0, hint.With(refuse("this requires --force"), "the log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
+	}
+	return last + 1, nil
+}
