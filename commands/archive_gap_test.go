@@ -307,3 +307,20 @@ func TestTheChainReadsItsOnlyBase(t *testing.T) {
 	}
 	do(3, "snapshot verify DIR/r/ --chain", "the log is damaged")
 }
+
+func TestARuleForTheLogAloneKeepsOrdinaryBackups(t *testing.T) {
+	t.Parallel()
+	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for range 3 {
+		do(0, "put a 1", "")
+		do(0, "snapshot save DIR/ --keep-log 1ms", "Pruned 0 of")
+	}
+	for range 3 {
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/ --once --base-every 1ms", "")
+	}
+	if out := do(0, "snapshot prune DIR/ --keep-log 1ms", `deleted +\d`); strings.Count(out, "--keep-log alone") != 3 {
+		t.Errorf("want 3 ordinary backups:\n%s", out)
+	}
+	do(0, "snapshot verify DIR/ --chain", "OK: ")
+}
