@@ -2,6 +2,8 @@ package commands_test
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -70,4 +72,19 @@ func TestAHistoryShowsEachChangeOfAKeyInOneTransaction(t *testing.T) {
 	do(0, "compaction --physical --yes 4", "")
 	do(0, "snapshot save DIR/", "") // has only the last change of revision 4
 	check("DIR/")
+}
+
+func TestAHistoryShowsTheChangesBeforeAMissingSegment(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	for range 3 { // the revisions 2, 5 and 8
+		do(0, "put a 1", "")
+		do(0, "snapshot archive DIR/ --once", "")
+	}
+	segments, _ := filepath.Glob(dir + "/*/log/*.zst")
+	if err := os.Remove(segments[len(segments)-1]); err != nil {
+		t.Fatal(err)
+	}
+	do(4, "db history DIR/ a", `\n *5 .*changes may be missing`)
 }

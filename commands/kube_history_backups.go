@@ -36,6 +36,8 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 	if len(backups) == 0 {
 		return cli.CannotTell(fmt.Errorf("%s has no usable backups", place.Repository))
 	}
+	r.hasLog = len(found.Windows) > 0
+	found.Windows = r.windowsOf(found)
 	last, skipped := len(backups)-1, r.unread
 	newest := r.readBackup(ctx, place, backups[last]) // it decides what the resource is
 	if last > 0 && ctx.Err() == nil {
@@ -47,8 +49,6 @@ func (r *historyReader) readBackups(ctx context.Context, place repository.Place)
 			r.readBackup(ctx, place, b)
 		}
 	}
-	r.hasLog = len(found.Windows) > 0
-	found.Windows = r.windowsOf(found)
 	if err := r.readEarly(ctx, place, repo, found); err != nil {
 		return err
 	}

@@ -40,3 +40,27 @@ func TestTheEndOfAnEarlierLineageIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestPruningTheSourceDoesNotExcuseALossInItsCopy(t *testing.T) {
+	t.Parallel()
+	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
+	all := stored(t, from, "l")
+	copyLog := func() {
+		_, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
+		fail(t, err)
+	}
+	list := func(repo store.Store) []store.Object {
+		objects, err := repo.List(t.Context(), archive.Folder(cluster))
+		fail(t, err)
+		return objects
+	}
+	copyLog()
+	_, err := archive.Trim(t.Context(), from, cluster, list(from), archive.TrimOptions{UpTo: 35, Lineages: []string{"l"}})
+	fail(t, err)
+	fail(t, to.Delete(t.Context(), all[0].Key()))
+	copyLog()
+	bases := []archive.Base{{Name: "a", Lineage: "l", Revision: 10, Role: archive.FirstBase}, {Name: "b", Lineage: "l", Revision: 35}}
+	if w, err := archive.Windows(t.Context(), to, cluster, list(to), bases, nil); err != nil || len(w) != 1 || w[0].MissingBefore == 0 {
+		t.Errorf("%+v, %v; want a gap before the window", w, err)
+	}
+}

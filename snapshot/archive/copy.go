@@ -57,6 +57,7 @@ type logCopier struct {
 	*Log
 	CopyOptions
 	result *CopiedLog
+	source []*span // the complete segments and packs in From
 
 	// The order of the Idle and the last segment says whether the Idle counts, so the copy keeps it.
 	idle         record
@@ -92,6 +93,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	}
 	var unusable []error
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
+	c.source = spans
 	others := onlyIn(spansOf(c.ClusterID, there), spans)
 	for i, s := range spans {
 		if slices.ContainsFunc(s.keys, func(key string) bool { return !have[key] }) {
@@ -186,7 +188,7 @@ func (c *logCopier) finish(ctx context.Context) error {
 		}
 	}
 	pruned, err := c.readRecord(ctx, prunedName)
-	if err == nil {
+	if err == nil && !pruned.coversAny(onlyIn(spansOf(c.ClusterID, there), c.source)) { // it would excuse a loss in a copy that keeps more
 		err = pruned.store(ctx, c.To)
 	}
 	if err != nil {

@@ -104,3 +104,17 @@ func (r record) isOutdated(clusterID string, objects []store.Object) bool {
 	}
 	return slices.ContainsFunc(spansIn(i.Lineage, spansOf(clusterID, objects)), func(s *span) bool { return s.listed && s.last > i.Until.Revision })
 }
+
+// coversAny reports whether r, a record of pruning, says that one of some segments or packs was pruned.
+func (r record) coversAny(spans []*span) bool {
+	var upTo map[string]int64
+	if len(r.keys) == 0 || json.Unmarshal(r.contents[0], &upTo) != nil {
+		return false
+	}
+	for lineage, revision := range upTo {
+		if slices.ContainsFunc(spansIn(lineage, spans), func(s *span) bool { return s.last < revision }) {
+			return true
+		}
+	}
+	return false
+}

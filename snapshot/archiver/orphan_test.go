@@ -16,16 +16,16 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
-// unlistedOnce omits a key from its first listing.
+// unlistedOnce omits the objects of a backup from its first listing.
 type unlistedOnce struct {
 	store.Store
-	key string
+	name string
 }
 
 func (s *unlistedOnce) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	defer func() { s.key = "" }()
+	defer func() { s.name = "" }()
 	all, err := s.Store.List(ctx, prefix)
-	return slices.DeleteFunc(all, func(o store.Object) bool { return o.Key == s.key }), err
+	return slices.DeleteFunc(all, func(o store.Object) bool { return s.name != "" && strings.Contains(o.Key, s.name) }), err
 }
 
 func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
@@ -37,8 +37,9 @@ func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	r.once()
 	end := r.write(3)
 	r.once()
+	policy := retention.Policy{Last: 1}
 	prune := func(when string, repo store.Store, force bool, want error) {
-		opts := retention.PruneOptions{Policy: retention.Policy{Last: 1}, Lineage: base.Lineage, Force: force, Now: time.Now}
+		opts := retention.PruneOptions{Policy: policy, Lineage: base.Lineage, Force: force, Now: time.Now}
 		_, err := retention.Prune(t.Context(), repo, opts)
 		kept := slices.ContainsFunc(r.segments(), func(m *archive.Manifest) bool { return m.Lineage == base.Lineage })
 		if !errors.Is(err, want) || kept != (want != nil) {
@@ -55,15 +56,23 @@ func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 		}
 	}
 	checkWarning(false)
-	prune("with a wrong listing", &unlistedOnce{r.Repository, manifest}, true, retention.ErrWholeLog)
+	prune("with a wrong listing", &unlistedOnce{r.Repository, base.Name}, true, retention.ErrWholeLog)
 	fail(t, os.WriteFile(r.Repository.URL()+manifest, []byte("{"), 0o600))
 	prune("with a damaged manifest", r.Repository, true, retention.ErrWholeLog)
 	fail(t, r.Repository.Delete(t.Context(), manifest))
 	checkWarning(true)
+	prune("with the data of the base", r.Repository, true, retention.ErrWholeLog)
+	fail(t, r.Repository.Delete(t.Context(), base.Key(base.Data)))
 	prune("without --force", r.Repository, false, retention.ErrWholeLog)
 	fail(t, os.Chtimes(segment, time.Time{}, time.Now()))
 	prune("without a newer backup", r.Repository, true, retention.ErrWholeLog)
 	r.saveBackup()
+	fail(t, archive.Idle{ClusterID: base.ClusterID, Lineage: base.Lineage, Until: archive.Mark{To: time.Now()}}.Store(t.Context(), r.Repository))
+	prune("while it is archived", r.Repository, true, retention.ErrWholeLog)
+	r.saveBackup()
+	policy.Log = time.Hour
+	prune("within --keep-log", r.Repository, true, retention.ErrWholeLog)
+	policy.Log = 0
 	prune("with --force", r.Repository, true, nil)
 	checkWarning(false)
 	r.checkEnd(end)

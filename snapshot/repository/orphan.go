@@ -44,16 +44,18 @@ func EarlierOrphans(logs map[string][]store.Object, all []*Backup) (lines []stri
 			seen[lineage] = true
 			if last := archive.NewListedEnds(b.ClusterID, logs[b.ClusterID]).Of(lineage); last > 0 && !MayHaveLineage(all, lineage) {
 				lines = append(lines, fmt.Sprintf("the log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
-					"if you have deleted them, delete this log with snapshot prune --lineage %s", last, lineage))
+					"if you have deleted them, delete this log with snapshot prune --lineage %s --keep-last 1", last, lineage))
 			}
 		}
 	}
 	return lines
 }
 
-// MayHaveLineage reports whether a backup belongs to a lineage, or has an unreadable manifest.
+// MayHaveLineage reports whether a backup belongs to a lineage, or has a manifest that is too damaged to show that.
 func MayHaveLineage(all []*Backup, lineage string) bool {
-	return slices.ContainsFunc(all, func(b *Backup) bool { return b.Lineage == lineage || b.Schema == 0 })
+	return slices.ContainsFunc(all, func(b *Backup) bool {
+		return b.Lineage == lineage || b.Schema == 0 || b.Lineage == "" && b.IsFromArchiver()
+	})
 }
 
 // FirstFailure returns the first error of reading segments, or nil. It ignores a segment that is not trusted, because anyone may

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -27,13 +30,31 @@ func (d *decider) afterOrphanedLog(ctx context.Context, cluster string) (int64, 
 	refuse := func(reason string) error {
 		return fmt.Errorf("%w of lineage %s: %s", ErrWholeLog, d.Lineage, reason)
 	}
+	idle := (&archive.Log{Repository: d.Repo, ClusterID: cluster, Lineage: d.Lineage}).LastIdle(ctx)
+	isNewerThan := func(t time.Time) bool {
+		return archive.StoredAfter(d.Logs[cluster], d.Lineage, t) || idle != nil && idle.To.After(t)
+	}
 	switch latest, _ := repository.NewestGood(all, false); {
 	case repository.MayHaveLineage(all, d.Lineage):
 		return 0, hint.With(refuse("a backup may still need it"), "look for damaged backups with snapshot list")
-	case latest == nil || archive.StoredAfter(d.Logs[cluster], d.Lineage, latest.CreatedAt):
+	case d.hasDataOutside(all, cluster):
+		return 0, hint.With(refuse("a backup without a manifest may be its base"), "put the manifest back, or wait until a prune without --lineage has removed this leftover")
+	case d.Log > 0 && isNewerThan(d.now.Add(-d.Log)):
+		return 0, hint.With(refuse("--keep-log keeps it"), "set a shorter --keep-log")
+	case latest == nil || isNewerThan(latest.CreatedAt):
 		return 0, hint.With(refuse("it is newer than all good backups"), "save a backup first")
 	case !d.Force && !d.DryRun:
 		return 0, hint.With(refuse("this requires --force"), "the log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
 	}
 	return last + 1, nil
+}
+
+// hasDataOutside reports whether a cluster has the data of a backup that is not among some.
+func (d *decider) hasDataOutside(some []*repository.Backup, cluster string) bool {
+	for key := range d.Data {
+		if strings.HasPrefix(key, cluster+"/") && !slices.ContainsFunc(some, func(b *repository.Backup) bool { return b.Key(b.Data) == key }) {
+			return true
+		}
+	}
+	return false
 }
