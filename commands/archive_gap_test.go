@@ -1,6 +1,7 @@
 package commands_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -308,9 +309,10 @@ func TestTheChainReadsItsOnlyBase(t *testing.T) {
 	do(3, "snapshot verify DIR/r/ --chain", "the log is damaged")
 }
 
-func TestARuleForTheLogAloneKeepsOrdinaryBackups(t *testing.T) {
+func TestARuleForTheLogAloneKeepsAllBackups(t *testing.T) {
 	t.Parallel()
-	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
+	dir := t.TempDir()
+	do := lineChecker(t, dir, etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
 	for range 3 {
 		do(0, "put a 1", "")
 		do(0, "snapshot save DIR/ --keep-log 1ms", "Pruned 0 of")
@@ -319,8 +321,23 @@ func TestARuleForTheLogAloneKeepsOrdinaryBackups(t *testing.T) {
 		do(0, "put a 1", "")
 		do(0, "snapshot archive DIR/ --once --base-every 1ms", "")
 	}
-	if out := do(0, "snapshot prune DIR/ --keep-log 1ms", `deleted +\d`); strings.Count(out, "--keep-log alone") != 3 {
-		t.Errorf("want 3 ordinary backups:\n%s", out)
+	hasLog := func(rule string) bool {
+		if out := do(0, "snapshot prune DIR/ --keep-log "+rule, "--keep-log alone"); regexp.MustCompile(`deleted +\d`).MatchString(out) {
+			t.Fatalf("a backup was deleted:\n%s", out)
+		}
+		segments, _ := filepath.Glob(dir + "/*/log/*.zst")
+		return len(segments) > 0
 	}
+	do(0, "snapshot archive DIR/ --once", "")
+	archived := time.Now().Unix()
+	etcdtest.Until(t, "an old log", func(context.Context) bool { return time.Now().Unix() > archived+1 })
+	if !hasLog("1ms") {
+		t.Error("the newest changes were deleted")
+	}
+	do(0, "snapshot save DIR/", "")
+	if !hasLog("1h") || hasLog("1ms") {
+		t.Error("after a later backup, the log must stay exactly as long as the rule says")
+	}
+	do(0, "snapshot archive DIR/ --once", "")
 	do(0, "snapshot verify DIR/ --chain", "OK: ")
 }

@@ -68,7 +68,7 @@ func TestTheSuggestedIDLetsEncryptedBackupsBePruned(t *testing.T) {
 	save("^$")
 	save(`put etcdkit/id \w{8}-\w{4}-4`)
 	do(0, "put etcdkit/id 3f2b8c1e-7d4a-4e6b-9a0c-5d1e2f3a4b5c", "OK")
-	save(`unproven lineage.*--keep-last 1\n$`) // without another ID
+	save(`unproven lineage.*--keep-last 1 --dry-run\n$`) // without another ID
 	save("")
 	save("")
 	if names := strings.Fields(do(0, "snapshot list DIR/ -o name", "")); len(names) != 3 {

@@ -49,7 +49,7 @@ continues where the last run ended. If several runs archive one cluster,
 one is active and the others are on standby.
 
 "etcdkit snapshot list REPO" shows what can be restored. The archive grows until
-you delete its old parts with "etcdkit snapshot prune REPO --keep-log 7d".
+you delete its old parts: add --keep-log 7d to the rules of "snapshot prune".
 
 ` + defaultRepositoryHelp + `
 

@@ -257,7 +257,7 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 	const key = "aescbc: {keys: [{name: k, secret: AAECAwQFBgcICQoLDA0ODw==}]}"
 	encrypt := []string{
 		"write an encryption configuration", "restart them", "to the first place", "rewrite", "secrets scan", "change every credential", "compact",
-		"scan DATADIR", "then scan the new one", "new backup", "only if that scan", "no older backup is left",
+		"scan DATADIR", "then scan the new one", "new backup", "only if that scan", "no older backup or log is left",
 	}
 	for name, tc := range map[string]struct {
 		config *kube.EncryptionConfig

@@ -194,7 +194,8 @@ func removalSteps(r *Report) []Step {
 				Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
 			},
 			Step{
-				Why: "check that no older backup is left: prune keeps locked ones, those of other clusters and lineages, and copies elsewhere; " +
+				Why: "check that no older backup or log is left: prune keeps locked ones, those of other clusters and lineages, " +
+					"those that the rules of the repository keep, and copies elsewhere; " +
 					"in a bucket with versioning, also delete the old versions, which this list does not show",
 				Command: "etcdkit snapshot list REPO", AllClusters: true,
 			},

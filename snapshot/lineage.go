@@ -225,8 +225,9 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 	switch {
 	case m.Unproven != "":
 		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s%s. "+
-			"This backup begins the new lineage %s, and pruning keeps all earlier backups. If it is the same cluster, "+
-			"delete old backups:%s", m.Unproven, cause, m.Lineage, hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1")))
+			"This backup begins the new lineage %s, and pruning keeps all earlier backups. When you no longer need them, "+
+			"check what this command would delete, and then run it without --dry-run:%s", m.Unproven, cause, m.Lineage,
+			hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1", "--dry-run")))
 	case wrong != "" && !slices.Contains(s.supersede, before):
 		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
 			"If the members have lost their data, restore that backup. "+

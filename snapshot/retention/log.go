@@ -45,8 +45,24 @@ func (d *decider) keepLogBases(ctx context.Context) (upTo int64, err error) {
 		d.keepForLog(append(bases.laterBeginnings(ctx, since, min(d.Log, 24*time.Hour)), first.Name)...)
 		d.keepForLog(bases.irreplaceable(ctx, first, d.isDoomed)...)
 	}
-	d.keepNewBases(windows, since)
+	if d.keepNewBases(windows, since); upTo == 0 {
+		return d.afterExpiredLog(all, since), context.Cause(ctx)
+	}
 	return d.keepBeforeGap(all, isOld, upTo), context.Cause(ctx)
+}
+
+// afterExpiredLog returns the first revision after the log if nothing was archived since a time, and a kept backup has a later
+// revision. Otherwise it returns 0.
+func (d *decider) afterExpiredLog(all []*repository.Backup, since time.Time) int64 {
+	latest, _ := repository.NewestGood(all, false)
+	if latest == nil || latest.Lineage != d.lineage || d.isDoomed(latest.Name) || archive.StoredSince(d.Logs[latest.ClusterID], since) {
+		return 0
+	}
+	last := archive.NewListedEnds(latest.ClusterID, d.Logs[latest.ClusterID]).Of(d.lineage)
+	if last == 0 || latest.EarliestRevision() <= last {
+		return 0
+	}
+	return last + 1
 }
 
 // keepBaseOfJoinedLog keeps the last base of the newest log if that has a joined lineage. Later backups cannot replace this base,

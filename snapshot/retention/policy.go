@@ -113,8 +113,8 @@ func (p Policy) apply(group []*Decision, now time.Time) {
 		if p.Within > 0 && now.Sub(d.Backup.CreatedAt) < p.Within {
 			d.keep("within " + output.Duration(p.Within))
 		}
-		if p.onlyLog() && !d.Backup.Assumed && !d.Backup.IsFromArchiver() { // an assumed backup is read before it is deleted
-			d.keep("--keep-log alone deletes only the bases of snapshot archive")
+		if p.onlyLog() {
+			d.keep("--keep-log alone deletes no backups")
 		}
 	}
 }
@@ -264,5 +264,5 @@ func (p Policy) onlySize() bool {
 	return p == Policy{MaxSize: p.MaxSize, ByMember: p.ByMember, Log: p.Log}
 }
 
-// onlyLog reports whether Log is the only rule. It says nothing about the backups of snapshot save, so they are kept.
+// onlyLog reports whether Log is the only rule. All backups are then kept, because the rules of another job may need any of them.
 func (p Policy) onlyLog() bool { return p.Log > 0 && p == Policy{Log: p.Log, ByMember: p.ByMember} }
