@@ -335,6 +335,12 @@ func TestARuleForTheLogAloneKeepsAllBackups(t *testing.T) {
 		t.Error("the newest changes were deleted")
 	}
 	do(0, "snapshot save DIR/", "")
+	manifests, _ := filepath.Glob(dir + "/*/2*.json")
+	for _, path := range manifests { // without its bases, only its age protects the log
+		if raw, _ := os.ReadFile(path); strings.Contains(string(raw), `"base":`) && os.Remove(path) != nil {
+			t.Fatal("cannot delete", path)
+		}
+	}
 	if !hasLog("1h") || hasLog("1ms") {
 		t.Error("after a later backup, the log must stay exactly as long as the rule says")
 	}
