@@ -77,3 +77,26 @@ func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	checkWarning(false)
 	r.checkEnd(end)
 }
+
+func inAYear() time.Time { return time.Now().AddDate(1, 0, 0) }
+
+// yearAhead is a folder on a machine whose clock has jumped.
+type yearAhead struct{ store.Store }
+
+func (yearAhead) Now(context.Context) (time.Time, error) { return inAYear(), nil }
+
+func TestAClockThatHasJumpedDeletesNoLog(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	r.once()
+	r.write(3)
+	r.once()
+	r.saveBackup()
+	for _, force := range []bool{false, true} {
+		p, err := retention.Prune(t.Context(), yearAhead{r.Repository}, retention.PruneOptions{Policy: retention.Policy{Log: time.Hour}, Force: force, Now: inAYear})
+		fail(t, err)
+		if kept := len(r.segments()) > 0; kept == force || kept != (len(p.Notes) > 0) {
+			t.Fatalf("with --force=%t, the log is kept: %t; %q", force, kept, p.Notes)
+		}
+	}
+}

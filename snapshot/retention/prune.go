@@ -81,6 +81,7 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if err := p.carryOut(ctx, l, opts, unsure); err != nil {
 		return p, err
 	}
+	p.spareLogs(plans, silent, unsure)
 	if unsure == nil {
 		if err := p.trimLogs(ctx, plans, opts); err != nil {
 			return p, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -87,6 +88,19 @@ func (p *Pruned) spareSilent(silent silences) error {
 		}
 	}
 	return nil
+}
+
+// spareLogs keeps the logs that may only seem old because of a wrong clock. spareSilent misses them if no backup is to be
+// deleted. unsure is the doubt about the time for all clusters, or nil.
+func (p *Pruned) spareLogs(plans []logPlan, silent silences, unsure error) {
+	for _, plan := range plans {
+		doubt := cmp.Or(unsure, silent[plan.cluster])
+		if doubt == nil || plan.Force || slices.Contains(p.spared, plan.cluster) || !archive.HasPartUpTo(plan.cluster, plan.Logs[plan.cluster], plan.upTo) {
+			continue
+		}
+		p.spared = append(p.spared, plan.cluster)
+		p.Notes = append(p.Notes, fmt.Sprintf("the log of cluster %s is kept: %v; if the time is correct, prune it:%s", plan.cluster, doubt, plan.forcedCommand(plan.Repo, plan.cluster)))
+	}
 }
 
 // usualInterval returns the median time between the newest backups, and false if there are
