@@ -87,22 +87,22 @@ linters:
           files: ["${base-path}/objects/**", "!${base-path}/objects/extract/**", "!$test"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/objects/extract, desc: "extract imports objects, never the reverse" }]
         not-snapshot:
-          files: ["${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/gen/**", "!${base-path}/internal/testing/**"]
+          files: ["${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/snapshot, desc: "domain packages do not import each other: commands combine them" }]
         not-health:
-          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/gen/**", "!${base-path}/internal/testing/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/health, desc: "domain packages do not import each other: commands combine them" }]
         not-disk:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/gen/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/secrets/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/disk, desc: "domain packages do not import each other: commands combine them" }]
         not-secrets:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/gen/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/objects/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/secrets, desc: "domain packages do not import each other: commands combine them" }]
         not-objects:
-          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/internal/**", "!${base-path}/internal/gen/**"]
+          files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/objects, desc: "domain packages do not import each other: commands combine them" }]
         internal:
-          files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/gen/**", "!$test"]
+          files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/tools/gen/**", "!$test"]
           deny:
             - { pkg: github.com/spf13, desc: "below commands, only internal/config may use flags and configuration files" }
             - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import internal packages, never the reverse" }
@@ -126,7 +126,7 @@ linters:
         - { pattern: '^log\.', pkg: '^log$', msg: "return errors, or take a *zap.Logger" }
         - { pattern: '^os\.(RemoveAll|MkdirTemp|CreateTemp)$', msg: "a folder that others can write to is hostile: use internal/scratch, or dirfd.Dir.RemoveAll" }
         - { pattern: '^filepath\.Glob$', msg: "a path from outside may hold brackets: use regular.WithEnding" }
-        - { pattern: '^os\.(ReadFile|Open)$', msg: "a file from outside may be a pipe or endless: use internal/regular, or cli.Env.ReadFile for one that may be a pipe" }
+        - { pattern: '^os\.(ReadFile|Open)$', msg: "a file from outside may be a pipe or endless: use internal/files/regular, or cli.Env.ReadFile for one that may be a pipe" }
         - { pattern: '^yaml\.Marshal$', msg: "it changes or refuses some characters of a text: use output.MarshalYAML" }
         - { pattern: '^fileutil\.(TryLockFile|LockFile)$', msg: "it follows links and waits at a pipe: use internal/scratch" }
     nolintlint:
@@ -140,9 +140,9 @@ linters:
     generated: strict
     presets: [std-error-handling]
     rules:
-      - path: '^(cmd|internal/cli|internal/gen|internal/testing)/|_test\.go$'
+      - path: '^(cmd|internal/tools/gen|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
         linters: [forbidigo]
-      - path: '^(disk/.*_linux|internal/dirfd/.*|internal/kube/((schema|sample)/)?gen/.*)\.go$'
+      - path: '^(disk/.*_linux|internal/files/dirfd/.*|internal/kube/((schema|sample)/)?gen/.*)\.go$'
         linters: [forbidigo]
         text: 'os\.(ReadFile|Open)' # of the kernel, of folders, and of this repository
       - path: _test\.go$

@@ -116,7 +116,7 @@ fmt-check: ## fail if make fmt would change anything
 
 .PHONY: gen
 gen: ## regenerate the generated docs and completions
-	$(GO) run ./internal/gen
+	$(GO) run ./internal/tools/gen
 
 .PHONY: gen-kube
 gen-kube: ## regenerate the tables of Kubernetes resources and objects (downloads Kubernetes' modules)
@@ -126,7 +126,7 @@ gen-kube: ## regenerate the tables of Kubernetes resources and objects (download
 
 .PHONY: gen-check
 gen-check: ## fail if generated docs or completions are out of date
-	$(GO) run ./internal/gen -check
+	$(GO) run ./internal/tools/gen -check
 
 .PHONY: cross
 cross: ## vet and build for other operating systems
@@ -163,6 +163,6 @@ release-files: ## generate the extra files of a release
 	mkdir .release
 	if [ -n "$$PACKAGE_KEY_FILE" ]; then cd internal/tools/packages && \
 		$(GO) run . public-key "$$PACKAGE_KEY_FILE" >$(CURDIR)/.release/etcdkit_packages.asc; fi
-	$(GO) run ./internal/gen/notices >.release/THIRD_PARTY_NOTICES.md
+	$(GO) run ./internal/tools/gen/notices >.release/THIRD_PARTY_NOTICES.md
 	$(GO) run ./cmd/etcdkit config example >.release/config.yaml
 	internal/tools/man-pages .release/man

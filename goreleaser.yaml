@@ -5,7 +5,7 @@ project_name: etcdkit
 before:
   hooks:
     - bash internal/tools/maintainer {{ .IsSnapshot }}
-    - go run ./internal/gen -check
+    - go run ./internal/tools/gen -check
     - make release-files
 
 builds:

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -75,7 +74,7 @@ func consistencyView(c content.Consistency) output.Result {
 				}
 				rows = append(rows, []string{m.Member, m.Endpoint, fmt.Sprintf("%08x", m.Hash), fmt.Sprint(m.Revision), compacted, m.Error})
 			}
-			order.Sort(rows, slices.Compare)
+			slices.SortStableFunc(rows, slices.Compare)
 			return []string{"member", "endpoint", "hash", "revision", "compact revision", "error"}, rows
 		},
 	}

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/utl"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
@@ -160,7 +160,7 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 	for _, m := range st.Members {
 		v.Members = append(v.Members, dbMember{output.ID(m.ID), m.Name, append([]string{}, m.PeerURLs...), append([]string{}, m.ClientURLs...), m.Learner})
 	}
-	order.Sort(v.Members, func(a, b dbMember) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(v.Members, func(a, b dbMember) int { return strings.Compare(a.Name, b.Name) })
 	for _, alarm := range st.Alarms {
 		v.Alarms = append(v.Alarms, alarm.Type+" of "+output.ID(alarm.MemberID))
 	}

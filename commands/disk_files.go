@@ -8,8 +8,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/disk/page"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/wholefile"
 )
 
 // old reads the report to compare with, nil if there is none.

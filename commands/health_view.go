@@ -11,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -25,7 +24,7 @@ func healthView(r health.Report, contextName string) output.Result {
 		return view
 	}
 	view.Table = func() ([]string, [][]string) {
-		members := order.Sorted(slices.Values(r.Members), func(a, b health.Member) int { return strings.Compare(a.Label(), b.Label()) })
+		members := slices.SortedStableFunc(slices.Values(r.Members), func(a, b health.Member) int { return strings.Compare(a.Label(), b.Label()) })
 		rows := make([][]string, len(members))
 		for i, m := range members {
 			rows[i] = []string{

@@ -13,7 +13,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/ctl"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -132,7 +131,7 @@ func mainCommandsFirst(page string) string {
 	groups := strings.Split(page, "\n\n")
 	for i, group := range groups {
 		lines := strings.Split(group, "\n")
-		order.Sort(lines[1:], func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+		slices.SortStableFunc(lines[1:], func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 		groups[i] = strings.Join(lines, "\n")
 	}
 	return strings.Join(groups, "\n\n")

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 )
@@ -148,7 +148,7 @@ func (d *kubeDiff) count() (counts []changeCount, err error) {
 	for key, n := range places {
 		counts = append(counts, changeCount{key[0], key[1], n.added, n.removed, n.changed})
 	}
-	order.Sort(counts, func(a, b changeCount) int {
+	slices.SortStableFunc(counts, func(a, b changeCount) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Namespace, b.Namespace))
 	})
 	return counts, err

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/columns"
@@ -72,7 +71,7 @@ func (s *sortedObjects) End() error {
 
 // flush passes on the objects that have arrived.
 func (s *sortedObjects) flush() error {
-	order.Sort(s.all, func(a, b sortedObject) int {
+	slices.SortStableFunc(s.all, func(a, b sortedObject) int {
 		return cmp.Or(cmp.Compare(a.resource, b.resource), cmp.Compare(a.value.number, b.value.number), strings.Compare(a.value.text, b.value.text))
 	})
 	for _, o := range s.all {

@@ -12,7 +12,6 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
@@ -231,7 +230,7 @@ func median(rounds []Round) Round {
 }
 
 func medianBy(rounds []Round, cost func(Round) float64) Round {
-	sorted := order.Sorted(slices.Values(rounds), func(a, b Round) int { return cmp.Compare(cost(a), cost(b)) })
+	sorted := slices.SortedStableFunc(slices.Values(rounds), func(a, b Round) int { return cmp.Compare(cost(a), cost(b)) })
 	return sorted[len(sorted)/2]
 }
 

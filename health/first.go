@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -170,7 +169,7 @@ func (j *judge) sameCluster() {
 		"if you have restored or reinstalled the cluster, start this command again"
 	first := j.facts.first
 	if members := j.facts.displaced(); members != nil && j.facts.Cluster.HasList() {
-		members = order.Sorted(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
+		members = slices.SortedStableFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.Label(), b.Label()) })
 		j.find(Critical, "", KindMembers, next,
 			"ANOTHER CLUSTER answers now: %s instead of %s, whose members were %s", j.facts.Cluster.IDHex, output.ID(first.id), Names(members))
 	} else if first != nil && first.fellTo > 0 {

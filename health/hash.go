@@ -9,7 +9,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -245,7 +244,9 @@ func hashOnce(ctx context.Context, members []HashSource, states []state) Hashes 
 			target = s.Revision
 		}
 	}
-	order.Sort(turns, func(a, b int) int { return order.TrueLast(states[a].Leads, states[b].Leads) })
+	leads := func(i int) bool { return states[i].Leads }
+	leaders := slices.DeleteFunc(slices.Clone(turns), func(i int) bool { return !leads(i) })
+	turns = append(slices.DeleteFunc(turns, leads), leaders...)
 	for _, i := range turns {
 		h, err := members[i].Hash(ctx, target)
 		h.Member, h.Endpoint, h.Revision = members[i].Member, members[i].Endpoint, target

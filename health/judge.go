@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -113,7 +112,7 @@ func Judge(facts Facts, opts Options) Report {
 
 // SortProblems puts the worst problems first.
 func SortProblems(problems []Problem) {
-	order.Sort(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
+	slices.SortStableFunc(problems, func(a, b Problem) int { return rank(a.Severity) - rank(b.Severity) })
 }
 
 func rank(s Severity) int { return slices.Index([]Severity{Critical, Warning, Info}, s) }

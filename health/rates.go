@@ -2,10 +2,9 @@ package health
 
 import (
 	"cmp"
+	"slices"
 
 	dto "github.com/prometheus/client_model/go"
-
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // ByLabel returns the sums of a counter or gauge for each value of a label.
@@ -63,6 +62,6 @@ func sum(a, b *dto.Histogram) *dto.Histogram {
 		bound, n := bucket.GetUpperBound(), bucket.GetCumulativeCount()+below[bucket.GetUpperBound()]
 		total.Bucket = append(total.Bucket, &dto.Bucket{UpperBound: &bound, CumulativeCount: &n})
 	}
-	order.Sort(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
+	slices.SortStableFunc(total.Bucket, func(x, y *dto.Bucket) int { return cmp.Compare(x.GetUpperBound(), y.GetUpperBound()) })
 	return total
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 var (
@@ -154,7 +153,7 @@ func (c *Catalog) Category(name string) (all []Resource) {
 			all = append(all, r)
 		}
 	}
-	order.Sort(all, func(a, b Resource) int {
+	slices.SortStableFunc(all, func(a, b Resource) int {
 		custom := cmp.Compare(strconv.FormatBool(a.Custom), strconv.FormatBool(b.Custom))
 		return cmp.Or(custom, cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
 	})

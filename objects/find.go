@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // UnknownResourceError is an [ErrUnknownResource] of a keyspace.
@@ -61,7 +60,7 @@ func resourcesOf(namespaced map[kube.GroupResource]bool) (all []Resource) {
 		}
 		all = append(all, found)
 	}
-	order.Sort(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
+	slices.SortStableFunc(all, func(a, b Resource) int { return cmp.Compare(a.GroupResource.String(), b.GroupResource.String()) })
 	return all
 }
 
@@ -81,7 +80,7 @@ func (r *Reader) Resources(ctx context.Context, skipped func(error)) ([]Resource
 			all = append(all, p)
 		}
 	}
-	order.Sort(all, func(a, b Resource) int {
+	slices.SortStableFunc(all, func(a, b Resource) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.GroupResource.Resource, b.GroupResource.Resource))
 	})
 	return all, err

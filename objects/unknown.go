@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/etcdkit/etcdkit/internal/kube/schema"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // maxGuesses bounds how deep messages are looked for in unknown bytes.
@@ -18,7 +17,7 @@ const maxGuesses = 20
 // unknownFields returns the fields that a message does not have, named after
 // their numbers. Several fields with one number become a list.
 func unknownFields(list []wireField, depth int) Fields {
-	order.Sort(list, func(a, b wireField) int { return int(a.number) - int(b.number) })
+	slices.SortStableFunc(list, func(a, b wireField) int { return int(a.number) - int(b.number) })
 	var out Fields
 	for len(list) > 0 {
 		n := 1

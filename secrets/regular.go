@@ -5,7 +5,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/etcdkit/etcdkit/internal/regular"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // OSFile is a File on disk.

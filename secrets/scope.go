@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // secretsResource returns the resource that every scan checks.
@@ -31,7 +30,7 @@ func newScope(prefixes []string, opts Options) *scope {
 	config := opts.Config
 	s := &scope{config: config, prefixes: slices.Clone(prefixes), all: opts.Detect}
 	// The longest first, because a prefix may be below another one.
-	order.Sort(s.prefixes, func(a, b string) int { return len(b) - len(a) })
+	slices.SortStableFunc(s.prefixes, func(a, b string) int { return len(b) - len(a) })
 	resources := []kube.GroupResource{secretsResource()}
 	if config != nil {
 		resources = append(resources, config.Resources()...)
@@ -58,7 +57,7 @@ func newScope(prefixes []string, opts Options) *scope {
 // outermost removes the directories that are inside another one, to avoid reading
 // keys twice.
 func outermost(dirs [][]byte) [][]byte {
-	order.Sort(dirs, bytes.Compare)
+	slices.SortStableFunc(dirs, bytes.Compare)
 	kept := dirs[:0]
 	for _, dir := range dirs {
 		if len(kept) == 0 || !bytes.HasPrefix(dir, kept[len(kept)-1]) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // tally counts versions and builds the report. It is not safe for concurrent use.
@@ -187,29 +186,29 @@ func (t *tally) finish(config *kube.EncryptionConfig) {
 	}
 	t.addCounts()
 	places, states := Places(), States()
-	order.Sort(r.Summary, func(a, b Count) int {
+	slices.SortStableFunc(r.Summary, func(a, b Count) int {
 		return cmp.Or(cmp.Compare(a.Resource, b.Resource), cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)),
 			cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Key, b.Key))
 	})
-	order.Sort(r.Findings, func(a, b Finding) int {
+	slices.SortStableFunc(r.Findings, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Index, b.Index))
 	})
-	order.Sort(r.Unopened, func(a, b Unopened) int {
+	slices.SortStableFunc(r.Unopened, func(a, b Unopened) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision))
 	})
-	order.Sort(r.Credentials, func(a, b Credential) int {
+	slices.SortStableFunc(r.Credentials, func(a, b Credential) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Rule, b.Rule))
 	})
-	order.Sort(r.Detected, func(a, b Detection) int {
+	slices.SortStableFunc(r.Detected, func(a, b Detection) int {
 		return cmp.Or(cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place)),
 			compareNatural(a.EtcdKey, b.EtcdKey), cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Index, b.Index))
 	})
-	order.Sort(r.Places, func(a, b Coverage) int {
+	slices.SortStableFunc(r.Places, func(a, b Coverage) int {
 		return cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place))
 	})
 	r.Keys = keyUse(r.Summary, config)

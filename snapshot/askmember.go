@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
@@ -107,7 +106,7 @@ func readableChanges(head []byte, latest int64) (all []*mvccpb.KeyValue) {
 	byRevision := func(a, b mvccdb.Record) int {
 		return cmp.Or(cmp.Compare(b.Rev.Main, a.Rev.Main), bytes.Compare(a.Key, b.Key))
 	}
-	order.Sort(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
+	slices.SortStableFunc(records, func(a, b mvccdb.Record) int { return cmp.Or(byRevision(a, b), cmp.Compare(b.Rev.Sub, a.Rev.Sub)) })
 	for _, r := range slices.CompactFunc(records, func(a, b mvccdb.Record) bool { return byRevision(a, b) == 0 }) {
 		if !r.Tombstone {
 			all = append(all, &mvccpb.KeyValue{

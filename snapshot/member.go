@@ -17,7 +17,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -108,7 +107,7 @@ func (s Source) candidates(ctx context.Context) (usable, failed []*candidate, er
 		err := fmt.Errorf("save snapshot: the endpoints belong to different clusters: %s", describeClusters(clusters))
 		return nil, nil, errors.Join(hint.With(err, "set --endpoints to members of one cluster"), closeAll(usable))
 	}
-	order.Sort(usable, compareCandidates)
+	slices.SortStableFunc(usable, compareCandidates)
 	return usable, failed, nil
 }
 
@@ -128,12 +127,12 @@ func describeClusters(clusters map[string]string) string {
 func compareCandidates(a, b *candidate) int {
 	leads := func(c *candidate) bool { return c.quorum && c.status.Leader == c.status.Header.GetMemberId() }
 	return cmp.Or(
-		order.TrueLast(b.quorum, a.quorum),
-		order.TrueLast(a.isCorrupt(), b.isCorrupt()),
-		order.TrueLast(a.status.IsLearner, b.status.IsLearner),
-		order.TrueLast(a.quorum && a.busy, b.quorum && b.busy),
-		order.TrueLast(a.avoided, b.avoided),
-		order.TrueLast(leads(a), leads(b)),
+		trueLast(b.quorum, a.quorum),
+		trueLast(a.isCorrupt(), b.isCorrupt()),
+		trueLast(a.status.IsLearner, b.status.IsLearner),
+		trueLast(a.quorum && a.busy, b.quorum && b.busy),
+		trueLast(a.avoided, b.avoided),
+		trueLast(leads(a), leads(b)),
 		cmp.Compare(b.revision, a.revision),
 		cmp.Compare(b.status.RaftAppliedIndex, a.status.RaftAppliedIndex),
 	)
@@ -275,3 +274,14 @@ func (e *MemberError) Error() string {
 }
 
 func (e *MemberError) Unwrap() error { return e.Err }
+
+// trueLast compares two conditions like cmp.Compare: false comes first.
+func trueLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -118,7 +117,7 @@ func ownFirst(m *pb.Member, members []*pb.Member, endpoints []string) []string {
 		}
 	}
 	all := slices.Concat(given, urls)
-	order.Sort(all, func(a, b string) int {
+	slices.SortStableFunc(all, func(a, b string) int {
 		return min(advertisers(members, a), 2) - min(advertisers(members, b), 2)
 	})
 	return all

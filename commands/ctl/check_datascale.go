@@ -19,7 +19,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/load"
+	"github.com/etcdkit/etcdkit/internal/etcd/load"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 

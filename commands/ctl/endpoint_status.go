@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -80,7 +79,7 @@ func statusFleet() app.Fleet {
 					output.ID(r.GetHeader().GetMemberId()),
 				})
 			}
-			order.Sort(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
+			slices.SortStableFunc(rows, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 			return rows, nil
 		},
 		Optional: []string{"id", "raft index", "version", "db size"},

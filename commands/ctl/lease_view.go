@@ -11,7 +11,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -131,7 +130,7 @@ type leaseDetail struct {
 
 // detailedLeases is leasesResult with the details of each lease.
 func detailedLeases(r *clientv3.LeaseLeasesResponse, leases []leaseDetail) result {
-	order.Sort(leases, func(a, b leaseDetail) int { return cmp.Or(cmp.Compare(a.TTL, b.TTL), cmp.Compare(a.ID, b.ID)) })
+	slices.SortStableFunc(leases, func(a, b leaseDetail) int { return cmp.Or(cmp.Compare(a.TTL, b.TTL), cmp.Compare(a.ID, b.ID)) })
 	return result{
 		json: struct {
 			*pb.ResponseHeader

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -12,7 +13,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -81,7 +81,7 @@ func (t *tree) memberListResult(r *pb.MemberListResponse) result {
 			})
 		}
 		if !t.upstream() {
-			order.Sort(rows, func(a, b []string) int { return strings.Compare(a[2], b[2]) })
+			slices.SortStableFunc(rows, func(a, b []string) int { return strings.Compare(a[2], b[2]) })
 		}
 		return []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, rows
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -119,8 +118,8 @@ func (d Data) shortened(words string) string {
 			names = append(names, m.Name)
 		}
 	}
-	order.Sort(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
-	const mostLabels = 4                                                // of a domain name
+	slices.SortStableFunc(names, func(a, b string) int { return len(b) - len(a) }) // one name can begin with another
+	const mostLabels = 4                                                           // of a domain name
 	for labels := 1; labels <= mostLabels; labels++ {
 		if r := shortNames(names, func(name string) string { return firstLabels(name, labels) }); r != nil {
 			return r.Replace(words)
@@ -169,7 +168,7 @@ func (d Data) byName() []int {
 	for i := range all {
 		all[i] = i
 	}
-	order.Sort(all, func(a, b int) int {
+	slices.SortStableFunc(all, func(a, b int) int {
 		return strings.Compare(d.Tick.Members[a].Label(), d.Tick.Members[b].Label())
 	})
 	return all

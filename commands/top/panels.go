@@ -12,7 +12,6 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -286,7 +285,7 @@ func (d Data) peerTrips(i int) (all []trip) {
 			all = append(all, trip{peer, *t.TotalP99Seconds, faint})
 		}
 	}
-	order.Sort(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
+	slices.SortStableFunc(all, func(a, b trip) int { return cmp.Compare(b.p99, a.p99) })
 	return all
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/live"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects/browse"
 )
@@ -125,7 +124,7 @@ func groupProblems(problems []health.Problem) (all []problemGroup) {
 		all[places[kind]] = append(all[places[kind]], p)
 	}
 	for _, g := range all {
-		order.Sort(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
+		slices.SortStableFunc(g, func(a, b health.Problem) int { return strings.Compare(a.Member, b.Member) })
 	}
 	return all
 }

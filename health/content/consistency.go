@@ -15,7 +15,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // ErrDiffers means that members hold different data.
@@ -219,7 +218,7 @@ func (c *Consistency) rank(suspects map[string]int64) {
 			c.Suspects = append(c.Suspects, Suspect{m.Label(), n, "replace it:" + health.ReplaceCommand(m)})
 		}
 	}
-	order.Sort(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
+	slices.SortStableFunc(c.Suspects, func(a, b Suspect) int { return int(b.Keys - a.Keys) })
 }
 
 // walker reads one member's live keys in order, a page at a time.

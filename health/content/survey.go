@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Usage is the space that the live keys of a cluster use.
@@ -107,7 +107,7 @@ func largest(uses map[string]*PrefixUse) []PrefixUse {
 	for _, use := range uses {
 		out = append(out, *use)
 	}
-	order.Sort(out, func(a, b PrefixUse) int {
+	slices.SortStableFunc(out, func(a, b PrefixUse) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Prefix, b.Prefix))
 	})
 	if len(out) <= surveyPrefixes {

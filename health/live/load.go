@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Load is what one member does. Rates are those since the last tick.
@@ -207,7 +206,7 @@ func (r rates) operations(begin health.Samples) []Operation {
 	if reads := r.last.Value("etcd_server_slow_read_indexes_total"); reads > 0 {
 		all = append(all, Operation{Name: "confirm a read", Slow: uint64(max(0, reads-begin.Value("etcd_server_slow_read_indexes_total")))})
 	}
-	order.Sort(all, func(a, b Operation) int {
+	slices.SortStableFunc(all, func(a, b Operation) int {
 		return cmp.Or(cmp.Compare(b.Slow, a.Slow), cmp.Compare(a.Name, b.Name)) // not by latency: rows would jump
 	})
 	return all

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 const (
@@ -55,7 +54,7 @@ func (m *Monitor) steady(r *health.Report) {
 	}
 	r.Problems = append(r.Problems, m.recent(known, r.Time)...)
 	severities := []health.Severity{health.Critical, health.Warning, health.Info}
-	order.Sort(r.Problems, func(a, b health.Problem) int {
+	slices.SortStableFunc(r.Problems, func(a, b health.Problem) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
 	warns := slices.ContainsFunc(r.Problems, func(p health.Problem) bool { return p.Severity == health.Warning })

@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -34,7 +33,7 @@ func Successors(facts health.Facts, leader uint64) []health.Member {
 		}
 	}
 	const near = 100 // a smaller difference in applied entries does not matter
-	order.Sort(out, func(a, b health.Member) int {
+	slices.SortStableFunc(out, func(a, b health.Member) int {
 		if d := cmp.Compare(b.Status.Applied/near, a.Status.Applied/near); d != 0 {
 			return d
 		}

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // strictDecoder is viper's decoder of the configuration file. It fills in file and
@@ -165,7 +165,7 @@ func mapping(node *yaml.Node, what string) ([]field, error) {
 		}
 		fields = append(fields, field{name, &value})
 	}
-	order.Sort(fields, func(a, b field) int {
+	slices.SortStableFunc(fields, func(a, b field) int {
 		return cmp.Or(cmp.Compare(a.line(), b.line()), cmp.Compare(a.value.Column, b.value.Column), strings.Compare(a.name, b.name))
 	})
 	return fields, nil

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/regular"
 )
 
 // CheckFiles returns an error if a certificate file cannot be read or used.

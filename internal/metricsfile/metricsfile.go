@@ -20,9 +20,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/etcdkit/etcdkit/internal/order"
-	"github.com/etcdkit/etcdkit/internal/regular"
-	"github.com/etcdkit/etcdkit/internal/wholefile"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 )
 
 // Gauge is a metric with one or more samples.
@@ -57,7 +56,7 @@ func Write(path string, gauges []Gauge, keep ...string) error {
 	for _, g := range gauges {
 		families = append(families, g.family())
 	}
-	order.Sort(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	slices.SortStableFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	var text bytes.Buffer
 	for _, f := range families {
 		if _, err := expfmt.MetricFamilyToText(&text, f); err != nil {

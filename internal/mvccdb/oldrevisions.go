@@ -4,7 +4,7 @@ import (
 	"errors"
 	"iter"
 
-	"github.com/etcdkit/etcdkit/internal/chunked"
+	"github.com/etcdkit/etcdkit/internal/mvccdb/chunked"
 )
 
 // oldRevisions contains what the hash needs of the revisions up to the compact revision.

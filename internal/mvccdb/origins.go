@@ -5,10 +5,9 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Limits of the search for the oldest keys.
@@ -83,7 +82,7 @@ func (t *originTable) add(rec *Record, page uint64) {
 }
 
 func (t *originTable) sort() {
-	order.Sort(t.records, func(a, b originRecord) int {
+	slices.SortStableFunc(t.records, func(a, b originRecord) int {
 		return cmp.Or(cmp.Compare(a.CreateRevision, b.CreateRevision), bytes.Compare(a.Key, b.Key), cmp.Compare(b.ModRevision, a.ModRevision), cmp.Compare(b.Version, a.Version), cmp.Compare(a.page, b.page))
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"os"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 )
 
 // File is a temporary file with mode 0600. If the system supports it, the file has no

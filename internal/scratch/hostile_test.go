@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 )
 
 // What is not certainly the caller's own dead folder is left alone and told of,

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 

@@ -12,12 +12,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
-	"github.com/etcdkit/etcdkit/internal/regular"
 )
 
 // partSuffix marks a file that is still being written. Its name is a dot, the
@@ -127,7 +127,7 @@ func (f *Folder) ListAfter(ctx context.Context, prefix, after string) ([]Object,
 			objects = append(objects, Object{Key: key, Size: info.Size(), Modified: arrival(info)})
 		}
 	})
-	order.Sort(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(objects, func(a, b Object) int { return strings.Compare(a.Key, b.Key) })
 	return objects, err
 }
 

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
-	"github.com/etcdkit/etcdkit/internal/wholefile"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 )
 
 // place is where the file of a key is: its name in an open folder. It is reached

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/order"
 )
 
 // Limits of S3 and of this program's memory.
@@ -250,7 +250,7 @@ func (u *upload) put(ctx context.Context, number int, body []byte) error {
 // complete joins the parts. If the response to the first attempt was lost, the
 // upload no longer exists, but the object does.
 func (u *upload) complete(ctx context.Context, size int64) error {
-	order.Sort(u.parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
+	slices.SortStableFunc(u.parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
 	put := minio.PutObjectOptions{}
 	if u.sse != nil && u.sse.Type() == encrypt.SSEC {
 		put.ServerSideEncryption = u.sse

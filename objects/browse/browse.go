@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/columns"
@@ -110,7 +109,7 @@ func Groups(ctx context.Context, r *objects.Reader) (*List, error) {
 		return nil, fmt.Errorf("count the keys: %w", err)
 	}
 	list.Columns = []Column{{Title: "name"}, {Title: "keys", Number: true}, {"writes", true, 1}, {"last revision", true, 2}}
-	for _, name := range order.Sorted(maps.Keys(sums), func(a, b string) int { return cmp.Or(cmp.Compare(sums[b].keys, sums[a].keys), cmp.Compare(a, b)) }) {
+	for _, name := range slices.SortedStableFunc(maps.Keys(sums), func(a, b string) int { return cmp.Or(cmp.Compare(sums[b].keys, sums[a].keys), cmp.Compare(a, b)) }) {
 		s := sums[name]
 		list.Rows = append(list.Rows, Row{Name: name, Cells: []Cell{{Text: name}, number(s.keys), number(s.writes), number(s.revision)}})
 	}
@@ -223,7 +222,7 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		l.preferWide(table)
 	}
 	if seen := slices.IndexFunc(l.Columns, func(c Column) bool { return c.Title == "last seen" }); seen >= 0 {
-		order.Sort(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
+		slices.SortStableFunc(l.Rows, func(a, b Row) int { return cmp.Compare(a.Cells[seen].Value, b.Cells[seen].Value) })
 	}
 	return err
 }

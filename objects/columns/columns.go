@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
 )
@@ -85,7 +84,7 @@ func (t *Table) Optional() (titles []string) {
 		}
 	}
 	lastToGo := []string{"capacity", "claim", "port(s)", "age", "restarts", "ready"}
-	order.Sort(titles, func(a, b string) int { return slices.Index(lastToGo, a) - slices.Index(lastToGo, b) })
+	slices.SortStableFunc(titles, func(a, b string) int { return slices.Index(lastToGo, a) - slices.Index(lastToGo, b) })
 	return titles
 }
 

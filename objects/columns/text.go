@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -84,7 +83,7 @@ func SelectorText(selector objects.Fields) string {
 		}
 		rules = append(rules, rule{label, text})
 	}
-	order.Sort(rules, func(a, b rule) int { return strings.Compare(a.label, b.label) })
+	slices.SortStableFunc(rules, func(a, b rule) int { return strings.Compare(a.label, b.label) })
 	texts := make([]string, len(rules))
 	for i, r := range rules {
 		texts[i] = r.text

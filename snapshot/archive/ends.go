@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -53,7 +52,7 @@ func Beyond(ctx context.Context, repo store.Store, clusterID string, objects []s
 func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, revision int64) (ends []*Manifest, unread []error) {
 	l, found := &Log{Repository: repo, ClusterID: clusterID}, map[string]bool{}
 	spans := slices.DeleteFunc(spansOf(clusterID, objects), func(s *span) bool { return !s.listed || s.last <= revision })
-	order.Sort(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
+	slices.SortStableFunc(spans, func(a, b *span) int { return cmp.Compare(b.last, a.last) })
 	for _, s := range spans {
 		if found[s.tag] {
 			continue

@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -108,7 +107,7 @@ type linker struct {
 }
 
 func newLinker(all []*Manifest, bad []unreadable, after, upTo int64) *linker {
-	order.Sort(all, func(a, b *Manifest) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Name, b.Name)) })
+	slices.SortStableFunc(all, func(a, b *Manifest) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Name, b.Name)) })
 	// A segment can also be in a pack.
 	all = slices.CompactFunc(all, func(a, b *Manifest) bool { return a.Name == b.Name && a.StoredSHA256 == b.StoredSHA256 })
 	k := &linker{all: all, bad: bad, after: after, upTo: upTo, continued: make(map[string]bool)}
@@ -144,10 +143,10 @@ func (k *linker) follow() error {
 // later run, because it has the keys of the present base; then one that another segment continues; then the one that reaches further.
 func (k *linker) compare(a, b *Manifest) int {
 	return cmp.Or(
-		order.TrueLast(k.joins(a) == nil, k.joins(b) == nil),
-		order.TrueLast(!k.withoutData[a.Name], !k.withoutData[b.Name]),
+		trueLast(k.joins(a) == nil, k.joins(b) == nil),
+		trueLast(!k.withoutData[a.Name], !k.withoutData[b.Name]),
 		cmp.Compare(a.Writer.Epoch, b.Writer.Epoch),
-		order.TrueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
+		trueLast(k.continued[a.StoredSHA256], k.continued[b.StoredSHA256]),
 		cmp.Compare(a.Last, b.Last),
 		cmp.Compare(a.Name, b.Name),
 	)
@@ -270,4 +269,15 @@ func (l *Log) hashes(ctx context.Context, m *Manifest, first, last int64) (map[i
 		return nil
 	})
 	return sums, err
+}
+
+// trueLast compares two conditions like cmp.Compare: false comes first.
+func trueLast(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
 }

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -69,7 +68,7 @@ func spansOf(clusterID string, objects []store.Object) []*span {
 	for _, s := range found {
 		all = append(all, s)
 	}
-	order.Sort(all, func(a, b *span) int {
+	slices.SortStableFunc(all, func(a, b *span) int {
 		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.last, b.last), cmp.Compare(a.key(), b.key()))
 	})
 	return all

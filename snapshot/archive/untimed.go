@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -46,7 +45,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 			timed = append(timed, [2]Mark{at, at})
 		}
 	}
-	order.Sort(timed, func(a, b [2]Mark) int { return a[0].To.Compare(b[0].To) })
+	slices.SortStableFunc(timed, func(a, b [2]Mark) int { return a[0].To.Compare(b[0].To) })
 	w.Untimed = nil
 	for i := 1; i < len(timed); i++ {
 		before, next := timed[i-1][1], timed[i][0]

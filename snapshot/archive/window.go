@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
@@ -199,7 +198,7 @@ func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) 
 		}
 		all = append(all, some...)
 	}
-	order.Sort(all, func(a, b Window) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.First, b.First)) })
+	slices.SortStableFunc(all, func(a, b Window) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.First, b.First)) })
 	for i := 1; i < len(all); i++ {
 		all[i].GapSeconds = max(0, all[i].From.Sub(all[i-1].To).Seconds())
 		if !slices.ContainsFunc(all[:i], func(w Window) bool { return w.Lineage == all[i].Lineage }) {
@@ -244,7 +243,7 @@ func stretchesOf(parts []part) (all []*stretch) {
 // restored.
 func (f *windowFinder) windowsOf(ctx context.Context, lineage string, log []*stretch) (all []Window, err error) {
 	bases := slices.DeleteFunc(slices.Clone(f.bases), func(b Base) bool { return b.Lineage != lineage })
-	order.Sort(bases, func(a, b Base) int { return cmp.Compare(a.Revision, b.Revision) })
+	slices.SortStableFunc(bases, func(a, b Base) int { return cmp.Compare(a.Revision, b.Revision) })
 	var used [][]*stretch // by each window
 	for _, b := range bases {
 		i := slices.IndexFunc(log, func(s *stretch) bool { return s.first <= b.Revision+1 && b.Revision < s.last })

@@ -14,8 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/dirfd"
-	"github.com/etcdkit/etcdkit/internal/order"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -168,7 +167,7 @@ func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Mani
 		return nil, nil
 	}
 	objects, err := o.spool.List(ctx, archive.Folder(cluster))
-	order.Sort(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
+	slices.SortStableFunc(objects, func(a, b store.Object) int { return b.Modified.Compare(a.Modified) })
 	for _, object := range objects {
 		if !strings.HasSuffix(object.Key, manifestSuffix) {
 			continue

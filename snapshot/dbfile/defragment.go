@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/freespace"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/owner"

@@ -17,7 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/regular"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // frameHeader is the size in bytes of the field before each record that

@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -45,7 +44,7 @@ func (f *routeFinder) spareBase(r *route) *Backup {
 // newestFirst sorts backups by revision and then by time. A log that begins at a revision belongs to its last backup.
 func newestFirst(all []*Backup) []*Backup {
 	all = slices.Clone(all)
-	order.Sort(all, func(a, b *Backup) int {
+	slices.SortStableFunc(all, func(a, b *Backup) int {
 		return cmp.Or(cmp.Compare(b.LatestRevision(), a.LatestRevision()), b.Order().Compare(a.Order()))
 	})
 	return all

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/etcdkit/etcdkit/internal/wholefile"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 )
 
 // ParseIdentities parses age identities.

@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
@@ -86,7 +85,7 @@ func NewListing(repo store.Store, objects []store.Object) *Listing {
 
 // sortByName sorts by the time in the name, oldest first.
 func sortByName(named []Object) {
-	order.Sort(named, func(a, b Object) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Base, b.Base)) })
+	slices.SortStableFunc(named, func(a, b Object) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Base, b.Base)) })
 }
 
 // Of returns the part of the listing that belongs to one cluster; "" means all clusters.
@@ -224,7 +223,7 @@ func (l *Listing) batchStart(end, batch int) int {
 // SortByAge sorts backups, the newest last. It is the only function that decides which
 // backup is the newest.
 func SortByAge(all []*Backup) {
-	order.Sort(all, func(a, b *Backup) int {
+	slices.SortStableFunc(all, func(a, b *Backup) int {
 		return cmp.Or(a.Order().Compare(b.Order()), a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Name, b.Name))
 	})
 }

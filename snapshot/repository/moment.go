@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -369,6 +368,6 @@ func (f *routeFinder) bases() (bases []*Backup) {
 			bases = append(bases, b)
 		}
 	}
-	order.Sort(bases, func(a, b *Backup) int { return cmp.Compare(b.LatestRevision(), a.LatestRevision()) })
+	slices.SortStableFunc(bases, func(a, b *Backup) int { return cmp.Compare(b.LatestRevision(), a.LatestRevision()) })
 	return bases
 }

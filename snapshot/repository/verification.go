@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/internal/store"
 )
@@ -84,7 +83,7 @@ func (v *Verification) faultDepth() int { return v.Level.depth() + 1 }
 // the deepest good verification counts, and the newest of those.
 func standing(all []*Verification) *Verification {
 	all = slices.Clone(all)
-	order.Sort(all, func(a, b *Verification) int {
+	slices.SortStableFunc(all, func(a, b *Verification) int {
 		// If two have the same time, the bad one counts.
 		switch {
 		case !a.At.Equal(b.At) || (a.Result == ResultBad) == (b.Result == ResultBad):

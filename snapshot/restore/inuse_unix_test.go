@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdkit/etcdkit/internal/regular"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 )
 
 // A pipe in the place of the database is refused at once, without waiting for a

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/order"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -130,7 +129,7 @@ func (c *cleaner) find(ctx context.Context) error {
 			c.consider(ctx, name, Leftover{Key: lone.Key, Since: lone.Modified})
 		}
 	}
-	order.Sort(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortStableFunc(c.found, func(a, b Leftover) int { return strings.Compare(a.Key, b.Key) })
 	return nil
 }
 

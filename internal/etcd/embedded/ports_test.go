@@ -1,0 +1,24 @@
+package embedded_test
+
+import (
+	"net"
+	"path/filepath"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+)
+
+// A drill with --scratch must work in a container that has no folder for temporary files.
+func TestAPortNeedsNoTemporaryFolder(t *testing.T) {
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	port, err := embedded.ReservePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Release()
+	l, err := net.Listen("tcp", port.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Close()
+}
