@@ -7,6 +7,11 @@ SHELL := bash
 PKG ?= ./...
 GO ?= go
 
+# The program, the tests, the tools and upstream's programs are all compiled in the same
+# way, so that they share Go's build cache.
+export CGO_ENABLED := 0
+export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath
+
 LINT = $(GO) tool -modfile=internal/tools/golangci-lint.mod golangci-lint
 ACTIONLINT = $(GO) tool -modfile=internal/tools/actionlint.mod actionlint
 VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git rev-parse --short HEAD 2>/dev/null))
@@ -15,9 +20,13 @@ VERSION ?= $(shell git describe --tags --dirty 2>/dev/null || echo devel-$$(git 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+MODULE = github.com/etcdkit/etcdkit
+PROGRAM = bin/etcdkit
+
+# Without paths and the history, the same source gives the same bytes. goreleaser.yaml has the same flags.
 .PHONY: build
 build: ## build bin/etcdkit, one static binary
-	GO='$(GO)' VERSION='$(VERSION)' internal/tools/gobuild -o bin/etcdkit ./cmd/etcdkit
+	$(GO) build -trimpath -buildvcs=false -ldflags '-s -w -X $(MODULE)/internal/version.stamped=$(VERSION)' -o '$(PROGRAM)' ./cmd/etcdkit
 
 # PREFIX is where make install puts the files. DESTDIR is for packagers.
 PREFIX ?= /usr/local
@@ -42,19 +51,30 @@ picture: reference ## draw docs/top.svg from a running cluster
 reference: ## build the upstream programs that tests compare with
 	@$(GO) run ./internal/testing/reference/build >/dev/null
 
-# Without debug information, the test programs are linked faster. Several packages run at the
-# same time, because many tests wait for servers.
+# Most tests wait for servers, so more of them run at the same time than there are processors.
+# Without debug information, the test programs are linked faster. make lint runs vet.
+TEST = $(GO) test -vet=off -ldflags=-w -p 3 -parallel 6
+
+# Tests whose names begin with TestLong are the second tier: repetitions and older versions of etcd.
+LONG = ^TestLong
+WITH_LONG_TESTS = $(filter $(shell $(GO) list $(PKG)),$(patsubst ./%/,$(MODULE)/%,$(dir \
+	$(shell grep -rl --include='*_test.go' '^func TestLong' .))))
+
 .PHONY: test
-test: reference ## run all tests
-	$(GO) test -timeout 30m -ldflags=-w -p 4 $(PKG)
+test: reference ## run the first tier of tests, which covers every command
+	$(TEST) -timeout 30m -skip '$(LONG)' $(PKG)
+
+.PHONY: test-long
+test-long: reference ## run the second tier of tests: repetitions and older versions of etcd
+	$(if $(WITH_LONG_TESTS),$(TEST) -timeout 30m -run '$(LONG)' $(sort $(WITH_LONG_TESTS)))
 
 .PHONY: test-full
-test-full: reference ## run all tests, including long ones and those that need other programs
+test-full: reference ## run both tiers, and the tests that take many minutes or need other programs
 	$(GO) test -timeout 90m -tags full $(PKG)
 
 .PHONY: test-race
-test-race: reference ## run all tests under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -timeout 45m -ldflags=-w -p 4 -vet=off -race $(RACEFLAGS) $(PKG)
+test-race: reference ## run both tiers under the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race $(RACEFLAGS) $(PKG)
 
 # Packages in which goroutines share data, for the race step of CI. The excluded ones start no
 # goroutines, or mostly run other processes.
@@ -66,14 +86,14 @@ SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/..
 REPETITIVE = EveryBitFlip|^Test(DamageThatChangesWhatEtcdReadsIsFound|DecompressionStopsAtTheSizeInTheManifest|KilledRuns|MemoryForEachKey|ModelOfBrokenClusters|NothingStaysBehind|TheTokenDependsOnTheLog)
 
 .PHONY: test-race-sharing
-test-race-sharing: ## run test-race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(REPETITIVE)"'
+test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)|$(REPETITIVE)"'
 
 # RUNS is how often test-stress runs the tests.
 RUNS ?= 5
 
 .PHONY: test-stress
-test-stress: reference ## run all tests RUNS times under CPU and disk load (takes hours)
+test-stress: reference ## run both tiers RUNS times under CPU and disk load (takes hours)
 	$(GO) build -o bin/stress ./internal/testing/stress
 	bin/stress -runs $(RUNS) -cpu 8 -within 2h -- $(GO) test -count=1 -timeout 60m $(PKG)
 
@@ -130,9 +150,9 @@ gen-check: ## fail if generated docs or completions are out of date
 
 .PHONY: cross
 cross: ## vet and build for other operating systems
-	GOOS=darwin CGO_ENABLED=0 $(GO) vet ./...
-	GOOS=windows CGO_ENABLED=0 $(GO) vet ./...
-	GOOS=linux GOARCH=s390x CGO_ENABLED=0 $(GO) build -trimpath -o /dev/null ./cmd/etcdkit
+	GOOS=darwin $(GO) vet ./...
+	GOOS=windows $(GO) vet ./...
+	GOOS=linux GOARCH=s390x $(GO) build -o /dev/null ./cmd/etcdkit
 
 .PHONY: vuln
 vuln: ## check the dependencies for known vulnerabilities

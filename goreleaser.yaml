@@ -11,10 +11,9 @@ before:
 builds:
   - id: etcdkit
     main: ./cmd/etcdkit
-    tool: bash
-    command: internal/tools/gobuild # has all flags
-    ldflags: [""]
-    env: ["VERSION=v{{ .Version }}"]
+    flags: [-trimpath, -buildvcs=false] # as in the Makefile
+    ldflags: ["-s -w -X github.com/etcdkit/etcdkit/internal/version.stamped=v{{ .Version }}"]
+    env: [CGO_ENABLED=0]
     mod_timestamp: "{{ .CommitTimestamp }}" # the same source gives the same bytes
     targets:
       - linux_amd64

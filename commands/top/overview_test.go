@@ -192,7 +192,7 @@ func TestOnlyAnUrgentProblemTakesTheSelection(t *testing.T) {
 	}
 }
 
-func TestLongNamesThatDifferInTheirMiddleStayApart(t *testing.T) {
+func TestWideNamesThatDifferInTheirMiddleStayApart(t *testing.T) {
 	t.Parallel()
 	d := cluster()
 	for i := range d.Tick.Members {

@@ -35,7 +35,7 @@ func TestOneCharacterCannotBlockASlowLink(t *testing.T) {
 	}
 }
 
-func TestLongNamesLeaveRoomForTheProblem(t *testing.T) {
+func TestWideNamesLeaveRoomForTheProblem(t *testing.T) {
 	t.Parallel()
 	const domain = ".c.my-company-production-4711.eu-central-1.compute.internal"
 	d := cluster()

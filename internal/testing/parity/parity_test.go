@@ -36,7 +36,7 @@ func run(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	candidate = filepath.Join(dir, "etcdkit")
-	build := exec.CommandContext(context.Background(), "go", "build", "-o", candidate, "github.com/etcdkit/etcdkit/cmd/etcdkit")
+	build := exec.CommandContext(context.Background(), "go", "build", "-trimpath", "-ldflags=-s -w", "-o", candidate, "github.com/etcdkit/etcdkit/cmd/etcdkit")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as it is released
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "build the candidate: %v\n%s", err, out)

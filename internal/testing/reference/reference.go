@@ -197,9 +197,10 @@ func (f moduleFiles) build(ctx context.Context, p Program, dir string, step func
 	if err := os.WriteFile(filepath.Join(tmp, "go.sum"), f.sum, 0o644); err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-v", "-mod=readonly", "-buildvcs=false", "-ldflags=-s -w", "-o", p.Name(), pkg)
+	cmd := exec.CommandContext(ctx, "go", "build", "-v", "-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", p.Name(), pkg)
 	cmd.Dir = tmp
-	// Nothing of the caller's build may reach this one, but where modules come from.
+	// Nothing of the caller's build may reach this one, but where modules come from. With the
+	// settings of the Makefile, packages that etcdkit also uses are compiled only once.
 	cmd.Env = append(os.Environ(), "GOFLAGS=", "GOWORK=off", "CGO_ENABLED=0", "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	out := &lines{each: step}
 	cmd.Stdout, cmd.Stderr = out, out
