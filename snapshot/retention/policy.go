@@ -18,7 +18,7 @@ type Policy struct {
 
 	Within   time.Duration // keep all backups newer than this
 	Log      time.Duration // keep the log for this long, and the backups with which it begins
-	MaxSize  int64         // maximum total size of the kept backups in bytes; the oldest are deleted first
+	MaxSize  int64         // maximum total size of the kept backups in bytes; the oldest are deleted first. A limit below the size of the newest good backup deletes nothing
 	ByMember bool          // apply the rules to the backups of each member separately
 }
 
@@ -52,6 +52,7 @@ type Decision struct {
 	newest  bool            // protected, also from MaxSize
 	keptBy  map[string]bool // names of the rules that keep it
 	counted bool            // a rule counts it
+	tooBig  bool            // it is the newest good backup, and exceeds MaxSize by itself
 }
 
 func (d *Decision) keep(reason string) {
@@ -172,6 +173,7 @@ func (p Policy) protectNewest(decisions []*Decision) {
 	}
 	if newest != nil {
 		newest.newest = true
+		newest.tooBig = p.MaxSize > 0 && newest.Backup.StoredBytes > p.MaxSize
 		newest.keep("newest good backup")
 	}
 	protect(decisions, "newest backup with checked content", (*repository.Backup).Proven)
@@ -236,6 +238,14 @@ func (p Policy) limitSize(decisions []*Decision) {
 	if p.MaxSize <= 0 {
 		return
 	}
+	if slices.ContainsFunc(decisions, func(d *Decision) bool { return d.tooBig }) { // "50" was meant as 50 GB
+		for _, d := range decisions {
+			if !d.Keep && p.onlySize() {
+				d.keep("--max-size is smaller than one backup, so it deletes nothing")
+			}
+		}
+		return
+	}
 	var total [3]int64 // by minimum rank
 	protected := true
 	for _, d := range slices.Backward(decisions) {
@@ -257,6 +267,16 @@ func (p Policy) limitSize(decisions []*Decision) {
 			protected = false
 		}
 	}
+}
+
+// sizeNotes returns a warning if MaxSize was ignored, because it is smaller than one backup.
+func (p Policy) sizeNotes(decisions []*Decision) []string {
+	i := slices.IndexFunc(decisions, func(d *Decision) bool { return d.tooBig })
+	if i < 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("--max-size is %s, less than one backup (%s), so it deletes nothing; add the missing unit, as in 50GiB, or raise the limit",
+		output.Bytes(p.MaxSize), output.Bytes(decisions[i].Backup.StoredBytes))}
 }
 
 // onlySize reports whether MaxSize is the only rule. Then every backup that fits is kept.

@@ -124,6 +124,7 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 		}
 		found = found || d.found || upTo > 0
 		p.Decisions = append(p.Decisions, d.decisions...)
+		p.Notes = append(p.Notes, opts.sizeNotes(d.decisions)...)
 		plans = append(plans, logPlan{d, cluster, upTo})
 		silent[cluster] = checkSilence(cluster, d.Times(opts.Own), now, shortSilence)
 	}

@@ -84,10 +84,11 @@ func checkPrunes(t *testing.T, cases map[string]pruneCase) {
 // confirms what is wrong with them.
 func TestWhatPruningDeletes(t *testing.T) {
 	checkPrunes(t, map[string]pruneCase{
-		"by number":                        {Policy{Last: 2}, nil, "6h 5h 4h 3h", nil, ""},
-		"by size, as the listing shows it": {Policy{MaxSize: 300}, nil, "6h 5h 4h", nil, "exceeds --max-size"},
-		"by size, without reading them":    {Policy{MaxSize: 400}, nil, "6h 5h", nil, "exceeds --max-size"},
-		"nothing in a dry run":             {Policy{Last: 2}, func(_ *repositorytest.Memory, _ []*repository.Manifest, o *PruneOptions) { o.DryRun = true }, "", nil, "not kept by any rule"},
+		"by number":                             {Policy{Last: 2}, nil, "6h 5h 4h 3h", nil, ""},
+		"by size, as the listing shows it":      {Policy{MaxSize: 300}, nil, "6h 5h 4h", nil, "exceeds --max-size"},
+		"by size, without reading them":         {Policy{MaxSize: 400}, nil, "6h 5h", nil, "exceeds --max-size"},
+		"nothing by a size that lacks its unit": {Policy{MaxSize: 50}, nil, "", nil, "add the missing unit"},
+		"nothing in a dry run":                  {Policy{Last: 2}, func(_ *repositorytest.Memory, _ []*repository.Manifest, o *PruneOptions) { o.DryRun = true }, "", nil, "not kept by any rule"},
 		"a backup is the newest although its clock was behind": {Policy{Last: 2}, func(_ *repositorytest.Memory, b []*repository.Manifest, _ *PruneOptions) {
 			b[0].Ordered = time.Now()
 		}, "5h 4h 3h 2h", nil, ""},
