@@ -102,10 +102,25 @@ linters:
           files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/objects, desc: "domain packages do not import each other: commands combine them" }]
         internal:
-          files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/tools/gen/**", "!$test"]
+          files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/clitest/**", "!$test"]
           deny:
             - { pkg: github.com/spf13, desc: "below commands, only internal/config may use flags and configuration files" }
             - { pkg: github.com/etcdkit/etcdkit/commands, desc: "commands import internal packages, never the reverse" }
+        # The families of commands build on these packages.
+        shared:
+          files:
+            - "${base-path}/commands/internal/{flagvalue,stream,sources,histories}/**"
+            - "!$test"
+          deny:
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/backup, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/cluster, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/config, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/db, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/disk, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/kube, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/playground, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/secrets, desc: "families import what they share, never the reverse" }
+            - { pkg: github.com/etcdkit/etcdkit/commands/internal/top, desc: "families import what they share, never the reverse" }
         program:
           files: ["${base-path}/cmd/**", "${base-path}/commands/**", "${base-path}/completions/**", "!$test"]
           deny:

@@ -45,7 +45,7 @@ demo: build ## watch etcdkit at work on a temporary cluster that loses members a
 
 .PHONY: picture
 picture: reference ## draw docs/top.svg from a running cluster
-	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands
+	$(GO) test -count=1 -tags picture -run TestDrawThePictureOfTop -timeout 10m ./commands/internal/top
 
 .PHONY: reference
 reference: ## build the upstream programs that tests compare with

@@ -16,7 +16,7 @@ func TestNarrowTablesKeepWhatPeopleComeFor(t *testing.T) {
 	t.Parallel()
 	lists := regexp.MustCompile(`(?s)[oO]ptional\w*(?:\(\) \[\]string \{\s*return|:| :?=)\s*\[\]string\{([^}]*)\}`)
 	// Here, the member is only the name inside a data directory, and the key is that of an encryption. A backup keeps its ID.
-	permitted := []string{"db_rank.go: member", "secrets_view.go: KEY", "snapshot_list.go: name"}
+	permitted := []string{"internal/db/rank.go: member", "internal/secrets/view.go: KEY", "internal/backup/list.go: name"}
 	found := 0
 	err := filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -26,7 +26,7 @@ func TestNarrowTablesKeepWhatPeopleComeFor(t *testing.T) {
 		for _, list := range lists.FindAllStringSubmatch(string(source), -1) {
 			found++
 			for _, title := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(list[1], -1) {
-				if slices.Contains([]string{"name", "key", "member", "state", "status", "age", "verified", "result", "action", "reason"}, strings.ToLower(title[1])) && !slices.Contains(permitted, path+": "+title[1]) {
+				if slices.Contains([]string{"name", "key", "member", "state", "status", "age", "verified", "result", "action", "reason"}, strings.ToLower(title[1])) && !slices.Contains(permitted, filepath.ToSlash(path)+": "+title[1]) {
 					t.Errorf("%s: a narrow terminal omits the column %q", path, title[1])
 				}
 			}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/config"
 	"github.com/etcdkit/etcdkit/completions"
 )
 
@@ -220,7 +221,7 @@ func offerContexts(_ context.Context, p *prompt) (names []string) {
 	if p.Global.File == nil {
 		return nil
 	}
-	for _, c := range contextViews(p.Global.File, p.Global.SelectedContext()) {
+	for _, c := range config.ContextViews(p.Global.File, p.Global.SelectedContext()) {
 		names = append(names, c.Name+"\t"+map[bool]string{true: "current: "}[c.Current]+strings.Join(c.Endpoints, ", "))
 	}
 	return names

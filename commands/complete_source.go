@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -205,7 +206,7 @@ func momentsOf(ctx context.Context, l *repository.Listing) (revisions, times []s
 
 func offerBackups(ctx context.Context, p *prompt) []string {
 	p.directive |= cobra.ShellCompDirectiveKeepOrder
-	if p.configured && p.cmd.Name() == "delete" && lacksRepository(p.App, p.firstArgument()) {
+	if p.configured && p.cmd.Name() == "delete" && sources.LacksRepository(p.App, p.firstArgument()) {
 		return exceptWords(p.defaultBackups(ctx), p.args)
 	}
 	return backupIDs(p.listing(ctx, p.firstArgument()), p.typed)
@@ -254,7 +255,7 @@ func (p *prompt) listing(ctx context.Context, location string) *repository.Listi
 		return &repository.Listing{}
 	}
 	cluster := p.flag("cluster-id")
-	if repo, err := p.readingFlags().places(ctx, p.App, location, &cluster); err == nil {
+	if repo, err := p.readingFlags().Places(ctx, p.App, location, &cluster); err == nil {
 		if l, err := repository.ReadListing(ctx, repo, cluster); err == nil {
 			return l
 		}
@@ -274,10 +275,10 @@ func hasClusterFolder(dir string) bool {
 }
 
 // readingFlags returns the flags of the command line that are needed to list a source.
-func (p *prompt) readingFlags() *kubeFlags {
-	f, holder := &kubeFlags{}, &cobra.Command{}
-	f.bind(holder, false)
-	f.ignoreLog = true // rebuilding a state is too slow for a prompt
+func (p *prompt) readingFlags() *sources.KubeFlags {
+	f, holder := &sources.KubeFlags{}, &cobra.Command{}
+	f.Bind(holder, false)
+	f.IgnoreLog = true // rebuilding a state is too slow for a prompt
 	holder.Flags().VisitAll(func(flag *pflag.Flag) {
 		if value := p.flag(flag.Name); value != "" && value != flag.DefValue && flag.Name != "encryption-config" { // names are not encrypted
 			_ = holder.Flags().Set(flag.Name, value) // the command's own flag has accepted the value

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
@@ -21,12 +22,12 @@ import (
 func TestNoCompletionMeansAnythingToAShell(t *testing.T) {
 	const evil = "a$(touch PWNED)"
 	c := etcdtest.Start(t, embedded.Options{Configure: func(_ int, cfg *embed.Config) { cfg.Name = evil }})
-	s := &session{t: t, endpoint: c.Endpoints()[0], client: etcdtest.Client(t, c.Endpoints()...)}
+	s := &clitest.Session{T: t, Endpoint: c.Endpoints()[0], Client: etcdtest.Client(t, c.Endpoints()...)}
 	for _, key := range []string{
 		evil, evil + "/b", "_activeHelp_ \x1b]0;owned\a", "--prefix", "-w", "~root", "=ls", "a`id`", "a;id", "a|id", "a&id", "a>b", "a b", "a\tb", "a\nb",
 		"a'b", `a"b`, `a\b`, "a*", "a?", "a[b]", "{a,b}", "!1", "#a", "^a", "a\xffb", "a\u202eb", "plain", "/registry/pods/ä.1:2",
 	} {
-		s.put(key, "v")
+		s.Put(key, "v")
 	}
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	text := "contexts: {'" + evil + "': {endpoints: [a:1]}, lab: {endpoints: [a:1]}}\nrepositories: {'" + evil + "': {url: /r}, main: {url: /r}}\n"
@@ -36,15 +37,15 @@ func TestNoCompletionMeansAnythingToAShell(t *testing.T) {
 	plain := regexp.MustCompile(`^([\p{L}\p{N}/.:@_%+,][\p{L}\p{N}/.:@_%+,=-]*(\t[^\pC]*)?|:\d+)?$`)
 	seen := ""
 	complete := func(args ...string) {
-		got := s.run(append([]string{"__complete"}, args...)...)
-		seen += got.out
-		for line := range strings.Lines(got.out) {
+		got := s.Run(append([]string{"__complete"}, args...)...)
+		seen += got.Out
+		for line := range strings.Lines(got.Out) {
 			if !plain.MatchString(strings.TrimSuffix(line, "\n")) {
 				t.Errorf("%q offers %q", args, line)
 			}
 		}
 	}
-	s.environ = []string{"ETCDKIT_CONFIG=" + file}
+	s.Environ = []string{"ETCDKIT_CONFIG=" + file}
 	var each func(cmd *cobra.Command, path []string)
 	each = func(cmd *cobra.Command, path []string) {
 		for _, sub := range cmd.Commands() {
@@ -58,7 +59,7 @@ func TestNoCompletionMeansAnythingToAShell(t *testing.T) {
 	for _, flag := range []string{"--endpoints", "--context", "--members"} {
 		complete("defrag-all", flag, "")
 	}
-	for _, want := range []string{"plain\n", "lab\t", "@main\n", s.endpoint + "\t"} {
+	for _, want := range []string{"plain\n", "lab\t", "@main\n", s.Endpoint + "\t"} {
 		if !strings.Contains(seen, want) {
 			t.Errorf("%q is not offered", want)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 )
 
 // screen is how many lines a help page may have.
@@ -62,7 +63,7 @@ func exampleLines(example string) []string {
 func checkExample(t *testing.T, line, path string) {
 	t.Helper()
 	_, after, _ := strings.Cut(line, "etcdkit ")
-	words := shellWords(after)
+	words := clitest.ShellWords(after)
 	root := commands.Tree("etcdkit", &cli.Env{})
 	cmd, rest, err := root.Find(words)
 	if err != nil || cmd.CommandPath() != path {
@@ -78,36 +79,6 @@ func checkExample(t *testing.T, line, path string) {
 			t.Errorf("example %q: %v", line, err)
 		}
 	}
-}
-
-// shellWords takes the first command of a line apart, up to a pipe, a
-// redirection or a comment.
-func shellWords(line string) []string {
-	var words []string
-	for _, m := range regexp.MustCompile(`'[^']*'|"[^"]*"|[^\s'"]+|\s+`).FindAllString(line, -1) {
-		switch {
-		case strings.TrimSpace(m) == "":
-			words = append(words, "")
-			continue
-		case strings.HasPrefix(m, "#"), m == "|", m == "<", m == ">", m == "&&", m == ";", m == ")":
-			return trimmed(words)
-		case len(words) == 0:
-			words = append(words, "")
-		}
-		words[len(words)-1] += strings.Trim(m, `'"`)
-	}
-	return trimmed(words)
-}
-
-// trimmed drops the empty word that white space at the end leaves.
-func trimmed(words []string) []string {
-	if n := len(words); n > 0 && words[n-1] == "" {
-		words = words[:n-1]
-	}
-	for i, w := range words {
-		words[i] = strings.TrimSuffix(w, ")") // source <(etcdkit ...)
-	}
-	return words
 }
 
 func TestEveryHelpPageFitsAScreen(t *testing.T) {
@@ -151,7 +122,7 @@ func TestFlagsOfAHelpPageAreWrappedAtTheTerminal(t *testing.T) {
 
 func TestTheWelcomeFits80Columns(t *testing.T) {
 	t.Parallel()
-	_, out, _ := run(t, "etcdkit")
+	_, out, _ := clitest.Run(t, "etcdkit")
 	if line := regexp.MustCompile(`.{81,}`).FindString(out); line != "" {
 		t.Errorf("too wide: %s", line)
 	}
@@ -232,7 +203,7 @@ func TestHelpBeginsWithWhatPeopleComeFor(t *testing.T) {
 		"etcdkit --help":     `(?s)\n  health .*\n  defrag-all .*\n  snapshot .*\n  hashkv `,
 		"etcdkit top --help": `(?s)^[^\n]+\n\nUsage:.*\nExamples:.*\nShows .*\nFlags:.*\nExit codes:\n`,
 	} {
-		if _, out, _ := run(t, strings.Fields(line)...); !regexp.MustCompile(order).MatchString(out) {
+		if _, out, _ := clitest.Run(t, strings.Fields(line)...); !regexp.MustCompile(order).MatchString(out) {
 			t.Errorf("%s does not match %s:\n%s", line, order, out)
 		}
 	}
@@ -243,7 +214,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 	for queue := []*cobra.Command{commands.Tree("etcdkit", &cli.Env{})}; len(queue) > 0; queue = queue[1:] {
 		cmd := queue[0]
 		queue = append(queue, cmd.Commands()...)
-		_, out, _ := run(t, append(strings.Fields(cmd.CommandPath()), "-h")...)
+		_, out, _ := clitest.Run(t, append(strings.Fields(cmd.CommandPath()), "-h")...)
 		want := `(?s)\nExamples:\n.*\nUse --help [^\n]+\n$`
 		if cmd.HasSubCommands() {
 			want = `(?s)ommands:\n.*\nUse --help [^\n]+\n$`
@@ -257,7 +228,7 @@ func TestShortHelpFitsOneScreen(t *testing.T) {
 func TestShortHelpOfBackupsHasRoomForItsMainFlags(t *testing.T) {
 	t.Parallel()
 	for command, last := range map[string]string{"save": "--keep-daily", "restore": "--identity"} {
-		if _, out, _ := run(t, "etcdkit", "snapshot", command, "-h"); !strings.Contains(out, "\n      "+last+" ") {
+		if _, out, _ := clitest.Run(t, "etcdkit", "snapshot", command, "-h"); !strings.Contains(out, "\n      "+last+" ") {
 			t.Errorf("%s is missing:\n%s", last, out)
 		}
 	}
@@ -265,7 +236,7 @@ func TestShortHelpOfBackupsHasRoomForItsMainFlags(t *testing.T) {
 
 func TestShortHelpListsAllFlagsIfTheyFit(t *testing.T) {
 	t.Parallel()
-	if _, out, _ := run(t, "etcdkit", "txn", "-h"); !strings.Contains(out, "\nFlags:\n  -i, --interactive ") {
+	if _, out, _ := clitest.Run(t, "etcdkit", "txn", "-h"); !strings.Contains(out, "\nFlags:\n  -i, --interactive ") {
 		t.Error(out)
 	}
 }
@@ -273,7 +244,7 @@ func TestShortHelpListsAllFlagsIfTheyFit(t *testing.T) {
 func TestEachExitCodeHasItsOwnLine(t *testing.T) {
 	t.Parallel()
 	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {
-		_, out, _ := run(t, append(strings.Fields(leaf.CommandPath()), "--help")...)
+		_, out, _ := clitest.Run(t, append(strings.Fields(leaf.CommandPath()), "--help")...)
 		if _, codes, found := strings.Cut(out, "\nExit codes:\n"); !found || regexp.MustCompile(`\S [0-5]\s`).MatchString(codes) {
 			t.Errorf("%s:\n%s", leaf.CommandPath(), out)
 		}
@@ -283,7 +254,7 @@ func TestEachExitCodeHasItsOwnLine(t *testing.T) {
 func TestHelpListsTheFlagsOfTheGroup(t *testing.T) {
 	t.Parallel()
 	for _, help := range []string{"-h", "--help"} {
-		if _, out, _ := run(t, "etcdkit", "endpoint", "status", help); !strings.Contains(out, "\n      --cluster ") {
+		if _, out, _ := clitest.Run(t, "etcdkit", "endpoint", "status", help); !strings.Contains(out, "\n      --cluster ") {
 			t.Errorf("%s does not list --cluster:\n%s", help, out)
 		}
 	}
@@ -293,8 +264,8 @@ func TestTheHelpFlagMayComeBeforeTheCommand(t *testing.T) {
 	for _, line := range []string{"-h health", "--help health", "-h snapshot save", "snapshot -h save"} {
 		words := strings.Fields(line)
 		at := slices.IndexFunc(words, func(word string) bool { return word[0] == '-' })
-		_, want, _ := run(t, slices.Concat([]string{"etcdkit"}, words[:at], words[at+1:], words[at:at+1])...)
-		if _, got, _ := run(t, append([]string{"etcdkit"}, words...)...); got != want {
+		_, want, _ := clitest.Run(t, slices.Concat([]string{"etcdkit"}, words[:at], words[at+1:], words[at:at+1])...)
+		if _, got, _ := clitest.Run(t, append([]string{"etcdkit"}, words...)...); got != want {
 			t.Errorf("%s prints\n%s", line, got)
 		}
 	}

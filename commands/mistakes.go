@@ -12,6 +12,8 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/kube"
+	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -59,7 +61,7 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	if habit := commandOfOthers(cmd.CommandPath(), args[0]); habit != "" {
 		return hint.With(err, "use:\n  %s", habit)
 	}
-	if habit := kubectlCommandHint(args[0]); habit != "" && app.IsLikeKubectl(cmd) {
+	if habit := kube.KubectlCommandHint(args[0]); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
 	var names []string
@@ -149,7 +151,7 @@ func flagOfOthers(line string) string {
 	case "kube describe --watch", "kube history --watch":
 		return app.WatchHint
 	case "playground --detach", "playground --daemon", "playground --background":
-		return backgroundHint
+		return playground.BackgroundHint
 	case "playground --version", "playground --etcd-version", "playground --image":
 		return "the playground runs only the built-in etcd " + etcdversion.Version + ": omit this flag"
 	case "snapshot restore --target":
@@ -191,7 +193,7 @@ func explainFlag(cmd *cobra.Command, line []string, err error) error {
 	if habit := flagOfOthers(app.PathOf(cmd) + " --" + name); habit != "" {
 		return hint.With(err, "%s", habit)
 	}
-	if habit := kubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
+	if habit := kube.KubectlFlagHint(name); habit != "" && app.IsLikeKubectl(cmd) {
 		return hint.With(err, "%s", habit)
 	}
 	switch cmp.Or(unknown.GetSpecifiedShortnames(), name) {
@@ -251,7 +253,7 @@ func explainFlagValue(cmd *cobra.Command, err error) error {
 		return app.NoWatch()
 	}
 	if missing.GetSpecifiedName() == "d" && app.PathOf(cmd) == "playground" {
-		return refuseDetach()
+		return playground.RefuseDetach()
 	}
 	_, usage := pflag.UnquoteUsage(flag)
 	return hint.With(err, "--%s: %s", flag.Name, usage)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
@@ -73,9 +74,9 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 		"snapshot save s3:http://10.0.0.9:9000/bucket": "use: s3://bucket/ --s3-endpoint http://10.0.0.9:9000",
 	} {
 		t.Run(line, func(t *testing.T) {
-			code, stdout, stderr := run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Fields(line)...)...)
+			code, stdout, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Fields(line)...)...)
 			if line == "--version" {
-				code, stdout, stderr = run(t, "etcdkit", line)
+				code, stdout, stderr = clitest.Run(t, "etcdkit", line)
 			}
 			wantCode := 2
 			if want == "" {
@@ -122,7 +123,7 @@ func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 		"member add b --peer-urls 10.0.0.1:2380":                 "invalid --peer-urls",
 		"member update b --peer-urls https://b:":                 "invalid --peer-urls",
 	} {
-		code, _, stderr := run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Split(line, " ")...)...)
+		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", "127.0.0.1:1"}, strings.Split(line, " ")...)...)
 		if code != 2 || !strings.Contains(stderr, want) {
 			t.Errorf("%s: exit code %d, want 2; no %q in\n%s", line, code, want, stderr)
 		}
@@ -160,11 +161,11 @@ func TestOutputIsAnotherNameOfWriteOut(t *testing.T) {
 			}
 		}
 	}
-	if code, stdout, stderr := run(t, "etcdkit", "version", "-o", "json"); code != 0 || !strings.HasPrefix(stdout, "{") {
+	if code, stdout, stderr := clitest.Run(t, "etcdkit", "version", "-o", "json"); code != 0 || !strings.HasPrefix(stdout, "{") {
 		t.Errorf("exit code %d\n%s%s", code, stdout, stderr)
 	}
 	for _, upstream := range []string{"etcdctl", "etcdutl"} {
-		if code, _, stderr := run(t, upstream, "version", "-o", "json"); code == 0 || !strings.Contains(stderr, "unknown shorthand flag: 'o' in -o") {
+		if code, _, stderr := clitest.Run(t, upstream, "version", "-o", "json"); code == 0 || !strings.Contains(stderr, "unknown shorthand flag: 'o' in -o") {
 			t.Errorf("%s: exit code %d\n%s", upstream, code, stderr)
 		}
 	}
@@ -172,7 +173,7 @@ func TestOutputIsAnotherNameOfWriteOut(t *testing.T) {
 
 func TestTheDefaultEndpointIsNamed(t *testing.T) {
 	t.Parallel()
-	_, _, stderr := run(t, "etcdkit", "--discover", "none", "--resolve", "127.0.0.1:2379=127.0.0.1:1", "get", "a")
+	_, _, stderr := clitest.Run(t, "etcdkit", "--discover", "none", "--resolve", "127.0.0.1:2379=127.0.0.1:1", "get", "a")
 	if !strings.Contains(stderr, "(no endpoint given; tried 127.0.0.1:2379)") {
 		t.Errorf("got %s", stderr)
 	}
@@ -205,7 +206,7 @@ func TestARefusedWatchHasANextStep(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	etcdtest.EnableAuth(t, etcdtest.Client(t, endpoint), "secret")
-	code, _, stderr := run(t, "etcdkit", "--endpoints", endpoint, "watch", "a")
+	code, _, stderr := clitest.Run(t, "etcdkit", "--endpoints", endpoint, "watch", "a")
 	if code != 1 || strings.Contains(stderr, "rpc error") || !strings.Contains(stderr, "set --user") {
 		t.Errorf("exit code %d\n%s", code, stderr)
 	}

@@ -1,6 +1,6 @@
-// Package commands is the etcdkit command tree: its root, and one file for each
-// native command with its views. It does not contain the commands of etcdctl and
-// etcdutl, which are in packages ctl and utl.
+// Package commands is the root of the etcdkit command tree, with its help, completion and
+// suggestions. Each family of native commands has a package below internal; the commands
+// of etcdctl and etcdutl are in packages ctl and utl.
 package commands
 
 import (
@@ -13,6 +13,15 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/ctl"
+	"github.com/etcdkit/etcdkit/commands/internal/backup"
+	"github.com/etcdkit/etcdkit/commands/internal/cluster"
+	"github.com/etcdkit/etcdkit/commands/internal/config"
+	"github.com/etcdkit/etcdkit/commands/internal/db"
+	"github.com/etcdkit/etcdkit/commands/internal/disk"
+	"github.com/etcdkit/etcdkit/commands/internal/kube"
+	"github.com/etcdkit/etcdkit/commands/internal/playground"
+	"github.com/etcdkit/etcdkit/commands/internal/secrets"
+	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
@@ -39,7 +48,7 @@ func (p program) run(ctx context.Context, env *cli.Env, line []string) int {
 	if p.root.Name() == "etcdkit" && len(line) == 1 && line[0] == "--version" { // a habit of other tools
 		line = []string{"version"}
 	}
-	p.root.SetArgs(expandWatchFlag(p.root, line))
+	p.root.SetArgs(kube.ExpandWatchFlag(p.root, line))
 	if !p.killed {
 		var stop context.CancelFunc
 		ctx, stop = env.EndOn(ctx)
@@ -71,7 +80,13 @@ func nativeProgram(a *app.App, line []string) program {
 	a.Rerun = func(ctx context.Context, env *cli.Env, line []string) int {
 		return Main(ctx, append([]string{a.Name}, line...), env)
 	}
+	a.RunWith = runWith
 	return program{newRoot(a, line), a.Report, false}
+}
+
+// runWith runs a command line with settings that the caller has prepared.
+func runWith(ctx context.Context, a *app.App, line []string) int {
+	return nativeProgram(a, line).run(ctx, a.Env, line)
 }
 
 // ignoreCommandName adapts a report that does not need the name of the failed command.
@@ -112,7 +127,7 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	root.AddGroup(ctl.Groups()...)
 	root.CompletionOptions.DisableDefaultCmd = true // it has its own
 	native := branches(a)
-	added := ctl.Additions{Alarm: newAlarmRecoverCmd, Check: newCheckConsistencyCmd, Member: newMemberReplaceCmd}
+	added := ctl.Additions{Alarm: cluster.NewAlarmRecoverCmd, Check: cluster.NewCheckConsistencyCmd, Member: cluster.NewMemberReplaceCmd}
 	app.Grow(root, append(ctl.Native(a, added), native...), line)
 	var names []string
 	for _, b := range native {
@@ -149,16 +164,16 @@ func branches(a *app.App) []app.Branch {
 	}{
 		{"hashkv", groupBackup, utl.NativeHashKV},
 		{"migrate", groupBackup, utl.NativeMigrate},
-		{"db", groupBackup, newDBCmd},
-		{"snapshot", groupBackup, newSnapshotCmd},
-		{"health", groupCluster, newHealthCmd},
-		{"top", groupCluster, newTopCmd},
-		{"defrag-all", groupCluster, newDefragAllCmd},
-		{"disk", groupProof, newDiskCmd},
-		{"secrets", groupProof, newSecretsCmd},
-		{"kube", groupKube, newKubeCmd},
-		{"playground", groupSelf, newPlaygroundCmd},
-		{"config", groupSelf, newConfigCmd},
+		{"db", groupBackup, db.NewCmd},
+		{"snapshot", groupBackup, backup.NewCmd},
+		{"health", groupCluster, cluster.NewHealthCmd},
+		{"top", groupCluster, top.NewCmd},
+		{"defrag-all", groupCluster, cluster.NewDefragAllCmd},
+		{"disk", groupProof, disk.NewCmd},
+		{"secrets", groupProof, secrets.NewCmd},
+		{"kube", groupKube, kube.NewCmd},
+		{"playground", groupSelf, playground.NewCmd},
+		{"config", groupSelf, config.NewCmd},
 	} {
 		all = append(all, app.Branch{Name: c.name, Group: c.group, Build: func() *cobra.Command { return c.build(a) }})
 	}

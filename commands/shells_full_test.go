@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/pty"
 )
@@ -30,7 +31,7 @@ func TestShellsComplete(t *testing.T) {
 	repo := filepath.Join(t.TempDir(), "repo") + "/"
 	environ := shellEnv(t, cluster.Endpoints()[0], repo)
 	for _, args := range [][]string{{"put", "/registry/pods/a", "1"}, {"snapshot", "save", repo}} {
-		code, _, stderr := run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...)
+		code, _, stderr := clitest.Run(t, append([]string{"etcdkit", "--endpoints", cluster.Endpoints()[0]}, args...)...)
 		if code != 0 {
 			t.Fatalf("%v: %s", args, stderr)
 		}
@@ -83,7 +84,7 @@ func TestShellsComplete(t *testing.T) {
 func shellEnv(t *testing.T, endpoint, repo string) []string {
 	t.Helper()
 	dir := t.TempDir()
-	installed(t, dir)
+	clitest.Installed(t, dir)
 	config := filepath.Join(dir, "config.yaml")
 	text := "contexts: {lab: {endpoints: " + endpoint + "}}\nrepositories: {main: {url: " + repo + "}}\n"
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {

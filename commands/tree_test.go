@@ -2,13 +2,24 @@ package commands
 
 import (
 	"bytes"
+	"context"
+	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+	"weak"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
 // A command line that begins with a command's name builds that command alone:
@@ -74,4 +85,39 @@ func told(t *testing.T, name string, line ...string) string {
 		t.Fatalf("%s %q: %v\n%s", name, line, err, out.String())
 	}
 	return out.String()
+}
+
+// mute is a terminal that discards its output.
+type mute struct{ cli.Terminal }
+
+func (mute) Write(p []byte) (int, error) { return len(p), nil }
+
+// top can run for weeks.
+func TestACommandInTopLeavesNoMemoryBehind(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	list, err := etcdtest.Client(t, endpoint).MemberList(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := &cli.Env{Out: io.Discard, Err: io.Discard, Now: time.Now, Environ: []string{"ETCDKIT_CONFIG=none", "ETCDKIT_ENDPOINTS=" + endpoint}}
+	a, flags := app.New("etcdkit", cli.Native, env), pflag.NewFlagSet("top", pflag.ContinueOnError)
+	a.RunWith = runWith
+	a.Global.Bind(flags, cli.Native)
+	if err := a.Global.Fill(flags, env); err != nil {
+		t.Fatal(err)
+	}
+	run, err := top.RunnerOf(a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	terminal := &mute{}
+	used := weak.Make(terminal) // all commands of the run refer to it
+	if code := run(t.Context(), []string{"get", "a"}, output.ID(list.Header.GetClusterId()), terminal, 80); code != 0 {
+		t.Fatalf("exit code %d", code)
+	}
+	etcdtest.Until(t, "the release of the commands", func(context.Context) bool {
+		runtime.GC()
+		return used.Value() == nil
+	})
 }

@@ -1,6 +1,8 @@
 package commands
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+)
 
 // welcome is the output of etcdkit without arguments.
 const welcome = `etcdkit backs up, checks and repairs etcd clusters.

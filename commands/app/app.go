@@ -32,9 +32,11 @@ type App struct {
 	Format  output.Format
 
 	// Line is the command line, and Rerun runs another one in this process.
-	Line   []string
-	Rerun  func(ctx context.Context, env *cli.Env, line []string) int
-	fleets map[*cobra.Command]Fleet
+	Line  []string
+	Rerun func(ctx context.Context, env *cli.Env, line []string) int
+	// RunWith is Rerun with settings that the caller has prepared.
+	RunWith func(ctx context.Context, prepared *App, line []string) int
+	fleets  map[*cobra.Command]Fleet
 
 	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 

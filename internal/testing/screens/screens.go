@@ -45,3 +45,16 @@ func Check(t *testing.T, name string, r output.Result) {
 		t.Errorf("%s: %v: got\n%s\nwant\n%s\nUPDATE_SCREENS=1 writes the file anew", name, err, all.String(), want)
 	}
 }
+
+// CheckWrapped checks that the sentences of a long text were broken between words, and not left to the terminal.
+func CheckWrapped(t *testing.T, text string, width int) {
+	t.Helper()
+	if len(text) < width {
+		t.Errorf("only %q", text)
+	}
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSuffix(line, "\n"); len(line) > width && !strings.HasPrefix(line, "  etcdkit ") {
+			t.Errorf("a line has %d columns: %s", len(line), line)
+		}
+	}
+}

@@ -1,0 +1,256 @@
+package commands
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/kube"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/completions"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/objects/columns"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// maxCompletedSource is the size of the largest SOURCE that a Tab opens, because opening may
+// download or copy it.
+const maxCompletedSource = 64 << 20
+
+// source returns the SOURCE that the command reads, "" for the live cluster.
+func (p *prompt) source() string {
+	if kinds := app.ArgKinds(p.cmd); len(kinds) > 0 && (kinds[0] == app.ArgSource || kinds[0] == app.ArgSourceOrLive) {
+		return sources.LiveOr(p.firstArgument())
+	}
+	return p.flag("from")
+}
+
+// mayOpenSource reports whether the source of the command is cheap to open. A moment of a log
+// is not: it must be rebuilt.
+func (p *prompt) mayOpenSource(ctx context.Context) bool {
+	source := p.source()
+	if source == "" || p.Global.File == nil {
+		return p.configured
+	}
+	for _, below := range []string{"", "member/snap/db", "snap/db"} {
+		name := filepath.Join(source, below)
+		if info, err := os.Stat(name); err == nil && !info.IsDir() && !sources.IsEncoded(name) {
+			return info.Mode().IsRegular() && info.Size() <= maxCompletedSource
+		}
+	}
+	f := p.readingFlags()
+	source, err := f.Qualify(p.App, source)
+	if err != nil {
+		return false
+	}
+	if _, moment, err := utl.SplitMoment(source, p.Now()); err != nil || moment.IsSet() {
+		return false
+	}
+	backup, err := f.OpenSource(ctx, p.App, source, sources.ReadOptions(repository.Moment{}))
+	if err != nil {
+		return false
+	}
+	defer backup.Close()
+	return backup.Size > 0 && backup.Size <= maxCompletedSource
+}
+
+func offerSourceKeys(ctx context.Context, p *prompt) (words []string) {
+	if p.source() == "" {
+		return offerKeys(ctx, p)
+	}
+	if !p.mayOpenSource(ctx) {
+		return nil
+	}
+	f := p.readingFlags()
+	keys, err := f.OpenKeys(ctx, p.App, p.source(), progress.Discard)
+	if err != nil {
+		return nil
+	}
+	_, _ = keys.Each(ctx, keyspace.Range{Prefix: p.typed, Revision: f.Revision, KeysOnly: true}, func(r *keyspace.Record) error {
+		words = append(words, completions.Key(string(r.Key), p.typed)...)
+		return nil
+	})
+	_ = keys.Close()
+	return words
+}
+
+// askObjects returns what fn finds in the source of the command.
+func (p *prompt) askObjects(ctx context.Context, fn func(*sources.Objects) []string) []string {
+	if !p.mayOpenSource(ctx) {
+		return nil
+	}
+	s, err := p.readingFlags().OpenObjects(ctx, p.App, p.source())
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = s.Close() }()
+	return fn(s)
+}
+
+func offerNamespaces(ctx context.Context, p *prompt) []string {
+	return p.askObjects(ctx, func(s *sources.Objects) []string { return s.Names(ctx, objects.NamespaceNamed("")) })
+}
+
+func offerEtcdPrefixes(ctx context.Context, p *prompt) []string {
+	return p.askObjects(ctx, func(s *sources.Objects) []string { return s.Prefixes })
+}
+
+// offerObjects completes the arguments that select objects, the first of which has this place.
+// With single, they select one object.
+func offerObjects(first int, single bool) completer {
+	return func(ctx context.Context, p *prompt) []string {
+		args := p.args[first:]
+		slashed := len(args) > 0 && strings.Contains(args[0], "/")
+		switch {
+		case single && (slashed || len(args) > 1):
+			return nil
+		case strings.HasPrefix(p.typed, "/"), slashed && args[0][0] == '/':
+			return offerSourceKeys(ctx, p)
+		case strings.Contains(p.typed, "/"):
+			return exceptWords(offerResourceOrPair(ctx, p), args)
+		case slashed:
+			return affixed("", exceptWords(offerResources(ctx, p), []string{"all"}), "/")
+		case len(args) > 0:
+			return exceptWords(p.objectNames(ctx, args[0]), args[1:])
+		case single:
+			return exceptWords(offerResources(ctx, p), []string{"all"})
+		}
+		return offerList(offerResources)(ctx, p)
+	}
+}
+
+// offerResourceOrPair completes RESOURCE or RESOURCE/NAME.
+func offerResourceOrPair(ctx context.Context, p *prompt) []string {
+	if resource, _, isPair := strings.Cut(p.typed, "/"); isPair {
+		return affixed(resource+"/", p.objectNames(ctx, resource), "")
+	}
+	return offerResources(ctx, p)
+}
+
+// offerResources offers the built-in resources, and the custom ones that the source defines.
+// Short names appear only if no full name fits.
+func offerResources(ctx context.Context, p *prompt) []string {
+	names, short := []string{"all"}, []string(nil)
+	for _, r := range p.resources(ctx) {
+		if len(r.Served) > 0 {
+			names, short = append(names, r.GroupResource.Resource), append(short, r.ShortNames...)
+		}
+	}
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, p.typed) }) {
+		names = short
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (p *prompt) resources(ctx context.Context) (all []objects.Resource) {
+	read := func(keys keyspace.Source, prefixes []string) {
+		if catalog, err := objects.NewCatalog(ctx, keys, prefixes, 0, func(error) {}); err == nil {
+			all = catalog.Resources()
+		}
+	}
+	read(nil, nil)
+	p.askObjects(ctx, func(s *sources.Objects) []string {
+		read(s.Keys, s.Prefixes)
+		return nil
+	})
+	return all
+}
+
+// eachSelected returns what fn finds for a list of resources in the selected namespaces.
+func (p *prompt) eachSelected(ctx context.Context, resources string, fn func(*sources.Objects, objects.Selection) []string) []string {
+	targets, err := objects.ParseTargets([]string{resources})
+	if err != nil {
+		return nil
+	}
+	namespaces := strings.Split(p.flag("namespace"), ",")
+	if p.flag("all-namespaces") == "true" {
+		namespaces = []string{""}
+	}
+	return p.askObjects(ctx, func(s *sources.Objects) (words []string) {
+		for _, namespace := range slices.Compact(namespaces) { // cobra parses the flags twice
+			selections, _ := s.Select(ctx, targets, namespace, func(error) {})
+			for _, selection := range selections {
+				words = append(words, fn(s, selection)...)
+			}
+		}
+		return words
+	})
+}
+
+func (p *prompt) objectNames(ctx context.Context, resources string) []string {
+	return p.eachSelected(ctx, resources, func(s *sources.Objects, selection objects.Selection) []string { return s.Names(ctx, selection) })
+}
+
+// offerColumns offers the columns that kube get can sort by.
+func offerColumns(ctx context.Context, p *prompt) []string {
+	return append(p.eachSelected(ctx, p.firstArgument(), func(_ *sources.Objects, selection objects.Selection) (titles []string) {
+		for _, column := range columns.NewTable(selection.Resource, true).Columns {
+			titles = append(titles, strings.ToLower(column.Title))
+		}
+		return titles
+	}), "name", "namespace", "age", "size", "revision")
+}
+
+// offerFromObjects offers what fn finds in the masked objects that the arguments select.
+func offerFromObjects(ctx context.Context, p *prompt, fn func(objects.Fields) []string) []string {
+	place := slices.Index(app.ArgKinds(p.cmd), app.ArgObject)
+	if place < 0 || place >= len(p.args) {
+		return nil
+	}
+	decoder, found := objects.NewDecoder(), map[string]bool{}
+	p.eachSelected(ctx, p.args[place], func(s *sources.Objects, selection objects.Selection) []string {
+		_, _ = s.Each(ctx, selection, func(i *objects.Item) error { // offers what it finds in time
+			if o, err := i.Decode(decoder); err == nil {
+				new(kube.ShownFields).Apply(o)
+				for _, word := range fn(o.Fields) {
+					found[word] = true
+				}
+			}
+			return nil
+		})
+		return nil
+	})
+	return slices.Sorted(maps.Keys(found))
+}
+
+// offerFieldConditions completes PATH=VALUE. It offers the common paths that the objects have.
+func offerFieldConditions(ctx context.Context, p *prompt) []string {
+	const common = "metadata.name metadata.namespace spec.nodeName spec.serviceAccountName spec.type spec.unschedulable " +
+		"status.phase status.podIP type reason involvedObject.kind involvedObject.name source.component"
+	return offerFromObjects(ctx, p, func(f objects.Fields) []string {
+		if condition := p.typed[:strings.LastIndex(p.typed, "=")+1]; condition != "" {
+			return affixed(condition, f.Values(strings.TrimRight(condition, "!=")), "")
+		}
+		return affixed("", slices.DeleteFunc(strings.Fields(common), func(path string) bool { return f.Values(path) == nil }), "=")
+	})
+}
+
+// offerLabels completes the name of a label.
+func offerLabels(ctx context.Context, p *prompt) []string {
+	return offerFromObjects(ctx, p, func(f objects.Fields) (names []string) {
+		labels, _ := f.Get("metadata", "labels").(objects.Fields)
+		for _, label := range labels {
+			names = append(names, label.Name)
+		}
+		return names
+	})
+}
+
+// offerLabelConditions completes LABEL=VALUE.
+func offerLabelConditions(ctx context.Context, p *prompt) []string {
+	condition := p.typed[:strings.LastIndex(p.typed, "=")+1]
+	if condition == "" {
+		return affixed("", offerLabels(ctx, p), "=")
+	}
+	return offerFromObjects(ctx, p, func(f objects.Fields) []string {
+		return affixed(condition, f.Values("metadata.labels."+strings.TrimRight(condition, "!=")), "")
+	})
+}

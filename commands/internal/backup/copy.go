@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+func newSnapshotCopyCmd(a *app.App) *cobra.Command {
+	var from, to sources.RepoFlags
+	var opts snapshot.CopyOptions
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore),
+		Use:         "copy FROM TO [NAME...]",
+		Short:       "Copy backups from one repository to another",
+		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
+folder, s3://BUCKET/PREFIX/ or @NAME; latest names the newest backup. Backups
+that TO already has are skipped. Between buckets of one account, the S3 service
+copies the data itself; otherwise the data is checked against the manifest on
+the way. The --s3-* flags apply to FROM, the --to-s3-* flags to TO.
+
+Without names, the logs of "snapshot archive" are copied, too, and each run adds
+what is new.
+
+Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
+configuration.`,
+		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
+		Args:    app.Named(cobra.MinimumNArgs(2)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			src, name, err := from.Place(ctx, a, args[0], &opts.Cluster)
+			if err != nil {
+				return err
+			}
+			location, err := to.Locate(a, args[1], "to-")
+			if err != nil {
+				return err
+			}
+			dst, err := to.OpenTarget(ctx, a, location)
+			if err != nil {
+				return err
+			}
+			if opts.Names = args[2:]; name != "" {
+				opts.Names = append(opts.Names, name)
+			}
+			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src, dst, opts), args[0]))
+		}),
+	}
+	from.BindS3(cmd, "")
+	from.BindTrust()
+	to.BindS3(cmd, "to-")
+	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster")
+	return cmd
+}
+
+func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts snapshot.CopyOptions) error {
+	copied, err := snapshot.CopyBackups(ctx, from, to, opts)
+	if err != nil && len(copied) == 0 {
+		return err
+	}
+	if len(copied) == 0 {
+		a.Note("no backups in %s", from.URL())
+	}
+	var logs []*archive.CopiedLog
+	var logErr error
+	switch {
+	case ctx.Err() != nil || errors.Is(err, store.ErrUnreachable):
+	case len(opts.Names) == 0:
+		logs, logErr = snapshot.CopyLogs(ctx, from, to, opts.Cluster, a.Now())
+	default:
+		if found, _ := snapshot.HasLog(ctx, from, opts.Cluster); found {
+			a.Warn("the log of changes was not copied: omit the names of backups to copy it, too")
+		}
+	}
+	return errors.Join(a.Print(copiedResult(copied, logs)), err, logErr)
+}
+
+func copiedResult(copied []snapshot.CopiedBackup, logs []*archive.CopiedLog) output.Result {
+	rows := func() [][]string {
+		var rows [][]string
+		for _, c := range copied {
+			how := "already exists"
+			switch {
+			case c.Problem != "":
+				how = "not copied, incomplete backup: " + c.Problem
+			case c.ServerSide:
+				how = "copied by the S3 service"
+			case c.Copied:
+				how = "copied"
+			}
+			rows = append(rows, []string{c.Name, how, output.Bytes(c.Bytes)})
+		}
+		for _, l := range logs {
+			if l.Revision == 0 { // an error follows, or the log has no segment yet
+				continue
+			}
+			how := "copied " + output.Count(l.Segments, "segment")
+			if l.Segments == 0 {
+				how = "already exists"
+			}
+			rows = append(rows, []string{"log of cluster " + l.ClusterID, fmt.Sprintf("%s, up to revision %d", how, l.Revision), output.Bytes(l.Bytes)})
+		}
+		return rows
+	}
+	return output.Result{
+		JSON: struct {
+			Backups []snapshot.CopiedBackup `json:"backups"`
+			Logs    []*archive.CopiedLog    `json:"logs"`
+		}{copied, append([]*archive.CopiedLog{}, logs...)},
+		Routine: !slices.ContainsFunc(copied, func(c snapshot.CopiedBackup) bool { return c.Problem != "" }),
+		Simple: func(w io.Writer) {
+			for _, row := range rows() {
+				output.Text(w, 2, fmt.Sprintf("%s: %s, %s", row[0], row[1], row[2]))
+			}
+		},
+		Table: func() ([]string, [][]string) { return []string{"name", "result", "stored"}, rows() },
+	}
+}

@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+func newSnapshotDeleteCmd(a *app.App) *cobra.Command {
+	var f sources.RepoFlags
+	opts := retention.DeleteOptions{Now: a.Now}
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore),
+		Use:         "delete [REPO] ID...",
+		Short:       "Delete single backups by their IDs",
+		Long: `Deletes backups of REPO, after confirmation or with --yes. ID is the ID that
+snapshot list shows, or the name of a backup. To delete by age, use prune.
+
+Locked and unreadable backups are never deleted. These backups require --force:
+the newest good one and all after it, the newest verified one, those saved with
+--keep, and those from which a log of changes starts. If any deletion is refused,
+nothing is deleted.
+
+` + sources.DefaultRepositoryHelp + `
+
+Exit codes: 0 deleted; 1 failed, or a backup does not exist; 2 wrong usage or
+configuration; 5 refused: a backup is protected, or not confirmed.`,
+		Example: "  etcdkit snapshot delete 820d451d\n  etcdkit snapshot delete s3://backups/prod/ 820d451d 0a1b2c3d --dry-run",
+		Args:    cobra.ArbitraryArgs,
+		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotDelete(ctx, a, &f, args, opts) }),
+	}
+	f.BindS3(cmd, "")
+	f.BindTrust()
+	cmd.Flags().BoolVar(&opts.Force, "force", false, "also delete protected backups, except locked and unreadable ones")
+	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, without deleting it")
+	return cmd
+}
+
+func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, args []string, opts retention.DeleteOptions) error {
+	if err := a.RefuseExpectedCluster(); err != nil {
+		return err
+	}
+	missing := cli.Usage(hint.With(errors.New("missing ID of the backup to delete"), "list the IDs:%s", hint.Command(append([]string{"etcdkit", "snapshot", "list"}, args...)...)))
+	if len(args) == 0 {
+		return missing
+	}
+	source, err := f.BackupOrDefault(a, args[:1])
+	if err != nil {
+		return err
+	}
+	repo, name, err := f.Place(ctx, a, source, &opts.Cluster)
+	if err != nil {
+		return err
+	}
+	if opts.Names = args[1:]; name != "" {
+		opts.Names = append([]string{name}, opts.Names...)
+	}
+	if len(opts.Names) == 0 {
+		return missing
+	}
+	if slices.Contains(opts.Names, "latest") { // an ID means the same backup for every cluster
+		if err := limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
+			return err
+		}
+	}
+	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
+	deleted, err := deleteConfirmed(ctx, a, repo, opts)
+	if errors.Is(err, retention.ErrProtected) {
+		return cli.Guard(err)
+	}
+	if deleted != nil {
+		err = errors.Join(a.Print(deletedResult(deleted)), err)
+	}
+	return sources.StoreKind(repository.AdviseCluster(err, source))
+}
+
+// deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.
+func deleteConfirmed(ctx context.Context, a *app.App, repo store.Store, opts retention.DeleteOptions) (*retention.Pruned, error) {
+	dry := opts
+	dry.DryRun = true
+	plan, err := retention.Delete(ctx, repo, dry)
+	if err != nil {
+		return nil, err
+	}
+	for _, loss := range plan.Notes {
+		a.Warn("%s", loss)
+	}
+	if opts.DryRun {
+		return plan, nil
+	}
+	var described []string
+	opts.Names = nil // latest may be another backup after the answer
+	for _, b := range plan.Backups() {
+		opts.Names, described = append(opts.Names, b.Name), append(described, describeBackup(b)+" of "+b.Origin())
+	}
+	if err := a.Confirm("delete " + strings.Join(described, " and ") + "?"); err != nil {
+		return nil, err
+	}
+	return retention.Delete(ctx, repo, opts)
+}
+
+func describeBackup(b *repository.Backup) string {
+	return fmt.Sprintf("backup %s (%s, revision %s)", repository.ShortID(b.Name), output.Time(b.CreatedAt), revisions(&b.Manifest))
+}
+
+func deletedResult(p *retention.Pruned) output.Result {
+	result := prunedResult(p)
+	result.Simple = func(w io.Writer) {
+		for i, row := range prunedRows(p) {
+			output.Lead(w, 2, output.ToneOfChange(row[0]), row[0]+" ", describeBackup(p.Decisions[i].Backup))
+		}
+	}
+	return result
+}

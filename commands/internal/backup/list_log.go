@@ -1,0 +1,141 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// maxUntimedLines is the number of periods without times that get a line each. With --once, each run adds such a period.
+const maxUntimedLines = 3
+
+// writeWindows describes what can be restored from the logs, and how. It writes a table for each lineage, because
+// a revision can be in several.
+func writeWindows(w io.Writer, windows []archive.Window, location string, now time.Time) {
+	if len(windows) == 0 {
+		return
+	}
+	for i, first := range windows {
+		same := func(other archive.Window) bool { return other.Lineage == first.Lineage }
+		if slices.IndexFunc(windows, same) < i {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(windows), func(other archive.Window) bool { return !same(other) })
+		title := "log of changes"
+		if len(own) < len(windows) {
+			title += fmt.Sprintf(" of cluster %s, lineage %s", first.ClusterID, first.Lineage)
+		}
+		fmt.Fprintln(w)
+		output.Text(w, 2, title)
+		writeLineage(w, own, now)
+	}
+	end := sources.EndOfLogIn(location)
+	if last := windows[len(windows)-1]; last.BrokenUpTo > 0 {
+		end = fmt.Sprint(strings.TrimSuffix(end, "end"), last.Last)
+	}
+	output.Text(w, 2, "to read or restore a moment, use "+end+", or @REVISION or @TIME")
+}
+
+// writeLineage writes the windows of one lineage, the gaps between them, and their totals.
+func writeLineage(w io.Writer, windows []archive.Window, now time.Time) {
+	zone, offset := now.Local().Zone()
+	t := periodTable{zone: time.FixedZone(zone, offset)}
+	bases, stored := 0, int64(0)
+	for i, window := range windows {
+		switch {
+		case i > 0:
+			t.addGap(windows[i-1].To, windows[i-1].Last, window)
+		case window.GapSeconds > 0: // after the log of another lineage
+			t.addGap(window.From.Add(-time.Duration(window.GapSeconds*float64(time.Second))), window.First-window.MissingBefore-1, window)
+		case window.MissingBefore > 0:
+			t.addGap(time.Time{}, window.First-window.MissingBefore-1, window)
+		}
+		t.addWindow(window)
+		bases, stored = bases+len(window.Bases), stored+window.Bytes
+	}
+	last := windows[len(windows)-1]
+	if last.MissingAfter > 0 {
+		t.add(last.To, time.Time{}, revisionSpan(last.Last+1, last.Last+last.MissingAfter), "not archived")
+	}
+	output.Columns(w, []string{"from (" + zone + ")", "to (" + zone + ")", "revisions", "restorable"}, t.rows)
+	for _, note := range t.notes {
+		output.Text(w, 2, note)
+	}
+	output.Text(w, 2, fmt.Sprintf("%s, %s, %s with the log, complete up to %s ago",
+		output.Count(len(windows), "window"), output.Count(bases, "base"), output.Bytes(stored), output.Elapsed(now.Sub(last.To))))
+	if last.BrokenUpTo > 0 {
+		output.Lead(w, 2, output.Bad, "BAD: ", last.Break())
+	}
+}
+
+// periodTable has a row for each period of a log, oldest first. All times are in one zone, which only the header names.
+type periodTable struct {
+	zone  *time.Location
+	rows  [][]string
+	notes []string // exceptions to the rows
+}
+
+func (t *periodTable) format(at time.Time) string { return at.In(t.zone).Format(time.DateTime) }
+
+func (t *periodTable) add(from, to time.Time, revisions, restorable string) {
+	row := []string{"-", "-", revisions, restorable}
+	for i, at := range []time.Time{from, to} {
+		if !at.IsZero() {
+			row[i] = t.format(at)
+		}
+	}
+	t.rows = append(t.rows, row)
+}
+
+// addGap adds the gap between a revision and the next window. from is zero if it is unknown.
+func (t *periodTable) addGap(from time.Time, after int64, next archive.Window) {
+	text := "GAP"
+	if !from.IsZero() && next.From.Sub(from) >= time.Second {
+		text += " of " + output.Roughly(next.From.Sub(from))
+	}
+	t.add(from, next.FirstSecond(), revisionSpan(after+1, next.First-1), text)
+	if doubt := next.GapBefore().Doubt; doubt != "" {
+		t.notes = append(t.notes, doubt)
+	}
+	if next.RestorableBefore > 0 {
+		t.notes = append(t.notes, fmt.Sprintf("in the gap, %s can be restored from backup %s",
+			archive.Revisions(next.First-next.RestorableBefore, next.First-1), repository.ShortID(next.Bases[0])))
+	}
+}
+
+// addWindow adds a window, and a note for its periods without times.
+func (t *periodTable) addWindow(w archive.Window) {
+	restorable := "every second"
+	if len(w.Untimed) > 0 {
+		restorable = "every revision"
+	}
+	t.add(w.FirstSecond(), w.To, revisionSpan(w.First, w.Last), restorable)
+	if w.Doubt != "" {
+		t.notes = append(t.notes, w.Doubt)
+	}
+	untimed, text := w.Untimed, "only by revision, not by time"
+	if n := len(untimed); n > maxUntimedLines {
+		untimed, text = []archive.Period{{From: untimed[0].From, To: untimed[n-1].To}}, fmt.Sprintf("only by revision in %d periods", n)
+	}
+	for _, p := range untimed {
+		end := archive.RoundUp(p.To)
+		if end.After(w.To) {
+			end = w.To
+		}
+		t.notes = append(t.notes, fmt.Sprintf("%s: %s to %s", text, t.format(archive.Later(p.From, w.FirstSecond())), t.format(end)))
+	}
+}
+
+func revisionSpan(first, last int64) string {
+	if first > last {
+		return "-"
+	}
+	return fmt.Sprintf("%d-%d", first, last)
+}

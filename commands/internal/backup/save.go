@@ -1,0 +1,380 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/store"
+	toolversion "github.com/etcdkit/etcdkit/internal/version"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// saveFlags are the flags of snapshot save as they are typed.
+type saveFlags struct {
+	sources.RepoFlags
+	snapshot.SaveOptions
+	monitoring
+	cluster   bool
+	limit     flagvalue.Bytes
+	partSize  flagvalue.Bytes
+	labels    []string
+	lockUntil string
+	lockFor   time.Duration // lockUntil, if that is a duration
+	stale     flagvalue.Duration
+	metrics   []string
+	quorum    bool // required
+	noCreate  bool
+
+	destination destination // set if the target is a repository
+}
+
+const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
+s3://BUCKET/PREFIX/, @NAME of a configured repository, or - for standard output.
+The snapshot comes from a healthy follower if there is one, else from another
+member. The SHA-256 that etcd appends is checked before an upload completes. An
+existing file is replaced only by a newer snapshot of the same cluster. In a
+repository, leftovers of killed runs are removed first; --keep-* prunes last.
+Without TARGET, the default repository is used (see snapshot --help).
+A backup counts as verified only after snapshot verify has read it back.
+
+Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
+wrong usage or configuration; 4 saved, but without quorum (--require-quorum); 5
+TARGET is a file that must not be replaced, or pruning was not confirmed.`
+
+func newSnapshotSaveCmd(a *app.App) *cobra.Command {
+	f := &saveFlags{}
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
+		Use:         "save [TARGET]",
+		Short:       "Save a snapshot to a file, a folder, S3 or a pipe",
+		Long:        saveHelp,
+		Example: "  etcdkit snapshot save backup.db\n" +
+			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
+			"  etcdkit snapshot save - | ssh vault 'cat > etcd.db'",
+		Args: cobra.MaximumNArgs(1),
+		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),
+	}
+	f.BindS3(cmd, "")
+	f.BindTrust()
+	f.BindSigning()
+	f.BindEncryption()
+	f.Retention.Bind(cmd.Flags())
+	f.monitoring.bind(cmd.Flags())
+	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
+	fs := cmd.Flags()
+	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
+	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway, but may be outdated")
+	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
+	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
+	config.Env(fs, "metrics-urls")
+	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
+	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
+	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
+	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier lineage that the cluster replaces on purpose, so that age and verify report no data loss")
+	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
+	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup")
+	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
+	fs.Var(&f.limit, "limit-upload", "maximum upload rate per second, such as 20MiB; requires --stage or --hold-stream")
+	fs.BoolVar(&f.HoldStream, "hold-stream", false, "allow --limit-upload without --stage; etcd keeps a read transaction open meanwhile")
+	fs.Var(&f.partSize, "part-size", "size of each part of an upload (default depends on the database size)")
+	fs.IntVar(&f.Parallel, "parallel", store.DefaultParallel, "number of parts to upload in parallel")
+	fs.StringVar(&f.lockUntil, "lock-until", "", "protect the backup from deletion until this date or time, or for a duration such as 30d")
+	fs.BoolVar(&f.Lock.LegalHold, "legal-hold", false, "protect the backup from deletion until the legal hold is removed")
+	fs.DurationVar(&f.StallTimeout, "stall-timeout", snapshot.DefaultStallTimeout, "give up on a member that has sent nothing for this long")
+	fs.DurationVar(&f.MaxDuration, "max-duration", snapshot.DefaultMaxDuration, "time limit for the snapshot, which keeps a read transaction open in etcd")
+	fs.Var(&f.stale, "stale-after", "age at which leftovers of runs on other machines are removed (default 24h)")
+	config.Filled(fs, "lock-until")
+	return cmd
+}
+
+// garbagePercent keeps the save of a 670 MB database below 128 MiB. A save makes little
+// garbage, so collecting it often costs nothing.
+const garbagePercent = 40
+
+func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []string) (err error) {
+	start := a.Now()
+	if a.GCPercent != nil {
+		a.GCPercent(garbagePercent)
+	}
+	var done outcome
+	var printed error // the backup itself succeeded, so monitoring does not see this error
+	defer func() { err = errors.Join(f.report(ctx, a, done, start, err), printed) }()
+	target, err := f.target(a, args)
+	if err != nil {
+		return err
+	}
+	opts, err := f.options(a)
+	if err != nil {
+		return err
+	}
+	src, err := f.source(ctx, a)
+	if err != nil {
+		return err
+	}
+	meter := progress.To(a.Err, a.Live, a.Now, "saving")
+	if !a.Global.Quiet {
+		opts.Progress = meter.Update
+	}
+	done.saved, err = f.save(ctx, a, src, target, opts)
+	meter.Done()
+	reportProblems(a, done.saved)
+	if errors.Is(err, snapshot.ErrOverwrite) {
+		return cli.Guard(err)
+	}
+	if err != nil {
+		return sources.StoreKind(err)
+	}
+	if done.target = target; sources.IsRepository(target) {
+		done.unusual = f.destination.check(a, done.saved)
+	}
+	if f.quorum && !done.saved.Manifest.Quorum {
+		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
+		printed = f.printSaved(a, done)
+		return err
+	}
+	if policy := f.Retention.Rules(); sources.IsRepository(target) && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
+		done.pruned, err = f.prune(ctx, a, target, policy, done.saved)
+		if err != nil {
+			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)
+		}
+	}
+	printed = f.printSaved(a, done)
+	return err
+}
+
+// target returns where to save. A configured repository is resolved.
+func (f *saveFlags) target(a *app.App, args []string) (string, error) {
+	target, err := f.OrDefault(a, args)
+	if err != nil {
+		return "", err
+	}
+	if err := a.RefuseFormat("snapshot save -"); err != nil && target == "-" {
+		return "", err
+	}
+	if advice := sources.MissingAtSign(a, target); advice != "" {
+		if !sources.IsRepository(target) {
+			return "", cli.Usage(hint.With(fmt.Errorf("ambiguous target %s: a configured repository has this name", target),
+				"write @%s for the repository, or ./%[1]s for a single file", target))
+		}
+		a.Remind("%s", advice)
+	}
+	f.Target = target
+	if err := utl.RefuseMoment(a, target); err != nil {
+		return "", err
+	}
+	if !sources.IsRepository(target) {
+		return target, nil
+	}
+	if err := f.ConfirmTypedRules(a); err != nil {
+		return "", err
+	}
+	f.WarnUnencrypted(a, target)
+	return f.Locate(a, target, "")
+}
+
+// printSaved prints the result of a save, unless the snapshot itself went to standard output.
+func (f *saveFlags) printSaved(a *app.App, done outcome) error {
+	if done.target == "-" {
+		return nil
+	}
+	err := a.Print(savedResult(done))
+	if !sources.IsRepository(done.target) && filepath.Ext(done.target) == "" {
+		a.Note("%s is a single file, which the next save replaces; for a repository of many backups, name a folder that ends with a slash", done.target)
+	}
+	return err
+}
+
+// options converts the flags to options.
+func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
+	opts := f.SaveOptions
+	var err error
+	if opts.Recipients, err = f.ReadRecipients(a); err != nil {
+		return opts, err
+	}
+	if _, err := codec.ParseCompression(opts.Compression); err != nil {
+		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))
+	}
+	if opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now()); err != nil {
+		return opts, cli.Usage(err)
+	}
+	for _, label := range f.labels {
+		key, value, ok := strings.Cut(label, "=")
+		if !ok || key == "" {
+			return opts, cli.Usagef("invalid --label %q: want KEY=VALUE", label)
+		}
+		if opts.Labels == nil {
+			opts.Labels = map[string]string{}
+		}
+		opts.Labels[key] = value
+	}
+	if policy := f.Retention.Rules(); !policy.IsZero() {
+		if err := policy.Validate(); err != nil {
+			return opts, cli.Usage(err)
+		}
+	}
+	if opts.Signing, err = f.ReadSigning(a); err != nil {
+		return opts, err
+	}
+	opts.LimitUpload, opts.PartSize = int64(f.limit), int64(f.partSize)
+	opts.StaleAfter, opts.Runs = time.Duration(f.stale), repository.Runs{Dir: sources.RunsDir(a)}
+	opts.Context = a.Global.ConnectedContext()
+	opts.Host, _ = os.Hostname()
+	opts.Now, opts.ToolVersion = a.Now, toolversion.String()
+	return opts, nil
+}
+
+// source returns the cluster that the flags select.
+func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, error) {
+	conn, err := a.Connection()
+	if err != nil {
+		return snapshot.Source{}, err
+	}
+	if err := a.OneCluster(ctx, conn); err != nil {
+		return snapshot.Source{}, err
+	}
+	doors, endpoints, err := a.Doors(ctx, f.metrics)
+	if err != nil {
+		return snapshot.Source{}, err
+	}
+	src := snapshot.Source{
+		Endpoints: endpoints,
+		Dial: func(ctx context.Context, endpoint string) (snapshot.Client, error) {
+			return a.Dial(ctx, conn.At(endpoint))
+		},
+		Explain: doors.Explain,
+		Defragmenting: func(ctx context.Context, endpoint string) (bool, error) {
+			page, err := doors.Scrape(ctx, endpoint)
+			return page.Defragmenting(), err
+		},
+	}
+	if !f.cluster {
+		return src, nil
+	}
+	members, err := a.ListMembers(ctx, conn)
+	if err != nil {
+		return src, fmt.Errorf("list members: %w", err)
+	}
+	src.Endpoints = nil
+	reached := false
+	for _, v := range a.Visits(ctx, conn, members) {
+		src.Endpoints, reached = append(src.Endpoints, v.Endpoint), reached || v.Seen || slices.Contains(endpoints, v.Endpoint)
+	}
+	if !reached { // a load balancer serves a snapshot, whoever answers there
+		src.Endpoints = append(src.Endpoints, endpoints...)
+	}
+	return src, nil
+}
+
+// save writes the snapshot to target.
+func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, target string, opts snapshot.SaveOptions) (*snapshot.Saved, error) {
+	if err := store.CheckPath(target); err != nil && !store.IsS3(target) {
+		return nil, err
+	}
+	if err := f.checkTarget(target, opts); err != nil {
+		return nil, cli.Usage(err)
+	}
+	switch {
+	case target == "-" && a.OutTTY:
+		return nil, cli.Usage(hint.With(errors.New("refusing to write a binary snapshot to a terminal"), "redirect standard output, or name a file"))
+	case target == "-":
+		return snapshot.SaveTo(ctx, src, a.Out, opts)
+	case sources.IsRepository(target):
+		repo, err := f.OpenTarget(ctx, a, target)
+		if err != nil {
+			return nil, err
+		}
+		if err := f.checkNewRepository(ctx, repo, target); err != nil {
+			return nil, err
+		}
+		f.destination = newDestination(repo, f.Target)
+		saved, err := snapshot.Save(ctx, src, repo, opts)
+		if err == nil {
+			repository.RefreshIndex(ctx, repo, saved.Manifest.ClusterID)
+		}
+		return saved, err
+	}
+	if info, err := os.Stat(target); err == nil && info.IsDir() {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is a folder", target), "write %s/ to store backups in that folder, or name a file", target))
+	}
+	return snapshot.SaveFile(ctx, src, target, opts)
+}
+
+// checkTarget rejects flags that the target does not support, before anything is stored.
+func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error {
+	switch {
+	case f.Parallel < 0:
+		return fmt.Errorf("invalid --parallel %d: it cannot be negative", f.Parallel)
+	case int64(f.partSize) > store.MaxPartSize:
+		return fmt.Errorf("--part-size %s is too large: S3 allows 5 GiB at most", output.Bytes(int64(f.partSize)))
+	case f.StallTimeout < 0 || f.MaxDuration < 0:
+		return errors.New("--stall-timeout and --max-duration cannot be negative")
+	case opts.Lock != (store.Lock{}) && !store.IsS3(target):
+		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
+	case (!f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !sources.IsRepository(target):
+		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+	case opts.Signing.Key != nil && target == "-":
+		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
+	case opts.Signing.Trusting() && opts.Signing.Key == nil:
+		return errors.New("--trust requires --sign-with here: an unsigned backup would not be trusted later")
+	case f.Overwrite && (sources.IsRepository(target) || target == "-"):
+		return errors.New("--overwrite requires a single file: in a folder or bucket, each backup gets its own name")
+	}
+	return nil
+}
+
+func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy retention.Policy, saved *snapshot.Saved) (*retention.Pruned, error) {
+	repo, err := f.OpenStore(ctx, a, target)
+	if err != nil {
+		return nil, err
+	}
+	own := saved.Manifest.Name
+	if saved.Unchanged {
+		own = ""
+	}
+	return retention.Prune(ctx, repo, retention.PruneOptions{
+		Policy: policy, Cluster: saved.Manifest.ClusterID, Saved: saved.Manifest, Own: own,
+		Runs: repository.Runs{Dir: sources.RunsDir(a)}, StaleAfter: time.Duration(f.stale), Now: a.Now,
+	})
+}
+
+// parseUntil parses a date, a time, or a duration from now. The duration is 0 for a date or a time.
+func parseUntil(s string, now time.Time) (time.Time, time.Duration, error) {
+	if s == "" {
+		return time.Time{}, 0, nil
+	}
+	t, err := app.ParseTime(s)
+	if err != nil {
+		t, err = time.Parse(time.DateOnly, s)
+	}
+	if err == nil {
+		if !t.After(now) {
+			return t, 0, fmt.Errorf("--lock-until %s is in the past", s)
+		}
+		return t.UTC(), 0, nil
+	}
+	var d flagvalue.Duration
+	if err := d.Set(s); err != nil || d == 0 {
+		return time.Time{}, 0, fmt.Errorf("invalid --lock-until %q: want a date such as 2027-01-31, a time, or a duration such as 30d", s)
+	}
+	return now.Add(time.Duration(d)).UTC().Truncate(time.Second), time.Duration(d), nil
+}

@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// reportProblems prints the warnings and notes of a save.
+func reportProblems(a *app.App, saved *snapshot.Saved) {
+	if saved == nil || saved.Manifest == nil {
+		return // the error is reported by the caller
+	}
+	for _, failed := range saved.Failed {
+		a.Warn("could not take a snapshot from %v", failed)
+	}
+	for _, warning := range saved.Warnings {
+		a.Warn("%s", warning)
+	}
+	for _, note := range saved.Notes {
+		a.Note("%s", note)
+	}
+	for _, l := range saved.Cleaned {
+		switch {
+		case l.Removed:
+			a.Note("removed %s: %s", l.Key, l.Reason)
+		case l.Kept:
+			a.Note("kept %s: %s", l.Key, l.Reason)
+		}
+	}
+}
+
+func savedResult(o outcome) output.Result {
+	m := o.saved.Manifest
+	return output.Result{
+		JSON: struct {
+			*repository.Manifest
+			ID        string            `json:"id"`
+			Unchanged bool              `json:"unchanged"`
+			New       bool              `json:"newRepository,omitempty"`
+			Foreign   bool              `json:"foreignRepository,omitempty"`
+			Pruned    *retention.Pruned `json:"pruned,omitempty"`
+		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
+		Routine: true,
+		Simple: func(w io.Writer) {
+			if o.saved.Unchanged {
+				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
+				return
+			}
+			where := backupPath(o.target, m)
+			if output.IsScreen(w) { // the ID replaces the path, which is longer than a line
+				where = o.target
+			}
+			if output.IsScreen(w) && !sources.IsRepository(o.target) {
+				where = "the file " + where
+			}
+			tone, lead := output.Good, "Saved "
+			if o.unusual != "" && output.IsScreen(w) {
+				tone, lead = output.Warning, "Saved to "+o.unusual+": "
+			}
+			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
+			output.Text(w, 2, savedDetails(o.target, m))
+			if o.pruned != nil {
+				output.Text(w, 2, prunedTotal(o.pruned))
+			}
+		},
+		Table: func() ([]string, [][]string) { return manifestTable(m) },
+	}
+}
+
+// savedDetails returns the second line of a save.
+func savedDetails(target string, m *repository.Manifest) string {
+	line := fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds))
+	if sources.IsRepository(target) {
+		line = "ID " + repository.ShortID(m.Name) + ", " + line
+	}
+	if isEncryptedBackup(m) {
+		return line + ", encrypted"
+	}
+	return line + ", not encrypted"
+}
+
+// backupPath returns the path or URL of a backup.
+func backupPath(target string, m *repository.Manifest) string {
+	if sources.IsRepository(target) {
+		return store.WithSlash(target) + m.ClusterID + "/" + m.Data
+	}
+	return target
+}

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+func newSnapshotShowCmd(a *app.App) *cobra.Command {
+	var f sources.RepoFlags
+	var cluster string
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
+		Use:         "show [REPO] [NAME]",
+		Short:       "Show the manifest and the newest verification of a backup",
+		Long: `Shows the manifest of a backup of REPO and its newest verification. NAME is the
+name of the backup, or latest (the default).
+
+` + sources.DefaultRepositoryHelp + `
+
+Exit codes: 0 shown; 1 the backup does not exist, or REPO could not be read; 2
+wrong usage or configuration.`,
+		Example: "  etcdkit snapshot show s3://backups/prod/\n  etcdkit snapshot show @main 20260102T030405Z-8e9e05c52164694d-0a1b2c3d -o json",
+		Args:    app.Named(cobra.MaximumNArgs(2)),
+		RunE:    a.Run(func(ctx context.Context, args []string) error { return runSnapshotShow(ctx, a, &f, cluster, args) }),
+	}
+	f.BindS3(cmd, "")
+	f.BindTrust()
+	bindCluster(cmd.Flags(), &cluster, "consider only backups of this cluster")
+	return cmd
+}
+
+func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, cluster string, args []string) error {
+	source, err := f.BackupOrDefault(a, args)
+	if err != nil {
+		return err
+	}
+	repo, name, err := f.Place(ctx, a, source, &cluster)
+	if err != nil {
+		return err
+	}
+	if len(args) == 2 {
+		name = args[1]
+	}
+	return f.WithOneCluster(ctx, a, source, &cluster, func() error {
+		b, all, err := repository.Choose(ctx, repo, repository.Choice{Cluster: cluster, Name: cmp.Or(name, "latest")})
+		if err != nil {
+			return sources.StoreKind(err)
+		}
+		noteLineages(a, all)
+		return a.Print(showResult(b))
+	})
+}
+
+// noteLineages prints a note if latest had several lineages to choose from.
+func noteLineages(a *app.App, all []*repository.Backup) {
+	if lineages := repository.Lineages(all); len(lineages) > 1 {
+		a.Note("the repository has %d lineages; latest is the newest backup of the newest lineage, %s", len(lineages), lineages[0])
+	}
+}
+
+func showResult(b *repository.Backup) output.Result {
+	table := func() ([]string, [][]string) {
+		header, rows := manifestTable(&b.Manifest)
+		return header, append(rows, []string{"state", backupState(b)}, []string{"verified", verified(b)})
+	}
+	return output.Result{JSON: listed(b), Table: table, Simple: func(w io.Writer) {
+		_, rows := table()
+		for _, row := range rows {
+			output.Lead(w, 4, output.Neutral, "", fmt.Sprintf("%-16s %s", row[0]+":", row[1])) // a checksum fits 80 columns
+		}
+	}}
+}

@@ -1,0 +1,40 @@
+package backup
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/commands/utl"
+)
+
+// NewCmd returns the group of commands for backups.
+func NewCmd(a *app.App) *cobra.Command {
+	cmd := a.Group("snapshot", "Take, manage, verify and restore backups",
+		newSnapshotSaveCmd(a),
+		newSnapshotArchiveCmd(a),
+		newSnapshotListCmd(a),
+		newSnapshotShowCmd(a),
+		newSnapshotVerifyCmd(a),
+		newSnapshotPruneCmd(a),
+		newSnapshotDeleteCmd(a),
+		newSnapshotCopyCmd(a),
+		newSnapshotAgeCmd(a),
+		newSnapshotCheckStoreCmd(a),
+		newSnapshotKeygenCmd(a),
+	)
+	cmd.Long = `Takes, manages, verifies and restores backups. Most commands work with a
+repository (REPO), which holds the backups of one or more clusters: a folder,
+s3://BUCKET/PREFIX/, or @NAME of a repository in the configuration file.
+REPO/CLUSTERID/ is one of its clusters. The first save creates a repository.
+
+` + sources.DefaultRepositoryHelp
+	cmd.Example = `  etcdkit config set-repository main /var/backups/etcd/ --keep-within 14d
+  etcdkit snapshot save
+  etcdkit snapshot list
+  etcdkit snapshot verify --drill
+  etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
+	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
+	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "show", "verify")
+	return cmd
+}

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// verdictOf returns the verdict on one backup.
+func verdictOf(v *repository.Verification) (string, output.Tone) {
+	if v.OK && v.NeedsIdentity {
+		return "PARTLY VERIFIED", output.Warning
+	}
+	return strings.ToUpper(string(v.Result)), output.ToneOf(string(v.Result))
+}
+
+// verifiedTotal counts the backups with each verdict.
+func verifiedTotal(results []*repository.Verification) string {
+	counts := map[string]int{}
+	for _, v := range results {
+		verdict, _ := verdictOf(v)
+		counts[verdict]++
+	}
+	var parts []string
+	for _, verdict := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%d %s", counts[verdict], verdict))
+	}
+	return "Checked " + output.Count(len(results), "backup") + ": " + strings.Join(parts, ", ")
+}
+
+// writeVerifiedHeading writes the verdict on one backup.
+func writeVerifiedHeading(w io.Writer, v *repository.Verification) {
+	verdict, tone := verdictOf(v)
+	level := "no level verified"
+	if v.Level != "" {
+		level = "level: " + string(v.Level)
+	}
+	name := v.Name
+	if output.IsScreen(w) {
+		name = repository.Label(name)
+	}
+	fmt.Fprintf(w, "%s: ", name)
+	output.Paint(w, tone, verdict)
+	fmt.Fprintf(w, " (%s)\n", level)
+}
+
+func verifyResult(results []*repository.Verification) output.Result {
+	return output.Result{
+		JSON: struct {
+			Results []*repository.Verification `json:"results"`
+		}{results},
+		Routine: !slices.ContainsFunc(results, func(v *repository.Verification) bool { return v.Result != repository.ResultOK }),
+		Simple: func(w io.Writer) {
+			for _, v := range results {
+				writeVerifiedHeading(w, v)
+				for _, c := range v.Checks {
+					output.Text(w, 20, fmt.Sprintf("  %-8s %-8s %s%s", c.Result, c.Name, c.Detail, output.Took(c.TookSeconds)))
+				}
+			}
+			if len(results) > 1 {
+				output.Text(w, 2, verifiedTotal(results))
+			}
+		},
+		WideOnly: []string{"backup", "took"},
+		Shared:   map[string]string{"id": "backup"},
+		Table: func() ([]string, [][]string) {
+			var rows [][]string
+			for _, v := range results {
+				for _, c := range v.Checks {
+					rows = append(rows, []string{v.Name, c.Name, string(c.Result), c.Detail, output.Seconds(c.TookSeconds)})
+				}
+			}
+			return withShortIDs([]string{"backup", "check", "result", "detail", "took"}, rows)
+		},
+	}
+}

@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/upgrade"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// upgradeFlags are the flags of health that check whether the cluster is ready
+// for an upgrade.
+type upgradeFlags struct {
+	to, snapshot, repository string
+	repo                     sources.RepoFlags
+}
+
+func (u *upgradeFlags) bind(cmd *cobra.Command) {
+	f := cmd.Flags()
+	steps := strings.Join(upgrade.Targets(), " or ")
+	f.StringVar(&u.to, "upgrade-to", "", "check whether the cluster is ready for an upgrade to "+steps)
+	f.StringVar(&u.snapshot, "snapshot", "", "with --upgrade-to: new snapshot file; its members are compared with the member list")
+	f.StringVar(&u.repository, "repository", "", "with --upgrade-to: repository (folder, URL or @NAME) that must hold a backup less than one day old")
+	u.repo.BindS3(cmd, "")
+	u.repo.BindTrust()
+	app.DeclareValues(cmd, "upgrade-to", upgrade.Targets()...)
+}
+
+func (u *upgradeFlags) check(watching bool) error {
+	switch {
+	case u.to == "" && (u.snapshot != "" || u.repository != ""):
+		return cli.Usagef("--snapshot and --repository require --upgrade-to")
+	case u.to == "":
+		return nil
+	case !slices.Contains(upgrade.Targets(), u.to):
+		return cli.Usagef("invalid --upgrade-to %q: want %s", u.to, strings.Join(upgrade.Targets(), " or "))
+	case watching:
+		return cli.Usagef("--upgrade-to cannot be used with --watch")
+	}
+	return nil
+}
+
+// judge adds to the report whether the cluster is ready.
+func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Report) error {
+	var e upgrade.Evidence
+	e.Skipped = "the members stored in the database were not checked: save a snapshot, and pass it with --snapshot"
+	if u.snapshot != "" {
+		stored, err := storedMembers(ctx, a, u.snapshot)
+		if err != nil {
+			return err
+		}
+		e.Stored = stored
+	}
+	if u.repository != "" {
+		e.Backup = u.newestBackup(ctx, a, report.Cluster.IDHex)
+	}
+	return upgrade.Judge(report, u.to, e)
+}
+
+// storedMembers reads the members that a snapshot holds.
+func storedMembers(ctx context.Context, a *app.App, path string) (stored *upgrade.StoredMembers, err error) {
+	const lockWait = 10 * time.Second
+	f, err := dbfile.Open(ctx, path, lockWait)
+	if err != nil {
+		return nil, cli.CannotTell(fmt.Errorf("--snapshot: %w", err))
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	update := progress.Func(progress.Discard)
+	if !a.Global.Quiet {
+		meter := progress.To(a.Err, a.Redraws(), a.Now, "reading "+path)
+		defer meter.Done()
+		update = meter.Update
+	}
+	s, err := dbfile.Status(ctx, f, update)
+	if err != nil {
+		return nil, cli.CannotTell(fmt.Errorf("--snapshot: %w", err))
+	}
+	if s.Integrity == dbfile.Broken {
+		return nil, cli.CannotTell(hint.With(fmt.Errorf("--snapshot %s: %s", path, s.Reason), "save another snapshot:\n  etcdkit snapshot save new.db"))
+	}
+	stored = &upgrade.StoredMembers{Source: path, Removed: s.State.RemovedMembers}
+	for _, m := range s.State.Members {
+		stored.Members = append(stored.Members, upgrade.StoredMember{ID: m.ID, Name: m.Name, Learner: m.Learner})
+	}
+	return stored, nil
+}
+
+// newestBackup looks for the newest good backup of the cluster.
+func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster string) *upgrade.BackupAge {
+	b := &upgrade.BackupAge{Where: u.repository}
+	repo, err := u.repo.Places(ctx, a, u.repository, &cluster)
+	if err != nil {
+		b.Error = err.Error()
+		return b
+	}
+	age, err := repository.Age(ctx, repo, cluster, 0, 0, a.Now())
+	switch {
+	case age == nil && err != nil && !errors.Is(err, repository.ErrTooOld):
+		b.Error = err.Error()
+	case age == nil || age.Newest == "":
+	case age.AgeSeconds == nil:
+		b.Error = strings.Join(append([]string{"the age of backup " + age.Newest + " is unknown"}, age.Notes...), "; ")
+	default:
+		b.Name, b.Age = age.Newest, time.Duration(*age.AgeSeconds*float64(time.Second))
+	}
+	return b
+}

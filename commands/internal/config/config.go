@@ -1,0 +1,213 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// NewCmd returns the group of config commands.
+func NewCmd(a *app.App) *cobra.Command {
+	return a.Group("config", "Manage contexts and repositories, and check the configuration",
+		newConfigViewCmd(a), newConfigValidateCmd(a), newConfigExampleCmd(a),
+		newConfigContextsCmd(a), newConfigCurrentContextCmd(a), newConfigUseContextCmd(a), newConfigSetContextCmd(a),
+		newConfigRenameContextCmd(a), newConfigDeleteContextCmd(a),
+		newConfigRepositoriesCmd(a), newConfigSetRepositoryCmd(a), newConfigDeleteRepositoryCmd(a))
+}
+
+func newConfigViewCmd(a *app.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Annotations: app.ChangesNothing(),
+		Use:         "view",
+		Short:       "Show what is set, and where",
+		Long: `Shows each setting that comes from a flag, an environment variable or the
+configuration file. -o wide and -o json also show the defaults. Passwords and
+tokens are hidden.
+
+Exit codes: 0 shown; 2 a setting or the configuration file is invalid.`,
+		Example: "  etcdkit config view\n  etcdkit config view --context prod -o json",
+		Args:    cobra.NoArgs,
+	}
+	minify := cmd.Flags().Bool("minify", false, "omit the other contexts, and all repositories except the default one")
+	cmd.RunE = a.Run(func(context.Context, []string) error {
+		a.RemindOfOverride()
+		return a.Print(settingsResult(a, a.Global.Settings(cmd.Flags()), *minify))
+	})
+	return cmd
+}
+
+// configView is the JSON of config view.
+type configView struct {
+	File         string           `json:"file"`
+	Context      string           `json:"context"`
+	Contexts     []string         `json:"contexts"`
+	Repositories []string         `json:"repositories"`
+	Settings     []config.Setting `json:"settings"`
+}
+
+func settingsResult(a *app.App, settings []config.Setting, minify bool) output.Result {
+	file := a.Global.File
+	v := configView{
+		File: file.Path, Context: a.Global.SelectedContext(), Settings: settings,
+		Contexts:     slices.AppendSeq([]string{}, maps.Keys(file.Contexts)),
+		Repositories: slices.AppendSeq([]string{}, maps.Keys(file.Repositories)),
+	}
+	if minify {
+		found, _ := a.Global.DefaultRepository(a.Env) // without a default, all are omitted
+		v.Contexts = slices.DeleteFunc(v.Contexts, func(name string) bool { return name != v.Context })
+		v.Repositories = slices.DeleteFunc(v.Repositories, func(name string) bool { return "@"+name != found.Location })
+	}
+	slices.Sort(v.Contexts)
+	slices.Sort(v.Repositories)
+	table := func() ([]string, [][]string) {
+		var rows [][]string
+		for _, s := range settings {
+			if s.Source != "default" || a.Wide() {
+				rows = append(rows, []string{s.Name, s.Source, listWords(s.Value)})
+			}
+		}
+		return []string{"setting", "source", "value"}, rows
+	}
+	return output.Result{JSON: v, Table: table, Simple: func(w io.Writer) {
+		fmt.Fprintf(w, "configuration file: %s\n", orNone(v.File))
+		fmt.Fprintf(w, "context: %s\n", orNone(v.Context))
+		for _, name := range v.Repositories {
+			output.Text(w, 2, fmt.Sprintf("repository @%s: %s", name, shownURL(file.Repositories[name])))
+		}
+		if found, err := a.Global.DefaultRepository(a.Env); err == nil {
+			output.Text(w, 2, fmt.Sprintf("default repository: %s, %s", found.Location, found.Reason))
+		}
+		fmt.Fprintln(w)
+		header, rows := table()
+		if len(rows) > 0 {
+			output.Columns(w, header, rows)
+		}
+		if n := len(settings) - len(rows); n > 0 {
+			output.Remark(w, "-o wide also shows "+output.Count(n, "default"))
+		}
+	}}
+}
+
+// listWords turns the [a,b] of a list flag into words that a table can wrap.
+func listWords(value string) string {
+	if !strings.HasPrefix(value, "[") || !strings.HasSuffix(value, "]") {
+		return value
+	}
+	return strings.ReplaceAll(value[1:len(value)-1], ",", ", ")
+}
+
+func orNone(s string) string {
+	if s == "" {
+		return "none"
+	}
+	return s
+}
+
+func newConfigValidateCmd(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Annotations: app.ChangesNothing().Takes(app.ArgFile),
+		Use:         "validate [FILE]",
+		Short:       "Check a configuration file",
+		Long: `Checks that the file contains no unknown keys, that all values are valid, and
+that the secrets it refers to are readable. Without FILE, checks the
+configuration file that other commands use.
+
+Exit codes: 0 valid; 2 invalid or missing.`,
+		Example: "  etcdkit config validate /etc/etcdkit/config.yaml",
+		Args:    app.Named(cobra.MaximumNArgs(1)),
+		RunE:    a.Run(func(_ context.Context, args []string) error { return runConfigValidate(a, args) }),
+	}
+}
+
+func runConfigValidate(a *app.App, args []string) error {
+	path := a.Global.File.Path
+	if len(args) == 1 {
+		path = args[0]
+	}
+	if path == "" {
+		return cli.Usagef("no configuration file found; name the file to check")
+	}
+	file, err := config.Load(path, a.Env)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	if err := file.Validate(a.Env); err != nil {
+		return cli.Usage(err)
+	}
+	if err := sources.CheckRepositories(file); err != nil {
+		return err
+	}
+	for _, warning := range file.Warnings {
+		if a.Global.Quiet || !slices.Contains(a.Global.File.Warnings, warning) { // otherwise it is printed already
+			a.Warn("%s", warning)
+		}
+	}
+	return a.Print(output.Result{
+		Routine: true,
+		JSON:    map[string]any{"file": path, "valid": true, "warnings": append([]string{}, file.Warnings...)},
+		Simple: func(w io.Writer) {
+			fmt.Fprintf(w, "%s is valid: %s, %s\n", path, output.Count(len(file.Contexts), "context"), output.Count(len(file.Repositories), "repository"))
+		},
+	})
+}
+
+// Example is a configuration file that explains all settings.
+const Example = `# etcdkit's configuration file: ~/.config/etcdkit/config.yaml or /etc/etcdkit/config.yaml.
+# Flags and environment variables override this file.
+
+# The default context. --context selects another one.
+context: prod
+
+# Clusters. The settings have the names of the connection flags.
+contexts:
+  prod:
+    endpoints: [https://10.0.0.1:2379, https://10.0.0.2:2379, https://10.0.0.3:2379]
+    cacert: /etc/kubernetes/pki/etcd/ca.crt
+    cert: /etc/kubernetes/pki/etcd/healthcheck-client.crt
+    key: /etc/kubernetes/pki/etcd/healthcheck-client.key
+    repository: main # the default of snapshot commands
+  lab:
+    endpoints: [http://127.0.0.1:2379]
+    # namespace: shop # the default of kube get, describe, events and history
+    # user: ops
+    # password: file:/run/secrets/etcd-password # or env:NAME
+
+# Places for backups. Commands accept them as @NAME.
+repositories:
+  main:
+    url: s3://backups/etcd/prod
+    region: eu-central-1
+    compress: zstd
+    keepHourly: 48
+    keepDaily: 14
+    keepWeekly: 8
+  disk:
+    url: /var/backups/etcd/
+    keepWithin: 7d
+`
+
+func newConfigExampleCmd(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Annotations: app.ChangesNothing(),
+		Use:         "example",
+		Short:       "Print an example configuration file",
+		Long:        "Prints a commented example of a configuration file.\n\nExit codes: 0 printed.",
+		Example:     "  etcdkit config example > ~/.config/etcdkit/config.yaml",
+		Args:        cobra.NoArgs,
+		RunE: a.Run(func(context.Context, []string) error {
+			_, err := io.WriteString(output.YAML.Document(a.Screen(a.Out)), Example)
+			return err
+		}),
+	}
+}

@@ -1,0 +1,30 @@
+package config
+
+import (
+	"io"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/testing/screens"
+)
+
+func TestScreens(t *testing.T) {
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard})
+	a.Global.File = &config.File{Path: "/etc/etcdkit/config.yaml", Current: "prod"}
+	for name, r := range map[string]output.Result{
+		"config-contexts": contextsResult(&config.File{Contexts: map[string]config.Context{
+			"prod": {"endpoints": {Values: []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379", "https://10.0.0.3:2379"}, List: true}},
+			"lab":  {"endpoints": {Values: []string{"http://127.0.0.1:2379"}}},
+		}}, "prod"),
+		"config-view": settingsResult(a, []config.Setting{
+			{Name: "cacert", Value: "/etc/kubernetes/pki/etcd/ca.crt", Source: "configuration file"},
+			{Name: "endpoints", Value: "[https://10.0.0.1:2379,https://10.0.0.2:2379,https://10.0.0.3:2379]", Source: "configuration file"},
+			{Name: "write-out", Value: "simple", Source: "default"},
+		}, false),
+	} {
+		t.Run(name, func(t *testing.T) { screens.Check(t, name, r) })
+	}
+}

@@ -1,0 +1,2 @@
+// Package db is the db commands, which look inside databases.
+package db

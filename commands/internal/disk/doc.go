@@ -1,0 +1,2 @@
+// Package disk is the disk commands, which measure a disk.
+package disk

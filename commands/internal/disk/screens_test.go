@@ -1,0 +1,18 @@
+package disk
+
+import (
+	"testing"
+
+	"github.com/etcdkit/etcdkit/disk"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/testing/screens"
+)
+
+func TestScreens(t *testing.T) {
+	screens.Check(t, "disk-check-table", output.Result{Table: func() ([]string, [][]string) { return diskTable(sampleDisk()) }})
+}
+
+func sampleDisk() *disk.Report {
+	f := disk.Latency{Count: 2000, P50Seconds: 0.0011, P90Seconds: 0.0019, P99Seconds: 0.0048, P999Seconds: 0.012, MaxSeconds: 0.019}
+	return &disk.Report{Fsync: f, IOPS: 840, Rounds: []disk.Round{{Fsync: f, IOPS: 840}, {Fsync: f, IOPS: 790}}}
+}

@@ -1,0 +1,77 @@
+package everycommand_test
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+// What a session holds ends with its lease. A cluster that does not answer must
+// not keep the program until then.
+func TestASignalEndsALockOfAClusterThatIsStopped(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		holder []string // has it already, so that args queue for it
+		args   []string
+	}{
+		"a lock":                    {args: []string{"lock", "l", "--ttl", "3600"}},
+		"a lock that is waited for": {holder: []string{"lock", "l"}, args: []string{"lock", "l", "--ttl", "3600"}},
+		"a lock with its command":   {args: []string{"lock", "l", "--ttl", "3600", "--", "sleep", "600"}},
+		"leadership":                {args: []string{"elect", "l", "me"}},
+		"a campaign":                {holder: []string{"elect", "l", "you"}, args: []string{"elect", "l", "me"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+			s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0], Client: etcdtest.Client(t, servers.Endpoints()...)}
+			keys := int64(1)
+			if tc.holder != nil {
+				ctx, cancel := context.WithCancel(t.Context())
+				held := make(chan clitest.Outcome, 1)
+				go func() { held <- s.RunIn(ctx, &clitest.LockedBuffer{}, tc.holder...) }()
+				defer func() { cancel(); <-held }()
+				etcdtest.Until(t, "the other holds it", func(ctx context.Context) bool { return s.Count(ctx, "l/") == 1 })
+				keys++
+			}
+			ctx, cancel := context.WithCancelCause(t.Context())
+			done := make(chan clitest.Outcome, 1)
+			go func() { done <- s.RunIn(ctx, &clitest.LockedBuffer{}, tc.args...) }()
+			etcdtest.Until(t, "it is held or waited for", func(ctx context.Context) bool { return s.Count(ctx, "l/") == keys })
+			servers.Members[0].Pause()
+			clitest.Signalled(syscall.SIGTERM)(cancel)
+			select {
+			case got := <-done:
+				if got.Code != 143 || !strings.Contains(got.Err, "which expires within") {
+					t.Errorf("exit %d, want 143 and when the lease ends: %s", got.Code, got.Err)
+				}
+			case <-time.After(50 * time.Second): // the shortest lease is 60 s
+				t.Error("still waits for the cluster")
+			}
+			servers.Members[0].Resume()
+		})
+	}
+}
+
+// A script reads one line to learn that it holds the lock.
+func TestASelectionOfAHolderEndsItsLine(t *testing.T) {
+	t.Parallel()
+	s := &clitest.Session{T: t, Endpoint: etcdtest.StartServers(t, etcdtest.ServerOptions{}).Endpoints()[0]}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	for _, line := range []string{"lock l", "elect e me", "elect e --listen"} {
+		out := &clitest.LockedBuffer{}
+		running.Go(func() { s.RunIn(ctx, out, strings.Fields(line+" -o jsonpath=kvs[0].version")...) })
+		etcdtest.Until(t, "it prints the holder", func(context.Context) bool { return out.String() != "" })
+		if got := out.String(); got != "1\n" {
+			t.Errorf("%s: got %q, want a whole line", line, got)
+		}
+	}
+}

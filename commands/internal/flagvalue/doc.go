@@ -1,0 +1,2 @@
+// Package flagvalue has the types of flag values that several commands share.
+package flagvalue

@@ -1,0 +1,187 @@
+package histories
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// LogSource is the source of the events that were found in a log.
+const LogSource = "log of changes"
+
+// withoutLogged removes the backups whose revisions are in a log. Only the first one of each window contains earlier
+// ones.
+func withoutLogged(backups []*repository.Backup, windows []archive.Window) []*repository.Backup {
+	return slices.DeleteFunc(backups, func(b *repository.Backup) bool {
+		return slices.ContainsFunc(windows, func(w archive.Window) bool { return slices.Index(w.Bases, b.Name) > 0 })
+	})
+}
+
+// readLogs adds the revisions in the logs of changes, which also contain the time of each. A log that cannot be read
+// is reported and counted.
+func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *repository.Contents) (err error) {
+	if len(found.Windows) == 0 {
+		return nil
+	}
+	identities, err := r.ReadIdentities(r.App)
+	if err != nil {
+		return err
+	}
+	opener, closeOpener, err := sources.OpenerOf(ctx, r.App, r.Config, r.From)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, closeOpener()) }()
+	reader := &objects.Reader{Prefixes: r.Prefixes, Opener: opener}
+	keys := r.History.Selection.Keys(r.Prefixes)
+	for _, w := range found.Windows {
+		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+		changes, err := changesIn(ctx, log, w, found.Backups, func(c *mvccdb.Record) bool { return slices.Contains(keys, string(c.Key)) })
+		if err != nil && ctx.Err() == nil {
+			r.App.Warn("changes may be missing: %v", err)
+			r.Unread++
+		}
+		r.History.AddChanges(ctx, LogSource, reader, changes)
+	}
+	return nil
+}
+
+// changesIn returns the wanted changes in a window. If the log begins with other recipients, it returns that error
+// with the changes after the first base that the identities can decrypt.
+func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*repository.Backup, isWanted func(*mvccdb.Record) bool) (changes []objects.LoggedChange, err error) {
+	for i, b := range repository.BasesIn(w, all) {
+		if i > 0 && (b.LatestRevision() >= w.Last || codec.LocksOut(b.Recipients, log.Identities)) {
+			continue
+		}
+		some, failure := log.Changes(ctx, archive.Mark{Revision: b.LatestRevision(), From: b.CreatedAt}, w.Last, isWanted)
+		for _, c := range some {
+			changes = append(changes, objects.LoggedChange{Record: recordOf(c), After: c.After, Before: c.Before})
+		}
+		if err = cmp.Or(err, failure); !errors.Is(failure, codec.ErrNoIdentity) {
+			break
+		}
+	}
+	return changes, err
+}
+
+// readWindowBefore adds the revisions and times in the log before a moment, back to the last gap. Only this part has certainly
+// the same history.
+func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened) error {
+	place := repository.ParsePlace(r.From)
+	repo, err := r.Existing(ctx, r.App, place.Repository)
+	if err != nil {
+		return sources.Unreachable(err)
+	}
+	found, err := repository.ReadContents(ctx, repo, moment.Manifest.ClusterID)
+	if err != nil {
+		r.App.Warn("changes may be missing: %v", err)
+		r.Unread++
+		return context.Cause(ctx)
+	}
+	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
+	last := min(moment.Revision, cmp.Or(r.Revision, moment.Revision))
+	if i < 0 && len(found.Windows) > 0 && found.Windows[0].First < last {
+		r.App.Note("ignored the log, because it does not reach this backup; to read it, omit the moment")
+	}
+	if i < 0 || last < found.Windows[i].First {
+		return nil
+	}
+	w := found.Windows[i]
+	if w.MissingBefore > 0 {
+		r.App.Note("ignored the log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
+	}
+	w.Last, w.BrokenUpTo = min(w.Last, last), 0
+	bases := repository.BasesIn(w, found.Backups)
+	r.HasLog, found = true, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}
+	if r.Revision = 0; w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
+		r.readBackup(ctx, place, bases[0])
+	}
+	if err := r.readEarly(ctx, place, repo, found); err != nil || !r.hasResource() {
+		return err
+	}
+	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
+}
+
+// windowsOf returns the windows that have the history of the newest backup. The same revision means another change
+// in the others. A broken log is reported and counted.
+func (r *Reader) windowsOf(found *repository.Contents) (windows []archive.Window) {
+	apart := otherHistories(found.Backups)
+	for _, w := range found.Windows {
+		if slices.Contains(apart, w.Lineage) {
+			r.App.Note("ignored the log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
+			continue
+		}
+		if w.BrokenUpTo > 0 {
+			r.App.Warn("changes may be missing: %s", w.Break())
+			r.Unread++
+		}
+		windows = append(windows, w)
+	}
+	return windows
+}
+
+func recordOf(c archive.Change) *keyspace.Record {
+	return &keyspace.Record{
+		Key: c.Key, Value: c.Value, CreateRevision: c.CreateRevision, ModRevision: c.Rev.Main,
+		Version: c.Version, Lease: c.Lease, Deleted: c.Tombstone,
+	}
+}
+
+// ReadTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
+func (r *Reader) ReadTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
+	if source, err = r.Qualify(r.App, source); err != nil {
+		return nil, 0, sources.Unreachable(err)
+	}
+	if source, err = r.ExpandID(ctx, r.App, source); err != nil {
+		return nil, 0, sources.Unreachable(err)
+	}
+	place := repository.ParsePlace(source)
+	if kind, err := r.KindOf(source); place.Name != "" || sources.LiveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != sources.Backup {
+		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the log of changes")
+	}
+	identities, err := r.ReadIdentities(r.App)
+	if err != nil {
+		return nil, 0, err
+	}
+	repo, err := r.Existing(ctx, r.App, place.Repository)
+	if err != nil {
+		return nil, 0, sources.Unreachable(err)
+	}
+	found, err := r.ReadSelected(ctx, r.App, repo, place.Cluster)
+	if err != nil {
+		return nil, 0, sources.Unreachable(err)
+	}
+	if err := repository.OneCluster(found.Backups); err != nil {
+		return nil, 0, cli.Usage(repository.AdviseCluster(err, source))
+	}
+	if len(found.Windows) == 0 {
+		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", place.Repository+"ID", place.Repository+"latest")))
+	}
+	for _, w := range r.windowsOf(found) {
+		for _, gap := range sources.GapsOf(w) {
+			r.App.Warn("%s", gap)
+		}
+		log := &archive.Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage, Identities: identities}
+		some, n, err := log.Transactions(ctx, w, filter)
+		if err != nil && ctx.Err() == nil {
+			r.App.Warn("changes may be missing: %v", err)
+			r.Unread++
+		}
+		all, total = append(all, some...), total+n
+	}
+	return all, total, context.Cause(ctx)
+}

@@ -1,0 +1,85 @@
+package manual_test
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The table of docs/architecture.md has every folder with code, or one above
+// it, and no folder that is not there.
+func TestTheArchitectureIsTheTreeItself(t *testing.T) {
+	t.Parallel()
+	raw, err := os.ReadFile("../../../docs/architecture.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	repository := os.DirFS("../../..")
+	told := map[string]bool{}
+	for _, row := range regexp.MustCompile("(?m)^\\| (`.*?`) \\|").FindAllStringSubmatch(string(raw), -1) {
+		for _, name := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
+			told[name[1]] = true
+			if _, err := fs.Stat(repository, name[1]); err != nil {
+				t.Errorf("it has %s: %v", name[1], err)
+			}
+		}
+	}
+	err = fs.WalkDir(repository, ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") && name != "." || entry.Name() == "testdata"):
+			return fs.SkipDir
+		case path.Ext(name) != ".go":
+			return nil
+		}
+		for dir := path.Dir(name); !told[dir]; dir = path.Dir(dir) {
+			if dir == "." {
+				t.Errorf("it does not have %s", path.Dir(name))
+				break
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The pages that follow data through the code link each step to its declaration:
+// [`Type.method`](../file.go).
+func TestLinksToCodeLeadToDeclarations(t *testing.T) {
+	t.Parallel()
+	link := regexp.MustCompile("\\[`([^`]+)`\\]\\(\\.\\./([^)]+\\.go)\\)")
+	for _, page := range []string{"../../../docs/snapshot-path.md", "../../../docs/get-path.md"} {
+		raw, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		links := link.FindAllStringSubmatch(string(raw), -1)
+		if len(links) == 0 {
+			t.Errorf("%s has no links to code", page)
+		}
+		for _, l := range links {
+			name, file := l[1], l[2]
+			code, err := os.ReadFile("../../../" + file)
+			if err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if !declares(string(code), name) {
+				t.Errorf("%s: %s does not declare %s", page, file, name)
+			}
+		}
+	}
+}
+
+// declares reports whether Go code declares name, which is "Type.method" for a method.
+func declares(code, name string) bool {
+	pattern := `(func|type|const|var) ` + name + `\b`
+	if receiver, method, ok := strings.Cut(name, "."); ok {
+		pattern = `func \((\w+ )?\*?` + receiver + `\) ` + method + `\b`
+	}
+	return regexp.MustCompile(`(?m)^` + pattern).MatchString(code)
+}

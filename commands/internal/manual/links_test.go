@@ -1,0 +1,137 @@
+package manual_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unicode"
+)
+
+// headings returns the anchors of a page.
+func headings(t *testing.T, path string) (anchors []string) {
+	t.Helper()
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	punctuation := regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
+	for _, heading := range regexp.MustCompile(`(?m)^#+ (.+)$`).FindAllStringSubmatch(string(raw), -1) {
+		text := punctuation.ReplaceAllString(strings.ToLower(heading[1]), "")
+		anchors = append(anchors, strings.ReplaceAll(text, " ", "-"))
+	}
+	return anchors
+}
+
+func TestLinksLeadToPagesThatExist(t *testing.T) {
+	t.Parallel()
+	pages, err := filepath.Glob("../../../docs/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	linked := map[string]bool{}
+	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]+))?\)`) // no URLs
+	for _, page := range append(pages, "../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../ROADMAP.md") {
+		raw, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range link.FindAllStringSubmatch(string(raw), -1) {
+			target := page
+			if l[1] != "" {
+				target = filepath.Join(filepath.Dir(page), l[1])
+			}
+			if page == "../../../docs/README.md" {
+				linked[target] = true
+			}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s links to a missing file: %v", page, err)
+			} else if l[2] != "" && !slices.Contains(headings(t, target), l[2]) {
+				t.Errorf("%s links to %s, which has no heading #%s", page, target, l[2])
+			}
+		}
+	}
+	for _, page := range pages {
+		if !linked[page] && page != "../../../docs/README.md" {
+			t.Errorf("docs/README.md does not list %s", page)
+		}
+	}
+}
+
+func TestNextStepsLeadToPagesThatExist(t *testing.T) {
+	t.Parallel()
+	found := 0
+	err := filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" {
+			return err
+		}
+		raw, err := os.ReadFile(path)
+		for _, link := range regexp.MustCompile(`hint\.Page\("([^"#]+)#?([^"]*)"\)`).FindAllStringSubmatch(string(raw), -1) {
+			found++
+			if page := "../../../docs/" + link[1]; !slices.Contains(append(headings(t, page), ""), link[2]) {
+				t.Errorf("%s names %s, which has no heading #%s", path, page, link[2])
+			}
+		}
+		return err
+	})
+	if err != nil || found < 2 {
+		t.Errorf("found %d links in next steps, %v", found, err)
+	}
+}
+
+// The pages for developers name functions and tests, which a rename must not leave behind.
+func TestPagesNameCodeThatExists(t *testing.T) {
+	t.Parallel()
+	known := identifiersBelow(t, "../../..")
+	file := regexp.MustCompile("`([\\w/]+/\\w+\\.go)`")
+	name := regexp.MustCompile("`((?:\\w+\\.)*\\w*[a-z.][A-Z]\\w*)`")
+	link := regexp.MustCompile("\\[`(?:\\w+\\.)?(\\w+)`]\\((\\.\\./[^)]+\\.go)\\)")
+	for _, page := range []string{"architecture.md", "rules.md", "get-path.md", "snapshot-path.md", "../../../CONTRIBUTING.md"} {
+		raw, err := os.ReadFile(filepath.Join("../../../docs", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, found := range name.FindAllStringSubmatch(string(raw), -1) {
+			if slices.ContainsFunc(strings.Split(found[1], "."), func(part string) bool { return !known[part] }) {
+				t.Errorf("%s names %s, which is not in the code", page, found[1])
+			}
+		}
+		for _, found := range file.FindAllStringSubmatch(string(raw), -1) {
+			if _, err := os.Stat("../../../" + found[1]); err != nil {
+				t.Errorf("%s names a missing file: %v", page, err)
+			}
+		}
+		for _, found := range link.FindAllStringSubmatch(string(raw), -1) {
+			code, err := os.ReadFile(found[2])
+			if err != nil || !regexp.MustCompile(`(?m)^(type |func (\(.*?\) )?)`+found[1]+`\b`).Match(code) {
+				t.Errorf("%s links %s to %s, which does not declare it", page, found[1], found[2])
+			}
+		}
+	}
+}
+
+// identifiersBelow returns the words of all Go files below a folder, except those in comments.
+func identifiersBelow(t *testing.T, dir string) map[string]bool {
+	t.Helper()
+	known := map[string]bool{}
+	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" {
+			return err
+		}
+		raw, err := os.ReadFile(path)
+		for line := range strings.Lines(string(raw)) {
+			code, _, _ := strings.Cut(line, "// ")
+			for word := range strings.FieldsFuncSeq(code, func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+				known[word] = true
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return known
+}

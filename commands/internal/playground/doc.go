@@ -1,0 +1,2 @@
+// Package playground is the playground command, which runs a throwaway cluster.
+package playground

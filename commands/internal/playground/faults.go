@@ -1,0 +1,213 @@
+package playground
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+)
+
+// faultsHelp lists what a person can type into a playground.
+const faultsHelp = `  kill m1      stop the member at once, and keep its data
+  isolate m1   cut it off from the other members; clients still reach it
+  start m1     undo kill or isolate
+  restart m1   kill it and start it
+  kill leader  "leader" or "all" can replace the name in each of these lines
+  status       show the state of each member`
+
+// faultyMember is a member of a playground that the user can break.
+type faultyMember struct {
+	*embedded.Member
+	cutOff  bool
+	abort   context.CancelFunc // ends the last start, which lasts until the cluster has quorum
+	started chan struct{}      // closed when that start has ended
+}
+
+// injectFaults runs what the user types, until ctx ends or a member fails.
+func injectFaults(ctx context.Context, a *app.App, cluster *embedded.Cluster) {
+	ctx, cancel := context.WithCancel(ctx)
+	var members []*faultyMember
+	for _, m := range cluster.Members {
+		started := make(chan struct{})
+		close(started)
+		members = append(members, &faultyMember{Member: m, abort: func() {}, started: started})
+	}
+	defer func() {
+		cancel()
+		for _, m := range members {
+			<-m.started
+		}
+	}()
+	lines := make(chan string)
+	if a.InTTY {
+		go readTypedLines(ctx, a, lines)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-cluster.Failed():
+			return
+		case line := <-lines:
+			words := strings.Fields(line)
+			if len(words) == 0 {
+				continue
+			}
+			for answer := range strings.SplitSeq(injectFault(ctx, a, members, words), "\n") {
+				output.Text(a.Screen(a.Out), 0, answer)
+			}
+		}
+	}
+}
+
+// readTypedLines sends the lines of the terminal until its input ends.
+func readTypedLines(ctx context.Context, a *app.App, lines chan<- string) {
+	cli.KeepRunningInBackground()
+	for {
+		line, err := a.ReadLine()
+		if errors.Is(err, syscall.EIO) && sleep.For(ctx, time.Second) == nil {
+			continue // a background job can return to the foreground
+		}
+		if err != nil {
+			return
+		}
+		select {
+		case lines <- line:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// injectFault runs one typed line, and returns the answer.
+func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words []string) string {
+	switch words[0] {
+	case "help", "?":
+		return faultsHelp
+	case "status":
+		var lines []string
+		for _, m := range members {
+			lines = append(lines, m.Name()+"  "+m.Endpoint()+"  "+m.state())
+		}
+		return strings.Join(lines, "\n")
+	case "exit", "quit", "q":
+		return "Press Ctrl-C to stop the cluster and delete its data."
+	}
+	var names, answers []string
+	for _, m := range members {
+		if names = append(names, m.Name()); len(words) != 2 || !m.isCalled(words[1]) {
+			continue
+		}
+		answer := m.inject(ctx, a, words[0], words[1] == "all")
+		if answer == "" {
+			continue
+		}
+		if words[1] != "all" {
+			return answer // the next member may be the leader by now
+		}
+		answers = append(answers, answer)
+	}
+	if answers != nil {
+		return strings.Join(answers, "\n")
+	}
+	mistake := ""
+	if verb := config.Nearest(words[0], []string{"kill", "stop", "isolate", "start", "restart", "status"}); verb != "" && verb != words[0] {
+		mistake = fmt.Sprintf("Unknown word %q. Did you mean %s?\n", words[0], verb)
+	} else if len(words) == 2 && !slices.ContainsFunc(members, func(m *faultyMember) bool { return m.isCalled(words[1]) }) {
+		mistake = fmt.Sprintf("No member is called %q.\n", words[1])
+	}
+	return mistake + "Type kill, isolate, start or restart, and a member: " + strings.Join(names, ", ") + ", or all. Type status to see the leader, or type help. Run other commands in a second terminal."
+}
+
+// inject applies a typed verb to the member and returns the answer, or "" for an unknown verb.
+func (m *faultyMember) inject(ctx context.Context, a *app.App, verb string, toAll bool) string {
+	target := m.Name()
+	if toAll {
+		target = "all"
+	}
+	switch verb {
+	case "kill", "stop":
+		m.kill()
+		return fmt.Sprintf("%s is stopped. To undo this, type: start %s", m.Name(), target)
+	case "isolate":
+		if m.isStarting() || m.ID() == 0 {
+			return m.Name() + " is not serving, so it cannot be isolated."
+		}
+		m.SetCutOff(true)
+		m.cutOff = true
+		return fmt.Sprintf("%s is cut off from the other members. To undo this, type: start %s", m.Name(), target)
+	case "pause":
+		return "The members share one process, so one cannot be paused. Try: isolate " + m.Name()
+	case "restart":
+		m.kill()
+		return m.start(ctx, a)
+	case "start":
+		return m.start(ctx, a)
+	}
+	return ""
+}
+
+// isCalled reports whether a word is the name of the member, "all", or "leader" while it leads.
+func (m *faultyMember) isCalled(word string) bool {
+	return word == m.Name() || word == "all" || word == "leader" && m.state() == word
+}
+
+func (m *faultyMember) state() string {
+	switch {
+	case m.isStarting():
+		return "starting"
+	case m.ID() == 0:
+		return "stopped"
+	case m.cutOff:
+		return "isolated"
+	case m.IsLeader():
+		return "leader"
+	}
+	return "running"
+}
+
+func (m *faultyMember) isStarting() bool {
+	select {
+	case <-m.started:
+		return false
+	default:
+		return true
+	}
+}
+
+func (m *faultyMember) kill() {
+	m.abort()
+	<-m.started
+	m.Stop()
+}
+
+// start returns at once, because the user may have to start another member for quorum.
+func (m *faultyMember) start(ctx context.Context, a *app.App) string {
+	m.cutOff = false
+	switch {
+	case m.isStarting():
+	case m.ID() != 0:
+		m.SetCutOff(false)
+		return m.Name() + " is running and connected."
+	default:
+		ctx, abort := context.WithCancel(ctx)
+		m.abort, m.started = abort, make(chan struct{})
+		go func() {
+			defer close(m.started)
+			if err := m.Start(ctx); err != nil && ctx.Err() == nil {
+				a.Warn("%s", err)
+			}
+		}()
+	}
+	return m.Name() + " is starting. It serves as soon as the cluster has quorum."
+}

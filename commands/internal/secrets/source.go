@@ -1,0 +1,138 @@
+package secrets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/secrets"
+)
+
+// checkSource refuses flags that do not fit the source, and a --fail-on for a
+// place that is not scanned, because it could never fail.
+func (f *secretsFlags) checkSource(source string, places []secrets.Place, failOn secrets.FailOn) error {
+	info, err := os.Stat(source)
+	dir := err == nil && info.IsDir()
+	has := []secrets.Place{secrets.Live, secrets.History}
+	switch {
+	case dir:
+		has = secrets.Places()
+	case source != "":
+		has = append(has, secrets.Free)
+	}
+	for _, p := range places {
+		if !slices.Contains(has, p) {
+			return fmt.Errorf("--place %s is not available for this source; available: %s", p, flagvalue.JoinNames(has))
+		}
+	}
+	looked := places
+	switch {
+	case looked == nil && source == "":
+		looked = []secrets.Place{secrets.Live}
+	case looked == nil:
+		looked = has
+	}
+	for _, c := range failOn {
+		if c.Place != "" && !slices.Contains(looked, c.Place) {
+			return fmt.Errorf("--fail-on %s@%s: %s is not scanned; scanned: %s", c.State, c.Place, c.Place, flagvalue.JoinNames(looked))
+		}
+	}
+	switch {
+	case f.rate > 0 && source != "":
+		return errors.New("--rate-limit applies only to a live cluster")
+	case f.walDir != "" && !dir:
+		return errors.New("--wal-dir applies only to a data directory")
+	}
+	return nil
+}
+
+// encryptionConfig reads the file of --encryption-config, or the one that the
+// node's API server uses. It returns nil if neither exists.
+func (f *secretsFlags) encryptionConfig(a *app.App, node fs.FS, found etcd.Found) (*kube.EncryptionConfig, error) {
+	if f.config != "" {
+		return sources.ReadEncryptionConfig(a, f.config)
+	}
+	config, err := sources.FoundEncryptionConfig(a, node, found)
+	if errors.Is(err, sources.ErrConfigUnreadable) {
+		a.Warn("%v, so the scan does not know what must be encrypted", err)
+		return nil, nil
+	}
+	return config, err
+}
+
+// scan scans the source, or the live cluster if source is "".
+func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
+	if source == "" {
+		return f.scanCluster(ctx, a, opts)
+	}
+	source, err := f.Qualify(a, source)
+	if err != nil {
+		return nil, err
+	}
+	report, err := f.scanStored(ctx, a, opts, source)
+	if err != nil {
+		return nil, err
+	}
+	report.Source = source
+	return report, nil
+}
+
+func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
+	if repo, moment, _ := utl.SplitMoment(source, a.Now()); moment.IsSet() {
+		return nil, cli.Usage(hint.With(errors.New("a scan reads stored bytes, so SOURCE cannot be a moment"), "scan a backup, such as %slatest", repo))
+	}
+	kind, err := f.KindOf(source)
+	if err != nil {
+		return nil, fmt.Errorf("scan: %w", err)
+	}
+	switch kind {
+	case sources.DataDir:
+		return secrets.ScanDataDir(ctx, source, secrets.DataDirOptions{Options: opts, WALDir: f.walDir})
+	case sources.File:
+		return scanSecretsFile(ctx, source, opts)
+	}
+	file, _, _, err := f.Decode(ctx, a, source)
+	if err != nil {
+		return nil, err
+	}
+	report, err := secrets.ScanFile(ctx, secrets.OSFile{File: file.File}, opts)
+	return report, errors.Join(err, file.Close())
+}
+
+func scanSecretsFile(ctx context.Context, name string, opts secrets.Options) (r *secrets.Report, err error) {
+	file, err := regular.Open(name)
+	if err != nil {
+		return nil, fmt.Errorf("scan: %w", err)
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	return secrets.ScanFile(ctx, secrets.OSFile{File: file}, opts)
+}
+
+func (f *secretsFlags) scanCluster(ctx context.Context, a *app.App, opts secrets.Options) (r *secrets.Report, err error) {
+	client, err := a.Client(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, client.Close()) }()
+	r, err = secrets.ScanCluster(ctx, client, secrets.ClusterOptions{
+		Options: opts, Timeout: a.Global.CommandTimeout, StallTimeout: sources.WatchStall, BytesPerSecond: int64(f.rate),
+	})
+	if err != nil {
+		return nil, err
+	}
+	r.Source = strings.Join(client.Endpoints(), ",")
+	return r, nil
+}

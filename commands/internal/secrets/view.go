@@ -1,0 +1,227 @@
+package secrets
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/secrets"
+)
+
+// printSecrets shows a report in words.
+func printSecrets(w io.Writer, r *secrets.Report, limit int) {
+	output.Text(w, 2, fmt.Sprintf("%s, revision %d, Kubernetes under %s", printable(r.Source), r.Revision, printable(strings.Join(r.Prefixes, ", "))))
+	fmt.Fprintln(w)
+	if len(r.Summary) == 0 {
+		fmt.Fprintln(w, "no matching objects found")
+	} else {
+		header, rows := secretsTable(r)
+		output.Columns(w, header, rows, optionalInSecrets()...)
+	}
+	for _, state := range secrets.States() {
+		printFindings(w, r, state, limit)
+	}
+	if r.NotNamed > 0 {
+		fmt.Fprintf(w, "\n%s counted but not listed, because the list is full\n", output.Count(r.NotNamed, "object"))
+	}
+	printDetected(w, r, limit)
+	printUnopened(w, r, limit)
+	printKeys(w, r)
+	printPlaces(w, r)
+	if len(r.Next) > 0 {
+		output.Heading(w, "\nnext steps:")
+	}
+	for i, step := range r.Next {
+		output.Text(w, 5, fmt.Sprintf("  %d. %s", i+1, printable(step.Why)))
+		if step.Command != "" {
+			output.Command(w, "       "+printable(step.Command))
+		}
+	}
+}
+
+// secretsTable is the summary as a table.
+func secretsTable(r *secrets.Report) (header []string, rows [][]string) {
+	for _, c := range r.Summary {
+		rows = append(rows, []string{
+			printable(c.Resource), string(c.Place), string(c.State), printable(c.Provider), printable(c.Key), strconv.Itoa(c.Count),
+		})
+	}
+	return []string{"RESOURCE", "PLACE", "STATE", "PROVIDER", "KEY", "COUNT"}, rows
+}
+
+// optionalInSecrets returns the columns that a narrow terminal omits.
+func optionalInSecrets() []string { return []string{"KEY", "PROVIDER"} }
+
+// printFindings names the objects in one state.
+func printFindings(w io.Writer, r *secrets.Report, state secrets.State, limit int) {
+	total := 0
+	for _, c := range r.Summary {
+		if c.State == state {
+			total += c.Count
+		}
+	}
+	if state == secrets.Stale && total > 0 { // they are counted by key
+		fmt.Fprintln(w)
+		output.Text(w, 2, fmt.Sprintf("stale (%d): encrypted, but not with the provider and key for new writes", total))
+		return
+	}
+	var found []secrets.Finding
+	for _, f := range r.Findings {
+		if f.State == state {
+			found = append(found, f)
+		}
+	}
+	if len(found) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	output.Text(w, 0, fmt.Sprintf("%s (%d):", state, total))
+	for _, f := range found[:shownOf(len(found), limit)] {
+		output.Text(w, 11, fmt.Sprintf("  %-8s %s %s%s%s", f.Place, printable(f.Resource), objectName(f.Namespace, f.Name), written(f.Revision, f.CreateRevision, f.Index), inFile(f.File)))
+	}
+	printRest(w, total, limit)
+}
+
+// objectName is the name of an object, which may have been overwritten.
+func objectName(namespace, name string) string {
+	if name == "" {
+		return "(name overwritten)"
+	}
+	return printable(strings.TrimPrefix(namespace+"/"+name, "/"))
+}
+
+// inFile says in which file of a data directory a version is.
+func inFile(name string) string {
+	if name == "" {
+		return ""
+	}
+	return "  in " + printable(name)
+}
+
+// written says when a version was written.
+func written(revision, created int64, index uint64) string {
+	switch {
+	case created > 0 && created != revision:
+		return fmt.Sprintf("  written at revision %d, created at %d", revision, created)
+	case revision > 0:
+		return fmt.Sprintf("  written at revision %d", revision)
+	case index > 0:
+		return fmt.Sprintf("  in log entry %d", index)
+	}
+	return ""
+}
+
+// printKeys shows how many values use each key in each place.
+func printKeys(w io.Writer, r *secrets.Report) {
+	if len(r.Keys) == 0 {
+		return
+	}
+	output.Heading(w, "\nkeys:")
+	for _, k := range r.Keys {
+		var uses []string
+		for _, place := range secrets.Places() {
+			if n := k.Counts[place]; n > 0 {
+				uses = append(uses, fmt.Sprintf("%s %d", place, n))
+			}
+		}
+		if len(uses) == 0 {
+			uses = []string{"configured but not used here"}
+		}
+		fmt.Fprintf(w, "  %s %s: %s\n", printable(k.Provider), printable(k.Key), strings.Join(uses, ", "))
+	}
+}
+
+func printUnopened(w io.Writer, r *secrets.Report, limit int) {
+	closed := r.NotOpened + r.CannotTell
+	if r.Opened > 0 || closed > 0 {
+		fmt.Fprintf(w, "\ndecrypted %s, %d failed\n", output.Count(r.Opened, "value"), closed)
+	}
+	for _, u := range r.Unopened[:shownOf(len(r.Unopened), limit)] {
+		fmt.Fprintf(w, "  %-8s %s  %s\n", u.Place, printable(u.EtcdKey), printable(u.Reason))
+	}
+	printRest(w, closed, limit)
+}
+
+// printDetected lists the objects that seem to contain a credential.
+func printDetected(w io.Writer, r *secrets.Report, limit int) {
+	if len(r.Credentials) == 0 {
+		return
+	}
+	output.Heading(w, "\npossible credentials in clear text:")
+	for _, c := range r.Credentials {
+		fmt.Fprintf(w, "  %-8s %s %s: %d\n", c.Place, printable(c.Resource), c.Rule, c.Count)
+	}
+	for _, d := range r.Detected[:shownOf(len(r.Detected), limit)] {
+		fmt.Fprintf(w, "  %-8s %s %s  %s%s\n", d.Place, printable(d.Resource),
+			objectName(d.Namespace, d.Name), strings.Join(d.Rules, ", "), written(d.Revision, 0, d.Index)+inFile(d.File))
+	}
+	printRest(w, len(r.Detected), limit)
+}
+
+// printPlaces shows how much of each place was scanned.
+func printPlaces(w io.Writer, r *secrets.Report) {
+	fmt.Fprintln(w)
+	for _, p := range r.Places {
+		words := fmt.Sprintf("%-8s %s", p.Place, output.Count(p.Objects, "object version"))
+		if p.Bytes > 0 {
+			words += " in " + output.Bytes(p.Bytes)
+		}
+		if !p.Read {
+			words = fmt.Sprintf("%-8s not read completely", p.Place)
+		}
+		if p.Reason != "" {
+			words += ": " + printable(p.Reason)
+		}
+		output.Text(w, 2, words)
+	}
+	if len(r.NotLookedAt) > 0 {
+		places := make([]string, len(r.NotLookedAt))
+		for i, place := range r.NotLookedAt {
+			places[i] = string(place) + map[secrets.Place]string{
+				secrets.History: " (older revisions)", secrets.Free: " (unused pages)", secrets.WAL: " (the write-ahead log)", secrets.Other: " (other files)",
+			}[place]
+		}
+		output.Lead(w, 2, output.Warning, "not scanned: ", strings.Join(places, ", "))
+	}
+	for _, prefix := range r.OtherPrefixes {
+		output.Text(w, 2, fmt.Sprintf("the control plane under %s was not scanned: --etcd-prefix does not include it", printable(prefix)))
+	}
+	for _, f := range r.NotScanned {
+		searched := "not scanned"
+		if f.Searched {
+			searched = "searched for records byte by byte"
+		}
+		output.Text(w, 2, fmt.Sprintf("%s: %s: %s", printable(f.File), f.Reason, searched))
+	}
+	if r.DamageCount > 0 {
+		fmt.Fprintf(w, "damaged pages or records: %d\n", r.DamageCount)
+	}
+	for _, d := range r.Damage {
+		output.Text(w, 4, "  "+printable(d))
+	}
+}
+
+func shownOf(n, limit int) int {
+	if limit <= 0 {
+		return n
+	}
+	return min(n, limit)
+}
+
+func printRest(w io.Writer, n, limit int) {
+	if rest := n - shownOf(n, limit); rest > 0 {
+		fmt.Fprintf(w, "  and %d more (--limit 0 lists all)\n", rest)
+	}
+}
+
+// printable quotes a text with characters that could control the terminal.
+func printable(s string) string {
+	for _, r := range s {
+		if !strconv.IsPrint(r) {
+			return strconv.Quote(s)
+		}
+	}
+	return s
+}

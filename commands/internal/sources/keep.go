@@ -1,0 +1,54 @@
+package sources
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// KeepFlags are the flags of a retention policy.
+type KeepFlags struct {
+	retention.Policy
+	within  keepDuration
+	log     keepDuration
+	maxSize flagvalue.Bytes
+}
+
+// Bind defines the flags.
+func (k *KeepFlags) Bind(fs *pflag.FlagSet) {
+	fs.IntVar(&k.Last, "keep-last", 0, "keep the newest N backups")
+	fs.IntVar(&k.Hourly, "keep-hourly", 0, "keep the newest backup of each hour, for the last N hours that have one")
+	fs.IntVar(&k.Daily, "keep-daily", 0, "keep the newest backup of each day, for the last N days that have one")
+	fs.IntVar(&k.Weekly, "keep-weekly", 0, "keep the newest backup of each week, for the last N weeks that have one")
+	fs.IntVar(&k.Monthly, "keep-monthly", 0, "keep the newest backup of each month, for the last N months that have one")
+	fs.IntVar(&k.Yearly, "keep-yearly", 0, "keep the newest backup of each year, for the last N years that have one")
+	fs.Var(&k.within, "keep-within", "keep all backups younger than this, such as 36h or 14d")
+	fs.Var(&k.log, "keep-log", "keep the log of changes for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
+	fs.Var(&k.maxSize, "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
+	fs.BoolVar(&k.ByMember, "keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
+}
+
+// Rules returns the policy that the flags describe.
+func (k *KeepFlags) Rules() retention.Policy {
+	p := k.Policy
+	p.Within, p.Log, p.MaxSize = time.Duration(k.within.Duration), time.Duration(k.log.Duration), int64(k.maxSize)
+	return p
+}
+
+// keepDuration is how long something is kept. It refuses 6m, because restic reads this as six months.
+type keepDuration struct{ flagvalue.Duration }
+
+func (d *keepDuration) Set(s string) error {
+	if found := regexp.MustCompile(`^(\d{1,4})m(\d+[dh])*$`).FindStringSubmatch(s); found != nil {
+		n, _ := strconv.Atoi(found[1]) // only digits
+		return fmt.Errorf("m can mean months or minutes: write %dd for months, or %dmin for minutes", 31*n, n)
+	}
+	return d.Duration.Set(strings.Replace(s, "min", "m", 1))
+}

@@ -1,0 +1,445 @@
+package sources
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// RepoFlags are the flags of commands that use a repository.
+type RepoFlags struct {
+	store.S3Options
+	encryptTo []string
+	identity  []string
+	signFlags
+	Retention KeepFlags
+	FlagSet   *pflag.FlagSet
+	prefix    string // of the flags
+
+	cmd       *cobra.Command
+	byDefault config.DefaultRepository // zero if the user has named the repository
+	asked     bool                     // etcd was asked for its cluster ID
+	running   string                   // cluster ID found by selectedCluster
+	onlyReads bool                     // the command reads a SOURCE, so the current context may select a cluster
+}
+
+// BindS3 defines the flags for access to a bucket. The flags of a second
+// repository have a prefix.
+func (f *RepoFlags) BindS3(cmd *cobra.Command, prefix string) {
+	f.cmd, f.FlagSet, f.prefix = cmd, cmd.Flags(), prefix
+	o, fs := &f.S3Options, f.FlagSet
+	fs.StringVar(&o.Endpoint, prefix+"s3-endpoint", "", "URL of the S3 service (default AWS)")
+	fs.StringVar(&o.Region, prefix+"s3-region", "", "region of the bucket")
+	fs.StringVar(&o.Addressing, prefix+"s3-addressing", "auto", "where URLs contain the bucket name: path, dns (in the host name) or auto")
+	fs.StringVar(&o.CAFile, prefix+"s3-ca-file", "", "PEM file with the CA certificate of the S3 service")
+	fs.BoolVar(&o.InsecureSkipVerify, prefix+"s3-insecure-skip-verify", false, "do not verify the certificate of the S3 service")
+	fs.StringVar(&o.Checksum, prefix+"s3-checksum", "auto", "checksum of uploads: auto, crc32c, sha256, md5, none")
+	fs.StringVar(&o.SSE, prefix+"s3-sse", "", "server-side encryption: s3, kms:KEYID, or c:FILE with a customer key")
+	fs.StringVar(&o.Profile, prefix+"s3-profile", "", "AWS profile to read credentials from, instead of any other source")
+	fs.StringVar(&o.Proxy, prefix+"s3-proxy", "", "proxy URL, or none; use env:NAME or file:PATH if the URL has a password (default from the environment)")
+	fs.DurationVar(&o.RetryFor, prefix+"s3-retry-for", store.DefaultRetryFor, "how long to retry a request after a transient failure")
+	for _, name := range []string{"endpoint", "region", "addressing", "ca-file", "insecure-skip-verify", "checksum", "sse", "profile", "proxy", "retry-for"} {
+		config.Env(fs, prefix+"s3-"+name)
+	}
+	config.Filled(fs, prefix+"s3-endpoint", prefix+"s3-ca-file", prefix+"s3-sse", prefix+"s3-profile")
+}
+
+// BindIdentity defines the flag for the keys that decrypt backups.
+func (f *RepoFlags) BindIdentity() {
+	f.FlagSet.StringSliceVar(&f.identity, "identity", nil, "file with an age identity to decrypt backups; may be repeated")
+	config.Env(f.FlagSet, "identity")
+	config.Filled(f.FlagSet, "identity")
+}
+
+// BindEncryption defines the flag for the recipients of encrypted backups.
+func (f *RepoFlags) BindEncryption() {
+	f.FlagSet.StringSliceVar(&f.encryptTo, "encrypt-to", nil, "age recipient (from snapshot keygen) to encrypt for, or a file with recipients; may be repeated")
+	config.Env(f.FlagSet, "encrypt-to")
+	config.Filled(f.FlagSet, "encrypt-to")
+}
+
+// BindSettings defines the flags for all settings of a configured repository.
+func (f *RepoFlags) BindSettings(cmd *cobra.Command) {
+	f.BindS3(cmd, "")
+	f.BindIdentity()
+	f.BindEncryption()
+	f.BindTrust()
+	f.BindSigning()
+	f.Retention.Bind(cmd.Flags())
+	f.FlagSet.String("compress", "", "compression: none, zstd, or zstd:1 to zstd:22")
+}
+
+// checkCompression validates the compression of a repository, after BindSettings.
+func (f *RepoFlags) checkCompression() error {
+	_, err := codec.ParseCompression(f.FlagSet.Lookup("compress").Value.String())
+	return err
+}
+
+// CheckRepositories validates the settings of all configured repositories. Other
+// commands validate only the settings of the repository that they use.
+func CheckRepositories(file *config.File) error {
+	for _, name := range slices.Sorted(maps.Keys(file.Repositories)) {
+		var f RepoFlags
+		f.BindSettings(&cobra.Command{})
+		settings := file.Repositories[name].Settings
+		for _, flag := range slices.Sorted(maps.Keys(settings)) {
+			if err := cmp.Or(config.FillFrom(f.FlagSet, flag, settings[flag]), f.Check()); err != nil {
+				return badRepositorySetting(file, name, flag, err)
+			}
+			if policy := f.Retention.Rules(); !policy.IsZero() && policy.Validate() != nil {
+				return badRepositorySetting(file, name, flag, errors.New("want a number that is not negative"))
+			}
+		}
+		if err := f.checkCompression(); err != nil {
+			return badRepositorySetting(file, name, "compress", err)
+		}
+	}
+	return nil
+}
+
+func badRepositorySetting(file *config.File, name, flag string, err error) error {
+	return cli.Usage(fmt.Errorf("configuration file %s: line %d: repository %s: %s: %w",
+		file.Path, file.Repositories[name].Settings[flag].Line, name, config.RepositoryKey(flag), err))
+}
+
+// IsRepository reports whether a target names a repository instead of a file.
+func IsRepository(target string) bool {
+	return strings.HasPrefix(target, "s3:") || strings.HasPrefix(target, "@") || strings.HasSuffix(target, "/") || strings.HasSuffix(target, string(os.PathSeparator))
+}
+
+// Locate resolves @NAME to the repository's location and takes its settings
+// from the configuration file where no flag or variable gave one.
+func (f *RepoFlags) Locate(a *app.App, location, prefix string) (string, error) {
+	if own := fromRestic(location); own != "" {
+		return "", cli.Usage(hint.With(fmt.Errorf("invalid location %s", location), "use: %s", own))
+	}
+	rest, named := strings.CutPrefix(location, "@")
+	if !named {
+		return location, nil
+	}
+	name, below, _ := strings.Cut(rest, "/")
+	repository, ok := a.Global.File.Repositories[name]
+	if !ok {
+		names := slices.Sorted(maps.Keys(a.Global.File.Repositories))
+		return "", cli.Usage(hint.With(fmt.Errorf("repository @%s is not in the configuration file", name), "%s",
+			UnknownRepositoryHint(a, names, name)))
+	}
+	for _, flag := range slices.Sorted(maps.Keys(repository.Settings)) {
+		if flag == "max-size" && f.FlagSet.Lookup("keep-last") == nil {
+			continue // the setting is a retention rule, but --max-size of snapshot archive is the size of a segment
+		}
+		if err := config.FillFrom(f.FlagSet, prefix+flag, repository.Settings[flag]); err != nil {
+			return "", badRepositorySetting(a.Global.File, name, flag, err)
+		}
+	}
+	return store.WithSlash(repository.URL) + below, nil
+}
+
+// fromRestic returns the location of a bucket that is written as for restic
+// (s3:SERVER/BUCKET/PREFIX or s3:BUCKET/PREFIX), or "" for any other location.
+func fromRestic(location string) string {
+	rest, ok := strings.CutPrefix(location, "s3:")
+	if !ok || strings.HasPrefix(rest, "/") { // s3://BUCKET, or a mistyped one
+		return ""
+	}
+	scheme, address, isURL := strings.Cut(rest, "://")
+	if !isURL {
+		scheme, address = "https", rest
+	}
+	server, bucket, _ := strings.Cut(address, "/")
+	if !isURL && !strings.ContainsAny(server, ".:") {
+		return "s3://" + store.WithSlash(address)
+	}
+	return fmt.Sprintf("s3://%s --s3-endpoint %s://%s", store.WithSlash(bucket), scheme, server)
+}
+
+// OpenStore opens the repository at a location that locate has resolved.
+func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	opts := f.S3Options
+	opts.FlagPrefix = f.prefix
+	if opts.Region == "" {
+		opts.Region = cmp.Or(a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION"))
+	}
+	if opts.Endpoint == "" {
+		opts.Endpoint = cmp.Or(a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
+	}
+	var err error
+	if opts.Proxy, err = config.Reference(opts.Proxy, a.Env); err != nil {
+		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
+	}
+	if opts.InsecureSkipVerify && store.IsS3(location) {
+		a.Remind("--%ss3-insecure-skip-verify: the certificate of the S3 service is not verified; anyone on the network path can read and change backups", f.prefix)
+	}
+	var once sync.Once
+	opts.Retrying = func(err error) {
+		once.Do(func() { a.Note("retrying for up to %s: %v", output.Duration(opts.RetryFor), err) })
+	}
+	opts.MetadataEndpoint = a.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
+	opts.MetadataDisabled = strings.EqualFold(a.Getenv("AWS_EC2_METADATA_DISABLED"), "true")
+	signing, err := f.ReadSigning(a)
+	if err != nil {
+		return nil, err
+	}
+	s, err := store.Open(ctx, location, opts)
+	if err != nil {
+		return nil, StoreKind(err)
+	}
+	return signing.Repository(s), nil
+}
+
+// OpenRepository resolves and opens a repository.
+func (f *RepoFlags) OpenRepository(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, err
+	}
+	location, err := f.Locate(a, location, "")
+	if err != nil {
+		return nil, err
+	}
+	return f.OpenStore(ctx, a, location)
+}
+
+// Existing resolves and opens a repository for a command that only reads it. A
+// missing folder is an error and not an empty repository: the path may be
+// mistyped, or its disk not mounted.
+func (f *RepoFlags) Existing(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	location, err := f.Locate(a, location, "")
+	if err != nil {
+		return nil, err
+	}
+	repo, err := f.OpenStore(ctx, a, location)
+	if err != nil || store.IsS3(location) {
+		return repo, err
+	}
+	if name, slash := strings.CutSuffix(location, "/"); slash {
+		if info, err := os.Stat(name); err == nil && !info.IsDir() {
+			return nil, hint.With(fmt.Errorf("%s is a file, not a repository", name), "if the command accepts a file, omit the slash")
+		}
+	}
+	info, err := os.Stat(location)
+	switch {
+	case err != nil && MissingAtSign(a, location) != "":
+		return nil, hint.With(err, "%s", MissingAtSign(a, location))
+	case err != nil:
+		return nil, hint.With(err, "check the path, and that its disk is mounted; REPO is a folder, s3://BUCKET/PREFIX/ or @NAME")
+	case !info.IsDir():
+		return nil, hint.With(fmt.Errorf("%s is a file, not a repository", location), "REPO is a folder, s3://BUCKET/PREFIX/ or @NAME")
+	}
+	return repo, nil
+}
+
+// Place opens the repository that location names, for a command that only reads it. location can also name one of its
+// clusters, REPO/CLUSTERID/, which place writes to the value of --cluster-id, and one backup, whose name place returns.
+func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, cluster *string) (repo store.Store, name string, err error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, "", err
+	}
+	location, err = f.Locate(a, location, "")
+	if err != nil {
+		return nil, "", err
+	}
+	if location, err = f.ExpandID(ctx, a, location); err != nil {
+		return nil, "", err
+	}
+	p := repository.ParsePlace(location)
+	if p.Cluster == "" {
+		repo, err = f.Existing(ctx, a, p.Repository)
+		return repo, p.Name, err
+	}
+	if repo, err = f.Existing(ctx, a, p.Repository+p.Cluster+"/"); err != nil {
+		return nil, "", err
+	}
+	if isRepository, err := repository.HasClusters(ctx, repo); err != nil || isRepository { // its name only looks like a cluster ID
+		return repo, p.Name, err
+	}
+	if *cluster != "" && *cluster != p.Cluster {
+		return nil, "", cli.Usagef("%s and --cluster-id %s name different clusters", location, *cluster)
+	}
+	*cluster = p.Cluster
+	repo, err = f.Existing(ctx, a, p.Repository)
+	return repo, p.Name, err
+}
+
+// ExpandID replaces the short ID in REPO/ID by the name of the backup. It returns any other source as it is, but
+// refuses one that looks like a mistyped backup.
+func (f *RepoFlags) ExpandID(ctx context.Context, a *app.App, source string) (string, error) {
+	parent, id := filepath.Split(source)
+	if parent == "" || parent == "s3://" {
+		return source, nil
+	}
+	mistyped := id != "latest" && config.Nearest(id, []string{"latest"}) != ""
+	if !mistyped && !repository.BeginsShortID(id) {
+		return source, nil
+	}
+	location, err := f.Locate(a, source, "")
+	if err != nil {
+		return "", err
+	}
+	if mistyped {
+		if _, err := os.Lstat(location); errors.Is(err, os.ErrNotExist) && isRepositoryDir(filepath.Dir(location)) {
+			return "", hint.With(fmt.Errorf("find backup %s: %w", id, repository.ErrNoBackup), "did you mean %slatest?", parent)
+		}
+		return source, nil
+	}
+	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.OpenStore(ctx, a, location) })
+	return parent + cmp.Or(name, id), err
+}
+
+// Places is place for a command that considers all backups of a repository or a cluster.
+func (f *RepoFlags) Places(ctx context.Context, a *app.App, location string, cluster *string) (store.Store, error) {
+	repo, name, err := f.Place(ctx, a, location, cluster)
+	if err == nil && name != "" && name != "latest" { // latest is the newest of all
+		all, _ := filepath.Split(location)
+		err = cli.Usage(hint.With(fmt.Errorf("%s names one backup, but this command considers all", location), "name the repository, or the cluster:\n%s%s", hint.Indent, hint.ShellLine(all)))
+	}
+	return repo, err
+}
+
+// OpenSource opens the snapshot named source, with the keys given by the flags.
+func (f *RepoFlags) OpenSource(ctx context.Context, a *app.App, source string, opts repository.OpenOptions) (*repository.Opened, error) {
+	source, err := f.ExpandID(ctx, a, source)
+	if err != nil {
+		return nil, err
+	}
+	location, err := f.Locate(a, source, "")
+	if err != nil {
+		return nil, err
+	}
+	opts.Typed = repository.ParsePlace(source)
+	if opts.Identities, err = f.ReadIdentities(a); err != nil {
+		return nil, err
+	}
+	if opts.Signing, err = f.ReadSigning(a); err != nil {
+		return nil, err
+	}
+	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.OpenStore(ctx, a, location) }
+	o, err := repository.OpenSource(ctx, location, opts)
+	if ambiguous, ok := errors.AsType[*repository.AmbiguousError](err); ok {
+		cluster, askErr := f.selectedCluster(ctx, a, ambiguous)
+		if cluster == "" {
+			return nil, cmp.Or(askErr, err)
+		}
+		o, err = repository.OpenSource(ctx, repository.InCluster(location, cluster), opts)
+	}
+	if err == nil && o.Manifest != nil {
+		WarnOtherContext(a, o.Manifest)
+	}
+	if err == nil && o.Warning != "" {
+		a.Warn("%s", o.Warning)
+	}
+	if errors.Is(err, repository.ErrEmptied) {
+		return nil, cli.Guard(err)
+	}
+	return o, StoreKind(err)
+}
+
+// StoreKind marks configuration errors of backups and stores as usage errors.
+func StoreKind(err error) error {
+	if errors.Is(err, store.ErrConfig) || errors.Is(err, snapshot.ErrOptions) {
+		return cli.Usage(err)
+	}
+	return err
+}
+
+// Unreachable gives an error of a command that judges a repository its exit code:
+// a repository that cannot be read has no verdict.
+func Unreachable(err error) error {
+	if err == nil || errors.Is(err, cli.ErrUsage) || errors.Is(err, cli.ErrVerdict) {
+		return err
+	}
+	if err := StoreKind(err); errors.Is(err, cli.ErrUsage) {
+		return err
+	}
+	return cli.CannotTell(err)
+}
+
+// RunsDir returns the folder in which runs record that they are active.
+func RunsDir(a *app.App) string { return filepath.Join(a.StateDir(), "runs") }
+
+// Storable checks the typed flags, and returns them as a repository without a URL.
+func (f *RepoFlags) Storable(a *app.App, unset []string) (r config.Repository, err error) {
+	if _, err := f.ReadRecipients(a); err != nil {
+		return r, err
+	}
+	if _, err := f.ReadIdentities(a); err != nil {
+		return r, err
+	}
+	if _, err := f.trusted(a); err != nil {
+		return r, err
+	}
+	if err := cmp.Or(f.checkCompression(), f.Check()); err != nil {
+		return r, err
+	}
+	if policy := f.Retention.Rules(); !policy.IsZero() {
+		if err := policy.Validate(); err != nil {
+			return r, err
+		}
+	}
+	r.Settings, err = config.RepositoryChanges(f.FlagSet, unset)
+	return r, err
+}
+
+// OpenTarget opens a repository that receives backups. It refuses REPO/CLUSTERID/, because a repository
+// in that folder would hide the backups of the cluster from everyone who reads this path.
+func (f *RepoFlags) OpenTarget(ctx context.Context, a *app.App, location string) (store.Store, error) {
+	if err := utl.RefuseMoment(a, location); err != nil {
+		return nil, err
+	}
+	repo, err := f.OpenStore(ctx, a, location)
+	p := repository.ParsePlace(location)
+	if err != nil || p.Cluster == "" {
+		return repo, err
+	}
+	if isRepository, err := repository.HasClusters(ctx, repo); isRepository || err != nil {
+		return repo, nil //nolint:nilerr // saving needs no permission to list
+	}
+	parent, err := f.OpenStore(ctx, a, p.Repository)
+	if err != nil {
+		return nil, err
+	}
+	if l, err := repository.ReadListing(ctx, parent, p.Cluster); err == nil && len(l.Manifests) > 0 {
+		return nil, cli.Usage(hint.With(fmt.Errorf("%s is the folder of one cluster, not a repository", location), "remove %s/ from the path", p.Cluster))
+	}
+	return repo, nil
+}
+
+// ReadSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
+func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
+	found, err := repository.ReadContents(ctx, repo, cluster)
+	if found == nil || !f.onlyReads && !a.Global.ClusterTyped() {
+		return found, err
+	}
+	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))
+	if !ok {
+		return found, err
+	}
+	cluster, askErr := f.selectedCluster(ctx, a, several)
+	if cluster == "" {
+		if !f.onlyReads {
+			a.Note("listing the backups of all clusters")
+		}
+		return found, cmp.Or(askErr, err)
+	}
+	return repository.ReadContents(ctx, repo, cluster)
+}

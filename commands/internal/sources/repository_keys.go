@@ -1,0 +1,55 @@
+package sources
+
+import (
+	"fmt"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// ReadIdentities reads the identity files.
+func (f *RepoFlags) ReadIdentities(a *app.App) ([]age.Identity, error) {
+	var all []age.Identity
+	for _, name := range f.identity {
+		raw, err := a.ReadFile(name, cli.MaxSecretFile)
+		if err != nil {
+			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
+		}
+		ids, err := repository.ParseIdentities(raw)
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("identity file %s: %w", name, err), "name the file that snapshot keygen or age-keygen has created"))
+		}
+		all = append(all, ids...)
+	}
+	return all, nil
+}
+
+const createAgeKey = "to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key"
+
+// ReadRecipients parses the values of --encrypt-to: recipients, or files with recipients.
+func (f *RepoFlags) ReadRecipients(a *app.App) ([]age.Recipient, error) {
+	var all []age.Recipient
+	for _, value := range f.encryptTo {
+		raw := []byte(value)
+		if !strings.HasPrefix(value, "age1") {
+			var err error
+			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
+				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
+			}
+		}
+		some, err := repository.ParseRecipients(raw)
+		if own := repository.RecipientOf(raw); own != "" {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %s contains a secret key", value), "use its public key:%s", hint.Command("--encrypt-to", own)))
+		}
+		if err != nil {
+			return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "%s", createAgeKey))
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}

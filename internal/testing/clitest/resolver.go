@@ -1,0 +1,21 @@
+package clitest
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+)
+
+// DnsServer is the address of the name server that this process asks, if it is set.
+var DnsServer atomic.Pointer[string]
+
+// resolver asks DnsServer. TestMain installs it before any connection reads the
+// resolver of the process.
+func resolver() *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		if server := DnsServer.Load(); server != nil {
+			network, address = "udp", *server
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}}
+}
