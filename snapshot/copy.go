@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +72,7 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 			if b.Unreadable {
 				failed = append(failed, fmt.Errorf("%w: %s: %s", ErrNotCopied, b.Name, b.Problem))
 			}
-		case have[b.Name] == nil || b.IsSigned() && !have[b.Name].IsSigned():
+		case have[b.Name] == nil || b.IsSigned() && !have[b.Name].IsSigned() || lacksFiles(target, b):
 			c.ServerSide, err = copyBackup(ctx, from, to, b, have[b.Name] != nil)
 			if err != nil {
 				c.Problem = err.Error()
@@ -123,17 +124,40 @@ func completeBackups(ctx context.Context, l *repository.Listing, wanted []*repos
 	return have, err
 }
 
+// lacksFiles reports whether a repository lacks the included files of a backup, as after a copy by an earlier release.
+func lacksFiles(l *repository.Listing, b *repository.Backup) bool {
+	return b.Files != nil && l.Files[b.FilesKey()].Size != b.Files.StoredBytes
+}
+
+// copyFiles copies the included files of a backup, if it has any.
+func copyFiles(ctx context.Context, from, to store.Store, b *repository.Backup) error {
+	if b.Files == nil {
+		return nil
+	}
+	_, err := store.Copy(ctx, from, to, b.FilesKey(), expect(b.Files.StoredBytes, b.Files.StoredSHA256))
+	if err == nil {
+		err = confirmStored(ctx, to, []string{b.FilesKey()}, b.Files.StoredBytes)
+		if errors.Is(err, store.ErrDenied) { // the credentials may only permit writing
+			return nil
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("only the snapshot was copied, without its files: %w", err)
+	}
+	return nil
+}
+
 func copyBackup(ctx context.Context, from, to store.Store, b *repository.Backup, hasData bool) (serverSide bool, err error) {
 	if b.Problem != "" {
 		return false, fmt.Errorf("%w: %s", stream.ErrIncomplete, b.Problem)
 	}
-	check := func(r io.Reader) io.Reader { return &expecting{Counted: stream.NewCounted(r), manifest: &b.Manifest} }
 	from, to = repository.WithoutSigning(from), repository.WithoutSigning(to) // signatures are copied unchanged
 	if !hasData {
-		if serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), check); err != nil {
+		if serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), expect(b.StoredBytes, b.StoredSHA256)); err != nil {
 			return serverSide, err
 		}
 	}
+	filesErr := copyFiles(ctx, from, to, b) // the snapshot is useful without them
 	small := b.Described()
 	for _, key := range small {
 		if _, err := store.Copy(ctx, from, to, key, nil); err != nil {
@@ -144,18 +168,24 @@ func copyBackup(ctx context.Context, from, to store.Store, b *repository.Backup,
 	if errors.Is(err, store.ErrDenied) { // the credentials may only permit writing
 		err = nil
 	}
-	return serverSide, err
+	return serverSide, cmp.Or(err, filesErr)
 }
 
 // expecting is a reader that ends with io.EOF only if the data matches the manifest.
 type expecting struct {
 	*stream.Counted
-	manifest *repository.Manifest
+	size int64
+	sum  string
+}
+
+// expect returns a check for store.Copy.
+func expect(size int64, sum string) func(io.Reader) io.Reader {
+	return func(r io.Reader) io.Reader { return &expecting{stream.NewCounted(r), size, sum} }
 }
 
 func (e *expecting) Read(p []byte) (int, error) {
 	n, err := e.Counted.Read(p)
-	if err == io.EOF && (e.N != e.manifest.StoredBytes || e.Sum() != e.manifest.StoredSHA256) { //nolint:errorlint // only the bare EOF is an end
+	if err == io.EOF && (e.N != e.size || e.Sum() != e.sum) { //nolint:errorlint // only the bare EOF is an end
 		return n, fmt.Errorf("%w: the data differs from its manifest", stream.ErrIncomplete)
 	}
 	return n, err

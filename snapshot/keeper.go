@@ -52,6 +52,14 @@ func (k *keeper) clean(ctx context.Context) error {
 	return nil
 }
 
+// confirmClearText calls SaveOptions.ClearText if this backup would follow an encrypted one without encryption.
+func (k *keeper) confirmClearText() error {
+	if len(k.opts.Recipients) > 0 || k.opts.ClearText == nil || k.listing == nil || !k.listing.NewestIsEncrypted() {
+		return nil
+	}
+	return k.opts.ClearText()
+}
+
 func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) }
 
 // warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
@@ -88,7 +96,7 @@ func (k *keeper) sink(ctx context.Context) sink {
 		return err
 	}}
 	s.stored = func(ctx context.Context, c *candidate, m *repository.Manifest) { k.earlier = k.readEarlier(ctx, c, m) }
-	if k.opts.SkipUnchanged {
+	if k.opts.SkipUnchanged && !k.opts.Include.IsSet() { // the stored files are encrypted, so they cannot be compared
 		s.skip = func(c *candidate) *repository.Manifest { return k.unchanged(ctx, c) }
 	}
 	return s
@@ -220,6 +228,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		saved.setOrder(k.earlier.backups, k.opts.Now())
 	}
 	if err == nil {
+		k.storeFiles(ctx, saved)
 		err = repository.WriteRecord(ctx, k.repo, m.ClusterID+"/"+m.Name+repository.ManifestSuffix, m)
 	}
 	if err == nil {
@@ -252,7 +261,11 @@ func LockBackup(ctx context.Context, repo store.Store, m *repository.Manifest, l
 
 // objectsOf returns the keys of a backup's objects in the order in which they are stored.
 func objectsOf(repo store.Store, m *repository.Manifest) []string {
-	return repository.StoredKeys(repo, m.ClusterID+"/"+m.Data, m.ClusterID+"/"+m.Name+repository.ManifestSuffix)
+	keys := repository.StoredKeys(repo, m.ClusterID+"/"+m.Data, m.ClusterID+"/"+m.Name+repository.ManifestSuffix)
+	if m.Files != nil {
+		keys = slices.Insert(keys, 1, m.FilesKey())
+	}
+	return keys
 }
 
 // ErrNotStored means that an object is missing or incomplete although the store had

@@ -44,6 +44,7 @@ type SaveOptions struct {
 	PartSize int64 // of a multipart upload in bytes; 0 means derived from the size of the database
 	Parallel int
 	Labels   map[string]string
+	Include  Include
 
 	Stage         string     // folder for a temporary copy of the encoded snapshot; "" means none
 	LimitUpload   int64      // bytes per second; requires Stage or HoldStream
@@ -75,6 +76,9 @@ type SaveOptions struct {
 	Continues func(logged string) string
 	// Confirm, if set, is called with a member before its snapshot. After an error, the next member is used.
 	Confirm func(context.Context, Client) error
+	// ClearText, if set, is called before a save without encryption to a repository whose newest backup is encrypted. An
+	// error ends the save.
+	ClearText func() error
 	// Base and Required are set by an archiver, as in repository.Writer.
 	Base     archive.Role
 	Required bool
@@ -107,6 +111,9 @@ func (o SaveOptions) plan() (SaveOptions, error) {
 		return o, hint.With(fmt.Errorf("%w: etcd would keep a read transaction open until the rate-limited upload ends", ErrOptions),
 			"use --stage DIR to store the snapshot locally before the upload, or --hold-stream to accept this")
 	}
+	if o.Include.IsSet() && len(o.Recipients) == 0 {
+		return o, errIncludeClear()
+	}
 	for key := range o.Labels {
 		if !validLabel(key) {
 			return o, fmt.Errorf("%w: invalid label key %q: want up to 63 letters, digits, '.', '_', '-' and '/', with a letter or digit first", ErrOptions, key)
@@ -126,6 +133,8 @@ type Saved struct {
 	Warnings  []string
 	Notes     []string
 	Cleaned   []retention.Leftover // leftovers of earlier runs
+	Included  int                  // number of files that were stored with the backup
+	Omitted   []error              // why some files of SaveOptions.Include were not stored
 
 	NewRepository     bool // the repository had no backups
 	ForeignRepository bool // it had only backups of other clusters, which this one does not seem to replace
@@ -158,6 +167,10 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	if err := k.clean(ctx); err != nil {
 		k.run.End()
 		return nil, fmt.Errorf("save snapshot: %w", err)
+	}
+	if err := k.confirmClearText(); err != nil {
+		k.run.End()
+		return nil, err
 	}
 	if k.listing != nil {
 		k.logs, k.clusters = k.listing.Logs, k.listing.Clusters()
@@ -195,6 +208,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 // SaveTo writes a snapshot to w, encoded as opts say. If the member fails after the first
 // byte was written, SaveTo fails too, because it cannot start again with another member.
 func SaveTo(ctx context.Context, src Source, w io.Writer, opts SaveOptions) (*Saved, error) {
+	if opts.Include.IsSet() {
+		return nil, errIncludeTarget()
+	}
 	opts, err := opts.plan()
 	if err != nil {
 		return nil, err

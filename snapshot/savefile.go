@@ -22,6 +22,9 @@ import (
 // existing file is only replaced after the new snapshot was examined. Temporary files that
 // killed runs left behind for the same name are removed first.
 func SaveFile(ctx context.Context, src Source, name string, opts SaveOptions) (*Saved, error) {
+	if opts.Include.IsSet() {
+		return nil, errIncludeTarget()
+	}
 	opts, err := opts.plan()
 	if err != nil {
 		return nil, err

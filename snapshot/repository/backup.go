@@ -34,10 +34,11 @@ type Backup struct {
 	// Assumed is true if only the name was read.
 	Assumed bool `json:"-"`
 
-	arrived    time.Time // of its manifest, by the clock of the store; zero if it is unknown
-	records    []string  // keys of its verification records
-	signatures []string  // keys of the signatures of its manifest and its records
-	cause      error     // why it could not be read
+	arrived     time.Time // of its manifest, by the clock of the store; zero if it is unknown
+	records     []string  // keys of its verification records
+	signatures  []string  // keys of the signatures of its manifest and its records
+	listedFiles bool      // the listing has its included files; only set if it is Assumed
+	cause       error     // why it could not be read
 	// unreadRecord is the error of a verification record that could not be read and may
 	// report damage.
 	unreadRecord error
@@ -307,7 +308,7 @@ func unreadableBackups(all []*Backup) (some []*Backup) {
 // Attached returns the keys of the objects that are deleted after the manifest, in this
 // order.
 func (b *Backup) Attached() []string {
-	return slices.Concat([]string{b.Key(b.Data)}, b.records, b.signatures)
+	return slices.Concat([]string{b.Key(b.Data)}, b.filesKeys(), b.records, b.signatures)
 }
 
 // NewerUnread returns the backups that cannot be read and may be newer than latest, the newest first.

@@ -32,6 +32,7 @@ type Listing struct {
 	Signatures      map[string][]store.Object // by name of the backup
 	Keys            map[string]bool           // all keys; true if this program wrote the object
 	Data            map[string]store.Object   // by key
+	Files           map[string]store.Object   // included files of backups, by key
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. Commands
@@ -53,7 +54,7 @@ func ReadListing(ctx context.Context, repo store.Store, cluster string) (*Listin
 
 // NewListing sorts objects of a repository by kind.
 func NewListing(repo store.Store, objects []store.Object) *Listing {
-	l := &Listing{Repo: repo, Records: map[string][]string{}, Signatures: map[string][]store.Object{}, Keys: map[string]bool{}, Data: map[string]store.Object{}, Logs: map[string][]store.Object{}}
+	l := &Listing{Repo: repo, Records: map[string][]string{}, Signatures: map[string][]store.Object{}, Keys: map[string]bool{}, Data: map[string]store.Object{}, Files: map[string]store.Object{}, Logs: map[string][]store.Object{}}
 	for _, o := range objects {
 		name, ok := ParseKey(o.Key)
 		name.Arrived = o.Modified
@@ -73,6 +74,8 @@ func NewListing(repo store.Store, objects []store.Object) *Listing {
 			l.Records[name.Base] = append(l.Records[name.Base], o.Key)
 		case name.Kind == KindSignature:
 			l.Signatures[name.Base] = append(l.Signatures[name.Base], o)
+		case name.Kind == KindFiles:
+			l.Files[o.Key] = o
 		default:
 			l.Data[o.Key] = o
 		}
@@ -378,6 +381,7 @@ func (l *Listing) Assume(o Object, lineage string) *Backup {
 		Schema: Schema, Name: o.Base, ClusterID: o.Cluster, CreatedAt: o.At, MemberID: o.Member,
 		Lineage: lineage, Quorum: true, Writer: Writer{Run: o.Run},
 	}, Assumed: true}
+	_, b.listedFiles = l.Files[b.Key(o.Base+FilesSuffix)]
 	for _, ending := range dataEndings() {
 		if data, ok := l.Data[b.Key(o.Base+ending)]; ok {
 			b.Data, b.StoredBytes = o.Base+ending, data.Size

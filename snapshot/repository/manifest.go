@@ -85,6 +85,7 @@ type Manifest struct {
 	StoredSHA256   string            `json:"storedSHA256"`
 	Compression    string            `json:"compression,omitempty"`
 	Recipients     []string          `json:"recipients,omitempty"`
+	Files          *Files            `json:"files,omitempty"`
 	Labels         map[string]string `json:"labels,omitempty"`
 	Keep           bool              `json:"keep,omitempty"` // exempt from pruning
 	Writer         Writer            `json:"writer"`

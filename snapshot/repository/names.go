@@ -80,6 +80,7 @@ const (
 	KindVerified // a verification record
 	KindSeen     // a run that found the cluster unchanged
 	KindSignature
+	KindFiles // the files that were saved with a backup
 )
 
 // ParseKey splits a key of a repository into its parts. It returns false if this program
@@ -87,7 +88,7 @@ const (
 func ParseKey(key string) (Object, bool) {
 	if record, ok := strings.CutSuffix(key, SignatureSuffix); ok {
 		o, ok := ParseKey(record)
-		if !ok || o.Kind == KindData || o.Kind == KindSignature {
+		if !ok || o.Kind == KindData || o.Kind == KindFiles || o.Kind == KindSignature {
 			return Object{}, false
 		}
 		o.Kind = KindSignature
@@ -111,6 +112,8 @@ func ParseKey(key string) (Object, bool) {
 		o.Kind = KindSeen
 	case strings.HasPrefix(ending, verifyInfix) && strings.HasSuffix(ending, ManifestSuffix):
 		o.Kind = KindVerified
+	case ending == FilesSuffix:
+		o.Kind = KindFiles
 	case isDataEnding(ending):
 		o.Kind = KindData
 	default:

@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -58,8 +59,9 @@ type Opened struct {
 	// WithoutIdentity means that OpenOptions.IdentityOptional applies: there is a manifest, and no identity was given.
 	WithoutIdentity bool
 
-	decoded   *decoded                                // nil if the snapshot cannot be decrypted
-	checkBase func(context.Context, *mvccdb.DB) error // see restore.Source
+	decoded   *decoded                                     // nil if the snapshot cannot be decrypted
+	readFiles func(context.Context) ([]bundle.File, error) // nil without a manifest
+	checkBase func(context.Context, *mvccdb.DB) error      // see restore.Source
 
 	latest   store.Store // the repository if the source selects its latest backup, else nil
 	older    *Backup     // the newest good one before this backup, nil if it is not known
@@ -295,6 +297,7 @@ func (b *Backup) Open(ctx context.Context, repo store.Store, opts OpenOptions) (
 		return nil, err
 	}
 	o.backup = b
+	o.readFiles = func(ctx context.Context) ([]bundle.File, error) { return b.ReadFiles(ctx, repo, opts.Identities) }
 	return o, nil
 }
 

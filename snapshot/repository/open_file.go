@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -27,7 +28,11 @@ func openFile(ctx context.Context, name string, opts OpenOptions) (*Opened, erro
 	if err != nil {
 		return nil, err
 	}
-	return openStored(ctx, body, name, m, opts)
+	o, err := openStored(ctx, body, name, m, opts)
+	if err == nil && m != nil {
+		o.readFiles = func(ctx context.Context) ([]bundle.File, error) { return m.ReadFilesBeside(ctx, name, opts.Identities) }
+	}
+	return o, err
 }
 
 // ManifestOf reads the manifest of a file: FILE.json, or in a repository the name without

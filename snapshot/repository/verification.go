@@ -51,6 +51,9 @@ type Verification struct {
 	CompactRevision *int64  `json:"compactRevision,omitempty"`
 	ToolVersion     string  `json:"toolVersion,omitempty"`
 
+	// Secrets is set if the backup has Secrets that Kubernetes has encrypted. It is not part of the record in the repository.
+	Secrets *Secrets `json:"encryptedSecrets,omitempty"`
+
 	// NeedsIdentity means that the content was not checked, because it could not be decrypted.
 	NeedsIdentity bool `json:"-"`
 	// WithoutQuorum means that the backup was taken from a member without quorum.
@@ -58,6 +61,30 @@ type Verification struct {
 	// LeftAlone are folders that look like those of killed drills, but were not removed
 	// because they may be something else.
 	LeftAlone []scratch.Left `json:"-"`
+}
+
+// Secrets says whether the Secrets that Kubernetes has encrypted can be opened.
+type Secrets struct {
+	Config ConfigSource `json:"config,omitempty"` // "" if there was no encryption configuration to try
+	Keys   []SecretKey  `json:"keys"`
+}
+
+// ConfigSource says where an encryption configuration came from.
+type ConfigSource string
+
+// The sources of an encryption configuration.
+const (
+	ConfigStored ConfigSource = "stored" // with the backup
+	ConfigGiven  ConfigSource = "given"
+)
+
+// SecretKey is a key with which Kubernetes has encrypted Secrets.
+type SecretKey struct {
+	Provider string `json:"provider"`
+	Name     string `json:"name"`    // "" if it is unknown
+	Secrets  int    `json:"secrets"` // how many need it
+	Opens    bool   `json:"opens"`
+	KMS      bool   `json:"kms"` // only a key management service has the key, so it was not tried
 }
 
 // Check is one step of a verification.

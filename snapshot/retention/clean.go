@@ -112,9 +112,11 @@ func (c *cleaner) find(ctx context.Context) error {
 	for _, m := range c.Manifests {
 		complete[m.Cluster+"/"+m.Base] = true
 	}
-	for key, o := range c.Data {
-		if name, _ := repository.ParseKey(key); !complete[name.Cluster+"/"+name.Base] {
-			c.consider(ctx, name, Leftover{Key: key, Since: o.Modified})
+	for _, objects := range []map[string]store.Object{c.Data, c.Files} {
+		for key, o := range objects {
+			if name, _ := repository.ParseKey(key); !complete[name.Cluster+"/"+name.Base] {
+				c.consider(ctx, name, Leftover{Key: key, Since: o.Modified})
+			}
 		}
 	}
 	for base, keys := range c.Records {

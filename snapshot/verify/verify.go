@@ -12,9 +12,11 @@ import (
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -35,6 +37,8 @@ type Options struct {
 	Signing     repository.Signing // for files; a repository has its own
 	Now         func() time.Time
 	Progress    progress.Func
+	// EncryptionConfig, if set, is tried on the Secrets that Kubernetes has encrypted, instead of those in the backup.
+	EncryptionConfig *kube.EncryptionConfig
 }
 
 // subject is the backup or file that is verified.
@@ -42,6 +46,7 @@ type subject struct {
 	name     string
 	manifest *repository.Manifest // nil for a file without a manifest
 	open     func(ctx context.Context) (io.ReadCloser, error)
+	files    func(ctx context.Context, identities []age.Identity) ([]bundle.File, error)
 	file     string // path of the data if it is a local file, else ""
 }
 
@@ -53,6 +58,9 @@ func Backup(ctx context.Context, repo store.Store, b *repository.Backup, opts Op
 	s.open = func(ctx context.Context) (io.ReadCloser, error) {
 		body, _, err := repo.Get(ctx, key)
 		return body, err
+	}
+	s.files = func(ctx context.Context, ids []age.Identity) ([]bundle.File, error) {
+		return b.ReadFiles(ctx, repo, ids)
 	}
 	if folder, ok := repository.FolderOf(repo); ok {
 		s.file = folder.Path(key)
@@ -75,7 +83,12 @@ func Backup(ctx context.Context, repo store.Store, b *repository.Backup, opts Op
 	if err != nil || opts.NoRecord || v.Result == repository.ResultUnknown {
 		return v, err
 	}
-	if err := repository.WriteRecord(ctx, repo, b.Key(v.RecordName()), v); err != nil {
+	if OnlyFilesDamaged(v) { // because of a record, a restore would skip an intact snapshot
+		return v, nil
+	}
+	record := *v
+	record.Secrets = nil // the record is not encrypted
+	if err := repository.WriteRecord(ctx, repo, b.Key(v.RecordName()), &record); err != nil {
 		return v, fmt.Errorf("write verification record: %w", err)
 	}
 	return v, nil
@@ -105,6 +118,9 @@ func File(ctx context.Context, name string, opts Options) (*repository.Verificat
 		body, _, err := folder.Get(ctx, file)
 		return body, err
 	}}
+	s.files = func(ctx context.Context, ids []age.Identity) ([]bundle.File, error) {
+		return m.ReadFilesBeside(ctx, name, ids)
+	}
 	v, err := verify(ctx, s, opts)
 	beside, outdated := opts.Signing.MayBeOutdated(name)
 	if err != nil || !isOther(v) || !outdated || codec.IsEncoded(held) {
@@ -170,10 +186,17 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	from := &stream.Copy{Dir: opts.Scratch, Flag: "--scratch"}
 	defer from.Remove()
 	readable, err := v.checkBytes(ctx, s, opts, from)
-	if err != nil || !readable || opts.Level == repository.LevelStored || v.close().Result == repository.ResultBad {
+	if err != nil || v.close().Result == repository.ResultBad {
 		return v.close(), err
 	}
-	if err := v.checkDatabase(ctx, s.manifest, opts, from); err != nil {
+	files, err := v.checkFiles(ctx, s, opts)
+	if err != nil {
+		return nil, err
+	}
+	if !readable || opts.Level == repository.LevelStored {
+		return v.close(), nil
+	}
+	if err := v.checkDatabase(ctx, s.manifest, opts, from, files); err != nil {
 		return nil, err
 	}
 	if opts.Level == repository.LevelRestored && v.close().OK {
@@ -309,7 +332,7 @@ func (v verifier) checkSnapshot(m *repository.Manifest, plain *stream.Checked, e
 
 // checkDatabase reads every page and revision of the decoded snapshot and compares the
 // result with the manifest.
-func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opts Options, in *stream.Copy) error {
+func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opts Options, in *stream.Copy, files []bundle.File) error {
 	start := opts.Now()
 	db, err := mvccdb.Open(in.File, in.Size)
 	switch {
@@ -319,7 +342,8 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 	case err != nil:
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Progress: opts.Progress})
+	sealed := &sealedSecrets{byKey: map[string]sealedSecret{}}
+	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Progress: opts.Progress, Collect: sealed.collect})
 	if err != nil {
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
@@ -332,6 +356,9 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 	if wrong := m.Contradiction(report); wrong != "" {
 		v.add("decoded", repository.ResultBad, wrong, took)
 		return nil
+	}
+	if v.Secrets, err = sealed.judge(ctx, db, files, opts); err != nil {
+		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
 	v.Level = repository.LevelDecoded
 	v.add("decoded", repository.ResultOK, fmt.Sprintf("%s of %s up to revision %d, hash %d",

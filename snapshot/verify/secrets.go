@@ -1,0 +1,113 @@
+package verify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// sealedSecrets finds the current Secrets of a database that the API server has encrypted.
+type sealedSecrets struct {
+	byKey map[string]sealedSecret // by etcd key
+}
+
+// sealedSecret says how a Secret is encrypted, and where it is in the database.
+type sealedSecret struct {
+	storage  kube.Storage
+	offset   int64
+	revision mvccdb.Revision
+}
+
+// isSecret reports whether an etcd key is PREFIX/secrets/NAMESPACE/NAME. A custom resource with this name is
+// below its group, which has a dot.
+func isSecret(key []byte) bool {
+	prefix, rest, found := bytes.Cut(key, []byte("/secrets/"))
+	if !found || bytes.Count(rest, []byte("/")) != 1 {
+		return false
+	}
+	parent := bytes.LastIndexByte(prefix, '/')
+	return parent <= 0 || !bytes.Contains(prefix[parent:], []byte("."))
+}
+
+// collect is a function for mvccdb.CheckOptions.Collect.
+func (s *sealedSecrets) collect(b *mvccdb.Batch) func() error {
+	type change struct {
+		key string
+		sealedSecret
+	}
+	var changes []change
+	for i := range b.Records {
+		if r := &b.Records[i]; isSecret(r.Key) {
+			changes = append(changes, change{string(r.Key), sealedSecret{kube.Classify(r.Value), r.Offset, r.Rev}})
+		}
+	}
+	return func() error {
+		for _, c := range changes {
+			if c.storage.Format == kube.Encrypted {
+				s.byKey[c.key] = c.sealedSecret
+			} else {
+				delete(s.byKey, c.key)
+			}
+		}
+		return nil
+	}
+}
+
+// judge returns the keys that the Secrets need, or nil if none is encrypted. It tries one Secret of each key with the
+// configuration of the options, or else with those among the included files.
+func (s *sealedSecrets) judge(ctx context.Context, db *mvccdb.DB, files []bundle.File, opts Options) (*repository.Secrets, error) {
+	if len(s.byKey) == 0 {
+		return nil, nil
+	}
+	found, configs := &repository.Secrets{}, configsIn(files)
+	switch {
+	case opts.EncryptionConfig != nil:
+		found.Config, configs = repository.ConfigGiven, []*kube.EncryptionConfig{opts.EncryptionConfig}
+	case len(configs) > 0:
+		found.Config = repository.ConfigStored
+	}
+	counts, samples := map[kube.Storage]int{}, map[kube.Storage]string{}
+	for key, secret := range s.byKey {
+		counts[secret.storage]++
+		samples[secret.storage] = max(samples[secret.storage], key)
+	}
+	byName := func(a, b kube.Storage) int {
+		return cmp.Or(cmp.Compare(a.Provider, b.Provider), cmp.Compare(a.Key, b.Key))
+	}
+	for _, storage := range slices.SortedFunc(maps.Keys(counts), byName) {
+		sample := s.byKey[samples[storage]]
+		record, err := db.RecordAt(sample.offset, sample.revision)
+		if err != nil {
+			return nil, err
+		}
+		opens := slices.ContainsFunc(configs, func(c *kube.EncryptionConfig) bool {
+			_, err := kube.NewOpener(c, nil).Open(ctx, kube.Key{Resource: "secrets"}, record.Key, record.Value)
+			return err == nil
+		})
+		found.Keys = append(found.Keys, repository.SecretKey{
+			Provider: storage.Provider, Name: storage.Key, Secrets: counts[storage], Opens: opens, KMS: strings.HasPrefix(storage.Provider, kube.KMS),
+		})
+	}
+	return found, nil
+}
+
+// configsIn returns the valid encryption configurations among files, whatever their names are.
+func configsIn(files []bundle.File) (configs []*kube.EncryptionConfig) {
+	for _, f := range files {
+		if !bytes.Contains(f.Content, []byte("EncryptionConfig")) {
+			continue
+		}
+		if c, err := kube.ParseEncryptionConfig(f.Content); err == nil {
+			configs = append(configs, c)
+		}
+	}
+	return configs
+}
