@@ -10,7 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/completions"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/secrets"
 )
 
@@ -98,7 +98,7 @@ func valuesOf(flag string) string {
 	case "consistency":
 		return "l s"
 	case "discover":
-		return "auto none " + strings.Join(etcd.Layouts(), " ")
+		return "auto none " + strings.Join(distro.Names(), " ")
 	case "level":
 		return "stored decoded restored"
 	case "load":

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -62,7 +63,7 @@ func (f *Flags) addDiscovered(changes Context) error {
 	case discoverAuto:
 		name = ""
 	}
-	c, err := etcd.Discover(f.root(), name)
+	c, err := distro.Discover(f.root(), name)
 	if err != nil {
 		return hint.With(fmt.Errorf("no endpoints given: %w", err), "add --endpoints HOST:PORT, or run the command with sudo on a node of the cluster")
 	}

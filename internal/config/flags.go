@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
@@ -46,8 +47,8 @@ type Flags struct {
 	// SecondCluster means that the run began with another cluster, to which a password in the variables belongs.
 	SecondCluster bool
 
-	Root  fs.FS      // the files that discovery looks at, nil means the machine's
-	Found etcd.Found // what discovery found, after Connection
+	Root  fs.FS       // the files that discovery looks at, nil means the machine's
+	Found distro.Node // what discovery found, after Connection
 
 	Several []string          // the contexts, if several were selected, after Fill
 	File    *File             // the configuration file, after Fill
@@ -115,7 +116,7 @@ func (f *Flags) bindNative(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.Force, "force", false, "override safety checks, such as those that protect quorum")
 	fs.BoolVarP(&f.Quiet, "quiet", "q", false, "print no progress and no notes, and no confirmation of a success")
 	fs.BoolVar(&f.NoJournal, "no-journal", false, "do not record commands that change a cluster in the local journal")
-	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(etcd.Layouts(), ", "))
+	fs.StringVar(&f.Discover, "discover", discoverAuto, "how to find the etcd of this node if no endpoints are set: auto, none, "+strings.Join(distro.Names(), ", "))
 	fs.StringSliceVar(&f.Resolve, "resolve", nil, "HOST:PORT=ADDRESS:PORT: connect to ADDRESS:PORT instead of HOST:PORT, for example through a tunnel; repeatable")
 	fs.StringVar(&f.Color, "color", "auto", "use colours: auto (on a terminal, unless NO_COLOR is set), always or never")
 	Env(fs, "config", "context", "password-file", "discover", "resolve", "color")

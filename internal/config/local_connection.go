@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -33,9 +34,9 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	if name == discoverAuto {
 		name = ""
 	}
-	found, err := etcd.Discover(f.root(), name)
+	found, err := distro.Discover(f.root(), name)
 	switch {
-	case errors.Is(err, etcd.ErrNothingFound) && name == "":
+	case errors.Is(err, distro.ErrNothingFound) && name == "":
 		return nil
 	case err != nil && name == "":
 		fmt.Fprintf(env.Err, "etcdkit: warning: %v; trying %s without certificates\n", err, c.Endpoints[0])

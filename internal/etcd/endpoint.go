@@ -91,6 +91,9 @@ func ListenURL(advertised string) string {
 	return u.String()
 }
 
+// IsLoopback reports whether a host name or an address means the machine that uses it.
+func IsLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
 // HostPort returns an endpoint without scheme and path, in lower case. Two
 // endpoints with the same result are the same listener.
 func HostPort(endpoint string) string {

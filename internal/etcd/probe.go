@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -155,10 +156,20 @@ func (c Config) explainTLS(err error) error {
 	case strings.Contains(text, "certificate required"), strings.Contains(text, "bad certificate") && c.TLS.Cert == "":
 		return hint.With(errors.New("the server requires a client certificate"), "set --cert and --key")
 	case strings.Contains(text, "bad certificate"), strings.Contains(text, "unknown certificate authority"),
-		strings.Contains(text, "expired certificate"), strings.Contains(text, "unknown certificate"):
+		strings.Contains(text, "expired certificate"), strings.Contains(text, "unknown certificate"), strings.Contains(text, "unsupported certificate"):
+		if pair, _ := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key); pair.Leaf != nil && !Permits(pair.Leaf, x509.ExtKeyUsageClientAuth) {
+			return hint.With(fmt.Errorf("the server rejected the client certificate: %s is only for servers, because its extended key usage lacks clientAuth", c.TLS.Cert),
+				"set --cert and --key to a client certificate of the same CA, such as that of the API server")
+		}
 		return hint.With(fmt.Errorf("the server rejected the client certificate: %w", err), "check that the certificate in --cert has not expired and is signed by the server's --trusted-ca-file")
 	}
 	return fmt.Errorf("tls handshake: %w", err)
+}
+
+// Permits reports whether the extended key usage of a certificate allows a use.
+func Permits(cert *x509.Certificate, use x509.ExtKeyUsage) bool {
+	unlimited := len(cert.ExtKeyUsage)+len(cert.UnknownExtKeyUsage) == 0
+	return unlimited || slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny) || slices.Contains(cert.ExtKeyUsage, use)
 }
 
 // maxCAFile limits the size of a CA file, in bytes.

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -61,7 +61,7 @@ func (f *secretsFlags) checkSource(source string, places []secrets.Place, failOn
 
 // encryptionConfig reads the file of --encryption-config, or the one that the
 // node's API server uses. It returns nil if neither exists.
-func (f *secretsFlags) encryptionConfig(a *app.App, node fs.FS, found etcd.Found) (*kube.EncryptionConfig, error) {
+func (f *secretsFlags) encryptionConfig(a *app.App, node fs.FS, found distro.Node) (*kube.EncryptionConfig, error) {
 	if f.config != "" {
 		return sources.ReadEncryptionConfig(a, f.config)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
@@ -31,7 +31,7 @@ func ReadEncryptionConfig(a *app.App, name string) (*kube.EncryptionConfig, erro
 
 // FoundEncryptionConfig reads the file that the API server of this node uses. It
 // returns nil if there is none.
-func FoundEncryptionConfig(a *app.App, node fs.FS, found etcd.Found) (*kube.EncryptionConfig, error) {
+func FoundEncryptionConfig(a *app.App, node fs.FS, found distro.Node) (*kube.EncryptionConfig, error) {
 	name := found.EncryptionConfig
 	if name == "" {
 		return nil, nil
@@ -58,7 +58,7 @@ func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionCon
 
 // NodeOf discovers the etcd and the API server of this node, if the source is the
 // etcd of this node.
-func NodeOf(a *app.App, source string) (root fs.FS, found etcd.Found, err error) {
+func NodeOf(a *app.App, source string) (root fs.FS, found distro.Node, err error) {
 	root = a.Global.Root
 	if root == nil {
 		root = os.DirFS("/")
@@ -68,14 +68,14 @@ func NodeOf(a *app.App, source string) (root fs.FS, found etcd.Found, err error)
 		return root, a.Global.Found, err
 	}
 	if a.Global.Discover == "none" {
-		return root, etcd.Found{}, nil
+		return root, distro.Node{}, nil
 	}
-	found, err = etcd.Discover(root, "")
+	found, err = distro.Discover(root, "")
 	if err != nil {
-		return root, etcd.Found{}, nil // not a Kubernetes node, or its files are unreadable
+		return root, distro.Node{}, nil // not a Kubernetes node, or its files are unreadable
 	}
 	if abs, err := filepath.Abs(source); err != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
-		return root, etcd.Found{}, nil // some other directory
+		return root, distro.Node{}, nil // some other directory
 	}
 	return root, found, nil
 }

@@ -1,0 +1,121 @@
+// Package distro describes where each distribution keeps etcd on a node, and how it is operated
+// there. Discover finds the description that fits this node, and completes it with the flags of
+// the node's etcd and API server.
+//
+// Each description cites the sources of its facts. No distribution itself was run.
+package distro
+
+import (
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// Node is the etcd that was found on this node. In the zero value, everything is unknown.
+// All paths are absolute.
+type Node struct {
+	Name      string // kubeadm, k3s, ...
+	Endpoints []string
+	TLS       etcd.TLS
+
+	// LocalURL is the client URL of the member on this node; "" if etcd runs on other nodes.
+	LocalURL string
+	// PeerURLs are those that this member is configured to advertise.
+	PeerURLs []string
+	// MetricsURLs are where this member serves metrics, apart from its client URL.
+	MetricsURLs []string
+	// DataDir is the data directory of this member; "" if unknown.
+	DataDir string
+	// Others are the endpoints of further etcd clusters that the node uses, such as one for events.
+	Others []string
+
+	// KeyPrefixes are where the node's API servers keep their objects, as "/registry"; empty if unknown.
+	KeyPrefixes []string
+	// EncryptionConfig is the encryption configuration file of kube-apiserver; "" if unknown.
+	EncryptionConfig string
+	// Files are the existing files and folders that a restore needs beside the snapshot.
+	Files []string
+
+	Advice Advice
+}
+
+// Advice is how a distribution is operated. An empty field means that the usual way of etcd or
+// Kubernetes applies, or that the distribution has no command for it.
+type Advice struct {
+	// Stop and Start are shell commands for the etcd of one node.
+	Stop, Start string
+	// Renew renews the certificates of etcd.
+	Renew Steps
+	// Replace replaces a member, if the distribution adds members itself.
+	Replace Steps
+	// Restore restores the plain snapshot file SNAPSHOT, if the distribution writes the data directory itself.
+	Restore Steps
+	// Encrypt turns on the encryption of Secrets, if the distribution owns the configuration.
+	Encrypt Steps
+	// Rewrite stores all Secrets with the current key.
+	Rewrite Steps
+}
+
+// Step is an instruction, with a shell command if there is one.
+type Step struct{ Why, Command string }
+
+// Steps are instructions in the order in which to follow them.
+type Steps []Step
+
+// String returns the steps as a next step of package hint.
+func (s Steps) String() string {
+	lines := make([]string, len(s))
+	for i, step := range s {
+		lines[i] = step.Why
+		if step.Command != "" {
+			lines[i] += ":\n" + hint.Indent + step.Command
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// usualMetrics is where kubeadm, k3s and RKE2 serve the metrics of a member on port 2379.
+const usualMetrics = "http://127.0.0.1:2381"
+
+// MetricsOf returns where the member at a client URL may serve its metrics, if not at this URL.
+// The members of a cluster use the same ports, each on its own host.
+func (n Node) MetricsOf(clientURL string) []string {
+	if n.LocalURL != "" && etcd.HostPort(clientURL) == etcd.HostPort(n.LocalURL) {
+		return n.MetricsURLs
+	}
+	host, port, err := net.SplitHostPort(etcd.HostPort(clientURL))
+	pages, clientPort := n.MetricsURLs, portOf(n.LocalURL)
+	if n.Name == "" {
+		pages, clientPort = []string{usualMetrics}, portOf(localEndpoint)
+	}
+	if err != nil || port != clientPort {
+		return nil
+	}
+	var moved []string
+	for _, page := range pages {
+		if page = withHost(page, host); !slices.Contains(moved, page) {
+			moved = append(moved, page)
+		}
+	}
+	return moved
+}
+
+// parseURL returns the parts of a URL, which are empty if it is invalid.
+func parseURL(text string) *url.URL {
+	if u, err := url.Parse(text); err == nil {
+		return u
+	}
+	return &url.URL{}
+}
+
+func portOf(text string) string { return parseURL(text).Port() }
+
+func withHost(text, host string) string {
+	u := parseURL(text)
+	u.Host = net.JoinHostPort(host, u.Port())
+	return u.String()
+}

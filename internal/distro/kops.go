@@ -1,0 +1,40 @@
+package distro
+
+// kops runs each etcd below etcd-manager, which owns the members and their data directories. Events
+// have a cluster of their own. Source: nodeup/pkg/model/kube_apiserver.go (the folder has moved in
+// 1.22.0) and docs/operations/etcd_backup_restore_encryption.md (046912c2). The names of the
+// manifests of etcd-manager and the steps for encryption were not checked in the source.
+func kops(h *host) description {
+	dir := "/srv/kubernetes/kube-apiserver"
+	for _, other := range []string{"/etc" + dir, "/etc/kubernetes/pki/kube-apiserver"} { // ContainerOS, and up to 1.21
+		if !h.exists(dir+"/etcd-ca.crt") && h.exists(other+"/etcd-ca.crt") {
+			dir = other
+		}
+	}
+	const roll = "kops rolling-update cluster --instance-group-roles=control-plane --force --yes"
+	return description{
+		cas:       []string{dir + "/etcd-ca.crt"},
+		clients:   pairs(dir + "/etcd-client"),
+		apiServer: []string{manifests + "/kube-apiserver.manifest", manifests + "/kube-apiserver.yaml"},
+		defaults: Node{
+			LocalURL: "https://127.0.0.1:4001", Others: []string{"https://127.0.0.1:4002"},
+			EncryptionConfig: dir + "/encryptionconfig.yaml",
+			Advice: Advice{
+				Stop:    "mv " + manifests + "/etcd*.manifest /etc/kubernetes/",
+				Start:   "mv /etc/kubernetes/etcd*.manifest " + manifests + "/",
+				Renew:   Steps{{"replace the control-plane nodes, which get new certificates when they start", roll}},
+				Replace: Steps{{"replace the instance; etcd-manager starts the member again from its volume", "kops delete instance INSTANCE --yes"}},
+				Restore: Steps{
+					{"compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", "gzip < SNAPSHOT > etcd.backup.gz"},
+					{"order the restore; the cluster for events has its own store, backups/etcd/events", "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},
+					{"restart the containers of etcd-manager on every control-plane node", ""},
+				},
+				Encrypt: Steps{
+					{"do not edit the file on the nodes, because kOps replaces it. Store a configuration with all existing keys, and with the new provider after identity", "kops create secret encryptionconfig -f FILE --force"},
+					{"set `encryptionConfig: true` in the cluster, and apply it to every API server", "kops update cluster --yes && " + roll},
+					{"only then move the encrypting provider to the first place, and repeat both commands", ""},
+				},
+			},
+		},
+	}
+}

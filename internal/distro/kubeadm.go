@@ -1,0 +1,80 @@
+package distro
+
+import "path"
+
+const (
+	localEndpoint = "https://127.0.0.1:2379"
+	manifests     = "/etc/kubernetes/manifests"
+)
+
+// kubeadm runs etcd and the API server as static pods. Source: cmd/kubeadm/app/phases/etcd/local.go
+// and constants/constants.go in Kubernetes, as of 2026.
+func kubeadm(h *host) description {
+	certs := "/etc/kubernetes/pki"
+	member, _ := h.firstSettings([]string{manifests + "/etcd.yaml"}, programEtcd) // find reports the error
+	if dir := path.Dir(member["trusted-ca-file"]); path.Base(dir) == "etcd" && h.exists(dir+"/healthcheck-client.crt") {
+		certs = path.Dir(dir) // certificatesDir
+	}
+	d := staticPods(certs, "/var/lib/etcd")
+	d.defaults.Advice.Renew = Steps{
+		{"on each control-plane node, renew the certificates", "kubeadm certs renew all"},
+		{"then restart the static pods of that node", ""},
+	}
+	return d
+}
+
+// minikube is kubeadm with other folders. Source: GuestKubernetesCertsDir in pkg/minikube/vmpath, and
+// EtcdDataDir. The renewal was not checked in the source.
+func minikube(*host) description {
+	d := staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")
+	d.defaults.Advice.Renew = Steps{{"restart minikube, which renews expired certificates", "minikube stop && minikube start"}}
+	return d
+}
+
+func staticPods(certs, dataDir string) description {
+	return description{
+		cas:       []string{certs + "/etcd/ca.crt"},
+		clients:   pairs(certs+"/etcd/healthcheck-client", certs+"/etcd/server", certs+"/apiserver-etcd-client"),
+		etcd:      []string{manifests + "/etcd.yaml"},
+		apiServer: []string{manifests + "/kube-apiserver.yaml"},
+		defaults: Node{
+			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: dataDir,
+			Files: []string{certs},
+			Advice: Advice{
+				Stop:  "mv " + manifests + "/etcd.yaml /etc/kubernetes/",
+				Start: "mv /etc/kubernetes/etcd.yaml " + manifests + "/",
+			},
+		},
+	}
+}
+
+// kubespray runs etcd as a service beside a control plane of kubeadm, and gives the API server
+// all members. Source: roles/etcd/templates/etcd.env.j2 (018195ec), etcd-events.env.j2 (041cdd57)
+// and docs/operations/recover-control-plane.md (4dbfd42f).
+func kubespray(h *host) description {
+	d := packaged("/etc/etcd.env")(h)
+	d.otherEtcds = []string{"/etc/etcd-events.env"}
+	d.defaults.Files = append(d.defaults.Files, "/etc/etcd-events.env", "/etc/ssl/etcd/ssl", "/etc/kubernetes/ssl")
+	d.defaults.Advice.Renew = Steps{{"run kubespray again, which issues new certificates for etcd", "ansible-playbook -i INVENTORY cluster.yml"}}
+	return d
+}
+
+// packaged is an etcd that a service manager starts with a file of variables or of YAML, as the
+// packages of Debian, Fedora and SUSE do. The file is the source of all facts.
+func packaged(files ...string) func(*host) description {
+	return func(*host) description {
+		return description{
+			etcd:      files,
+			apiServer: []string{manifests + "/kube-apiserver.yaml"},
+			defaults:  Node{Files: files, Advice: Advice{Stop: "systemctl stop etcd", Start: "systemctl start etcd"}},
+		}
+	}
+}
+
+// unknown leaves everything to the flags of the static pods or of the running processes.
+func unknown(*host) description {
+	return description{
+		etcd:      []string{manifests + "/etcd.yaml", manifests + "/etcd.manifest"},
+		apiServer: []string{manifests + "/kube-apiserver.yaml", manifests + "/kube-apiserver.manifest"},
+	}
+}

@@ -1,0 +1,74 @@
+package distro
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// openshift has an operator that owns the members and their certificates, and keeps those of all
+// nodes on every node. The objects of its own API server have another key prefix and other
+// encryption keys than those of Kubernetes. Source: bindata/etcd in cluster-etcd-operator:
+// pod.gotpl.yaml (1818c969), cluster-backup.sh (25cfa4c1), cluster-restore.sh and disable-etcd.sh (03578039).
+// The commands of oc were not checked in the source.
+func openshift(h *host) description {
+	const (
+		resources = "/etc/kubernetes/static-pod-resources"
+		certs     = resources + "/etcd-certs"
+	)
+	d := description{
+		cas: []string{certs + "/configmaps/etcd-all-bundles/server-ca-bundle.crt", certs + "/configmaps/etcd-serving-ca/ca-bundle.crt"},
+		defaults: Node{
+			LocalURL: "https://localhost:2379", MetricsURLs: []string{"https://localhost:9978"}, DataDir: "/var/lib/etcd",
+			KeyPrefixes: []string{"/kubernetes.io", "/openshift.io"},
+			Advice:      OpenShift(),
+		},
+	}
+	for _, cert := range h.glob(certs + "/secrets/etcd-all-certs/etcd-peer-*.crt") {
+		d.clients = append(d.clients, pairs(strings.TrimSuffix(cert, ".crt"))...)
+	}
+	if d.clients == nil {
+		return d
+	}
+	for _, pod := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd"} {
+		prefix := resources + "/" + pod + "-pod-"
+		revision := func(dir string) int {
+			n, _ := strconv.Atoi(strings.TrimPrefix(dir, prefix)) // 0 for other names
+			return n
+		}
+		if dirs := h.glob(prefix + "[0-9]*"); dirs != nil {
+			d.defaults.Files = append(d.defaults.Files, slices.MaxFunc(dirs, func(a, b string) int { return cmp.Compare(revision(a), revision(b)) }))
+		}
+	}
+	return d
+}
+
+// OpenShift returns the advice for OpenShift, which can also be recognised by its keys.
+func OpenShift() Advice {
+	const redeploy = `oc patch etcd cluster --type=merge -p "{\"spec\":{\"forceRedeploymentReason\":\"$(date +%s)\"}}"`
+	return Advice{
+		Stop:  "/usr/local/bin/disable-etcd.sh",
+		Start: "mv /home/core/assets/manifests-stopped/etcd-pod.yaml " + manifests + "/",
+		Renew: Steps{{"the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
+		Replace: Steps{
+			{"follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", "oc get machines -n openshift-machine-api -o wide"},
+		},
+		Restore: Steps{
+			{"put the snapshot into a folder DIR, beside static_kuberesources_*.tar.gz of the same backup: without that file, the script stops halfway with etcd down", "cp SNAPSHOT DIR/snapshot_restore.db"},
+			{"on every control-plane node, stop etcd", "/usr/local/bin/disable-etcd.sh"},
+			{"on one node, restore", "/usr/local/bin/cluster-restore.sh DIR"},
+			{"follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", redeploy},
+		},
+		Encrypt: Steps{
+			{
+				"turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
+				`oc patch apiserver cluster --type=merge -p '{"spec":{"encryption":{"type":"aescbc"}}}'`,
+			},
+			{
+				"wait until this command prints EncryptionCompleted",
+				`oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
+			},
+		},
+	}
+}

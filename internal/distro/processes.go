@@ -1,0 +1,185 @@
+package distro
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// process is an etcd or an API server that runs on the node.
+type process struct {
+	program string
+	flags   settings // with the paths of the node
+}
+
+// running returns the processes that serve the node. It reads /proc once.
+func (h *host) running() []process {
+	if h.listed {
+		return h.processes
+	}
+	h.listed = true
+	entries, _ := fs.ReadDir(h.root, "proc") // other systems have none
+	for _, entry := range entries {
+		if _, err := strconv.Atoi(entry.Name()); err != nil {
+			continue
+		}
+		dir := "/proc/" + entry.Name()
+		program := strings.TrimSpace(h.text(dir + "/comm"))
+		if program != programEtcd && program != programAPIServer || !h.isService(dir) {
+			continue
+		}
+		if flags := h.flagsOf(dir, program); flags != nil {
+			h.processes = append(h.processes, process{program, flags})
+		}
+	}
+	return h.processes
+}
+
+// text returns a file below /proc, or "" if its process has ended or belongs to another user.
+func (h *host) text(name string) string {
+	raw, _ := fs.ReadFile(h.root, inRoot(name))
+	return string(raw)
+}
+
+func (h *host) link(name string) string {
+	target, _ := fs.ReadLink(h.root, inRoot(name)) // "" like text
+	return target
+}
+
+// firstHumanUID is the lowest ID that systems give to people.
+const firstHumanUID = 1000
+
+// isService reports whether a process belongs to the system and uses the network of this one.
+// Anybody can start a program called etcd, and must not be able to redirect a backup with it.
+func (h *host) isService(dir string) bool {
+	_, ids, _ := strings.Cut(h.text(dir+"/status"), "\nUid:\t")
+	owner, _, _ := strings.Cut(ids, "\t")
+	uid, err := strconv.Atoi(owner)
+	ofSystem := err == nil && uid < firstHumanUID || strings.Contains(h.text(dir+"/cgroup"), "::/system.slice/etcd")
+	network := h.link(dir + "/ns/net")
+	return ofSystem && network != "" && network == h.link("/proc/self/ns/net")
+}
+
+// flagsOf returns the flags of a process, or nil if it is a proxy or an experiment.
+func (h *host) flagsOf(dir, program string) settings {
+	args := strings.Split(strings.TrimSuffix(h.text(dir+"/cmdline"), "\x00"), "\x00")[1:]
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") { // grpc-proxy, gateway
+		return nil
+	}
+	flags, onNode := parseFlags(args), func(name string) string { return h.onNode(dir, name) }
+	if program == programAPIServer {
+		flags.movePaths(onNode)
+		if isTemporary(flags["cert-dir"]) {
+			return nil
+		}
+		return flags
+	}
+	all := parseVariables(strings.Split(h.text(dir+"/environ"), "\x00"))
+	maps.Copy(all, flags)
+	if file := all["config-file"]; file != "" {
+		if all, _ = h.readYAML(onNode(file)); all == nil {
+			return nil
+		}
+	}
+	all["data-dir"] = cmp.Or(all["data-dir"], cmp.Or(all["name"], "default")+".etcd")
+	all["listen-client-urls"] = cmp.Or(all["listen-client-urls"], "http://localhost:2379")
+	maps.DeleteFunc(all, func(name, _ string) bool { return strings.HasPrefix(name, "etcdctl-") }) // inherited, perhaps for another cluster
+	all.movePaths(onNode)
+	if isTemporary(all["data-dir"]) {
+		return nil
+	}
+	if strings.HasPrefix(all["data-dir"], "/proc/") { // nobody could restore to it
+		delete(all, "data-dir")
+	}
+	return all
+}
+
+// isTemporary reports whether a path is where tests and people keep throwaway servers.
+func isTemporary(name string) bool {
+	return slices.ContainsFunc([]string{"/tmp", "/var/tmp", "/dev/shm", "/home", "/root", os.TempDir()},
+		func(dir string) bool { return strings.HasPrefix(name, dir+"/") })
+}
+
+// onNode returns where a path of a process is on the node. The process may run in a container.
+func (h *host) onNode(dir, name string) string {
+	if !path.IsAbs(name) {
+		name = path.Join("/", h.link(dir+"/cwd"), name)
+	}
+	inside := dir + "/root" + name
+	seen, err := fs.Stat(h.root, inRoot(inside))
+	if err != nil || isTemporary(name) {
+		return name
+	}
+	for _, outside := range []string{name, strings.TrimPrefix(name, "/rootfs")} { // etcd-manager mounts the node there
+		if info, err := fs.Stat(h.root, inRoot(outside)); err == nil && os.SameFile(seen, info) {
+			return outside
+		}
+	}
+	return inside
+}
+
+// runningAPIServer returns the flags of the only API server, or nil.
+func (h *host) runningAPIServer() settings {
+	return h.only(func(p process) bool { return p.program == programAPIServer })
+}
+
+// runningEtcd returns the flags of the etcd that listens at one of the endpoints. Without an
+// endpoint, it is the only etcd, or else the one on the default port. The result can be nil.
+func (h *host) runningEtcd(endpoints []string) settings {
+	endpoints = slices.DeleteFunc(endpoints, func(e string) bool { return e == "" })
+	if len(endpoints) == 0 {
+		if flags := h.only(func(p process) bool { return p.program == programEtcd }); flags != nil {
+			return flags
+		}
+		endpoints = []string{localEndpoint}
+	}
+	isWanted := func(own string) bool {
+		return slices.ContainsFunc(endpoints, func(e string) bool {
+			return e == own || isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own)
+		})
+	}
+	return h.only(func(p process) bool {
+		return p.program == programEtcd && slices.ContainsFunc(p.flags.clientURLs(), isWanted)
+	})
+}
+
+// only returns the flags of the one process that matches, or nil if there are none or several.
+func (h *host) only(matches func(process) bool) (flags settings) {
+	for _, p := range h.running() {
+		if !matches(p) {
+			continue
+		}
+		if flags != nil {
+			return nil
+		}
+		flags = p.flags
+	}
+	return flags
+}
+
+// isDefaultTaken reports whether something else than the node's etcd listens on the default
+// endpoint, such as a tunnel. Commands without settings then mean that one.
+func (h *host) isDefaultTaken(n Node) bool {
+	const port, listening = ":094B", "0A" // 2379
+	listensThere := func(p process) bool {
+		return slices.ContainsFunc(p.flags.clientURLs(), func(u string) bool { return isLoopback(u) && portOf(u) == portOf(localEndpoint) })
+	}
+	if portOf(n.LocalURL) == portOf(localEndpoint) && (isLoopback(n.LocalURL) || h.only(listensThere) != nil) {
+		return false
+	}
+	for line := range strings.Lines(h.text("/proc/net/tcp") + h.text("/proc/net/tcp6")) {
+		fields := strings.Fields(line)
+		if len(fields) < 4 || fields[3] != listening {
+			continue
+		}
+		if address, ok := strings.CutSuffix(fields[1], port); ok && (address == "0100007F" || strings.Trim(address, "0") == "") {
+			return true
+		}
+	}
+	return false
+}

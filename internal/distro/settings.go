@@ -1,0 +1,247 @@
+package distro
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+)
+
+// The programs whose flags are read.
+const (
+	programEtcd      = "etcd"
+	programAPIServer = "kube-apiserver"
+)
+
+// settings are the flags of a program by their names, wherever they were written down. The
+// variable ETCDCTL_NAME is "etcdctl-name".
+type settings map[string]string
+
+// list returns the items of a flag that separates them with commas, or nil.
+func (s settings) list(name string) (items []string) {
+	for item := range strings.SplitSeq(s[name], ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+// clientURLs returns where a client on the same node may reach an etcd, loopback first.
+func (s settings) clientURLs() []string {
+	var loopback, others []string
+	for _, listen := range s.list("listen-client-urls") {
+		if listen = dialable(listen); isLoopback(listen) {
+			loopback = append(loopback, listen)
+		} else {
+			others = append(others, listen)
+		}
+	}
+	hasVariable := func(u string) bool { return strings.Contains(u, "$") } // a shell or the kubelet replaces it
+	urls := slices.DeleteFunc(slices.Concat(loopback, s.list("advertise-client-urls"), others, s.list("etcdctl-endpoints")), hasVariable)
+	if len(urls) == 0 {
+		return nil
+	}
+	return urls
+}
+
+// movePaths replaces the value of each flag that names a file or a folder.
+func (s settings) movePaths(to func(string) string) {
+	for name, value := range s {
+		isPath := strings.HasSuffix(name, "file") || name == "data-dir" || name == "encryption-provider-config"
+		if isPath && value != "" {
+			s[name] = to(value)
+		}
+	}
+}
+
+// firstSettings returns the flags in the first file that exists, or nil.
+func (h *host) firstSettings(files []string, program string) (settings, error) {
+	for _, name := range files {
+		s, err := h.readSettings(name, program)
+		if err == nil && s["config-file"] != "" && program == programEtcd { // etcd then ignores all other flags
+			s, err = h.readYAML(s["config-file"])
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return s, err
+		}
+	}
+	return nil, nil
+}
+
+// readSettings reads a file in the format that its place implies.
+func (h *host) readSettings(name, program string) (settings, error) {
+	dir, ext := path.Base(path.Dir(name)), path.Ext(name)
+	isPod := strings.HasSuffix(dir, "manifests")
+	if !isPod && (ext == ".yaml" || ext == ".yml" || path.Base(name) == "config") {
+		return h.readYAML(name)
+	}
+	raw, err := h.read(name)
+	switch {
+	case err != nil:
+		return nil, err
+	case isPod:
+		s, err := parsePod(raw, program)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		return s, nil
+	case dir == "args": // of a snap, in /var/snap/NAME/{current,common}
+		snap := path.Dir(path.Dir(path.Dir(name)))
+		expand := strings.NewReplacer("${SNAP_DATA}", snap+"/current", "${SNAP_COMMON}", snap+"/common")
+		return parseFlags(words(expand.Replace(string(raw)))), nil
+	case ext == ".service":
+		return parseFlags(words(string(raw))), nil
+	}
+	return parseVariables(strings.Split(string(raw), "\n")), nil
+}
+
+// readYAML reads a configuration file of etcd, k3s or RKE2, whose keys are the names of flags.
+func (h *host) readYAML(name string) (settings, error) {
+	raw, err := h.read(name)
+	if err != nil {
+		return nil, err
+	}
+	var file map[string]any
+	if yaml.Unmarshal(raw, &file) != nil { // the error can quote a token
+		return nil, fmt.Errorf("read %s: invalid YAML", name)
+	}
+	s := settings{}
+	add := func(prefix string, section any) {
+		values, _ := section.(map[string]any)
+		for key, value := range values {
+			if text, ok := value.(string); ok {
+				s[prefix+key] = text
+			}
+		}
+	}
+	add("", file)
+	add("", file["client-transport-security"])
+	add("peer-", file["peer-transport-security"])
+	return s, nil
+}
+
+// pod is the part of a Pod that discovery reads.
+type pod struct {
+	Spec struct {
+		Containers []container `json:"containers"`
+		Volumes    []struct {
+			Name     string `json:"name"`
+			HostPath struct {
+				Path string `json:"path"`
+			} `json:"hostPath"`
+		} `json:"volumes"`
+	} `json:"spec"`
+}
+
+type container struct {
+	Name    string   `json:"name"`
+	Command []string `json:"command"`
+	Args    []string `json:"args"`
+	Mounts  []struct {
+		Name      string `json:"name"`
+		MountPath string `json:"mountPath"`
+		SubPath   string `json:"subPath"`
+	} `json:"volumeMounts"`
+}
+
+// parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
+func parsePod(raw []byte, program string) (settings, error) {
+	var p pod
+	if err := yaml.Unmarshal(raw, &p); err != nil {
+		return nil, err
+	}
+	for _, c := range p.Spec.Containers {
+		if c.Name != program && (len(c.Command) == 0 || path.Base(c.Command[0]) != program) {
+			continue
+		}
+		line := slices.Concat(c.Command, c.Args)
+		if i := slices.Index(line, "-c"); i >= 0 && i+1 < len(line) { // a shell starts the program
+			line = words(line[i+1])
+		}
+		s := parseFlags(line)
+		s.movePaths(func(name string) string { return p.onNode(c, name) })
+		return s, nil
+	}
+	return nil, fmt.Errorf("no container runs %s: %w", program, fs.ErrNotExist)
+}
+
+// onNode returns where a path in a container is on the node.
+func (p pod) onNode(c container, name string) string {
+	found, longest := name, 0
+	for _, mount := range c.Mounts {
+		at := strings.TrimSuffix(mount.MountPath, "/")
+		if len(at) <= longest || !strings.HasPrefix(name+"/", at+"/") {
+			continue
+		}
+		for _, v := range p.Spec.Volumes {
+			if v.Name == mount.Name && v.HostPath.Path != "" {
+				found, longest = path.Join(v.HostPath.Path, mount.SubPath, name[len(at):]), len(at)
+			}
+		}
+	}
+	return found
+}
+
+// words splits command lines whose arguments contain no spaces. It drops quotes, comments and the
+// backslashes that continue a line.
+func words(text string) (all []string) {
+	unquote := strings.NewReplacer(`"`, "", "'", "", `\`, " ")
+	for line := range strings.Lines(text) {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			all = append(all, strings.Fields(unquote.Replace(line))...)
+		}
+	}
+	return all
+}
+
+// parseFlags reads --name=value and --name value, also with one dash. It skips other words.
+func parseFlags(words []string) settings {
+	s := settings{}
+	for i := 0; i < len(words); i++ {
+		if !strings.HasPrefix(words[i], "-") {
+			continue
+		}
+		name, value, inline := strings.Cut(strings.TrimLeft(words[i], "-"), "=")
+		if !inline && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+			i++
+			value = words[i]
+		}
+		s[name] = value
+	}
+	return s
+}
+
+// parseVariables reads the variables of etcd and etcdctl from NAME=value lines, as systemd and shells do.
+func parseVariables(lines []string) settings {
+	s := settings{}
+	for _, line := range lines {
+		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
+		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if !ok || !strings.HasPrefix(name, "ETCD") {
+			continue
+		}
+		if len(value) >= 2 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0] {
+			value = value[1 : len(value)-1]
+		}
+		s[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "ETCD_"), "_", "-"))] = value
+	}
+	return s
+}
+
+// home returns the --data-dir of a distribution from the last file that sets it, or else usual.
+func (h *host) home(usual string, files ...string) string {
+	for _, name := range files {
+		s, _ := h.readSettings(name, "") // without the file, the usual folder is the best guess
+		if dir := cmp.Or(s["data-dir"], s["d"]); path.IsAbs(dir) {
+			usual = path.Clean(dir)
+		}
+	}
+	return usual
+}

@@ -1,0 +1,49 @@
+package distro
+
+// k8sSnap is Canonical Kubernetes, which has the certificates of kubeadm. Source:
+// src/k8s/pkg/k8sd/setup/etcd.go (06028ac3) and docs/canonicalk8s/snap/howto/restore-quorum.md (1ab844d4).
+// The steps to replace a node were not checked in the source.
+func k8sSnap(*host) description {
+	const common, pki = "/var/snap/k8s/common", "/etc/kubernetes/pki"
+	return description{
+		sign:      common + "/args/etcd",
+		cas:       []string{pki + "/etcd/ca.crt"},
+		clients:   pairs(pki+"/apiserver-etcd-client", pki+"/etcd/server"),
+		etcd:      []string{common + "/args/etcd"},
+		apiServer: []string{common + "/args/kube-apiserver"},
+		defaults: Node{
+			LocalURL: localEndpoint, DataDir: common + "/var/lib/etcd/data",
+			Files: []string{pki, common + "/args"},
+			Advice: Advice{
+				Stop: "snap stop k8s", Start: "snap start k8s",
+				Renew: Steps{{"on each control-plane node", "k8s refresh-certs --expires-in 1y"}},
+				Replace: Steps{
+					{"on another node, remove the node and its member", "k8s remove-node NODE"},
+					{"create a join token there", "k8s get-join-token NEW"},
+					{"on a node with a fresh installation, join", "k8s join-cluster TOKEN"},
+				},
+			},
+		},
+	}
+}
+
+// microk8s uses dqlite, unless high availability is off. Source: the defaults of args/etcd in the
+// page "Configuring MicroK8s services". The file of dqlite was not checked in the source.
+func microk8s(*host) description {
+	const data = "/var/snap/microk8s/current"
+	return description{
+		cas:        []string{data + "/certs/ca.crt"},
+		clients:    pairs(data + "/certs/server"),
+		otherStore: data + "/var/kubernetes/backend/cluster.yaml",
+		etcd:       []string{data + "/args/etcd"},
+		apiServer:  []string{data + "/args/kube-apiserver"},
+		defaults: Node{
+			LocalURL: "https://127.0.0.1:12379", DataDir: "/var/snap/microk8s/common/var/run/etcd",
+			Files: []string{data + "/certs", data + "/args"},
+			Advice: Advice{
+				Stop: "microk8s stop", Start: "microk8s start",
+				Renew: Steps{{"renew the certificate of the server", "microk8s refresh-certs --cert server.crt"}},
+			},
+		},
+	}
+}

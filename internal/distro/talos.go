@@ -1,0 +1,32 @@
+package distro
+
+// talos has no shell, so etcdkit runs in a pod that mounts these folders, and talosctl runs
+// elsewhere. From 1.14, HTTP has a port of its own. Source: pkg/machinery/constants/constants.go and
+// k8stemplates/apiserver.go (2026), and the guide "Disaster Recovery". The steps for certificates
+// and encryption were not checked in the source.
+func talos(*host) description {
+	const reset = "talosctl -n NODE reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL"
+	return description{
+		cas:     []string{"/system/secrets/etcd/ca.crt"},
+		clients: pairs("/system/secrets/etcd/admin"),
+		defaults: Node{
+			LocalURL: localEndpoint, MetricsURLs: []string{"https://127.0.0.1:2383"}, DataDir: "/var/lib/etcd",
+			EncryptionConfig: "/system/secrets/kubernetes/kube-apiserver/encryptionconfig.yaml",
+			Files:            []string{"/system/state/config.yaml"},
+			Advice: Advice{
+				Renew: Steps{{"reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
+				Replace: Steps{
+					{"through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
+					{"wipe the data of its node; it joins by itself", reset},
+				},
+				Restore: Steps{
+					{"wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", reset},
+					{"restore on one node; the others join by themselves", "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
+				},
+				Encrypt: Steps{
+					{"Talos writes the encryption configuration: set the same cluster.secretboxEncryptionSecret on every control-plane node, and keep an existing secret", "talosctl -n NODE edit machineconfig"},
+				},
+			},
+		},
+	}
+}
