@@ -175,6 +175,5 @@ directory. To find the one with the newest data, stop etcd and run:
 
 Guides
   ` + hint.Page("troubleshooting.md") + `
-  ` + hint.Page("disaster-recovery.md") + `
-  ` + hint.Page("README.md") + "\n"
+  ` + hint.Page("disaster-recovery.md") + "\n"
 }

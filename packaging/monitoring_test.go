@@ -127,13 +127,13 @@ func TestMonitoringUsesTheMetricsThatExist(t *testing.T) {
 			}
 		}
 	}
-	shown, documented := metricsIn(read(t, "grafana/etcdkit.json")), metricsIn(read(t, "../docs/monitoring.md")+read(t, "../docs/archive-details.md"))
+	shown, documented := metricsIn(read(t, "grafana/etcdkit.json")), metricsIn(read(t, "../docs/monitoring.md"))
 	for _, name := range written {
 		if !slices.Contains(shown, name) {
 			t.Errorf("the dashboard does not show %s", name)
 		}
 		if !slices.Contains(documented, name) {
-			t.Errorf("neither docs/monitoring.md nor docs/archive-details.md explains %s", name)
+			t.Errorf("docs/monitoring.md does not explain %s", name)
 		}
 	}
 }

@@ -4,5 +4,5 @@ contact_links:
     url: https://github.com/etcdkit/etcdkit/security/advisories/new
     about: Report security problems in private. SECURITY.md describes what happens next.
   - name: Documentation
-    url: https://github.com/etcdkit/etcdkit/blob/main/docs/README.md
+    url: https://github.com/etcdkit/etcdkit#documentation
     about: Guides for backups, restores, health checks and recovery.

@@ -74,7 +74,7 @@ func TestGuidesUsePlainWords(t *testing.T) {
 	}
 	check, code := wordingCheck(t), regexp.MustCompile("(?s)```.*?```")
 	for _, page := range append(pages, "../../README.md", "../../CHANGELOG.md") {
-		if slices.Contains([]string{"architecture.md", "rules.md", "log-format.md"}, filepath.Base(page)) {
+		if slices.Contains([]string{"architecture.md", "log-format.md"}, filepath.Base(page)) {
 			continue
 		}
 		text, err := os.ReadFile(page)

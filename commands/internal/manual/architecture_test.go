@@ -48,38 +48,3 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 		t.Fatal(err)
 	}
 }
-
-// The pages that follow data through the code link each step to its declaration:
-// [`Type.method`](../file.go).
-func TestLinksToCodeLeadToDeclarations(t *testing.T) {
-	t.Parallel()
-	link := regexp.MustCompile("\\[`([^`]+)`\\]\\(\\.\\./([^)]+\\.go)\\)")
-	for _, page := range []string{"../../../docs/snapshot-path.md", "../../../docs/get-path.md"} {
-		raw, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		links := link.FindAllStringSubmatch(string(raw), -1)
-		if len(links) == 0 {
-			t.Errorf("%s has no links to code", page)
-		}
-		for _, l := range links {
-			name, file := l[1], l[2]
-			code, err := os.ReadFile("../../../" + file)
-			if err != nil {
-				t.Errorf("%s: %v", page, err)
-			} else if !declares(string(code), name) {
-				t.Errorf("%s: %s does not declare %s", page, file, name)
-			}
-		}
-	}
-}
-
-// declares reports whether Go code declares name, which is "Type.method" for a method.
-func declares(code, name string) bool {
-	pattern := `(func|type|const|var) ` + name + `\b`
-	if receiver, method, ok := strings.Cut(name, "."); ok {
-		pattern = `func \((\w+ )?\*?` + receiver + `\) ` + method + `\b`
-	}
-	return regexp.MustCompile(`(?m)^` + pattern).MatchString(code)
-}

@@ -44,7 +44,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 		}
 		return string(raw)
 	}
-	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/kubeadm-to-s3.md"))
+	block := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(read("../../../docs/repositories.md"))
 	if block == nil {
 		t.Fatal("the guide has no policy")
 	}
@@ -63,7 +63,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	}
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
-	for row := range strings.Lines(read("../../../docs/backup-details.md")) {
+	for row := range strings.Lines(read("../../../docs/repositories.md")) {
 		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])
@@ -73,6 +73,6 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	slices.Sort(allowed)
 	slices.Sort(needed)
 	if len(needed) == 0 || !slices.Equal(allowed, needed) {
-		t.Errorf("the policy allows %q; docs/backup-details.md says that backups need %q", allowed, needed)
+		t.Errorf("the policy allows %q; the table says that backups need %q", allowed, needed)
 	}
 }

@@ -17,21 +17,27 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
-// guides are the pages whose commands are run, those that belong together on
-// one cluster.
+// docs is the folder of the pages.
+const docs = "../../../docs/"
+
+// guides are the pages whose commands are run on one cluster, in this order.
 func guides() []string {
 	return []string{
-		"../../../README.md", "../../../docs/getting-started.md", "../../../docs/restore.md", "../../../docs/restore-details.md", "../../../docs/backups.md", "../../../docs/backup-details.md",
-		"../../../docs/health.md", "../../../docs/health-details.md", "../../../docs/configuration-details.md",
-		"../../../docs/files.md", "../../../docs/maintenance.md", "../../../docs/members.md", "../../../docs/disaster-recovery.md", "../../../docs/tls-and-auth.md", "../../../docs/disk.md",
-		"../../../docs/configuration.md", "../../../docs/from-etcdctl.md", "../../../docs/json.md", "../../../docs/monitoring.md",
-		"../../../docs/from-cron.md", "../../../docs/from-etcd-defrag.md", "../../../docs/from-k3s.md", "../../../docs/from-etcd-backup-restore.md", "../../../docs/kubeadm-to-s3.md",
+		"../README.md",
+		"restore.md", "restore-details.md", "backups.md", "from-cron.md", "kubeadm-to-s3.md",
+		"repositories.md", "signatures.md", "monitoring.md",
+		"health.md", "top.md", "files.md", "maintenance.md", "members.md", "disaster-recovery.md",
+		"disk.md", "configuration.md", "scripting.md", "migrating.md",
 	}
 }
 
 func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	t.Parallel()
-	for _, page := range append(guides(), "../../../docs/archive.md", "../../../docs/kubeadm-restore.md", "../../../docs/secrets.md", "../../../docs/kube.md", "../../../docs/kube-details.md", "../../../docs/kube-extract.md", "../../../docs/from-auger.md", "../../../docs/top.md", "../../../docs/troubleshooting.md") {
+	pages, err := filepath.Glob(docs + "*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("%d pages, %v", len(pages), err)
+	}
+	for _, page := range append(pages, docs+"../README.md") {
 		for _, c := range clitest.GuideCommands(t, page) {
 			_, line, _ := strings.Cut(c.Line, "etcdkit ")
 			t.Run(c.Where, func(t *testing.T) { commandstest.CheckLine(t, clitest.ShellWords(line)) })
@@ -47,23 +53,21 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	objects := fillWithSample(t, etcdtest.Client(t, cluster.Endpoints()...))
 	sh := newGuideShell(t, cluster)
 	sh.Write(t, "encryption.yaml", string(objects.EncryptionConfig()))
+	if code, out := sh.Sh(t, sh.Here("etcdkit snapshot save /var/backups/etcd/")); code != 0 {
+		t.Fatalf("exit code %d\n%s", code, out)
+	}
 	for _, page := range guides() {
-		t.Run(filepath.Base(page), func(t *testing.T) { sh.Run(t, page) })
+		t.Run(filepath.Base(page), func(t *testing.T) { sh.Run(t, docs+page) })
 	}
 }
 
 func TestTheCommandsOfTheSecretsGuideWork(t *testing.T) {
 	t.Parallel()
-	// The guide looks into the file right after a write.
+	// The guide reads the data directory right after it was filled.
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--backend-batch-interval=1ms"}})
+	objects := fillWithSample(t, etcdtest.Client(t, cluster.Endpoints()...))
 	sh := newGuideShell(t, cluster)
-	backup, err := os.ReadFile("../../../internal/testing/snapshottest/testdata/kubernetes.db") // the cluster's own has no objects
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(sh.Dir, "backup.db"), backup, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	sh.Write(t, "encryption.yaml", string(objects.EncryptionConfig()))
 	sh.Run(t, "../../../docs/secrets.md")
 }
 
@@ -80,9 +84,7 @@ func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}
 	go objects.Run(t.Context(), client)
-	sh.Run(t, "../../../docs/from-auger.md")
 	sh.Run(t, "../../../docs/kube.md")
-	sh.Run(t, "../../../docs/kube-details.md")
 }
 
 // fillWithSample writes the objects of the playground to a cluster.

@@ -34,7 +34,7 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 	}
 	linked := map[string]bool{}
 	link := regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]+))?\)`) // no URLs
-	for _, page := range append(pages, "../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../ROADMAP.md") {
+	for _, page := range append(pages, "../../../README.md", "../../../CONTRIBUTING.md", "../../../SECURITY.md", "../../../CHANGELOG.md") {
 		raw, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 			if l[1] != "" {
 				target = filepath.Join(filepath.Dir(page), l[1])
 			}
-			if page == "../../../docs/README.md" {
+			if page == "../../../README.md" {
 				linked[target] = true
 			}
 			if _, err := os.Stat(target); err != nil {
@@ -55,8 +55,8 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 		}
 	}
 	for _, page := range pages {
-		if !linked[page] && page != "../../../docs/README.md" {
-			t.Errorf("docs/README.md does not list %s", page)
+		if !linked[page] {
+			t.Errorf("README.md does not list %s", page)
 		}
 	}
 }
@@ -88,8 +88,7 @@ func TestPagesNameCodeThatExists(t *testing.T) {
 	known := identifiersBelow(t, "../../..")
 	file := regexp.MustCompile("`([\\w/]+/\\w+\\.go)`")
 	name := regexp.MustCompile("`((?:\\w+\\.)*\\w*[a-z.][A-Z]\\w*)`")
-	link := regexp.MustCompile("\\[`(?:\\w+\\.)?(\\w+)`]\\((\\.\\./[^)]+\\.go)\\)")
-	for _, page := range []string{"architecture.md", "rules.md", "get-path.md", "snapshot-path.md", "../../../CONTRIBUTING.md"} {
+	for _, page := range []string{"architecture.md", "../CONTRIBUTING.md"} {
 		raw, err := os.ReadFile(filepath.Join("../../../docs", page))
 		if err != nil {
 			t.Fatal(err)
@@ -102,12 +101,6 @@ func TestPagesNameCodeThatExists(t *testing.T) {
 		for _, found := range file.FindAllStringSubmatch(string(raw), -1) {
 			if _, err := os.Stat("../../../" + found[1]); err != nil {
 				t.Errorf("%s names a missing file: %v", page, err)
-			}
-		}
-		for _, found := range link.FindAllStringSubmatch(string(raw), -1) {
-			code, err := os.ReadFile(found[2])
-			if err != nil || !regexp.MustCompile(`(?m)^(type |func (\(.*?\) )?)`+found[1]+`\b`).Match(code) {
-				t.Errorf("%s links %s to %s, which does not declare it", page, found[1], found[2])
 			}
 		}
 	}

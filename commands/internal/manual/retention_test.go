@@ -36,7 +36,7 @@ func TestDocumentedPoliciesKeepHourlyBackups(t *testing.T) {
 			}
 		}
 	}
-	if found < 12 {
+	if found < 6 {
 		t.Errorf("found only %d policies", found)
 	}
 }

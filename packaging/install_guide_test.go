@@ -2,18 +2,17 @@ package packaging_test
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// The block of the README downloads files that a release has, checks them, and installs the package.
-func TestTheREADMEInstallsARelease(t *testing.T) {
+// The block of the guide downloads files that a release has, checks them, and installs the package.
+func TestTheGuideInstallsARelease(t *testing.T) {
 	t.Parallel()
 	config := read(t, "../goreleaser.yaml")
 	checksums := regexp.MustCompile(`(?m)^checksum:\n  name_template: "(.+)"$`).FindStringSubmatch(config)
 	owner := regexp.MustCompile(`(?m)^  github: \{ owner: (\S+), name: (\S+) \}$`).FindStringSubmatch(config)
-	block := regexp.MustCompile("(?s)```\n(VERSION=.*?)```").FindStringSubmatch(read(t, "../README.md"))
+	block := regexp.MustCompile("(?s)```\n(VERSION=.*?)```").FindStringSubmatch(read(t, "../docs/install.md"))
 	if checksums == nil || owner == nil || block == nil {
 		t.Fatalf("checksums %q, repository %q, block %q", checksums, owner, block)
 	}
@@ -34,15 +33,5 @@ echo package >` + deb + `; sha256sum ` + deb + ` >` + sums,
 	programs["curl"] += "; echo changed >" + deb
 	if out, _ := runScript(t, dir, programs, block[1]); strings.Contains(out, "dpkg") {
 		t.Errorf("a changed package is installed:\n%s", out)
-	}
-}
-
-// make release-check runs the command of the guide.
-func TestTheREADMEVerifiesAsTheGuideDoes(t *testing.T) {
-	t.Parallel()
-	command := regexp.MustCompile(`cosign verify-blob(.*\\\n)*.*`)
-	got, want := command.FindString(read(t, "../README.md")), command.FindString(read(t, "../docs/release.md"))
-	if got == "" || !slices.Equal(strings.Fields(got), strings.Fields(want)) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }
