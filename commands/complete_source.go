@@ -251,7 +251,7 @@ func (p *prompt) firstArgument() string {
 
 // listing lists a repository or one of its clusters. It is empty for any other location.
 func (p *prompt) listing(ctx context.Context, location string) *repository.Listing {
-	if p.Global.File == nil || !strings.HasPrefix(location, "@") && !store.IsS3(location) && !hasClusterFolder(location) {
+	if p.Global.File == nil || !strings.HasPrefix(location, "@") && !store.IsRemote(location) && !hasClusterFolder(location) {
 		return &repository.Listing{}
 	}
 	cluster := p.flag("cluster-id")

@@ -28,11 +28,11 @@ import (
 // before.
 func fillRepository(t *testing.T, w *world, newest *repository.Manifest, n int) {
 	t.Helper()
-	bucket, prefix, err := store.ParseS3(w.url)
+	at, err := store.Parse(w.url)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := filepath.Join(w.server.Dir, bucket, prefix, newest.ClusterID)
+	dir := filepath.Join(w.server.Dir, at.Root, at.Prefix, newest.ClusterID)
 	for i := 1; i < n; i++ {
 		m := *newest
 		m.CreatedAt = newest.CreatedAt.Add(time.Duration(-i) * time.Hour)

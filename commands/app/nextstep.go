@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // connecting lists the commands that use the connection flags.
@@ -77,7 +78,7 @@ func (a *App) withEndpointSource(text string) string {
 // withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.
 func (a *App) withBucketFlags(line string) string {
 	args := a.Global.BucketArgs()
-	if len(args) == 0 || !strings.Contains(line, "s3://") || strings.Contains(line, " --s3-") || strings.Contains(line, " '--s3-") {
+	if len(args) == 0 || !store.ContainsURL(line) || strings.Contains(line, " --s3-") || strings.Contains(line, " '--s3-") {
 		return line
 	}
 	if unquoted := regexp.MustCompile(`'[^']*'|\\['\\]`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {

@@ -81,25 +81,23 @@ func TestAJoinThatFailsInsideItsAnswerIsRepeated(t *testing.T) {
 	}
 }
 
-func TestStoresTellTheirTime(t *testing.T) {
-	suite(t, func(t *testing.T, s store.Store) {
-		put(t, s, "x", []byte("x"))
-		before := time.Now().Add(-2 * time.Second) // an HTTP date has no fractions
-		now, err := s.Now(t.Context())
-		if err != nil || now.Before(before) || now.After(time.Now().Add(2*time.Second)) {
-			t.Errorf("%v, %v; want about %v", now, err, time.Now())
-		}
-		objects, err := s.List(t.Context(), "")
-		if err != nil || len(objects) != 1 {
-			t.Errorf("%v, %v; want that the look left nothing", objects, err)
-		}
-		if after, err := s.ListAfter(t.Context(), "", "x"); err != nil || len(after) != 0 {
-			t.Errorf("after x: %v, %v", after, err)
-		}
-		if after, err := s.ListAfter(t.Context(), "", "w"); err != nil || len(after) != 1 {
-			t.Errorf("after w: %v, %v", after, err)
-		}
-	})
+func testStoresTellTheirTime(t *testing.T, s store.Store) {
+	put(t, s, "x", []byte("x"))
+	before := time.Now().Add(-2 * time.Second) // an HTTP date has no fractions
+	now, err := s.Now(t.Context())
+	if err != nil || now.Before(before) || now.After(time.Now().Add(2*time.Second)) {
+		t.Errorf("%v, %v; want about %v", now, err, time.Now())
+	}
+	objects, err := s.List(t.Context(), "")
+	if err != nil || len(objects) != 1 {
+		t.Errorf("%v, %v; want that the look left nothing", objects, err)
+	}
+	if after, err := s.ListAfter(t.Context(), "", "x"); err != nil || len(after) != 0 {
+		t.Errorf("after x: %v, %v", after, err)
+	}
+	if after, err := s.ListAfter(t.Context(), "", "w"); err != nil || len(after) != 1 {
+		t.Errorf("after w: %v, %v", after, err)
+	}
 }
 
 func TestAFolderThatIsNotThereSaysNothingAboutItsObjects(t *testing.T) {

@@ -68,7 +68,7 @@ func (s *source) why() string {
 // findCredentials builds the chain of the AWS tools and checks that it returns
 // credentials. Without them requests would be anonymous, and be denied for the
 // wrong reason. If there are none, the error says why for each source.
-func findCredentials(ctx context.Context, opts S3Options, t *transport) (*credentials.Credentials, error) {
+func findCredentials(ctx context.Context, opts Options, t *transport) (*credentials.Credentials, error) {
 	client, profile := t.metadataClient(opts.MetadataEndpoint), opts.Profile
 	if opts.MetadataDisabled {
 		client.Transport = withoutEC2Metadata{client.Transport}

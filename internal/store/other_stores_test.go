@@ -1,11 +1,13 @@
 package store_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,15 +77,20 @@ func TestAStoreThatIgnoresRequestsForLocks(t *testing.T) {
 	}
 }
 
-// MinIO lists the uploads of one key or of the whole bucket, but not those below a prefix.
+// MinIO lists the uploads of one key or of all buckets, but not those below a prefix.
 func TestUnfinishedUploadsAreFoundInMinIO(t *testing.T) {
 	server := startS3(t)
 	endpoint := intercept(t, server.URL, func(w http.ResponseWriter, r *http.Request) bool {
 		w.Header().Set("Server", "MinIO")
-		if query := r.URL.Query(); !query.Has("uploads") || query.Get("prefix") == "" {
+		switch query := r.URL.Query(); {
+		case query.Has("uploads") && query.Get("prefix") == "":
+			fmt.Fprint(w, `<ListMultipartUploadsResult><Upload><Key>p/ours</Key></Upload><Upload><Key>q/theirs</Key></Upload>`+
+				`<Upload><Key>p/in-another-bucket</Key></Upload></ListMultipartUploadsResult>`)
+		case query.Has("uploads") && strings.HasSuffix(query.Get("prefix"), "/"):
+			fmt.Fprint(w, `<?xml version="1.0"?><ListMultipartUploadsResult></ListMultipartUploadsResult>`)
+		default:
 			return false
 		}
-		fmt.Fprint(w, `<?xml version="1.0"?><ListMultipartUploadsResult></ListMultipartUploadsResult>`)
 		return true
 	})
 	bucket, core := server.Bucket(t), minio.Core{Client: server.Client(t)}
@@ -137,4 +144,52 @@ func TestAccessKeysMayEndWithALineBreak(t *testing.T) {
 		t.Fatal(err)
 	}
 	put(t, s, "x", []byte("x"))
+}
+
+// SeaweedFS has its own code for an object without a legal hold. Any other 404 says nothing about the lock.
+func TestAnUnknownAnswerAboutALockIsNeverUnlocked(t *testing.T) {
+	server := startS3(t)
+	location, until := "s3://"+server.LockedBucket(t)+"/p/", time.Now().Add(time.Hour).Truncate(time.Second)
+	direct := open(t, location, quick(server.URL))
+	put(t, direct, "x", []byte("x"))
+	if err := direct.SetLock(t.Context(), "x", store.Lock{Until: until}); err != nil {
+		t.Fatal(err)
+	}
+	for rule, isKnown := range map[faultproxy.Rule]bool{
+		{Path: "legal-hold", Status: 404, Code: "NoSuchObjectLegalHold"}: true,
+		{Path: "object-lock", Status: 403}:                               true,
+		{Path: "object-lock", Status: 500}:                               true,
+		{Path: "legal-hold", Status: 404, Code: "NoSuchKey"}:             false,
+		{Path: "retention", Status: 404, Code: "NotFound"}:               false,
+		{Path: "retention", Status: 400, Code: "InvalidRequest"}:         false,
+		{Path: "retention", Status: 403}:                                 false,
+	} {
+		proxy := faultproxy.NewHTTP(t, server.URL)
+		proxy.Add(rule)
+		lock, err := open(t, location, quick(proxy.URL)).Locked(t.Context(), "x")
+		if isKnown && (err != nil || !lock.Until.Equal(until)) || !isKnown && (err == nil || errors.Is(err, store.ErrNotExist)) {
+			t.Errorf("%+v: got %+v, %v", rule, lock, err)
+		}
+	}
+}
+
+func TestARefusedBatchIsDeletedObjectByObject(t *testing.T) {
+	server := startS3(t)
+	proxy := faultproxy.NewHTTP(t, server.URL)
+	proxy.Add(faultproxy.Rule{Method: http.MethodPost, Status: 501, Code: "NotImplemented"})
+	s := open(t, bucketURL(t, server), quick(proxy.URL))
+	groups := [][]string{{"a.json", "a.db"}, {"b.json", "b.db"}, {"c.json", "c.db"}}
+	for _, key := range slices.Concat(groups...) {
+		put(t, s, key, []byte("x"))
+	}
+	proxy.Add(faultproxy.Rule{Method: http.MethodDelete, Path: "b.json", Status: 403})
+	done, err := store.DeleteAll(t.Context(), s, groups)
+	if !errors.Is(err, store.ErrDenied) || !done[0].Begun || done[1].Begun || done[2].Begun {
+		t.Errorf("got %v, %v", done, err)
+	}
+	for _, key := range slices.Concat(groups[1:]...) {
+		if _, err := s.Stat(t.Context(), key); err != nil {
+			t.Error(err)
+		}
+	}
 }

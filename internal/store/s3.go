@@ -20,7 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// Defaults of S3Options.
+// Defaults of Options.
 const (
 	DefaultStallTimeout = 60 * time.Second
 	DefaultRetryFor     = 2 * time.Minute
@@ -29,10 +29,10 @@ const (
 // foreignPatience bounds the retries while something other than the store responds.
 const foreignPatience = 5 * time.Second
 
-// S3Options says how to reach a bucket. The zero value is AWS with the
+// Options says how to reach a bucket. The zero value is AWS with the
 // credentials of the environment. No field is secret: keys come from the AWS
 // environment variables, files, or the machine's role.
-type S3Options struct {
+type Options struct {
 	Endpoint           string // URL; "" means AWS
 	Region             string // "" means asked from AWS, us-east-1 elsewhere
 	Addressing         string // auto, path or dns
@@ -54,8 +54,11 @@ type S3Options struct {
 	FlagPrefix string
 }
 
+// S3Options is Options.
+type S3Options = Options
+
 // Check returns an error for an option that is invalid by itself. It reads no file and sends no request.
-func (o S3Options) Check() error {
+func (o Options) Check() error {
 	if len(o.SSE) > len("c:") && strings.HasPrefix(o.SSE, "c:") {
 		o.SSE = ""
 	}
@@ -66,13 +69,17 @@ func (o S3Options) Check() error {
 	return errors.Join(endpoint, addressing, checksum, sse)
 }
 
-// CheckBucketName returns an error for a name that no request can use.
-func CheckBucketName(name string) error {
+func checkBucketName(name string) (warning string, err error) {
 	if s3utils.CheckValidBucketName(name) != nil {
-		return fmt.Errorf("invalid bucket name %q: want 3 to 63 lowercase letters, digits, dots and dashes", name)
+		return "", fmt.Errorf("invalid bucket name %q: want 3 to 63 lowercase letters, digits, dots and dashes", name)
 	}
-	return nil
+	if name != strings.ToLower(name) || strings.Contains(name, "_") { // old buckets have such names
+		warning = "most S3 services reject the bucket name " + name + ", because it has capital letters or underscores"
+	}
+	return warning, nil
 }
+
+const s3Scheme = "s3://"
 
 // S3 is a Store in a bucket.
 type S3 struct {
@@ -80,15 +87,26 @@ type S3 struct {
 	creds       *credentials.Credentials
 	bucket      string
 	prefix      string
-	opts        S3Options
+	opts        Options
 	sse         encrypt.ServerSide
 	checker     atomic.Int32 // a checksum; auto mode moves it on when the store refuses
 	clock       *clock
 	isMinIO     *atomic.Bool
 	failedJumps atomic.Int32 // requests in a row for a part of an object
+	locks       bucketLocks
+	noBatches   atomic.Bool // the store has refused to delete several objects at once
+	hasMarked   *atomic.Bool
 }
 
-func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, error) {
+func openS3(ctx context.Context, l Location, opts Options) (Store, error) {
+	s, err := newS3(ctx, l.Root, l.Prefix, opts)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error) {
 	if opts.StallTimeout <= 0 {
 		opts.StallTimeout = DefaultStallTimeout
 	}
@@ -116,7 +134,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, err
 	if err != nil {
 		return nil, err
 	}
-	s.clock, s.isMinIO = &transport.clock, &transport.isMinIO
+	s.clock, s.isMinIO, s.hasMarked = &transport.clock, &transport.isMinIO, &transport.hasMarked
 	if s.creds, err = findCredentials(ctx, opts, transport); err != nil {
 		return nil, err
 	}
@@ -133,7 +151,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts S3Options) (*S3, err
 }
 
 // endpoint returns the host to talk to and whether over TLS.
-func (o S3Options) endpoint() (host string, secure bool, err error) {
+func (o Options) endpoint() (host string, secure bool, err error) {
 	if o.Endpoint == "" {
 		return "s3.amazonaws.com", true, nil
 	}
@@ -151,14 +169,14 @@ func (o S3Options) endpoint() (host string, secure bool, err error) {
 
 // region avoids a location request, which needs its own permission, if the
 // region is known or irrelevant.
-func (o S3Options) region() string {
+func (o Options) region() string {
 	if o.Region == "" && o.Endpoint != "" && !strings.Contains(o.Endpoint, "amazonaws.com") {
 		return "us-east-1"
 	}
 	return o.Region
 }
 
-func (o S3Options) lookup() (minio.BucketLookupType, error) {
+func (o Options) lookup() (minio.BucketLookupType, error) {
 	switch o.Addressing {
 	case "", "auto":
 		return minio.BucketLookupAuto, nil
@@ -171,7 +189,7 @@ func (o S3Options) lookup() (minio.BucketLookupType, error) {
 }
 
 // sse returns the server-side encryption asked for, nil for none.
-func (o S3Options) sse() (encrypt.ServerSide, error) {
+func (o Options) sse() (encrypt.ServerSide, error) {
 	kind, arg, _ := strings.Cut(o.SSE, ":")
 	switch {
 	case o.SSE == "":
@@ -222,7 +240,9 @@ func readKey(name string) ([]byte, error) {
 }
 
 // URL returns the s3:// URL of the store, ending in a slash.
-func (s *S3) URL() string { return "s3://" + s.bucket + "/" + s.prefix }
+func (s *S3) URL() string { return s3Scheme + s.bucket + "/" + s.prefix }
+
+func (s *S3) server() string { return s.core.EndpointURL().Host }
 
 // sameAccount reports whether the server of s can copy from o by itself.
 func (s *S3) sameAccount(o *S3) bool {

@@ -50,8 +50,8 @@ func TestLocations(t *testing.T) {
 		"s3://bkt/a//b":            "error",
 		"s3://bkt/../other-prefix": "error",
 	} {
-		bucket, prefix, err := store.ParseS3(location)
-		got := bucket + " " + prefix
+		l, err := store.Parse(location)
+		got := l.Root + " " + l.Prefix
 		if err != nil {
 			got = "error"
 			if !errors.Is(err, store.ErrConfig) || strings.Contains(err.Error(), "secret") {

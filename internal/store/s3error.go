@@ -97,7 +97,8 @@ func withoutLock(err error) bool {
 		return false
 	}
 	switch resp.Code {
-	case "NoSuchObjectLockConfiguration", "ObjectLockConfigurationNotFoundError", "InvalidRequest", "NotImplemented", "MethodNotAllowed":
+	case "NoSuchObjectLockConfiguration", "ObjectLockConfigurationNotFoundError", "NoSuchObjectLegalHold", "NoSuchObjectRetention",
+		"InvalidRequest", "NotImplemented", "MethodNotAllowed":
 		return true
 	}
 	return resp.StatusCode == http.StatusNotImplemented

@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
-
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // maxCopy is the largest object that S3 copies in one request.
@@ -123,25 +122,20 @@ func (s *S3) ListAfter(ctx context.Context, prefix, after string) ([]Object, err
 	return objects, err
 }
 
-// Delete implements Store.
-func (s *S3) Delete(ctx context.Context, key string) error {
-	err := s.retry(ctx, request{"delete object", "s3:DeleteObject", key}, func(ctx context.Context) error {
-		return s.core.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
-	})
-	if errors.Is(err, ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // Uploads implements Store.
 func (s *S3) Uploads(ctx context.Context, prefix string) ([]Upload, error) {
 	uploads, err := s.listUploads(ctx, prefix, s.prefix+prefix)
-	if err == nil && len(uploads) == 0 && s.isMinIO.Load() {
-		// MinIO lists the uploads of one key or of the whole bucket. A policy may forbid the latter.
+	if err != nil || !s.isMinIO.Load() {
+		return uploads, err
+	}
+	// MinIO lists the uploads of one key, or without a prefix those of all buckets. A policy may forbid the latter.
+	if len(uploads) == 0 && s.prefix+prefix != "" {
 		uploads, _ = s.listUploads(ctx, prefix, "")
 	}
-	return uploads, err
+	return slices.DeleteFunc(uploads, func(u Upload) bool {
+		here, err := s.listUploads(ctx, u.Key, s.prefix+u.Key)
+		return err == nil && len(here) == 0
+	}), nil
 }
 
 // listUploads asks for the uploads below bucketPrefix, and returns those below the store's prefix.
@@ -190,121 +184,6 @@ func (s *S3) Abort(ctx context.Context, u Upload) error {
 		return nil
 	}
 	return err
-}
-
-// SetLock implements Store.
-func (s *S3) SetLock(ctx context.Context, key string, l Lock) error {
-	if err := s.checkLockable(ctx, key, l); err != nil {
-		return err
-	}
-	err := s.putLock(ctx, key, l)
-	if err != nil && !l.Until.IsZero() && !errors.Is(err, ErrUnreachable) {
-		// A bucket with a default retention has locked the object already, and can refuse changes.
-		switch has, readErr := s.Locked(ctx, key); {
-		case readErr != nil || has.Until.IsZero():
-		case has.Until.Before(l.Until.Truncate(time.Second)):
-			return hint.With(fmt.Errorf("%w; the object is locked only until %s", err, has.Until.UTC().Format(time.RFC3339)),
-				"extend the default retention of the bucket, or omit --lock-until")
-		default:
-			return s.putLock(ctx, key, Lock{LegalHold: l.LegalHold})
-		}
-	}
-	if code := minio.ToErrorResponse(cause(err)).Code; code == "InvalidBucketObjectLockConfiguration" || code == "InvalidRequest" {
-		return hint.With(err, "object lock must be enabled when the bucket is created")
-	}
-	return err
-}
-
-// checkLockable returns an error if the store would replace the object with the request for its lock.
-func (s *S3) checkLockable(ctx context.Context, key string, l Lock) error {
-	ignored := false
-	judge := func(err error) error {
-		ignored = ignored || errors.Is(err, errIgnoresLocks)
-		if unreadable(err) || withoutLock(err) {
-			return nil
-		}
-		return err
-	}
-	err := s.retry(ctx, request{"lock", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) (err error) {
-		if !l.Until.IsZero() {
-			_, _, err = s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
-		}
-		if judge(err) == nil && l.LegalHold {
-			_, err = s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
-		}
-		return judge(err)
-	})
-	switch {
-	case ignored:
-		return hint.With(fmt.Errorf("lock %s%s: %w", s.URL(), key, errIgnoresLocks), "omit --lock-until and --legal-hold, or use another store")
-	case errors.Is(err, ErrDenied): // a user may have the right to set locks, but not to read them
-		return nil
-	}
-	return err
-}
-
-func (s *S3) putLock(ctx context.Context, key string, l Lock) error {
-	return s.retry(ctx, request{"lock", "s3:PutObjectRetention and s3:PutObjectLegalHold", key}, func(ctx context.Context) error {
-		if !l.Until.IsZero() {
-			mode := minio.Governance
-			opts := minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &l.Until}
-			if err := s.core.PutObjectRetention(ctx, s.bucket, s.prefix+key, opts); err != nil {
-				return err
-			}
-		}
-		if !l.LegalHold {
-			return nil
-		}
-		on := minio.LegalHoldEnabled
-		return s.core.PutObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.PutObjectLegalHoldOptions{Status: &on})
-	})
-}
-
-// Locked implements Store. A bucket without object lock has no locks.
-func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
-	var l Lock
-	err := s.retry(ctx, request{"get lock of", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) error {
-		_, until, err := s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
-		if unreadable(err) {
-			until, err = s.retentionHeader(ctx, key)
-		}
-		if err != nil && !withoutLock(err) {
-			return err
-		}
-		if until != nil {
-			l.Until = *until
-		}
-		status, err := s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
-		if unreadable(err) {
-			info, err := s.stat(ctx, key)
-			l.LegalHold = info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == string(minio.LegalHoldEnabled)
-			return err
-		}
-		if err != nil && !withoutLock(err) {
-			return err
-		}
-		l.LegalHold = status != nil && *status == minio.LegalHoldEnabled
-		return nil
-	})
-	return l, err
-}
-
-// retentionHeader reads the retention from an object's headers, for stores that
-// answer a retention request with a nonstandard document.
-func (s *S3) retentionHeader(ctx context.Context, key string) (*time.Time, error) {
-	info, err := s.stat(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	value := info.Metadata.Get("X-Amz-Object-Lock-Retain-Until-Date")
-	if value == "" {
-		return nil, nil
-	}
-	until, err := time.Parse(time.RFC3339, value)
-	if err != nil {
-		return nil, fmt.Errorf("invalid retention time %q", value)
-	}
-	return &until, nil
 }
 
 // copyFrom copies an object on the server's side.

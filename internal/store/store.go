@@ -8,10 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -29,6 +27,8 @@ var (
 	ErrForeign = errors.New("the response does not come from the store")
 	// ErrArchived means that a bucket rule has moved the object to an archive.
 	ErrArchived = errors.New("the object is archived")
+	// ErrProtected means that the store refuses to delete an object for a reason that a Lock does not describe.
+	ErrProtected = errors.New("the store protects the object")
 	// ErrNoClock means that the store's responses have no Date header.
 	ErrNoClock = errors.New("the store did not report its time")
 )
@@ -43,11 +43,20 @@ type Object struct {
 	ETag, Class string
 }
 
+// MayBeArchived reports whether the storage class is that of an archive. Only reading shows whether the object is
+// available, because the class stays when somebody restores it.
+func (o Object) MayBeArchived() bool {
+	return o.Class == "GLACIER" || o.Class == "DEEP_ARCHIVE"
+}
+
+// IsOlder reports whether a time of the store is more than age before now. An unknown time is never old.
+func IsOlder(at, now time.Time, age time.Duration) bool { return at.Unix() > 0 && now.Sub(at) > age }
+
 // Upload is an unfinished upload: neither completed nor aborted.
 type Upload struct {
 	Key     string
 	ID      string
-	Started time.Time
+	Started time.Time // zero if the store does not report it
 }
 
 // PutOptions guides one upload. The zero value suits small objects.
@@ -99,85 +108,15 @@ type Store interface {
 	URL() string
 }
 
-// Open opens the repository that location names: an s3:// URL or a folder. A
-// folder need not exist yet.
-func Open(ctx context.Context, location string, opts S3Options) (Store, error) {
-	if !IsS3(location) {
-		if err := CheckPath(location); err != nil {
-			return nil, err
-		}
-		return NewFolder(location), nil
-	}
-	bucket, prefix, err := ParseS3(location)
-	if err != nil {
-		return nil, err
-	}
-	return newS3(ctx, bucket, prefix, opts)
-}
+// wrapper is a Store that adds something to another one, and leaves deleting to it.
+type wrapper interface{ Unwrap() Store }
 
-// CheckPath returns an error if location is not the path of a file or folder,
-// but empty or a URL, also a mistyped one. If s3:/bucket were taken for a
-// folder, the backup would succeed on the wrong disk.
-func CheckPath(location string) error {
-	scheme, _, isURL := strings.Cut(location, ":/")
-	const letters = "abcdefghijklmnopqrstuvwxyz0123456789+-"
-	switch {
-	case location == "":
-		return fmt.Errorf("%w: the location is empty; want a path or s3://BUCKET/PREFIX/", ErrConfig)
-	case isURL && len(scheme) > 1 && strings.Trim(strings.ToLower(scheme), letters) == "": // C:/ is a path
-		// Not quoted completely: the part before an @ may be a secret.
-		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// URL", ErrConfig, scheme),
-			"use s3://BUCKET/PREFIX/, with --s3-endpoint for Google Cloud Storage and others; mount other storage as a folder; "+
-				"or put ./ before a path with that name")
-	case strings.HasPrefix(location, "~/"), strings.HasPrefix(location, "$"):
-		return hint.With(fmt.Errorf("%w: the location begins with %c, which only a shell expands", ErrConfig, location[0]),
-			"write the full path, or put ./ before a path with that name")
-	case isOtherHost(location):
-		return hint.With(fmt.Errorf("%w: the location seems to be on another host, but only paths and s3:// URLs are supported", ErrConfig),
-			"mount the storage, use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
+// unwrapped returns the store inside all wrappers.
+func unwrapped(s Store) Store {
+	if w, ok := s.(wrapper); ok {
+		return unwrapped(w.Unwrap())
 	}
-	return nil
-}
-
-// isOtherHost reports whether a location is written as for scp (user@host:/path) or restic (sftp:host:path).
-func isOtherHost(location string) bool {
-	first, _, _ := strings.Cut(location, "/")
-	backend, _, hasColon := strings.Cut(first, ":")
-	switch backend {
-	case "azure", "b2", "gs", "rclone", "rest", "sftp", "swift":
-		return hasColon
-	}
-	return len(first) > len("C:") && strings.HasSuffix(first, ":")
-}
-
-// IsS3 reports whether location is an s3:// URL.
-func IsS3(location string) bool { return strings.HasPrefix(location, "s3://") }
-
-// WithSlash returns a location that ends with a slash, so that a name can be appended.
-func WithSlash(location string) string { return strings.TrimSuffix(location, "/") + "/" }
-
-// ParseS3 splits an s3:// URL into the bucket and the prefix of all keys. A
-// prefix ends in a slash unless it is empty.
-func ParseS3(location string) (bucket, prefix string, err error) {
-	rest, ok := strings.CutPrefix(location, "s3://")
-	bucket, prefix, _ = strings.Cut(rest, "/")
-	switch {
-	case !ok, bucket == "":
-		return "", "", fmt.Errorf("%w: %q has no bucket, want s3://BUCKET/PREFIX/", ErrConfig, location)
-	case strings.ContainsAny(bucket, "@?#:"), strings.ContainsAny(prefix, "?#"):
-		// Not quoted: the part before an @ may be a secret.
-		return "", "", fmt.Errorf("%w: an s3:// URL contains only a bucket and a prefix", ErrConfig)
-	}
-	prefix = strings.Trim(prefix, "/")
-	for part := range strings.SplitSeq(prefix, "/") {
-		if part == "." || part == ".." || (part == "" && prefix != "") {
-			return "", "", fmt.Errorf("%w: prefix %q contains an empty segment, or the segment . or .. in it", ErrConfig, prefix)
-		}
-	}
-	if prefix != "" {
-		prefix += "/"
-	}
-	return bucket, prefix, nil
+	return s
 }
 
 // Copy copies an object between stores under the same key. If both ends are

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -16,20 +17,29 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
-// backends are the stores that the suite runs against.
-func backends(t *testing.T) map[string]store.Store {
-	return map[string]store.Store{
-		"folder": store.NewFolder(filepath.Join(t.TempDir(), "repo")),
-		"s3":     openS3(t, startS3(t), "repo/"),
+// runSuite tests what every store must do. fresh returns an empty store.
+func runSuite(t *testing.T, fresh func(*testing.T) store.Store) {
+	for name, test := range map[string]func(*testing.T, store.Store){
+		"what was put comes back":           testWhatWasPutComesBack,
+		"a broken source stores nothing":    testABrokenSourceStoresNothing,
+		"a cancelled put stores nothing":    testACancelledPutStoresNothing,
+		"list is in key order, by prefix":   testListIsInKeyOrderAndByPrefix,
+		"delete, and what is missing":       testDeleteAndWhatIsMissing,
+		"it tells its time":                 testStoresTellTheirTime,
+		"many objects are deleted":          testManyObjectsAreDeleted,
+		"an object is replaced and skipped": testAnObjectIsReplacedAndSkipped,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, fresh(t)) })
 	}
 }
 
-// suite runs a test against every backend.
-func suite(t *testing.T, test func(t *testing.T, s store.Store)) {
-	t.Helper()
-	for name, s := range backends(t) {
-		t.Run(name, func(t *testing.T) { test(t, s) })
-	}
+func TestSuiteInAFolder(t *testing.T) {
+	runSuite(t, func(t *testing.T) store.Store { return store.NewFolder(filepath.Join(t.TempDir(), "repo")) })
+}
+
+func TestSuiteInABucket(t *testing.T) {
+	server := startS3(t)
+	runSuite(t, func(t *testing.T) store.Store { return openS3(t, server, "repo/") })
 }
 
 func random(t *testing.T, n int) []byte {
@@ -73,113 +83,149 @@ func wantEmpty(t *testing.T, s store.Store) {
 	}
 }
 
-func TestWhatWasPutComesBack(t *testing.T) {
-	suite(t, func(t *testing.T, s store.Store) {
-		for name, size := range map[string]int{
-			"empty": 0, "one byte": 1, "small": 4096, "a part less one": store.MinPartSize - 1, "a part": store.MinPartSize,
-			"a part and one": store.MinPartSize + 1, "several parts": 3*store.MinPartSize + 12345,
-		} {
-			t.Run(name, func(t *testing.T) {
-				want := random(t, size)
-				n, err := s.Put(t.Context(), "c/"+name, bytes.NewReader(want), store.PutOptions{PartSize: store.MinPartSize, Metadata: map[string]string{"revision": "7"}})
-				if err != nil || n != int64(size) {
-					t.Fatalf("put: %d, %v; want %d bytes stored", n, err, size)
-				}
-				got, err := get(s, t.Context(), "c/"+name)
-				if err != nil || !bytes.Equal(got, want) {
-					t.Errorf("get: %d bytes, %v; want the %d put", len(got), err, size)
-				}
-			})
-		}
-	})
+func testWhatWasPutComesBack(t *testing.T, s store.Store) {
+	for name, size := range map[string]int{
+		"empty": 0, "one byte": 1, "small": 4096, "a part less one": store.MinPartSize - 1, "a part": store.MinPartSize,
+		"a part and one": store.MinPartSize + 1, "several parts": 3*store.MinPartSize + 12345,
+	} {
+		t.Run(name, func(t *testing.T) {
+			want := random(t, size)
+			n, err := s.Put(t.Context(), "c/"+name, bytes.NewReader(want), store.PutOptions{PartSize: store.MinPartSize, Metadata: map[string]string{"revision": "7"}})
+			if err != nil || n != int64(size) {
+				t.Fatalf("put: %d, %v; want %d bytes stored", n, err, size)
+			}
+			got, err := get(s, t.Context(), "c/"+name)
+			if err != nil || !bytes.Equal(got, want) {
+				t.Errorf("get: %d bytes, %v; want the %d put", len(got), err, size)
+			}
+		})
+	}
 }
 
 // minio/minio-go#1353: a source that broke with an unexpected EOF ended as
 // a success.
-func TestABrokenSourceStoresNothing(t *testing.T) {
+func testABrokenSourceStoresNothing(t *testing.T, s store.Store) {
 	broken := errors.New("etcd went away")
-	suite(t, func(t *testing.T, s store.Store) {
-		for name, tc := range map[string]struct {
-			size int
-			end  error
-		}{
-			"before the first byte":            {0, broken},
-			"in a small object":                {100, broken},
-			"at the end of a part":             {store.MinPartSize, broken},
-			"in the third part":                {2*store.MinPartSize + 5, broken},
-			"with an unexpected EOF":           {2*store.MinPartSize + 5, io.ErrUnexpectedEOF},
-			"with an unexpected EOF and small": {10, io.ErrUnexpectedEOF},
-			"with a wrapped EOF":               {10, fmt.Errorf("stream: %w", io.EOF)},
-		} {
-			t.Run(name, func(t *testing.T) {
-				src := io.MultiReader(bytes.NewReader(make([]byte, tc.size)), iotest.ErrReader(tc.end))
-				_, err := s.Put(t.Context(), "c/x", src, store.PutOptions{PartSize: store.MinPartSize})
-				if !errors.Is(err, tc.end) {
-					t.Errorf("put: %v, want the source's error", err)
-				}
-				wantEmpty(t, s)
-			})
-		}
-	})
+	for name, tc := range map[string]struct {
+		size int
+		end  error
+	}{
+		"before the first byte":            {0, broken},
+		"in a small object":                {100, broken},
+		"at the end of a part":             {store.MinPartSize, broken},
+		"in the third part":                {2*store.MinPartSize + 5, broken},
+		"with an unexpected EOF":           {2*store.MinPartSize + 5, io.ErrUnexpectedEOF},
+		"with an unexpected EOF and small": {10, io.ErrUnexpectedEOF},
+		"with a wrapped EOF":               {10, fmt.Errorf("stream: %w", io.EOF)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			src := io.MultiReader(bytes.NewReader(make([]byte, tc.size)), iotest.ErrReader(tc.end))
+			_, err := s.Put(t.Context(), "c/x", src, store.PutOptions{PartSize: store.MinPartSize})
+			if !errors.Is(err, tc.end) {
+				t.Errorf("put: %v, want the source's error", err)
+			}
+			wantEmpty(t, s)
+		})
+	}
 }
 
-func TestACancelledPutStoresNothing(t *testing.T) {
-	suite(t, func(t *testing.T, s store.Store) {
-		ctx, cancel := context.WithCancelCause(t.Context())
-		stop := errors.New("stopped by a signal")
-		src := io.MultiReader(bytes.NewReader(make([]byte, 2*store.MinPartSize)), readerFunc(func([]byte) (int, error) {
-			cancel(stop)
-			return 0, stop
-		}))
-		if _, err := s.Put(ctx, "c/x", src, store.PutOptions{PartSize: store.MinPartSize}); !errors.Is(err, stop) {
-			t.Errorf("put: %v, want the cause of the cancel", err)
-		}
-		wantEmpty(t, s)
-	})
+func testACancelledPutStoresNothing(t *testing.T, s store.Store) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	stop := errors.New("stopped by a signal")
+	src := io.MultiReader(bytes.NewReader(make([]byte, 2*store.MinPartSize)), readerFunc(func([]byte) (int, error) {
+		cancel(stop)
+		return 0, stop
+	}))
+	if _, err := s.Put(ctx, "c/x", src, store.PutOptions{PartSize: store.MinPartSize}); !errors.Is(err, stop) {
+		t.Errorf("put: %v, want the cause of the cancel", err)
+	}
+	wantEmpty(t, s)
 }
 
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-func TestListIsInKeyOrderAndByPrefix(t *testing.T) {
-	suite(t, func(t *testing.T, s store.Store) {
-		for _, key := range []string{"b/2.db", "a/1.db", "b/1.json", "bb/3.db"} {
-			put(t, s, key, []byte(key))
-		}
-		for prefix, want := range map[string][]string{
-			"":        {"a/1.db", "b/1.json", "b/2.db", "bb/3.db"},
-			"b/":      {"b/1.json", "b/2.db"},
-			"b/2":     {"b/2.db"},
-			"nothing": nil,
-		} {
-			objects, err := s.List(t.Context(), prefix)
-			var got []string
-			for _, o := range objects {
-				got = append(got, o.Key)
-				if o.Size != int64(len(o.Key)) || time.Since(o.Modified).Abs() > time.Hour {
-					t.Errorf("%s: size %d, modified %s", o.Key, o.Size, o.Modified)
-				}
-			}
-			if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("list %q: %v, %v; want %v", prefix, got, err, want)
+func testListIsInKeyOrderAndByPrefix(t *testing.T, s store.Store) {
+	for _, key := range []string{"b/2.db", "a/1.db", "b/1.json", "bb/3.db"} {
+		put(t, s, key, []byte(key))
+	}
+	for prefix, want := range map[string][]string{
+		"":        {"a/1.db", "b/1.json", "b/2.db", "bb/3.db"},
+		"b/":      {"b/1.json", "b/2.db"},
+		"b/2":     {"b/2.db"},
+		"nothing": nil,
+	} {
+		objects, err := s.List(t.Context(), prefix)
+		var got []string
+		for _, o := range objects {
+			got = append(got, o.Key)
+			if o.Size != int64(len(o.Key)) || time.Since(o.Modified).Abs() > time.Hour {
+				t.Errorf("%s: size %d, modified %s", o.Key, o.Size, o.Modified)
 			}
 		}
-	})
+		if err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Errorf("list %q: %v, %v; want %v", prefix, got, err, want)
+		}
+	}
 }
 
-func TestDeleteAndWhatIsMissing(t *testing.T) {
-	suite(t, func(t *testing.T, s store.Store) {
-		put(t, s, "a/1", []byte("x"))
-		for range 2 { // the second time it is gone already, which is no error
-			if err := s.Delete(t.Context(), "a/1"); err != nil {
-				t.Errorf("delete: %v", err)
-			}
+func testDeleteAndWhatIsMissing(t *testing.T, s store.Store) {
+	put(t, s, "a/1", []byte("x"))
+	for range 2 { // the second time it is gone already, which is no error
+		if err := s.Delete(t.Context(), "a/1"); err != nil {
+			t.Errorf("delete: %v", err)
 		}
-		if _, err := get(s, t.Context(), "a/1"); !errors.Is(err, store.ErrNotExist) {
-			t.Errorf("get a deleted object: %v, want ErrNotExist", err)
-		}
-	})
+	}
+	if _, err := get(s, t.Context(), "a/1"); !errors.Is(err, store.ErrNotExist) {
+		t.Errorf("get a deleted object: %v, want ErrNotExist", err)
+	}
+}
+
+func testManyObjectsAreDeleted(t *testing.T, s store.Store) {
+	groups := [][]string{{"c/never stored"}}
+	for i := range 5 {
+		group := []string{fmt.Sprintf("c/%d <&>.json", i), fmt.Sprintf("c/%d+.db", i)}
+		put(t, s, group[0], []byte("{}"))
+		put(t, s, group[1], []byte("x"))
+		groups = append(groups, group)
+	}
+	put(t, s, "c/stays", []byte("x"))
+	done, err := store.DeleteAll(t.Context(), s, groups)
+	if err != nil || slices.ContainsFunc(done, func(d store.Deletion) bool { return d != store.Deletion{Begun: true} }) {
+		t.Errorf("got %v, %v", done, err)
+	}
+	if left, err := s.List(t.Context(), ""); err != nil || len(left) != 1 || left[0].Key != "c/stays" {
+		t.Errorf("got %v, %v", left, err)
+	}
+	if advice := store.VersionAdvice(t.Context(), s); advice != "" {
+		t.Errorf("without versions: %s", advice)
+	}
+}
+
+func testAnObjectIsReplacedAndSkipped(t *testing.T, s store.Store) {
+	const skipped = 3 << 20
+	data := random(t, skipped+100)
+	put(t, s, "c/a", []byte("old"))
+	put(t, s, "c/a", data)
+	if o, err := s.Stat(t.Context(), "c/a"); err != nil || o.Size != int64(len(data)) || time.Since(o.Modified).Abs() > time.Hour {
+		t.Errorf("stat: %+v, %v", o, err)
+	}
+	if _, err := s.Stat(t.Context(), "c/c"); !errors.Is(err, store.ErrNotExist) {
+		t.Errorf("stat a missing object: %v", err)
+	}
+	if lock, err := s.Locked(t.Context(), "c/a"); err != nil || lock != (store.Lock{}) {
+		t.Errorf("lock: %+v, %v", lock, err)
+	}
+	body, _, err := s.Get(t.Context(), "c/a")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+	err = store.Skip(body, skipped)
+	if rest, readErr := io.ReadAll(body); err != nil || readErr != nil || !bytes.Equal(rest, data[skipped:]) {
+		t.Errorf("after skipping: %d bytes, %v, %v", len(rest), err, readErr)
+	}
 }
 
 func TestCopyBetweenStores(t *testing.T) {

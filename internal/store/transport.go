@@ -39,9 +39,11 @@ type transport struct {
 	idle    time.Duration
 	clock   clock
 	isMinIO atomic.Bool // as of the last response
+	// hasMarked is true after a deletion has only added a delete marker, so the bucket keeps versions.
+	hasMarked atomic.Bool
 }
 
-func newTransport(opts S3Options) (*transport, error) {
+func newTransport(opts Options) (*transport, error) {
 	proxy, err := opts.proxy()
 	if err != nil {
 		return nil, err
@@ -67,7 +69,7 @@ func newTransport(opts S3Options) (*transport, error) {
 	}}, nil
 }
 
-func (o S3Options) proxy() (func(*http.Request) (*url.URL, error), error) {
+func (o Options) proxy() (func(*http.Request) (*url.URL, error), error) {
 	switch o.Proxy {
 	case "":
 		return environmentProxy, nil
@@ -154,6 +156,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp.Body = &receiving{ReadCloser: resp.Body, watch: w, ctx: ctx}
 	t.clock.set(resp.Header.Get("Date"))
 	t.isMinIO.Store(strings.HasPrefix(resp.Header.Get("Server"), "MinIO"))
+	if req.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true" {
+		t.hasMarked.Store(true)
+	}
 	if err := checkAnswer(req, resp); err != nil {
 		return nil, errors.Join(err, resp.Body.Close())
 	}

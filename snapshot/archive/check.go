@@ -89,7 +89,7 @@ func (l *Log) Connects(ctx context.Context, base, later int64) bool {
 		return true
 	}
 	h, err := l.CheckAfter(ctx, base, later)
-	return err == nil && !h.Uncompared && (store.IsS3(l.Repository.URL()) || l.isIntact(ctx, h.Segments))
+	return err == nil && !h.Uncompared && (store.TraitsOf(l.Repository).Checksums || l.isIntact(ctx, h.Segments))
 }
 
 // isIntact reports whether the data of segments matches their manifests. It needs no identity.

@@ -20,6 +20,8 @@ func (l *Log) lockOf(ctx context.Context, segments []*Manifest, now time.Time) (
 		lock, err := l.Repository.Locked(ctx, m.DataKey())
 		switch {
 		case errors.Is(err, store.ErrNotExist):
+		case errors.Is(err, store.ErrProtected):
+			return store.Lock{}, true, nil
 		case err != nil, lock.LegalHold, lock.Active(now) && !l.CanLock:
 			return store.Lock{}, true, err
 		case lock.Active(now):

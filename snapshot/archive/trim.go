@@ -40,6 +40,7 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	}
 	spans := spansOf(clusterID, objects)
 	needed := firstNeeded(spans, opts.UpTo)
+	var unlocked []*span
 	for _, s := range spans {
 		if first, found := needed[s.tag]; found && s.listed && s.last >= first {
 			continue
@@ -53,26 +54,46 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 		}
 		lock, err := repo.Locked(ctx, s.keys[len(s.keys)-1])
 		switch {
-		case errors.Is(err, store.ErrNotExist):
-		case err != nil:
-			return t, fmt.Errorf("prune the log: %w", err)
-		case lock.Active(opts.Now):
+		case lock.Active(opts.Now), errors.Is(err, store.ErrProtected):
 			t.Locked += len(s.keys)
-			continue
+		case err != nil && !errors.Is(err, store.ErrNotExist):
+			return t, fmt.Errorf("prune the log: %w", err)
+		default:
+			unlocked = append(unlocked, s)
 		}
-		t.Objects += len(s.keys)
-		t.Bytes += s.bytes
-		if opts.DryRun {
-			continue
-		}
-		if err := s.remove(ctx, repo); err != nil {
-			return t, err
-		}
+	}
+	if err := t.remove(ctx, repo, unlocked, opts.DryRun); err != nil {
+		return t, err
 	}
 	if t.Deleted = !opts.DryRun && t.Objects > 0; t.Deleted {
 		RecordPruned(ctx, repo, clusterID, opts.UpTo, opts.Lineages...)
 	}
 	return t, nil
+}
+
+// remove deletes segments and packs, and counts their objects.
+func (t *Trimmed) remove(ctx context.Context, repo store.Store, spans []*span, dryRun bool) (err error) {
+	objects := make([][]string, len(spans))
+	for i, s := range spans {
+		objects[i] = s.keys
+	}
+	done := make([]store.Deletion, len(spans))
+	if !dryRun {
+		done, err = store.DeleteAll(ctx, repo, objects)
+	}
+	for i, s := range spans {
+		switch {
+		case errors.Is(done[i].Err, store.ErrProtected):
+			t.Locked += len(s.keys)
+		case dryRun, done[i].Begun:
+			t.Objects += len(s.keys)
+			t.Bytes += s.bytes
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete a log segment: %w", err)
+	}
+	return nil
 }
 
 // firstNeeded returns the revision from which the log must stay, for the tag of each lineage that reaches a base. A restore compares the
@@ -91,7 +112,7 @@ func firstNeeded(spans []*span, base int64) map[string]int64 {
 func (l *Log) isDoomed(ctx context.Context, s *span, arrived map[string]time.Time, opts TrimOptions) (bool, error) {
 	if !s.listed {
 		for _, key := range s.keys {
-			if opts.Now.Sub(arrived[key]) <= opts.StaleAfter {
+			if !store.IsOlder(arrived[key], opts.Now, opts.StaleAfter) {
 				return false, nil
 			}
 		}

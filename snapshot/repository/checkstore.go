@@ -38,15 +38,20 @@ func CheckStore(ctx context.Context, repo store.Store, now func() time.Time) ([]
 	c.step("multipart", func() error { return c.put(c.key+"-large", bytes.NewReader(large)) })
 	c.step("multipart get", func() error { return c.get(c.key+"-large", large) })
 	c.step("abort", c.abort)
-	c.step("list uploads", func() error {
-		_, err := repo.Uploads(ctx, ProbePrefix)
-		return err
-	})
+	if store.TraitsOf(repo).Uploads {
+		c.step("list uploads", func() error {
+			_, err := repo.Uploads(ctx, ProbePrefix)
+			return err
+		})
+	}
 	c.step("delete", func() error {
 		return errors.Join(repo.Delete(ctx, c.key), repo.Delete(ctx, c.key+"-large"))
 	})
 	if c.err != nil {
 		return c.checks, c.err
+	}
+	if deleting := &c.checks[len(c.checks)-1]; deleting.Result == ResultOK {
+		deleting.Detail = store.VersionAdvice(ctx, repo)
 	}
 	c.sweep()
 	if c.bad {
@@ -68,13 +73,13 @@ func (c *storeCheck) sweep() {
 	}
 	objects, _ := c.repo.List(c.ctx, ProbePrefix)
 	for _, o := range objects {
-		if now.Sub(o.Modified) > longestCheck {
+		if store.IsOlder(o.Modified, now, longestCheck) {
 			_ = c.repo.Delete(c.ctx, o.Key)
 		}
 	}
 	uploads, _ := c.repo.Uploads(c.ctx, ProbePrefix)
 	for _, u := range uploads {
-		if now.Sub(u.Started) > longestCheck {
+		if store.IsOlder(u.Started, now, longestCheck) {
 			_ = c.repo.Abort(c.ctx, u)
 		}
 	}

@@ -34,7 +34,7 @@ func (b *Backup) beganBy() time.Time {
 // nowForAge returns the time from which ages are counted: the local time, or that of the bucket if the local clock is behind
 // it. Otherwise backups would look newer than they are. The times in a log follow the bucket more closely than those of backups.
 func nowForAge(ctx context.Context, repo store.Store, local time.Time, hasLog bool) (now time.Time, notes []string) {
-	if _, folder := FolderOf(repo); folder { // its clock is usually the local one, and reading it writes a file
+	if !store.TraitsOf(repo).Clock {
 		return local, nil
 	}
 	there, err := repo.Now(ctx)
@@ -77,7 +77,7 @@ func StorageNow(ctx context.Context, repo store.Store, local time.Time, trusted 
 
 // noteClockOfBucket adds a note if the log and a time that the user has given depend on clocks that differ.
 func (r *route) noteClockOfBucket(ctx context.Context, repo store.Store) {
-	if !store.IsS3(repo.URL()) { // reading the clock of a folder writes a file
+	if !store.TraitsOf(repo).Clock {
 		return
 	}
 	if there, err := repo.Now(ctx); err == nil && time.Since(there).Abs() > archive.MaxSkew {

@@ -124,7 +124,7 @@ func (x *indexed) dropForged(all copies) {
 
 // RefreshIndex calls UpdateIndex if a cluster has an index. It ignores a failure, because the index only saves requests.
 func RefreshIndex(ctx context.Context, repo store.Store, cluster string) {
-	if !store.IsS3(repo.URL()) {
+	if !store.TraitsOf(repo).Remote {
 		return
 	}
 	asking, cancel := context.WithTimeout(ctx, indexRequestTime)
@@ -137,7 +137,7 @@ func RefreshIndex(ctx context.Context, repo store.Store, cluster string) {
 // UpdateIndex stores the index of a cluster that has a log, if the stored one lacks a record. It does nothing in a folder,
 // where reading a record costs no request. forked reports whether the end of the log has two histories, or may have them.
 func UpdateIndex(ctx context.Context, repo store.Store, cluster string) (forked bool, err error) {
-	if !store.IsS3(repo.URL()) {
+	if !store.TraitsOf(repo).Remote {
 		return false, nil
 	}
 	if !IsSigning(repo) {

@@ -351,11 +351,16 @@ const MissingData = "its data object is missing"
 // size. If the listing lacks the object or has another size, it checks the object itself.
 func (l *Listing) checkData(ctx context.Context, b *Backup) error {
 	data, listed := l.Data[b.Key(b.Data)]
-	if listed && data.Size == b.StoredBytes {
-		return nil
-	}
-	data, err := l.Repo.Stat(ctx, b.Key(b.Data))
+	var err error
 	switch {
+	case !listed, data.Size != b.StoredBytes:
+		data, err = l.Repo.Stat(ctx, b.Key(b.Data))
+	case data.MayBeArchived():
+		err = l.tryReading(ctx, data.Key)
+	}
+	switch {
+	case errors.Is(err, store.ErrArchived):
+		b.Problem, b.Unreadable, b.cause = "its data is archived in storage class "+data.Class, true, err
 	case errors.Is(err, store.ErrNotExist):
 		b.Problem = MissingData
 	case err != nil && isFatal(ctx, err):
@@ -366,6 +371,15 @@ func (l *Listing) checkData(ctx context.Context, b *Backup) error {
 		b.Problem = fmt.Sprintf("its data object has %d bytes, but the manifest says %d", data.Size, b.StoredBytes)
 	}
 	return nil
+}
+
+// tryReading returns the error of opening an object.
+func (l *Listing) tryReading(ctx context.Context, key string) error {
+	body, _, err := l.Repo.Get(ctx, key)
+	if err == nil {
+		_ = body.Close() // nothing was read
+	}
+	return err
 }
 
 // isFatal reports whether an error affects all objects, not only the one that was read. An

@@ -171,10 +171,9 @@ func (p Place) Source(b *Backup) string {
 // splitSource splits a source into the repository, the folder of a cluster if given, and
 // the name of the backup.
 func splitSource(source string) (location, cluster, name string) {
-	scheme, root := "", ""
-	if store.IsS3(source) {
-		scheme, source = "s3://", strings.TrimPrefix(source, "s3://")
-	} else {
+	root := ""
+	scheme, source := store.CutScheme(source)
+	if scheme == "" {
 		source, root = filepath.ToSlash(source), "."
 		if path.IsAbs(source) {
 			root = ""
@@ -228,7 +227,7 @@ func isCalled(base, name string) bool {
 // NameAt returns the name of the backup at REPO/ID or REPO/CLUSTERID/ID. It returns "" if the location
 // is something else: a date such as 20260131 has the form of an ID, and can name a file or a repository.
 func NameAt(ctx context.Context, location string, open func(location string) (store.Store, error)) (string, error) {
-	if !store.IsS3(location) {
+	if !store.IsRemote(location) {
 		if _, err := os.Lstat(location); !errors.Is(err, os.ErrNotExist) {
 			return "", nil
 		}

@@ -154,7 +154,7 @@ func (o OpenOptions) typedLocation(repo store.Store) string {
 // OpenSource opens the snapshot that source refers to: a file, a repository (its latest
 // backup), or a repository followed by latest or the name of a backup.
 func OpenSource(ctx context.Context, source string, opts OpenOptions) (*Opened, error) {
-	if !store.IsS3(source) {
+	if !store.IsRemote(source) {
 		if info, err := os.Stat(source); err == nil && info.Mode().IsRegular() {
 			return openFile(ctx, source, opts)
 		}

@@ -167,6 +167,9 @@ type signed struct {
 	Signing
 }
 
+// Unwrap gives the functions of package store access to what the store can do beyond its interface.
+func (s *signed) Unwrap() store.Store { return s.Store }
+
 // WithoutSigning returns the store inside a signed repository.
 func WithoutSigning(repo store.Store) store.Store {
 	if s, ok := repo.(*signed); ok {

@@ -115,7 +115,7 @@ func (w *windowBases) hasSubstitute(ctx context.Context, kept []*repository.Back
 // isIntact reports whether the data of a backup matches its manifest. Like [archive.Log.Connects], it reads only in a folder.
 func (w *windowBases) isIntact(ctx context.Context, b *repository.Backup) bool {
 	if _, known := w.intact[b]; !known {
-		w.intact[b] = store.IsS3(w.log.Repository.URL()) || b.IsIntact(ctx, w.log.Repository)
+		w.intact[b] = store.TraitsOf(w.log.Repository).Checksums || b.IsIntact(ctx, w.log.Repository)
 	}
 	return w.intact[b]
 }

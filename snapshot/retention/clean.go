@@ -146,7 +146,7 @@ func (c *cleaner) consider(ctx context.Context, name repository.Object, l Leftov
 		l.Reason = "the run that was deleting its backup has ended"
 	default:
 		clock := c.time(ctx)
-		if clock.now.Sub(l.Since) <= c.opts.StaleAfter {
+		if !store.IsOlder(l.Since, clock.now, c.opts.StaleAfter) {
 			return
 		}
 		l.Reason = fmt.Sprintf("unfinished since %s", l.Since.UTC().Format(time.RFC3339))
@@ -231,6 +231,10 @@ func (c *cleaner) remove(ctx context.Context) error {
 			err = c.Repo.Abort(ctx, store.Upload{Key: l.Key, ID: l.Upload})
 		} else {
 			err = c.Repo.Delete(ctx, l.Key)
+		}
+		if errors.Is(err, store.ErrProtected) {
+			c.found[i].Kept, c.found[i].Reason = true, err.Error()
+			continue
 		}
 		c.found[i].Removed = err == nil
 		errs = append(errs, err)

@@ -30,11 +30,10 @@ type DeleteOptions struct {
 // Delete deletes backups by name. It deletes nothing if one of them is unknown or protected.
 // The notes of the result are the protections that Force has overridden.
 func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned, error) {
-	l, err := repository.ReadListing(ctx, repo, opts.Cluster)
+	l, err := readListing(ctx, repo, opts.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	l.Brief = true
 	all, err := l.Backups(ctx)
 	if err != nil {
 		return nil, err
@@ -50,10 +49,8 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	if err := p.respectLocks(ctx, repo, now); err != nil {
 		return nil, err
 	}
-	for _, d := range p.Decisions {
-		if d.Keep {
-			return nil, fmt.Errorf("%w: %s is %s", ErrProtected, repository.ShortID(d.Backup.Name), d.Reasons[0])
-		}
+	if err := p.refuseKept(); err != nil {
+		return nil, err
 	}
 	if p.Notes, err = losses(ctx, l, all, p.Backups()); err != nil {
 		return nil, err
@@ -64,7 +61,20 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	case opts.DryRun:
 		return p, nil
 	}
-	return p, p.delete(ctx, repo, opts.Runs)
+	if err := p.delete(ctx, repo, opts.Runs); err != nil {
+		return p, err
+	}
+	return p, p.refuseKept() // some stores show a protection only by refusing to delete
+}
+
+// refuseKept returns an error if one of the named backups has to stay.
+func (p *Pruned) refuseKept() error {
+	for _, d := range p.Decisions {
+		if d.Keep {
+			return fmt.Errorf("%w: %s is %s", ErrProtected, repository.ShortID(d.Backup.Name), d.Reasons[0])
+		}
+	}
+	return nil
 }
 
 // selectNamed adds a decision for each named backup. It keeps unreadable backups, whose objects are unknown.

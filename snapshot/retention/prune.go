@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -59,11 +58,10 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 		return nil, err
 	}
 	p := &Pruned{DryRun: opts.DryRun, Decisions: []*Decision{}, Leftovers: []Leftover{}}
-	l, err := repository.ReadListing(ctx, repo, "")
+	l, err := readListing(ctx, repo, "")
 	if err != nil {
 		return nil, err
 	}
-	l.Brief = true
 	now, unsure := repository.StorageNow(ctx, repo, opts.Now(), opts.Force)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -232,83 +230,6 @@ func (p *Pruned) confirmBroken(ctx context.Context, repo store.Store) {
 	}
 }
 
-// respectLocks keeps backups whose data or manifest is locked in the store.
-func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Time) error {
-	for _, d := range p.Decisions {
-		if d.Keep {
-			continue
-		}
-		for _, name := range []string{d.Backup.Name + repository.ManifestSuffix, d.Backup.Data} {
-			lock, err := repo.Locked(ctx, d.Backup.Key(name))
-			if err != nil && !errors.Is(err, store.ErrNotExist) {
-				return fmt.Errorf("prune: %w", err)
-			}
-			if reason := lockReason(lock, now); reason != "" {
-				d.Reasons = nil
-				d.keep(reason)
-				break
-			}
-		}
-	}
-	return nil
-}
-
-// lockReason describes an active lock. It returns "" if the object is not locked.
-func lockReason(lock store.Lock, now time.Time) string {
-	switch {
-	case lock.LegalHold:
-		return "under legal hold"
-	case lock.Active(now):
-		return "locked until " + lock.Until.UTC().Format(time.RFC3339)
-	}
-	return ""
-}
-
-// delete removes the backups that are not kept. Each manifest is deleted first, so that no
-// manifest remains without its data, then the data, then the records. The run's file lists
-// these objects, so that the next run can finish an interrupted deletion.
-func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.Runs) error {
-	file := repository.RunFile{Repository: repository.PlaceOf(repo)}
-	for _, d := range p.Decisions {
-		if !d.Keep {
-			file.Deleting = append(file.Deleting, d.Backup.Attached()...)
-		}
-	}
-	if len(file.Deleting) == 0 {
-		return nil
-	}
-	run, err := runs.Start(repository.NewRun(), file)
-	if err != nil && !errors.Is(err, syscall.ENOSPC) { // pruning is the remedy for a full disk
-		return fmt.Errorf("prune: %w", err)
-	}
-	for _, d := range p.Decisions {
-		if d.Keep {
-			continue
-		}
-		if err := deleteBackup(ctx, repo, d); err != nil {
-			run.Abandon()
-			return err
-		}
-	}
-	run.End()
-	return nil
-}
-
-// deleteBackup marks the backup as deleted as soon as its manifest is gone, because the rest is then a leftover.
-func deleteBackup(ctx context.Context, repo store.Store, d *Decision) error {
-	b := d.Backup
-	if err := repo.Delete(ctx, b.Key(b.Name+repository.ManifestSuffix)); err != nil {
-		return err
-	}
-	d.Deleted = true
-	for _, key := range b.Attached() {
-		if err := repo.Delete(ctx, key); err != nil {
-			return fmt.Errorf("backup %s was deleted, but some of its files remain: %w", repository.ShortID(b.Name), err)
-		}
-	}
-	return nil
-}
-
 // dropSeen deletes "unchanged" records that are older than the newest backup of their
 // cluster. Backups with a time in the future are ignored.
 func dropSeen(ctx context.Context, l *repository.Listing, now time.Time) error {
@@ -318,13 +239,12 @@ func dropSeen(ctx context.Context, l *repository.Listing, now time.Time) error {
 			newest[o.Cluster] = o.At
 		}
 	}
-	var errs []error
+	var records [][]string
 	for _, o := range l.Seen {
 		if o.At.Before(newest[o.Cluster]) {
-			for _, key := range append([]string{o.Cluster + "/" + o.Base + repository.SeenSuffix}, l.SignaturesOf(o)...) {
-				errs = append(errs, l.Repo.Delete(ctx, key))
-			}
+			records = append(records, append([]string{o.Cluster + "/" + o.Base + repository.SeenSuffix}, l.SignaturesOf(o)...))
 		}
 	}
-	return errors.Join(errs...)
+	_, err := store.DeleteAll(ctx, l.Repo, records)
+	return err
 }

@@ -18,7 +18,7 @@ import (
 
 // checkNewRepository refuses a location that is a file, and with --no-create one without backups.
 func (f *saveFlags) checkNewRepository(ctx context.Context, repo store.Store, location string) error {
-	if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() && !store.IsS3(location) {
+	if info, err := os.Stat(filepath.Clean(location)); err == nil && !info.IsDir() && !store.IsRemote(location) {
 		return hint.With(fmt.Errorf("%s is a file, not a repository", filepath.Clean(location)), "rename the file, or choose another folder")
 	}
 	if f.noCreate {
@@ -31,15 +31,16 @@ func (f *saveFlags) checkNewRepository(ctx context.Context, repo store.Store, lo
 // with a terminal would hang at a question, and a backup in the wrong place is better than no backup.
 type destination struct {
 	typed, place string // as the user has named it, and as repository.PlaceOf names it
+	server       string // of a bucket
 	prepared     bool   // the folder or the bucket existed before the save, so its name is not mistyped
 	archive      bool   // the backups are the bases of an archive
 }
 
 // newDestination must be called before the first write.
 func newDestination(repo store.Store, typed string) destination {
-	d := destination{typed: typed, place: repository.PlaceOf(repo)}
-	if _, prefix, err := store.ParseS3(d.place); err == nil {
-		d.prepared = prefix == ""
+	d := destination{typed: typed, place: repository.PlaceOf(repo), server: store.Server(repo)}
+	if l, _ := store.Parse(d.place); store.IsRemote(d.place) {
+		d.prepared = l.Prefix == ""
 	} else if _, err := os.Stat(d.place); !errors.Is(err, os.ErrNotExist) {
 		d.prepared = true
 	}
@@ -104,9 +105,18 @@ func (d destination) swapPrevious(a *app.App, cluster string) string {
 	if d.archive {
 		file += ".archive"
 	}
+	place, server := swapContent(file, d.place), swapContent(file+".server", d.server)
+	if place == d.place && server != "" && server != d.server {
+		return place + " at " + server
+	}
+	return place
+}
+
+// swapContent replaces the content of a small file, and returns the previous one.
+func swapContent(file, content string) string {
 	previous, _ := regular.ReadFile(file, 4096)
-	if string(previous) != d.place && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
-		_ = wholefile.Write(file, []byte(d.place), 0o600)
+	if string(previous) != content && os.MkdirAll(filepath.Dir(file), 0o700) == nil {
+		_ = wholefile.Write(file, []byte(content), 0o600)
 	}
 	return string(previous)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
@@ -102,6 +104,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 			a.Warn("%s", note)
 		}
 		err = errors.Join(a.Print(prunedResult(pruned)), err)
+		noteVersions(ctx, a, repo, pruned)
 	}
 	if err == nil {
 		err = unreadBackups(pruned.Backups())
@@ -213,4 +216,14 @@ func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool)
 		}
 	}
 	return n
+}
+
+// noteVersions says if deleting frees no space.
+func noteVersions(ctx context.Context, a *app.App, repo store.Store, p *retention.Pruned) {
+	if p == nil || len(p.Logs) == 0 && !slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return !d.Keep }) {
+		return
+	}
+	if advice := store.VersionAdvice(ctx, repo); advice != "" {
+		a.Note("%s", advice)
+	}
 }

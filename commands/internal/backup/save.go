@@ -287,7 +287,7 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 
 // save writes the snapshot to target.
 func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, target string, opts snapshot.SaveOptions) (*snapshot.Saved, error) {
-	if err := store.CheckPath(target); err != nil && !store.IsS3(target) {
+	if err := store.CheckPath(target); err != nil && !store.IsRemote(target) {
 		return nil, err
 	}
 	if err := f.checkTarget(target, opts); err != nil {
@@ -328,7 +328,7 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 		return fmt.Errorf("--part-size %s is too large: S3 allows 5 GiB at most", output.Bytes(int64(f.partSize)))
 	case f.StallTimeout < 0 || f.MaxDuration < 0:
 		return errors.New("--stall-timeout and --max-duration cannot be negative")
-	case opts.Lock != (store.Lock{}) && !store.IsS3(target):
+	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target).Locks:
 		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
 	case (!f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !sources.IsRepository(target):
 		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
@@ -351,10 +351,12 @@ func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy
 	if saved.Unchanged {
 		own = ""
 	}
-	return retention.Prune(ctx, repo, retention.PruneOptions{
+	pruned, err := retention.Prune(ctx, repo, retention.PruneOptions{
 		Policy: policy, Cluster: saved.Manifest.ClusterID, Saved: saved.Manifest, Own: own,
 		Runs: repository.Runs{Dir: sources.RunsDir(a)}, StaleAfter: time.Duration(f.stale), Now: a.Now,
 	})
+	noteVersions(ctx, a, repo, pruned)
+	return pruned, err
 }
 
 // parseUntil parses a date, a time, or a duration from now. The duration is 0 for a date or a time.

@@ -2,9 +2,13 @@ package backup_test
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
@@ -56,4 +60,29 @@ func TestANewPrefixGetsAWarning(t *testing.T) {
 	do(0, "snapshot save DIR/"+save, "^$") // a mistyped bucket is an error
 	do(0, "snapshot save DIR/prod/"+save, "prod/ is a new repository")
 	do(0, "snapshot save DIR/prod/"+save, "^$")
+}
+
+func TestTheSameURLAtAServerWithVersions(t *testing.T) {
+	first, second := s3test.Start(t, s3test.Options{}), s3test.Start(t, s3test.Options{Versioning: true})
+	first.Setenv(t)
+	bucket := second.LockedBucket(t)
+	if err := first.Client(t).MakeBucket(t.Context(), bucket, minio.MakeBucketOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	do := lineChecker(t, "s3://"+bucket, endpoint)
+	at := func(s *s3test.Server) string { return " --s3-region " + s3test.Region + " --s3-endpoint " + s.URL }
+	state := "XDG_STATE_HOME=" + t.TempDir()
+	for _, s := range []*s3test.Server{first, second} {
+		save := clitest.Program(t, "etcdkit", endpoint, "snapshot save s3://"+bucket+"/"+at(s))
+		save.Env = append(append(save.Env, state), s.Environ()...)
+		out, err := save.CombinedOutput()
+		if moved := strings.Contains(string(out), "went to s3://"+bucket+"/ at 127"); err != nil || moved != (s == second) {
+			t.Errorf("%v\n%s", err, out)
+		}
+	}
+	do(0, "put a 1", "")
+	do(0, "snapshot save DIR/ --quiet"+at(second), "^$")
+	do(0, "snapshot prune DIR/ --keep-last 1"+at(second), "frees no space")
+	do(0, "snapshot check-store DIR/"+at(second), "NoncurrentVersionExpiration")
 }

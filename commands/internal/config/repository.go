@@ -73,7 +73,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 
 // storableURL checks the location of a repository, and returns it as the configuration file stores it.
 func storableURL(a *app.App, location string) (_ string, err error) {
-	if store.IsS3(location) {
+	if store.IsRemote(location) {
 		err = checkBucketURL(a, location)
 	} else {
 		location, err = absoluteFolder(location)
@@ -83,23 +83,20 @@ func storableURL(a *app.App, location string) (_ string, err error) {
 
 // checkBucketURL checks the URL of a repository without contacting the store.
 func checkBucketURL(a *app.App, location string) error {
-	bucket, _, _ := strings.Cut(strings.TrimPrefix(location, "s3://"), "/")
-	if bucket == "" || strings.ContainsAny(bucket, ":@") {
-		return errors.New("invalid URL: want s3://BUCKET/PREFIX/, without credentials")
-	}
-	if _, _, err := store.ParseS3(location); err != nil {
+	l, err := store.Parse(location)
+	if err != nil {
 		return err
 	}
-	err := store.CheckBucketName(bucket)
-	if err == nil && (bucket != strings.ToLower(bucket) || strings.Contains(bucket, "_")) { // old buckets have such names
-		a.Warn("most S3 services reject the bucket name %s, because it has capital letters or underscores", bucket)
+	warning, err := l.CheckName()
+	if warning != "" {
+		a.Warn("%s", warning)
 	}
 	return err
 }
 
 // absoluteFolder checks the folder of a repository, which need not exist, and returns its absolute path.
 func absoluteFolder(location string) (string, error) {
-	if strings.HasPrefix(location, "@") || strings.HasPrefix(location, "s3:") {
+	if strings.HasPrefix(location, "@") || store.BeginsLikeURL(location) {
 		return "", errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
 	}
 	if err := store.CheckPath(location); err != nil {

@@ -125,7 +125,7 @@ func badRepositorySetting(file *config.File, name, flag string, err error) error
 
 // IsRepository reports whether a target names a repository instead of a file.
 func IsRepository(target string) bool {
-	return strings.HasPrefix(target, "s3:") || strings.HasPrefix(target, "@") || strings.HasSuffix(target, "/") || strings.HasSuffix(target, string(os.PathSeparator))
+	return store.BeginsLikeURL(target) || strings.HasPrefix(target, "@") || strings.HasSuffix(target, "/") || strings.HasSuffix(target, string(os.PathSeparator))
 }
 
 // Locate resolves @NAME to the repository's location and takes its settings
@@ -188,7 +188,7 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	if opts.Proxy, err = config.Reference(opts.Proxy, a.Env); err != nil {
 		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
 	}
-	if opts.InsecureSkipVerify && store.IsS3(location) {
+	if opts.InsecureSkipVerify && store.IsRemote(location) {
 		a.Remind("--%ss3-insecure-skip-verify: the certificate of the S3 service is not verified; anyone on the network path can read and change backups", f.prefix)
 	}
 	var once sync.Once
@@ -229,7 +229,7 @@ func (f *RepoFlags) Existing(ctx context.Context, a *app.App, location string) (
 		return nil, err
 	}
 	repo, err := f.OpenStore(ctx, a, location)
-	if err != nil || store.IsS3(location) {
+	if err != nil || store.IsRemote(location) {
 		return repo, err
 	}
 	if name, slash := strings.CutSuffix(location, "/"); slash {
@@ -285,7 +285,7 @@ func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, clus
 // refuses one that looks like a mistyped backup.
 func (f *RepoFlags) ExpandID(ctx context.Context, a *app.App, source string) (string, error) {
 	parent, id := filepath.Split(source)
-	if parent == "" || parent == "s3://" {
+	if _, rest := store.CutScheme(parent); rest == "" {
 		return source, nil
 	}
 	mistyped := id != "latest" && config.Nearest(id, []string{"latest"}) != ""

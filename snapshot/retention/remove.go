@@ -1,0 +1,112 @@
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// readListing lists a repository for deleting. It omits the storage classes of the data: a backup in an archive
+// cannot be restored at once, but the rules keep and delete it like any other.
+func readListing(ctx context.Context, repo store.Store, cluster string) (*repository.Listing, error) {
+	l, err := repository.ReadListing(ctx, repo, cluster)
+	if err != nil {
+		return nil, err
+	}
+	l.Brief = true
+	for key, o := range l.Data {
+		o.Class = ""
+		l.Data[key] = o
+	}
+	return l, nil
+}
+
+// respectLocks keeps backups whose data or manifest is locked in the store.
+func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Time) error {
+	for _, d := range p.Decisions {
+		if d.Keep {
+			continue
+		}
+		for _, name := range []string{d.Backup.Name + repository.ManifestSuffix, d.Backup.Data} {
+			lock, err := repo.Locked(ctx, d.Backup.Key(name))
+			reason := lockReason(lock, now)
+			switch {
+			case errors.Is(err, store.ErrProtected):
+				reason = protectedReason(err)
+			case err != nil && !errors.Is(err, store.ErrNotExist):
+				return fmt.Errorf("prune: %w", err)
+			}
+			if reason != "" {
+				d.Reasons = nil
+				d.keep(reason)
+				break
+			}
+		}
+	}
+	return nil
+}
+
+// lockReason describes an active lock. It returns "" if the object is not locked.
+func lockReason(lock store.Lock, now time.Time) string {
+	switch {
+	case lock.LegalHold:
+		return "under legal hold"
+	case lock.Active(now):
+		return "locked until " + lock.Until.UTC().Format(time.RFC3339)
+	}
+	return ""
+}
+
+// protectedReason describes a store.ErrProtected.
+func protectedReason(err error) string { return "kept by the store: " + err.Error() }
+
+// delete removes the backups that are not kept. Each manifest is deleted first, so that no
+// manifest remains without its data. The run's file lists the other objects, so that the
+// next run can finish an interrupted deletion.
+func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.Runs) error {
+	file := repository.RunFile{Repository: repository.PlaceOf(repo)}
+	var doomed []*Decision
+	var objects [][]string
+	for _, d := range p.Decisions {
+		if b := d.Backup; !d.Keep {
+			file.Deleting = append(file.Deleting, b.Attached()...)
+			doomed, objects = append(doomed, d), append(objects, append([]string{b.Key(b.Name + repository.ManifestSuffix)}, b.Attached()...))
+		}
+	}
+	if len(doomed) == 0 {
+		return nil
+	}
+	run, err := runs.Start(repository.NewRun(), file)
+	if err != nil && !errors.Is(err, syscall.ENOSPC) { // pruning is the remedy for a full disk
+		return fmt.Errorf("prune: %w", err)
+	}
+	done, err := store.DeleteAll(ctx, repo, objects)
+	var incomplete error
+	for i, d := range doomed {
+		d.Deleted = done[i].Begun // without its manifest, the rest is a leftover
+		switch cause := done[i].Err; {
+		case d.Deleted && cause != nil:
+			cause = fmt.Errorf("backup %s was deleted, but some of its files remain: %w", repository.ShortID(d.Backup.Name), cause)
+			if errors.Is(cause, store.ErrProtected) {
+				p.Notes = append(p.Notes, cause.Error())
+			} else if incomplete == nil {
+				incomplete = cause
+			}
+		case errors.Is(cause, store.ErrProtected):
+			d.Reasons = nil
+			d.keep(protectedReason(cause))
+		}
+	}
+	if err != nil {
+		run.Abandon()
+		return cmp.Or(incomplete, err)
+	}
+	run.End()
+	return nil
+}
