@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -97,7 +98,7 @@ func offerBackupPaths(ctx context.Context, p *prompt) []string {
 	}
 	ids := p.defaultBackups(ctx)
 	switch {
-	case p.cmd.Name() != "delete": // the others also accept a file
+	case app.AcceptsFiles(p.cmd):
 		return offerFilesOr(append(ids, p.repositoryNames()...)...)(ctx, p)
 	case ids == nil:
 		return offerRepositories(ctx, p)
@@ -140,7 +141,7 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 	}
 	entries := p.entriesOf(ctx, l)
 	switch {
-	case len(l.Logs) == 0, len(l.Clusters()) > 1, p.cmd.Name() == "scan":
+	case len(l.Logs) == 0, len(l.Clusters()) > 1, !app.AcceptsMoments(p.cmd):
 	case strings.HasPrefix(begun, "@"):
 		revisions, times := momentsOf(ctx, l)
 		entries = affixed("@", append(revisions, times...), "")
@@ -206,7 +207,7 @@ func momentsOf(ctx context.Context, l *repository.Listing) (revisions, times []s
 
 func offerBackups(ctx context.Context, p *prompt) []string {
 	p.directive |= cobra.ShellCompDirectiveKeepOrder
-	if p.configured && p.cmd.Name() == "delete" && sources.LacksRepository(p.App, p.firstArgument()) {
+	if p.configured && !app.AcceptsFiles(p.cmd) && sources.LacksRepository(p.App, p.firstArgument()) {
 		return exceptWords(p.defaultBackups(ctx), p.args)
 	}
 	return backupIDs(p.listing(ctx, p.firstArgument()), p.typed)

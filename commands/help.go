@@ -44,7 +44,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 		if before, _, found := strings.Cut(text, "\nFlags:\n"); found && !cmd.HasSubCommands() {
 			flags := pageFlags(cmd)
 			flags.AddFlag(help)
-			text = before + "\nFlags:\n" + app.FlagUsages(app.PathOf(cmd), flags, width)
+			text = before + "\nFlags:\n" + app.GroupedFlagUsages(cmd, flags, width)
 		}
 		if cmd.HasSubCommands() {
 			text = strings.Replace(text, "\n  "+cmd.UseLine()+"\n", "\n", 1) // a group does nothing by itself

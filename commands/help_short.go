@@ -85,7 +85,7 @@ func firstExamples(cmd *cobra.Command, room int) string {
 
 // shortFlagList returns a section of at most room lines: all flags of cmd if they fit, or else the common ones.
 func shortFlagList(cmd *cobra.Command, width, room int) string {
-	all, names := pageFlags(cmd), strings.Fields(commonFlags(app.PathOf(cmd)))
+	all, names := pageFlags(cmd), app.CommonFlags(cmd)
 	if len(names) == 0 {
 		if text := helpSection("Flags", app.FlagUsages("", all, width)); lineCount(text) <= room {
 			return text
@@ -108,32 +108,4 @@ func shortFlagList(cmd *cobra.Command, width, room int) string {
 		fitting = text
 	}
 	return fitting
-}
-
-// commonFlags returns the flags that -h shows before those of the examples, the most important one first.
-func commonFlags(path string) string {
-	return map[string]string{
-		"alarm recover":         "dry-run keep pause data-dir",
-		"config set-context":    "endpoints cacert cert key use repository",
-		"config set-repository": "keep-last keep-daily compress encrypt-to unset",
-		"defrag-all":            "dry-run all members compact min-fragmentation",
-		"disk check":            "duration require gentle report compare",
-		"get":                   "prefix keys-only print-value-only count-only limit rev output",
-		"health":                "endpoints watch strict hash upgrade-to output",
-		"kube describe":         "namespace all-namespaces selector from rev",
-		"kube diff":             "namespace resource summary patch rev to-rev",
-		"kube events":           "namespace all-namespaces for types watch from",
-		"kube extract":          "namespace from rev clean include-secrets",
-		"kube get":              "namespace all-namespaces selector watch from rev output",
-		"kube history":          "namespace diff from rev limit",
-		"make-mirror":           "prefix dest-prefix checkpoint dest-cacert dest-cert dest-key",
-		"playground":            "members kubernetes from port quota",
-		"secrets scan":          "encryption-config decrypt-check fail-on",
-		"snapshot archive":      "once interval base-every encrypt-to metrics-file",
-		"snapshot copy":         "cluster-id to-s3-endpoint to-s3-profile",
-		"snapshot prune":        "dry-run keep-last keep-within keep-daily keep-weekly",
-		"snapshot restore":      "data-dir plan name initial-cluster identity move-aside",
-		"snapshot save":         "compress encrypt-to keep-last keep-daily require-quorum keep-hourly metrics-file",
-		"snapshot verify":       "drill latest all identity level",
-	}[path]
 }

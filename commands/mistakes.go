@@ -297,7 +297,7 @@ func asKubeGet(get *cobra.Command, line []string) string {
 // newHelpCmd returns the help command. Unlike cobra's, it fails for an unknown command.
 func newHelpCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().PrintsText(),
 		Use:         "help [COMMAND | TOPIC]",
 		Short:       "Show the help of a command, or a help topic",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {

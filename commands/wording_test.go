@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,10 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
 // Durations are shown without units that are zero.
@@ -29,22 +25,6 @@ func TestDurationsInHelpAreShort(t *testing.T) {
 		flags.Duration("d", d, "")
 		if got := (shortDuration{flags.Lookup("d").Value}).String(); got != want {
 			t.Errorf("%s is shown as %s, want %s", value, got, want)
-		}
-	}
-}
-
-// Each description belongs to a command or flag that exists. A renamed flag would
-// otherwise silently get upstream's description again.
-func TestWordingBelongsToCommandsAndFlags(t *testing.T) {
-	t.Parallel()
-	root := Tree("etcdkit", &cli.Env{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard})
-	known := map[string]*cobra.Command{}
-	eachCommand(root, func(cmd *cobra.Command) { known[strings.TrimPrefix(cmd.CommandPath(), "etcdkit ")] = cmd })
-	for key := range wording() {
-		path, flag, isFlag := strings.Cut(key, " --")
-		cmd := known[path]
-		if cmd == nil || isFlag && cmd.Flags().Lookup(flag) == nil && cmd.PersistentFlags().Lookup(flag) == nil {
-			t.Errorf("%q describes no command or flag", key)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 		defer cancel()
 		err = doors.Explain(ctx, p.Endpoint, err)
 	}
-	p.Error, p.hint = strings.TrimPrefix(strings.TrimPrefix(err.Error(), "connect: "), p.Endpoint+": "), hint.Of(err)
+	p.Error, p.hint = etcd.Cause(err).Error(), hint.Of(err)
 	p.refused, p.LoginFailed = errors.Is(err, etcd.ErrConnectionRefused), etcd.Is(err, rpctypes.ErrAuthFailed)
 	p.MayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || strings.HasSuffix(p.hint, etcd.HungNext))
 }

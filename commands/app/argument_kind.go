@@ -67,3 +67,27 @@ func FlagKind(cmd *cobra.Command, flag string) (kind ArgKind, declared bool) {
 	}
 	return ArgKind(mark[0]), true
 }
+
+// Annotations that narrow what a SOURCE or a backup may be.
+const (
+	storedBytesMark    = "etcdkit_stored_bytes"
+	inRepositoriesMark = "etcdkit_in_repositories"
+)
+
+// ReadsStoredBytes declares that the command examines a SOURCE as it is stored, so it accepts no moment.
+func (m Marks) ReadsStoredBytes() Marks {
+	m[storedBytesMark] = "true"
+	return m
+}
+
+// AcceptsMoments reports whether a SOURCE of cmd may be a moment of a change log.
+func AcceptsMoments(cmd *cobra.Command) bool { return cmd.Annotations[storedBytesMark] == "" }
+
+// OnlyInRepositories declares that the backups of the command cannot be single files.
+func (m Marks) OnlyInRepositories() Marks {
+	m[inRepositoriesMark] = "true"
+	return m
+}
+
+// AcceptsFiles reports whether a backup of cmd may be a single file.
+func AcceptsFiles(cmd *cobra.Command) bool { return cmd.Annotations[inRepositoriesMark] == "" }

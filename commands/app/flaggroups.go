@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -18,94 +19,48 @@ type flagGroup struct {
 	names string // of the flags, the most important one first
 }
 
-// flagGroups returns the groups of a command's flags, or nil if they are one list. path is
-// the path of the command without the name of the program. Flags that no group names form
-// the last one.
-func flagGroups(path string) []flagGroup {
-	switch path {
-	case "health":
-		return []flagGroup{
-			{"What to check", "only-endpoints hash require strict watch"},
-			{"Before an upgrade", "upgrade-to snapshot repository trust"},
-			{"Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"},
-		}
-	case "defrag-all":
-		return []flagGroup{
-			{"Which members", "all members skip-leader min-fragmentation min-free min-quota-used"},
-			{"What to do", "dry-run compact keep continue-on-error pause gate-timeout stall-timeout"},
-			{"Free disk space", "data-dir disk-free"},
-		}
-	case "get":
-		return []flagGroup{
-			{"Which keys", "prefix from-key limit rev min-mod-rev max-mod-rev min-create-rev max-create-rev"},
-			{"What to print", "keys-only print-value-only raw null text count-only sort-by order exit-missing"},
-		}
-	case "kube get":
-		return []flagGroup{
-			{"Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev consistency etcd-prefix encryption-config"},
-			{"Watching", "watch watch-only output-watch-events"},
-			{"What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"},
-		}
-	case "options":
-		return []flagGroup{
-			{"Cluster", "endpoints context all-contexts config discover discovery-srv discovery-srv-name insecure-discovery resolve expect-cluster-id"},
-			{"Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify"},
-			{"User", "user password-file password auth-jwt-token"},
-			{"Output", "output write-out quiet color hex debug"},
-			{"Safety", "yes force no-journal"},
-			{"Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"},
-		}
-	}
-	return backupFlagGroups(path)
+// Annotations about the help of a command.
+const (
+	commonFlagsMark = "etcdkit_common_flags"
+	flagGroupsMark  = "etcdkit_flag_groups" // a line for each group: its title, a tab, and its names
+)
+
+// CommonFlags declares the flags that -h shows before those of the examples, the most important one first.
+func (m Marks) CommonFlags(names string) Marks {
+	m[commonFlagsMark] = names
+	return m
 }
 
-// backupFlagGroups is flagGroups for the commands that work with repositories.
-func backupFlagGroups(path string) []flagGroup {
-	const rules = "keep-last keep-hourly keep-daily keep-weekly keep-monthly keep-yearly keep-within max-size keep-log keep-by-member"
-	switch path {
-	case "snapshot save":
-		return []flagGroup{
-			{"What to save", "cluster require-quorum no-create skip-unchanged compress label overwrite"},
-			{"Which backups to keep", "keep " + rules},
-			{"Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold"},
-			{"Monitoring", "metrics-file ping-url"},
-			{"Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"},
-		}
-	case "snapshot restore":
-		return []flagGroup{
-			{"New member", "data-dir name initial-cluster initial-advertise-peer-urls plan move-aside owner wal-dir"},
-			{"What to restore", "to-revision to-time any-quorum older-ok source-wal-dir identity trust"},
-			{"New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl"},
-		}
-	case "snapshot archive":
-		return []flagGroup{
-			{"What to store, and when", "cluster once interval max-size base-every compress"},
-			{"Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until"},
-			{"If the repository fails", "spool spool-size"},
-		}
-	case "config set-repository":
-		return []flagGroup{
-			{"Which backups to keep", rules},
-			{"Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"},
-		}
-	case "snapshot prune":
-		return []flagGroup{
-			{"Which backups to keep", rules},
-			{"Which backups to check", "cluster-id lineage trust"},
-			{"Signed logs", "sign-with sign-password-file"},
-		}
-	}
-	return nil
+// CommonFlags returns the flags that cmd has declared with Marks.CommonFlags.
+func CommonFlags(cmd *cobra.Command) []string {
+	return strings.Fields(cmd.Annotations[commonFlagsMark])
 }
 
-// FlagUsages describes the flags of a command that are not hidden, in groups if there are
-// many of them.
-func FlagUsages(path string, flags *pflag.FlagSet, width int) string {
-	groups := flagGroups(path)
+// FlagGroup declares the next group of flags in the help, the most important flag first. Flags
+// that no group names form the last one.
+func (m Marks) FlagGroup(title, names string) Marks {
+	m[flagGroupsMark] += title + "\t" + names + "\n"
+	return m
+}
+
+func flagGroups(cmd *cobra.Command) (groups []flagGroup) {
+	for line := range strings.Lines(cmd.Annotations[flagGroupsMark]) {
+		title, names, _ := strings.Cut(line, "\t")
+		groups = append(groups, flagGroup{title, names})
+	}
+	return groups
+}
+
+// FlagUsages describes the flags that are not hidden, in one list. It ignores its first argument.
+func FlagUsages(_ string, flags *pflag.FlagSet, width int) string { return flagList(flags, width) }
+
+// GroupedFlagUsages describes the flags that are not hidden, in the groups that cmd has declared.
+func GroupedFlagUsages(cmd *cobra.Command, flags *pflag.FlagSet, width int) string {
+	groups := flagGroups(cmd)
 	if groups == nil {
 		return flagList(flags, width)
 	}
-	ordered := pflag.NewFlagSet(path, pflag.ContinueOnError)
+	ordered := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	ordered.SortFlags = false
 	titles := map[string]string{} // by the first flag of a group
 	add := func(title string, f *pflag.Flag) string {

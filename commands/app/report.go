@@ -70,12 +70,16 @@ func (a *App) printError(err error, next string, code int) {
 		return
 	}
 	label := "error: "
-	if d, ok := errors.AsType[*cli.Difference](err); ok && a.Live && d.Summary == err.Error() { // a longer text includes a failure
-		label = ""
-	}
-	if stopped := (cli.SignalError{Signal: syscall.SIGINT}); a.Live && err.Error() == stopped.Error() { // Ctrl-C, and nothing has failed
-		fmt.Fprintln(a.Err) // after the ^C
-		label, err = "", errors.New("interrupted")
+	switch core := cli.Core(err).(type) { //nolint:errorlint // a wrapped one has more to say
+	case *cli.Difference:
+		if a.Live {
+			label = ""
+		}
+	case *cli.SignalError:
+		if a.Live && core.Signal == syscall.SIGINT {
+			fmt.Fprintln(a.Err) // after the ^C
+			label, err = "", errors.New("interrupted")
+		}
 	}
 	a.printMessage(label, errorText(err))
 	if next != "" {

@@ -29,45 +29,52 @@ func PathOf(cmd *cobra.Command) string {
 	return strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" ")
 }
 
-// nameColumn returns the title of the column that -o name prints, or "".
-func nameColumn(cmd *cobra.Command) string {
-	switch PathOf(cmd) {
-	case "config get-contexts", "config get-repositories", "snapshot list", "user list", "role list":
-		return "name"
-	case "member list":
-		return "Name"
-	case "lease list":
-		return "lease"
-	}
-	return ""
+// Annotations about the result of a command.
+const (
+	listsMark      = "etcdkit_lists"
+	nameColumnMark = "etcdkit_name_column"
+	printsMark     = "etcdkit_prints"
+
+	onlyText     = "text"
+	onlyMessages = "messages"
+)
+
+// Lists declares that the result is a list, so that the command gets --no-headers. The commands
+// that kubectl also has define this flag themselves.
+func (m Marks) Lists() Marks {
+	m[listsMark] = "true"
+	return m
 }
 
-// printsOnlyText reports whether cmd ignores the output format.
+// NamesIn declares the title of the column that -o name prints.
+func (m Marks) NamesIn(column string) Marks {
+	m[nameColumnMark] = column
+	return m
+}
+
+// PrintsText declares that the command ignores the output format.
+func (m Marks) PrintsText() Marks {
+	m[printsMark] = onlyText
+	return m
+}
+
+// PrintsNoResult declares that the command only prints messages, so that a typed format is a mistake.
+func (m Marks) PrintsNoResult() Marks {
+	m[printsMark] = onlyMessages
+	return m
+}
+
+func nameColumn(cmd *cobra.Command) string { return cmd.Annotations[nameColumnMark] }
+
 func printsOnlyText(cmd *cobra.Command) bool {
-	switch PathOf(cmd) {
-	case "completion", "config example", "help", "options":
-		return true
-	}
-	return cmd.HasSubCommands() || printsNoResult(cmd)
+	return cmd.HasSubCommands() || cmd.Annotations[printsMark] != ""
 }
 
-// printsNoResult reports whether cmd only prints messages, so that a typed format is a mistake.
-func printsNoResult(cmd *cobra.Command) bool {
-	switch PathOf(cmd) {
-	case "make-mirror", "playground", "snapshot archive":
-		return true
-	}
-	return false
-}
+func printsNoResult(cmd *cobra.Command) bool { return cmd.Annotations[printsMark] == onlyMessages }
 
-// OfferNoHeaders adds --no-headers to cmd if its result is a list. The commands that kubectl
-// also has define the flag themselves.
+// OfferNoHeaders adds --no-headers to cmd if it has declared that its result is a list.
 func (a *App) OfferNoHeaders(cmd *cobra.Command) {
-	switch PathOf(cmd) {
-	case "alarm list", "lease list", "member list", "endpoint status", "endpoint health", "endpoint hashkv",
-		"health", "check consistency", "secrets scan", "config get-contexts", "config get-repositories", "config view",
-		"snapshot list", "snapshot age", "snapshot verify", "db diff", "db du", "db history", "db keys", "db rank",
-		"kube diff", "kube du", "kube history", "kube writers":
+	if cmd.Annotations[listsMark] != "" {
 		cmd.Flags().BoolVar(&a.selected.onlyRows, "no-headers", false, "print only the rows of the table")
 	}
 }

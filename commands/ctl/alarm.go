@@ -15,9 +15,9 @@ import (
 
 func newAlarmCmd(t *tree) *cobra.Command {
 	list := &cobra.Command{
-		Annotations: app.ChangesNothing(),
-		Use:         "list", Short: "Lists all alarms",
-		Long: t.long("", `Lists the armed alarms, each with the member that raised it. NOSPACE: the quota
+		Annotations: app.ChangesNothing().Lists(),
+		Use:         "list", Short: t.text("Lists all alarms", "List the armed alarms"),
+		Long: t.text("", `Lists the armed alarms, each with the member that raised it. NOSPACE: the quota
 is used up, and the cluster refuses writes. CORRUPT: the data of a member
 differs from the other members' data.
 
@@ -32,8 +32,8 @@ Exit codes: 0 listed, even if no alarm is armed; 1 failed; 2 wrong usage.`),
 	}
 	disarm := &cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded),
-		Use:         "disarm", Short: "Disarms all alarms",
-		Long: t.long("", `Disarms all alarms and prints those that were armed. It does not remove their
+		Use:         "disarm", Short: t.text("Disarms all alarms", "Disarm all alarms"),
+		Long: t.text("", `Disarms all alarms and prints those that were armed. It does not remove their
 cause. After NOSPACE, free space first: "etcdkit alarm recover" does both. After
 CORRUPT, replace the corrupt member first: "etcdkit check consistency" finds it.
 
@@ -46,7 +46,7 @@ Exit codes: 0 disarmed, even if no alarm was armed; 1 failed; 2 wrong usage.`),
 			})
 		}),
 	}
-	group := t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", "Alarm related commands", groupMaintenance,
+	group := t.group("alarm <subcommand>", "Alarm related commands. Use `etcdctl alarm --help` to see subcommands", t.text("Alarm related commands", "List and disarm alarms, and recover from NOSPACE"), groupMaintenance,
 		t.offer(disarm, output.Fields, output.Protobuf), t.offer(list, output.Table, output.Fields, output.Protobuf))
 	return t.withNative(group, t.added.Alarm)
 }

@@ -22,8 +22,8 @@ func newAuthCmd(t *tree) *cobra.Command {
 func newAuthEnableCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded),
-		Use:         "enable", Short: "Enables authentication",
-		Long: t.long("", `Turns authentication on. From then on, every request needs a user. The user root
+		Use:         "enable", Short: t.text("Enables authentication", "Enable authentication"),
+		Long: t.text("", `Turns authentication on. From then on, every request needs a user. The user root
 must exist ("user add root"). If it lacks the role root, the role is created and
 granted.
 
@@ -39,8 +39,8 @@ Exit codes: 0 enabled, 1 failed, 2 wrong usage.`),
 func newAuthDisableCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded),
-		Use:         "disable", Short: "Disables authentication",
-		Long: t.long("", `Turns authentication off. Then everyone who can connect to the cluster can read
+		Use:         "disable", Short: t.text("Disables authentication", "Disable authentication"),
+		Long: t.text("", `Turns authentication off. Then everyone who can connect to the cluster can read
 and change everything. Users and roles are kept.
 
   etcdkit auth disable --user root
@@ -96,8 +96,8 @@ func enableAuth(ctx context.Context, c *clientv3.Client) error {
 func newAuthStatusCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
 		Annotations: app.ChangesNothing(),
-		Use:         "status", Short: "Returns authentication status",
-		Long: t.long("", `Shows whether authentication is on, and the revision of users and roles.
+		Use:         "status", Short: t.text("Returns authentication status", "Show whether authentication is enabled"),
+		Long: t.text("", `Shows whether authentication is on, and the revision of users and roles.
 
   etcdkit auth status
 

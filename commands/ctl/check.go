@@ -20,7 +20,7 @@ import (
 
 func newCheckCmd(t *tree) *cobra.Command {
 	group := t.group("check <subcommand>", "commands for checking properties of the etcd cluster. Use `etcdctl check --help` to see subcommands",
-		"commands for checking properties of the etcd cluster", groupUtility, newCheckPerfCmd(t), newCheckDatascaleCmd(t))
+		t.text("commands for checking properties of the etcd cluster", "Compare the members' data, and test the cluster's performance"), groupUtility, newCheckPerfCmd(t), newCheckDatascaleCmd(t))
 	return t.withNative(group, t.added.Check)
 }
 
@@ -33,9 +33,9 @@ type checkOptions struct {
 
 func (o *checkOptions) bind(t *tree, cmd *cobra.Command, prefix string) {
 	full := t.Dialect.CleansUp()
-	cmd.Flags().StringVar(&o.prefix, "prefix", prefix, "The prefix for writing the "+checkName(cmd)+" check's keys.")
-	cmd.Flags().BoolVar(&o.autoCompact, "auto-compact", full, "Compact storage with last revision after test is finished.")
-	cmd.Flags().BoolVar(&o.autoDefrag, "auto-defrag", full, "Defragment storage after test is finished.")
+	cmd.Flags().StringVar(&o.prefix, "prefix", prefix, t.text("The prefix for writing the "+checkName(cmd)+" check's keys.", "prefix of the keys that the check writes"))
+	cmd.Flags().BoolVar(&o.autoCompact, "auto-compact", full, t.text("Compact storage with last revision after test is finished.", "compact the history at the end"))
+	cmd.Flags().BoolVar(&o.autoDefrag, "auto-defrag", full, t.text("Defragment storage after test is finished.", "defragment the members at the end"))
 }
 
 // checkName returns the name of the check for messages.

@@ -74,9 +74,9 @@ const nativeCompletionExample = `  source <(etcdkit completion bash)
 
 func newCompletionCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
-		Annotations:           app.ChangesNothing(),
+		Annotations:           app.ChangesNothing().PrintsText(),
 		Use:                   "completion [bash|zsh|fish|powershell]",
-		Short:                 "Generate completion script",
+		Short:                 t.text("Generate completion script", "Print a shell completion script"),
 		Long:                  strings.ReplaceAll(completionHelp, "etcdctl", t.Name),
 		DisableFlagsInUseLine: true,
 		ValidArgs:             []string{"bash", "zsh", "fish", "powershell"},

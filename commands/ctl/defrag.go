@@ -63,11 +63,11 @@ func newDefragCmd(t *tree) *cobra.Command {
 	var opts defragOptions
 	cmd := &cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded),
-		Use:         "defrag", Short: "Defragments the storage of the etcd members with given endpoints",
-		Long: t.long("", defragHelp), GroupID: groupMaintenance,
+		Use:         "defrag", Short: t.text("Defragments the storage of the etcd members with given endpoints", "Defragment the members at the given endpoints"),
+		Long: t.text("", defragHelp), GroupID: groupMaintenance,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runDefrag(ctx, t, args, opts) }),
 	}
-	clusterFlag(cmd, &opts.cluster)
+	t.clusterFlag(cmd, &opts.cluster, "defragment")
 	if !t.upstream() {
 		cmd.Flags().DurationVar(&opts.stall, "stall-timeout", maintain.DefaultStallTimeout, "give up on a member that has shown no sign of life for this long")
 	}

@@ -37,12 +37,12 @@ func newLockCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgText, app.ArgFile, app.ArgMore),
 		Use:         "lock <lockname> [exec-command arg1 arg2 ...]",
-		Short:       "Acquires a named lock",
-		Long:        t.long("", lockHelp),
+		Short:       t.text("Acquires a named lock", "Hold a named lock while a command runs"),
+		Long:        t.text("", lockHelp),
 		GroupID:     groupConcurrency,
 		RunE:        t.run(func(ctx context.Context, args []string) error { return runLock(ctx, t, args, ttl) }),
 	}
-	cmd.Flags().IntVar(&ttl, "ttl", ttl, "timeout for session")
+	cmd.Flags().IntVar(&ttl, "ttl", ttl, t.text("timeout for session", "seconds until the lock expires if the connection to the cluster is lost"))
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func newMemberCmd(t *tree) *cobra.Command {
-	group := t.group("member <subcommand>", "Membership related commands. Use `etcdctl member --help` to see subcommands", "Membership related commands", groupMaintenance,
+	group := t.group("member <subcommand>", "Membership related commands. Use `etcdctl member --help` to see subcommands", t.text("Membership related commands", "List, add, promote, replace and remove members"), groupMaintenance,
 		newMemberAddCmd(t), newMemberRemoveCmd(t), newMemberUpdateCmd(t), newMemberListCmd(t), newMemberPromoteCmd(t))
 	return t.withNative(group, t.added.Member)
 }

@@ -14,8 +14,14 @@ import (
 
 func newOptionsCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
-		Use:         "options", Short: "Show the global command-line flags", GroupID: groupUtility,
+		Annotations: app.ChangesNothing().PrintsText().
+			FlagGroup("Cluster", "endpoints context all-contexts config discover discovery-srv discovery-srv-name insecure-discovery resolve expect-cluster-id").
+			FlagGroup("Certificates", "cacert cert key insecure-transport insecure-skip-tls-verify").
+			FlagGroup("User", "user password-file password auth-jwt-token").
+			FlagGroup("Output", "output write-out quiet color hex debug").
+			FlagGroup("Safety", "yes force no-journal").
+			FlagGroup("Limits", "command-timeout dial-timeout keepalive-time keepalive-timeout max-request-bytes max-recv-bytes"),
+		Use: "options", Short: t.text("Show the global command-line flags", "Show the global flags"), GroupID: groupUtility,
 		RunE: t.run(func(_ context.Context, args []string) error {
 			if err := t.tooMany(args, 0); err != nil {
 				return err
@@ -27,7 +33,7 @@ func newOptionsCmd(t *tree) *cobra.Command {
 			}
 			width := cmp.Or(t.Width, app.HelpWidth)
 			return t.PrintHelp(fmt.Sprintf("Flags of all commands:\n%s\nFlags of commands that work with a bucket:\n%s",
-				app.FlagUsages("options", global, width), app.FlagUsages("", bucketFlags(t.cmd.Root()), width)))
+				app.GroupedFlagUsages(t.cmd, global, width), app.FlagUsages("", bucketFlags(t.cmd.Root()), width)))
 		}),
 	}
 	if !t.upstream() {

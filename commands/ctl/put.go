@@ -62,20 +62,20 @@ func putCmd(t *tree) (*cobra.Command, *putOptions) {
 	opts := &putOptions{}
 	cmd := &cobra.Command{
 		Annotations: app.Changes(1, app.Guarded).Takes(app.ArgKey),
-		Use:         t.long("put [options] <key> <value> (<value> can also be given from stdin)", "put <key> [value]"),
-		Short:       "Puts the given key into the store",
-		Long:        t.long(putUpstreamHelp, putHelp),
+		Use:         t.text("put [options] <key> <value> (<value> can also be given from stdin)", "put <key> [value]"),
+		Short:       t.text("Puts the given key into the store", "Write a value to a key"),
+		Long:        t.text(putUpstreamHelp, putHelp),
 		GroupID:     groupKV,
 	}
-	opts.bind(cmd.Flags())
+	opts.bind(t, cmd.Flags())
 	return cmd, opts
 }
 
-func (o *putOptions) bind(fs *pflag.FlagSet) {
-	fs.StringVar(&o.lease, "lease", "0", "lease ID (in hexadecimal) to attach to the key")
-	fs.BoolVar(&o.prevKV, "prev-kv", false, "return the previous key-value pair before modification")
-	fs.BoolVar(&o.ignoreValue, "ignore-value", false, "updates the key using its current value")
-	fs.BoolVar(&o.ignoreLease, "ignore-lease", false, "updates the key using its current lease")
+func (o *putOptions) bind(t *tree, fs *pflag.FlagSet) {
+	fs.StringVar(&o.lease, "lease", "0", t.text("lease ID (in hexadecimal) to attach to the key", "ID of the lease to attach to the key, in hexadecimal"))
+	fs.BoolVar(&o.prevKV, "prev-kv", false, t.text("return the previous key-value pair before modification", "also print the previous key and value"))
+	fs.BoolVar(&o.ignoreValue, "ignore-value", false, t.text("updates the key using its current value", "keep the value of the key"))
+	fs.BoolVar(&o.ignoreLease, "ignore-lease", false, t.text("updates the key using its current lease", "keep the lease of the key"))
 }
 
 func runPut(ctx context.Context, t *tree, args []string, opts putOptions) error {
@@ -111,7 +111,7 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 	}
 	value, err := o.value(t.Input(), args)
 	if errors.Is(err, errNoValue) {
-		err = badArgs("%s", t.long(errNoValue.Error(), "missing argument <value>: add it, or send it on standard input"))
+		err = badArgs("%s", t.text(errNoValue.Error(), "missing argument <value>: add it, or send it on standard input"))
 	}
 	if err != nil {
 		return clientv3.Op{}, err

@@ -63,6 +63,6 @@ func (t *tree) nativeTable(table func() ([]string, [][]string)) func() ([]string
 }
 
 // clusterFlag defines --cluster.
-func clusterFlag(cmd *cobra.Command, cluster *bool) {
-	cmd.PersistentFlags().BoolVar(cluster, "cluster", false, "use all endpoints from the cluster member list")
+func (t *tree) clusterFlag(cmd *cobra.Command, cluster *bool, verb string) {
+	cmd.PersistentFlags().BoolVar(cluster, "cluster", false, t.text("use all endpoints from the cluster member list", verb+" all members, not only the given endpoints"))
 }

@@ -19,7 +19,7 @@ import (
 const rootRole = "root"
 
 func newRoleCmd(t *tree) *cobra.Command {
-	return t.group("role <subcommand>", "Role related commands. Use `etcdctl role --help` to see subcommands", "Role related commands", groupAuth,
+	return t.group("role <subcommand>", "Role related commands. Use `etcdctl role --help` to see subcommands", t.text("Role related commands", "Manage roles and their permissions"), groupAuth,
 		newRoleAddCmd(t), newRoleDeleteCmd(t), newRoleGetCmd(t), newRoleListCmd(t), newRoleGrantCmd(t), newRoleRevokeCmd(t))
 }
 
@@ -39,7 +39,7 @@ func (t *tree) doneResult(r headed, words string) result {
 
 // roleCommand is the shape that most commands about roles have.
 func (t *tree) roleCommand(nature map[string]string, use, short, help string, do func(ctx context.Context, c *clientv3.Client, name string) (result, error)) *cobra.Command {
-	cmd := &cobra.Command{Annotations: nature, Use: use, Short: short, Long: t.long("", help)}
+	cmd := &cobra.Command{Annotations: nature, Use: use, Short: short, Long: t.text("", help)}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
 		if len(args) != 1 {
 			return badArgs("role %s command requires role name as its argument", cmd.Name())
@@ -56,7 +56,7 @@ func (t *tree) roleCommand(nature map[string]string, use, short, help string, do
 }
 
 func newRoleAddCmd(t *tree) *cobra.Command {
-	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgText), "add <role name>", "Adds a new role", `Creates a role without permissions. Add them with "role grant-permission".
+	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgText), "add <role name>", t.text("Adds a new role", "Add a role"), `Creates a role without permissions. Add them with "role grant-permission".
 
   etcdkit role add reader
 
@@ -67,7 +67,7 @@ Exit codes: 0 added, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *cli
 }
 
 func newRoleDeleteCmd(t *tree) *cobra.Command {
-	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgRole), "delete <role name>", "Deletes a role", `Deletes a role, and revokes it from all users.
+	return t.roleCommand(app.Changes(1, app.Unguarded).Takes(app.ArgRole), "delete <role name>", t.text("Deletes a role", "Delete a role"), `Deletes a role, and revokes it from all users.
 
   etcdkit role delete reader
 
@@ -78,7 +78,7 @@ Exit codes: 0 deleted, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *c
 }
 
 func newRoleGetCmd(t *tree) *cobra.Command {
-	return t.roleCommand(app.ChangesNothing().Takes(app.ArgRole), "get <role name>", "Gets detailed information of a role", `Prints the keys that a role can read and write. The role root can always read
+	return t.roleCommand(app.ChangesNothing().Takes(app.ArgRole), "get <role name>", t.text("Gets detailed information of a role", "Show the permissions of a role"), `Prints the keys that a role can read and write. The role root can always read
 and write all keys.
 
   etcdkit role get reader
@@ -91,9 +91,9 @@ Exit codes: 0 shown, 1 failed, 2 wrong usage.`, func(ctx context.Context, c *cli
 
 func newRoleListCmd(t *tree) *cobra.Command {
 	return t.offer(&cobra.Command{
-		Annotations: app.ChangesNothing(),
-		Use:         "list", Short: "Lists all roles",
-		Long: t.long("", `Lists the names of all roles.
+		Annotations: app.ChangesNothing().NamesIn("name"),
+		Use:         "list", Short: t.text("Lists all roles", "List all roles"),
+		Long: t.text("", `Lists the names of all roles.
 
   etcdkit role list
 

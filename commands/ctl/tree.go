@@ -157,10 +157,5 @@ func (t *tree) report(err error) int {
 	return t.ReportUpstream(err, t.cmd == nil || errors.Is(err, errPrinted))
 }
 
-// long picks the long help text of the dialect.
-func (t *tree) long(upstream, native string) string {
-	if t.upstream() {
-		return upstream
-	}
-	return native
-}
+// text picks the help text of the dialect.
+func (t *tree) text(upstream, native string) string { return t.Dialect.Text(upstream, native) }

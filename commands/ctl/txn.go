@@ -65,12 +65,12 @@ func newTxnCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.Changes(0, app.Guarded),
 		Use:         "txn [options]",
-		Short:       "Txn processes all the requests in one transaction",
-		Long:        t.long(txnUpstreamHelp, txnHelp),
+		Short:       t.text("Txn processes all the requests in one transaction", "Run requests in one transaction, depending on conditions"),
+		Long:        t.text(txnUpstreamHelp, txnHelp),
 		GroupID:     groupKV,
 		RunE:        t.run(func(ctx context.Context, args []string) error { return runTxn(ctx, t, args, interactive) }),
 	}
-	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, "Input transaction in interactive mode")
+	cmd.Flags().BoolVarP(&interactive, "interactive", "i", false, t.text("Input transaction in interactive mode", "ask for each part of the transaction"))
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
 

@@ -48,12 +48,12 @@ func newUserAddCmd(t *tree) *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded).Takes(app.ArgText),
-		Use:         "add <user name or user:password> [options]", Short: "Adds a new user", Long: t.long("", userAddHelp),
+		Use:         "add <user name or user:password> [options]", Short: t.text("Adds a new user", "Add a user"), Long: t.text("", userAddHelp),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runUserAdd(ctx, t, args, p) }),
 	}
-	cmd.Flags().BoolVar(&p.interactive, "interactive", true, "Read password from stdin instead of interactive terminal")
-	cmd.Flags().StringVar(&p.flag, "new-user-password", "", "Supply password from the command line flag")
-	cmd.Flags().BoolVar(&p.none, "no-password", false, "Create a user without password (CN based auth only)")
+	cmd.Flags().BoolVar(&p.interactive, "interactive", true, t.text("Read password from stdin instead of interactive terminal", "ask for the password on the terminal; with =false, read it from standard input"))
+	cmd.Flags().StringVar(&p.flag, "new-user-password", "", t.text("Supply password from the command line flag", "password of the new user; prefer --new-user-password-file"))
+	cmd.Flags().BoolVar(&p.none, "no-password", false, t.text("Create a user without password (CN based auth only)", "add the user without a password, for authentication by the CN of a client certificate"))
 	p.bindFile(t, cmd)
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
@@ -97,8 +97,8 @@ func newUserPasswdCmd(t *tree) *cobra.Command {
 	var p newPassword
 	cmd := &cobra.Command{
 		Annotations: app.Changes(0, app.Unguarded).Takes(app.ArgUser),
-		Use:         "passwd <user name> [options]", Short: "Changes password of user",
-		Long: t.long("", `Changes the password of a user. Enter the new password twice on the terminal, or
+		Use:         "passwd <user name> [options]", Short: t.text("Changes password of user", "Change the password of a user"),
+		Long: t.text("", `Changes the password of a user. Enter the new password twice on the terminal, or
 read it from a file with --new-user-password-file.
 
   etcdkit user passwd alice
@@ -106,7 +106,7 @@ read it from a file with --new-user-password-file.
 Exit codes: 0 changed, 1 failed, 2 wrong usage.`),
 		RunE: t.run(func(ctx context.Context, args []string) error { return runUserPasswd(ctx, t, args, p) }),
 	}
-	cmd.Flags().BoolVar(&p.interactive, "interactive", true, "If true, read password from stdin instead of interactive terminal")
+	cmd.Flags().BoolVar(&p.interactive, "interactive", true, t.text("If true, read password from stdin instead of interactive terminal", "ask for the password on the terminal; with =false, read it from standard input"))
 	p.bindFile(t, cmd)
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }

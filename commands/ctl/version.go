@@ -19,7 +19,7 @@ func newVersionCmd(t *tree) *cobra.Command {
 		RunE: t.run(func(_ context.Context, args []string) error { return runVersion(t, args) }),
 	}
 	if !t.upstream() {
-		cmd.Short = "Prints the version of etcdkit"
+		cmd.Short = t.text("Prints the version of etcdkit", "Print the version of etcdkit")
 		cmd.Long = `Prints the version of etcdkit, the version of etcd whose commands it matches,
 and the version of the API that it uses.
 

@@ -43,12 +43,12 @@ func newWatchCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgKey, app.ArgKey),
 		Use:         "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
-		Short:       "Watches events stream on keys or prefixes",
-		Long:        t.long("", watchHelp),
+		Short:       t.text("Watches events stream on keys or prefixes", "Print each change of keys"),
+		Long:        t.text("", watchHelp),
 		GroupID:     groupKV,
 		RunE:        t.run(func(ctx context.Context, args []string) error { return runWatch(ctx, t, args, opts) }),
 	}
-	opts.bind(cmd.Flags())
+	opts.bind(t.Dialect, cmd.Flags())
 	return t.offer(cmd, output.Fields, output.Protobuf)
 }
 

@@ -35,6 +35,8 @@ func WithDataDir(a *app.App, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&dir, "data-dir", "", "defragment this data directory of a stopped etcd, instead of members")
 	app.Must(cmd.MarkFlagDirname("data-dir"))
 	t.bindTimeout(cmd.Flags())
+	timeout := cmd.Flags().Lookup("timeout")
+	timeout.Usage = "with --data-dir: " + timeout.Usage
 	members, offline := cmd.RunE, t.run(func(ctx context.Context, _ []string) error { return runDefrag(ctx, t, dir) })
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if dir == "" {

@@ -29,12 +29,13 @@ func newMigrateCmd(t *tree) *cobra.Command {
 	var o migrateOptions
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing(),
-		Use:         "migrate", Short: "Migrates schema of etcd data dir files to make them compatible with different etcd version",
+		Use:         "migrate", Short: t.text("Migrates schema of etcd data dir files to make them compatible with different etcd version", "Change the storage version of a data directory"),
 		RunE: t.run(func(ctx context.Context, _ []string) error { return runMigrate(ctx, t, o) }),
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&o.dataDir, "data-dir", "", "Path to the etcd data dir")
-	fs.StringVar(&o.target, "target-version", "", `Target etcd version to migrate contents of data dir. Minimal value 3.5. Format "X.Y" for example 3.6.`)
+	fs.StringVar(&o.dataDir, "data-dir", "", t.text("Path to the etcd data dir", "data directory to migrate"))
+	fs.StringVar(&o.target, "target-version", "", t.text(`Target etcd version to migrate contents of data dir. Minimal value 3.5. Format "X.Y" for example 3.6.`,
+		"version of etcd that the data directory is for, as X.Y, at least 3.5"))
 	t.require(cmd, "data-dir", "target-version")
 	app.Must(cmd.MarkFlagDirname("data-dir"))
 	if t.upstream() { // natively --force is a global flag

@@ -86,9 +86,13 @@ type restoreOptions struct {
 func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource),
-		Use:         "restore <filename> --data-dir {output dir} [options]",
-		Short:       "Restores an etcd member snapshot to an etcd directory",
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).
+			CommonFlags("data-dir plan name initial-cluster identity move-aside").
+			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls plan move-aside owner wal-dir").
+			FlagGroup("What to restore", "to-revision to-time any-quorum older-ok source-wal-dir identity trust").
+			FlagGroup("New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl"),
+		Use:   "restore <filename> --data-dir {output dir} [options]",
+		Short: t.text("Restores an etcd member snapshot to an etcd directory", "Restore a snapshot to a data directory"),
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
 		o.access = AccessFlags(cmd.Flags())
@@ -100,7 +104,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 		}
 		return runRestore(ctx, t, sources, o, args)
 	})
-	o.bind(cmd.Flags())
+	o.bind(t, cmd.Flags())
 	app.Must(cmd.MarkFlagDirname("data-dir"))
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	if t.upstream() {
@@ -133,15 +137,15 @@ func joinBackup(args []string) []string {
 	return args
 }
 
-func (o *restoreOptions) bind(fs *pflag.FlagSet) {
-	fs.StringVar(&o.dataDir, "data-dir", "", "Path to the output data directory")
-	fs.StringVar(&o.walDir, "wal-dir", "", "Path to the WAL directory (use --data-dir if none given)")
-	fs.StringVar(&o.name, "name", defaultName, "Human-readable name for this member")
-	fs.BoolVar(&o.skipHash, "skip-hash-check", false, "Ignore snapshot integrity hash value (required if copied from data directory)")
+func (o *restoreOptions) bind(t *tree, fs *pflag.FlagSet) {
+	fs.StringVar(&o.dataDir, "data-dir", "", t.text("Path to the output data directory", "data directory to create (default NAME.etcd in the current folder)"))
+	fs.StringVar(&o.walDir, "wal-dir", "", t.text("Path to the WAL directory (use --data-dir if none given)", "WAL directory of the new member (default inside --data-dir)"))
+	fs.StringVar(&o.name, "name", defaultName, t.text("Human-readable name for this member", "name of this member"))
+	fs.BoolVar(&o.skipHash, "skip-hash-check", false, t.text("Ignore snapshot integrity hash value (required if copied from data directory)", "do not check the SHA-256; required for a database file copied from a data directory"))
 	fs.Uint64Var(&o.mmapSize, "initial-memory-map-size", backend.InitialMmapSize,
-		"Initial memory map size of the database in bytes. It uses the default value if not defined or defined to 0")
+		t.text("Initial memory map size of the database in bytes. It uses the default value if not defined or defined to 0", "initial size of the database's memory map in bytes; 0 for the default"))
 	fs.BoolVar(&o.compacted, "mark-compacted", false,
-		"Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)")
+		t.text("Mark the latest revision after restore as the point of scheduled compaction (required if --bump-revision > 0, disallowed otherwise)", "mark older revisions as compacted; required if --bump-revision is a number"))
 }
 
 func (o *restoreOptions) bindUpstream(fs *pflag.FlagSet) {

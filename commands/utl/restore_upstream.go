@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
 	"syscall"
 
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -37,10 +36,9 @@ func upstreamRestore(ctx context.Context, t *tree, o restoreOptions, args []stri
 func upstreamRestoreError(err error, opts restore.Options, src *lazyFile) error {
 	const trailer = 32
 	switch {
+	case errors.Is(err, restore.ErrWALDirExists) && opts.WALDir != "":
+		return fmt.Errorf("wal-dir %q exists", opts.WALDir)
 	case errors.Is(err, restore.ErrNotEmpty):
-		if opts.WALDir != "" && strings.Contains(err.Error(), "WAL directory") {
-			return fmt.Errorf("wal-dir %q exists", opts.WALDir)
-		}
 		return fmt.Errorf("data-dir %q not empty or could not be read", opts.DataDir)
 	case src.opened && src.size < trailer:
 		return fmt.Errorf("seek %s: invalid argument", src.path)

@@ -35,7 +35,7 @@ than --timeout.`
 func newStatusCmd(t *tree) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgFile),
-		Use:         "status <filename>", Short: "Gets backend snapshot status of a given file", Long: statusUpstreamHelp,
+		Use:         "status <filename>", Short: t.text("Gets backend snapshot status of a given file", "Check a snapshot file or the database of a data directory"), Long: statusUpstreamHelp,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runStatus(ctx, t, args) }),
 	}
 	return t.native(cmd, statusHelp, "  etcdkit snapshot status backup.db\n  etcdkit snapshot status /var/lib/etcd -o json",

@@ -3,6 +3,8 @@ package cli
 import (
 	"errors"
 	"fmt"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // The kinds of failure that have an exit code of their own in the etcdkit tree
@@ -66,3 +68,18 @@ func KeepKind(err, before error) error {
 type ChildExit struct{ Code int }
 
 func (e *ChildExit) Error() string { return fmt.Sprintf("the command exited with code %d", e.Code) }
+
+// Core returns err without the wrappers that add nothing to its text: its kind, its next step,
+// and a join with no other error.
+func Core(err error) error {
+	err = hint.Without(err)
+	switch wrapper := err.(type) { //nolint:errorlint // only the outermost error
+	case *kindError:
+		return Core(wrapper.error)
+	case interface{ Unwrap() []error }:
+		if joined := wrapper.Unwrap(); len(joined) == 1 {
+			return Core(joined[0])
+		}
+	}
+	return err
+}

@@ -40,3 +40,32 @@ type groupedError struct {
 
 func (e *groupedError) Error() string { return e.text }
 func (e *groupedError) Unwrap() error { return e.all }
+
+// endpointError is the reason why an endpoint does not work.
+type endpointError struct {
+	endpoint string
+	cause    error
+}
+
+func (e *endpointError) Error() string { return e.endpoint + ": " + e.cause.Error() }
+func (e *endpointError) Unwrap() error { return e.cause }
+
+// connectError is the failure to create a client.
+type connectError struct{ cause error }
+
+func (e *connectError) Error() string { return "connect: " + e.cause.Error() }
+func (e *connectError) Unwrap() error { return e.cause }
+
+// Cause returns the error of one endpoint for a place that names this endpoint already.
+func Cause(err error) error {
+	if named, ok := errors.AsType[*endpointError](err); ok {
+		return named.cause
+	}
+	if silent, ok := errors.AsType[*silentError](err); ok {
+		return silent.cause
+	}
+	if failed, ok := errors.AsType[*connectError](err); ok {
+		return failed.cause
+	}
+	return err
+}

@@ -6,7 +6,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"net/http"
 	"net/url"
@@ -157,12 +156,12 @@ func Dial(ctx context.Context, c Config) (*clientv3.Client, error) {
 	}
 	cfg, err := c.Client()
 	if err != nil {
-		return nil, fmt.Errorf("connect: %w", c.explainFiles(err))
+		return nil, &connectError{c.explainFiles(err)}
 	}
 	cfg.Context = ctx
 	client, err := clientv3.New(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("connect: %w", Diagnose(ctx, c, err))
+		return nil, &connectError{Diagnose(ctx, c, err)}
 	}
 	return client, nil
 }

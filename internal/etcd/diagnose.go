@@ -37,11 +37,11 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 	causes := c.probeAll(ctx)
 	for i, cause := range causes {
 		if cause == nil && strings.Contains(err.Error(), http1Answer) {
-			return hint.With(fmt.Errorf("%s: the server speaks HTTP/1.1, not gRPC", c.Endpoints[i]),
+			return hint.With(&endpointError{c.Endpoints[i], errors.New("the server speaks HTTP/1.1, not gRPC")},
 				"use the client port (usually 2379), not the peer port (2380) or the metrics port (2381)")
 		}
 		if _, failed := errors.AsType[*NoConnectionError](err); cause == nil && failed && strings.Contains(err.Error(), ErrConnectionRefused.Error()) {
-			return &UnreachableError{hint.With(fmt.Errorf("%s: %w", c.Endpoints[i], ErrConnectionRefused), "the port is open again, so etcd is probably starting: retry in a few seconds")}
+			return &UnreachableError{hint.With(&endpointError{c.Endpoints[i], ErrConnectionRefused}, "the port is open again, so etcd is probably starting: retry in a few seconds")}
 		}
 		if cause == nil {
 			// This endpoint is reachable, so it is the cluster that does not respond.
@@ -66,7 +66,7 @@ const webAnswer = "unexpected HTTP status code received from server: "
 func (c Config) explainWebServer(err error) error {
 	_, code, _ := strings.Cut(err.Error(), webAnswer)
 	code, _, _ = strings.Cut(code, ";")
-	return hint.With(fmt.Errorf("%s: a web server or a proxy answered, not etcd: HTTP status %s", strings.Join(Shown(c.Endpoints), ", "), code),
+	return hint.With(&endpointError{strings.Join(Shown(c.Endpoints), ", "), fmt.Errorf("a web server or a proxy answered, not etcd: HTTP status %s", code)},
 		"check --endpoints: etcd usually listens on port 2379")
 }
 

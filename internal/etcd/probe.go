@@ -31,7 +31,7 @@ func (c Config) probeAll(ctx context.Context) []error {
 	for i, ep := range c.Endpoints {
 		g.Go(func() error {
 			if err := c.probe(ctx, ep); err != nil {
-				causes[i] = fmt.Errorf("%s: %w", ep, err)
+				causes[i] = &endpointError{ep, err}
 			}
 			return nil
 		})

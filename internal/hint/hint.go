@@ -61,3 +61,11 @@ func Of(err error) string {
 	}
 	return ""
 }
+
+// Without returns the error to which With has added the next step, or else err.
+func Without(err error) error {
+	if h, ok := err.(*hinted); ok { //nolint:errorlint // only the outermost error
+		return Without(h.error)
+	}
+	return err
+}

@@ -4,6 +4,7 @@
 package extract
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,7 +183,7 @@ func (x *extraction) extract(item *objects.Item, needed bool) error {
 	}
 	o, err := x.decoder.Decode("", item.Value)
 	if err != nil {
-		x.report.problem(item.Key, strings.TrimPrefix(err.Error(), "decode : "))
+		x.report.problem(item.Key, cmp.Or(errors.Unwrap(err), err).Error())
 		return nil
 	}
 	if !needed && !x.Labels.Matches(o.Meta().Labels) {

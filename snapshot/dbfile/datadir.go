@@ -197,7 +197,7 @@ func (d *DataDir) checkMember(ctx context.Context) error {
 // withoutLog adds a hint to err, which says why the log cannot be used.
 func (d *DataDir) withoutLog(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%s: %w: %w", d.Path, ErrNoLog, err)
+		err = &FileError{d.Path, fmt.Errorf("%w: %w", ErrNoLog, err)}
 	}
 	return hint.With(err, "set the WAL directory with --source-wal-dir, or use the data directory of another member; "+
 		"to restore only the database, without the newer writes in the log:%s", hint.Command("etcdkit", "snapshot", "restore", d.File.Path, "--skip-hash-check"))

@@ -82,7 +82,7 @@ func checkBeforeWriting(ctx context.Context, dataDir string, wait time.Duration)
 	}
 	for _, d := range report.Damage {
 		if d.Page > 1 { // the next write repairs a damaged meta page
-			return fmt.Errorf("%s: %w", f.Path, &DamageError{First: d, Count: report.DamageCount})
+			return &FileError{f.Path, &DamageError{First: d, Count: report.DamageCount}}
 		}
 	}
 	return nil

@@ -102,7 +102,7 @@ func openHandle(path string) (*File, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() { // opening a pipe could block forever
-		return nil, fmt.Errorf("%s: %w: it is not a regular file", f.Path, mvccdb.ErrNotDatabase)
+		return nil, &FileError{f.Path, fmt.Errorf("%w: it is not a regular file", mvccdb.ErrNotDatabase)}
 	}
 	f.Handle, err = regular.Open(f.Path)
 	return f, err
@@ -115,7 +115,7 @@ func (f *File) read() error {
 	}
 	f.Size = info.Size()
 	if f.DB, err = mvccdb.Open(f.Handle, f.Size); err != nil {
-		return fmt.Errorf("%s: %w", f.Path, err)
+		return &FileError{f.Path, err}
 	}
 	return nil
 }
@@ -157,9 +157,18 @@ func WaitLock(ctx context.Context, f *os.File, wait time.Duration) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-late:
-			return hint.With(fmt.Errorf("%s: %w by a running etcd", f.Name(), ErrLocked),
+			return hint.With(&FileError{f.Name(), fmt.Errorf("%w by a running etcd", ErrLocked)},
 				"stop etcd, or use a snapshot of it; --timeout sets how long to wait")
 		case <-tick.C:
 		}
 	}
 }
+
+// FileError is an error that names the file or the data directory that it is about.
+type FileError struct {
+	Path string
+	Err  error
+}
+
+func (e *FileError) Error() string { return e.Path + ": " + e.Err.Error() }
+func (e *FileError) Unwrap() error { return e.Err }

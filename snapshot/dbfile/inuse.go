@@ -55,7 +55,7 @@ func (f *File) copyInUse(ctx context.Context, temp string, wait time.Duration) e
 			return err
 		}
 		if errors.Is(context.Cause(ctx), ErrLocked) {
-			return hint.With(fmt.Errorf("%s: %w by a running etcd, which writes faster than the file can be copied", f.Path, ErrLocked),
+			return hint.With(&FileError{f.Path, fmt.Errorf("%w by a running etcd, which writes faster than the file can be copied", ErrLocked)},
 				"read the live cluster or a snapshot of it instead; --timeout sets how long to try")
 		}
 		if ctx.Err() != nil {
@@ -77,7 +77,7 @@ func (f *File) copyOnce(ctx context.Context, temp string) (_ *scratch.File, err 
 	}
 	db, err := mvccdb.Open(f.Handle, info.Size())
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Path, err)
+		return nil, &FileError{f.Path, err}
 	}
 	file, err := scratch.NewFile(temp, "etcdkit-copy-")
 	if err != nil {

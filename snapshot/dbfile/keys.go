@@ -61,14 +61,14 @@ func (f *File) keysByRevision(ctx context.Context, opts KeysOptions, fn func(Key
 	l := &keyListing{opts: opts, keys: mvccdb.NewKeys(), last: compacted}
 	scan := mvccdb.Options{Buckets: []string{mvccdb.KeyBucket}, Damage: f.beyondMeta, Progress: opts.Progress}
 	if err := mvccdb.Scan(ctx, f.DB, scan, l.note, l.learn); err != nil {
-		return fmt.Errorf("%s: %w", f.Path, err)
+		return &FileError{f.Path, err}
 	}
 	if opts.Revision > l.last {
 		return fmt.Errorf("revision %d: %w: the last revision of the file is %d", opts.Revision, mvccdb.ErrFutureRevision, l.last)
 	}
 	l.next = 0
 	if err := mvccdb.Scan(ctx, f.DB, scan, l.collect, func(all []ordinalKey) error { return l.emit(all, fn) }); err != nil {
-		return fmt.Errorf("%s: %w", f.Path, err)
+		return &FileError{f.Path, err}
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (f *File) checkRevision(ctx context.Context, rev int64) (compacted int64, e
 	}
 	state, err := f.State(ctx)
 	if err != nil {
-		return 0, fmt.Errorf("%s: %w", f.Path, err)
+		return 0, &FileError{f.Path, err}
 	}
 	compacted = state.CompactRevision()
 	if rev < 0 || rev < compacted {

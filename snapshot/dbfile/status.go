@@ -35,7 +35,7 @@ type FileStatus struct {
 func Status(ctx context.Context, f *File, progress func(done, total int64)) (*FileStatus, error) {
 	report, err := f.Check(ctx, mvccdb.CheckOptions{Progress: progress})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Path, err)
+		return nil, &FileError{f.Path, err}
 	}
 	s := &FileStatus{Report: report, Path: f.Path}
 	s.Integrity, s.Reason = s.judge()

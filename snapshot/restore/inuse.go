@@ -13,6 +13,9 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
+// ErrWALDirExists is the ErrNotEmpty of a WAL directory outside the data directory.
+var ErrWALDirExists = fmt.Errorf("%w: the WAL directory", ErrNotEmpty)
+
 // refuseInUse returns ErrInUse if a running etcd uses the data directory.
 func refuseInUse(dir string) error {
 	f, err := regular.Open(filepath.Join(dir, dbfile.MemberDir, "snap", "db"))
@@ -37,7 +40,7 @@ func mayMoveLog(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("%w: the WAL directory %s: %w", ErrNotEmpty, dir, err)
+		return fmt.Errorf("%w %s: %w", ErrWALDirExists, dir, err)
 	}
 	segments, err := regular.WithEnding(dir, ".wal")
 	if err != nil {

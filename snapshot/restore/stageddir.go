@@ -207,9 +207,9 @@ func (t *stagedDir) checkEmpty(moveAside bool) error {
 	}
 	if _, err := os.Stat(t.wal); err == nil {
 		if err := mayMoveLog(t.wal); errors.Is(err, ErrInUse) {
-			return fmt.Errorf("%w: the WAL directory exists: %w", ErrNotEmpty, err)
+			return fmt.Errorf("%w exists: %w", ErrWALDirExists, err)
 		}
-		return hint.With(fmt.Errorf("%w: the WAL directory %s exists", ErrNotEmpty, t.wal), "add --move-aside to keep it under another name")
+		return hint.With(fmt.Errorf("%w %s exists", ErrWALDirExists, t.wal), "add --move-aside to keep it under another name")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ type ageFlags struct {
 func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 	f := ageFlags{limit: flagvalue.Duration(26 * time.Hour)}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository).Lists(),
 		Use:         "age [REPO]",
 		Short:       "Check that backups and their verifications are recent enough",
 		Long: `Shows the age of the newest good backup of REPO, and of the newest backup whose

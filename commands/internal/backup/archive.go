@@ -41,9 +41,13 @@ type archiveFlags struct {
 func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 	f := &archiveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
-		Use:         "archive [REPO]",
-		Short:       "Store every change of the cluster, until stopped",
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository).PrintsNoResult().
+			CommonFlags("once interval base-every encrypt-to metrics-file").
+			FlagGroup("What to store, and when", "cluster once interval max-size base-every compress").
+			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until").
+			FlagGroup("If the repository fails", "spool spool-size"),
+		Use:   "archive [REPO]",
+		Short: "Store every change of the cluster, until stopped",
 		Long: `Archives a cluster in REPO: a folder ending in /, s3://BUCKET/PREFIX/, or @NAME
 of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and

@@ -22,9 +22,10 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 	var from, to sources.RepoFlags
 	var opts snapshot.CopyOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore),
-		Use:         "copy FROM TO [NAME...]",
-		Short:       "Copy backups from one repository to another",
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository, app.ArgRepository, app.ArgBackup, app.ArgMore).
+			CommonFlags("cluster-id to-s3-endpoint to-s3-profile"),
+		Use:   "copy FROM TO [NAME...]",
+		Short: "Copy backups from one repository to another",
 		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
 folder, s3://BUCKET/PREFIX/ or @NAME; latest names the newest backup. Backups
 that TO already has are skipped. Between buckets of one account, the S3 service

@@ -24,7 +24,7 @@ func newSnapshotDeleteCmd(a *app.App) *cobra.Command {
 	var f sources.RepoFlags
 	opts := retention.DeleteOptions{Now: a.Now}
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore),
+		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore).OnlyInRepositories(),
 		Use:         "delete [REPO] ID...",
 		Short:       "Delete single backups by their IDs",
 		Long: `Deletes backups of REPO, after confirmation or with --yes. ID is the ID that

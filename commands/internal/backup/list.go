@@ -25,7 +25,7 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 	var f sources.RepoFlags
 	var cluster string
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgRepository),
+		Annotations: app.ChangesNothing().Takes(app.ArgRepository).Lists().NamesIn("name"),
 		Use:         "list [REPO]",
 		Short:       "List the backups in a repository",
 		Long: `Lists the backups of REPO (a folder, s3://BUCKET/PREFIX/ or @NAME), oldest

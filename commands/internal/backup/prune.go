@@ -27,9 +27,13 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 	opts := retention.PruneOptions{Now: a.Now}
 	var stale flagvalue.Duration
 	cmd := &cobra.Command{
-		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository),
-		Use:         "prune [REPO]",
-		Short:       "Delete the backups that no --keep-* rule keeps",
+		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgRepository).
+			CommonFlags("dry-run keep-last keep-within keep-daily keep-weekly").
+			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Which backups to check", "cluster-id lineage trust").
+			FlagGroup("Signed logs", "sign-with sign-password-file"),
+		Use:   "prune [REPO]",
+		Short: "Delete the backups that no --keep-* rule keeps",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason
 for each backup. The rules count only good backups, and the newest good backup
 is always kept. Locked and unreadable backups are kept, too. Only the newest

@@ -64,10 +64,16 @@ TARGET is a file that must not be replaced, or pruning was not confirmed.`
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgTarget),
-		Use:         "save [TARGET]",
-		Short:       "Save a snapshot to a file, a folder, S3 or a pipe",
-		Long:        saveHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
+			CommonFlags("compress encrypt-to keep-last keep-daily require-quorum keep-hourly metrics-file").
+			FlagGroup("What to save", "cluster require-quorum no-create skip-unchanged compress label overwrite").
+			FlagGroup("Which backups to keep", "keep "+sources.KeepFlagNames).
+			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
+			FlagGroup("Monitoring", "metrics-file ping-url").
+			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
+		Use:   "save [TARGET]",
+		Short: "Save a snapshot to a file, a folder, S3 or a pipe",
+		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
 			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
 			"  etcdkit snapshot save - | ssh vault 'cat > etcd.db'",

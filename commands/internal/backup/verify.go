@@ -61,10 +61,11 @@ SHA-256 nor a manifest, or requires another identity.`
 func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	f := &verifyFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup),
-		Use:         "verify [REPO|FILE] [NAME]",
-		Short:       "Verify that a backup can be restored",
-		Long:        verifyHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgBackupPath, app.ArgBackup).Lists().
+			CommonFlags("drill latest all identity level"),
+		Use:   "verify [REPO|FILE] [NAME]",
+		Short: "Verify that a backup can be restored",
+		Long:  verifyHelp,
 		Example: "  etcdkit snapshot verify s3://backups/prod/ --identity key.txt\n" +
 			"  etcdkit snapshot verify @main --drill --scratch /var/tmp\n  etcdkit snapshot verify backup.db",
 		Args: app.Named(cobra.MaximumNArgs(2)),

@@ -45,12 +45,13 @@ func NewAlarmRecoverCmd(a *app.App) *cobra.Command {
 	)
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).FlagTakes("data-dir", app.ArgMemberFolder),
-		Use:         "recover",
-		Short:       "Free space and disarm the NOSPACE alarm",
-		Long:        alarmRecoverHelp,
-		Example:     "  etcdkit alarm recover --dry-run\n  etcdkit alarm recover --keep 0",
-		Args:        cobra.NoArgs,
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).FlagTakes("data-dir", app.ArgMemberFolder).
+			CommonFlags("dry-run keep pause data-dir"),
+		Use:     "recover",
+		Short:   "Free space and disarm the NOSPACE alarm",
+		Long:    alarmRecoverHelp,
+		Example: "  etcdkit alarm recover --dry-run\n  etcdkit alarm recover --keep 0",
+		Args:    cobra.NoArgs,
 		RunE: a.Run(func(ctx context.Context, _ []string) error {
 			free, err := freeSpace(diskFree, dataDirs)
 			if err != nil {

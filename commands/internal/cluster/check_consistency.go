@@ -23,7 +23,7 @@ import (
 func NewCheckConsistencyCmd(a *app.App) *cobra.Command {
 	var opts content.ConsistencyOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Lists(),
 		Use:         "consistency",
 		Short:       "Compare the data of all members, and list the keys that differ",
 		Long: `Compares the hashes of the members' data at one revision and one compact

@@ -28,9 +28,13 @@ type defragOptions struct {
 func NewDefragAllCmd(a *app.App) *cobra.Command {
 	var opts defragOptions
 	cmd := &cobra.Command{
-		Annotations: app.Changes(0, app.Guarded).FlagTakes("data-dir", app.ArgMemberFolder),
-		Use:         "defrag-all",
-		Short:       "Free unused space, one member at a time, the leader last",
+		Annotations: app.Changes(0, app.Guarded).FlagTakes("data-dir", app.ArgMemberFolder).
+			CommonFlags("dry-run all members compact min-fragmentation").
+			FlagGroup("Which members", "all members skip-leader min-fragmentation min-free min-quota-used").
+			FlagGroup("What to do", "dry-run compact keep continue-on-error pause gate-timeout stall-timeout").
+			FlagGroup("Free disk space", "data-dir disk-free"),
+		Use:   "defrag-all",
+		Short: "Free unused space, one member at a time, the leader last",
 		Long: `Defragments the members that have enough unused space, one at a time. The plan
 shows how much space each member will free, how long it will be blocked (an
 estimate), and whether the copy fits on its disk. Followers come first; then

@@ -67,9 +67,13 @@ func (o *healthOptions) checkLimits() error {
 func NewHealthCmd(a *app.App) *cobra.Command {
 	var opts healthOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
-		Use:         "health",
-		Short:       "Check the cluster: a verdict, its problems and the next steps",
+		Annotations: app.ChangesNothing().Lists().
+			CommonFlags("endpoints watch strict hash upgrade-to output").
+			FlagGroup("What to check", "only-endpoints hash require strict watch").
+			FlagGroup("Before an upgrade", "upgrade-to snapshot repository trust").
+			FlagGroup("Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"),
+		Use:   "health",
+		Short: "Check the cluster: a verdict, its problems and the next steps",
 		Long: `Checks all members of the cluster. It prints each problem with its evidence and
 the next step, and one verdict at the end. One reachable endpoint is enough to find all
 members. The checks cover reachability, leader, quorum, read latency, raft lag,
@@ -182,7 +186,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 
 // isShown reports whether the report of an unhealthy cluster contains everything that err says.
 func isShown(report health.Report, err error) bool {
-	return report.Verdict == health.Unhealthy && err != nil && err.Error() == report.Err(false).Error()
+	return report.Verdict == health.Unhealthy && errors.Is(errors.Unwrap(cli.Core(err)), health.ErrUnhealthy)
 }
 
 // membersOf returns what the next check needs to find the members again. It has no metrics, because

@@ -28,7 +28,7 @@ func NewCmd(a *app.App) *cobra.Command {
 
 func newConfigViewCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Lists(),
 		Use:         "view",
 		Short:       "Show what is set, and where",
 		Long: `Shows each setting that comes from a flag, an environment variable or the
@@ -199,7 +199,7 @@ repositories:
 
 func newConfigExampleCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().PrintsText(),
 		Use:         "example",
 		Short:       "Print an example configuration file",
 		Long:        "Prints a commented example of a configuration file.\n\nExit codes: 0 printed.",

@@ -20,7 +20,7 @@ import (
 
 func newConfigContextsCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ManagesContexts(),
+		Annotations: app.ManagesContexts().Lists().NamesIn("name"),
 		Use:         "get-contexts",
 		Aliases:     []string{"contexts"},
 		Short:       "List the contexts of the configuration file",

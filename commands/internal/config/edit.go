@@ -49,10 +49,11 @@ type setContextOptions struct {
 func newConfigSetContextCmd(a *app.App) *cobra.Command {
 	var o setContextOptions
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgContext).FlagTakes(config.RepositorySetting, app.ArgRepositoryName),
-		Use:         "set-context [NAME]",
-		Short:       "Add a context, or change its settings",
-		Long:        setContextHelp + editExitCodes,
+		Annotations: app.AddsContexts().Takes(app.ArgContext).FlagTakes(config.RepositorySetting, app.ArgRepositoryName).
+			CommonFlags("endpoints cacert cert key use repository"),
+		Use:   "set-context [NAME]",
+		Short: "Add a context, or change its settings",
+		Long:  setContextHelp + editExitCodes,
 		Example: "  etcdkit config set-context prod --endpoints https://10.0.0.1:2379 \\\n      --cacert ca.crt --cert client.crt --key client.key\n" +
 			"  etcdkit config set-context lab --endpoints 127.0.0.1:2379 --use\n" +
 			"  etcdkit config set-context node --discover kubeadm\n" +

@@ -37,10 +37,13 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	var f sources.RepoFlags
 	var unset []string
 	cmd := &cobra.Command{
-		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings),
-		Use:         "set-repository NAME [URL]",
-		Short:       "Add a repository for backups, or change its settings",
-		Long:        setRepositoryHelp + editExitCodes,
+		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings).
+			CommonFlags("keep-last keep-daily compress encrypt-to unset").
+			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
+		Use:   "set-repository NAME [URL]",
+		Short: "Add a repository for backups, or change its settings",
+		Long:  setRepositoryHelp + editExitCodes,
 		Example: "  etcdkit config set-repository main /var/backups/etcd/ --keep-daily 14\n" +
 			"  etcdkit config set-repository offsite s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com --encrypt-to age1...",
 		Args: app.Named(cobra.RangeArgs(1, 2)),
@@ -174,7 +177,7 @@ cannot be removed while a context uses it.` + editExitCodes,
 
 func newConfigRepositoriesCmd(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Annotations: app.ManagesContexts(),
+		Annotations: app.ManagesContexts().Lists().NamesIn("name"),
 		Use:         "get-repositories",
 		Aliases:     []string{"repositories"},
 		Short:       "List the repositories of the configuration file",

@@ -35,7 +35,7 @@ func newDBDuCmd(a *app.App) *cobra.Command {
 	var o usage.Options
 	var limit int
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("prefix", app.ArgSourceKey),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("prefix", app.ArgSourceKey).Lists(),
 		Use:         "du [SOURCE]", Short: "Show the space that keys use, by prefix, resource and namespace", Long: dbDuHelp,
 		Example: "  etcdkit db du\n  etcdkit db du backup.db\n  etcdkit db du /var/lib/etcd --prefix /registry/events/ --depth 3 --top 20",
 		Args:    app.Named(cobra.MaximumNArgs(1)),

@@ -41,7 +41,7 @@ func newDBHistoryCmd(a *app.App) *cobra.Command {
 	var filter archive.Filter
 	var prefix bool
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgSourceKey).Lists(),
 		Use:         "history SOURCE KEY", Short: "Show when a key was written and deleted", Long: dbHistoryHelp,
 		Example: "  etcdkit db history s3://backups/prod/ /config/app\n  etcdkit db history s3://backups/prod/ /config/ --prefix --deleted\n" +
 			"  etcdkit db history live /config/app -o json",

@@ -41,7 +41,7 @@ func newDBKeysCmd(a *app.App) *cobra.Command {
 	d := &sources.Database{App: a}
 	var o dbKeysOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("prefix", app.ArgSourceKey),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("prefix", app.ArgSourceKey).Lists(),
 		Use:         "keys SOURCE", Short: "List the live keys", Long: dbKeysHelp,
 		Example: "  etcdkit db keys backup.db --prefix /registry/secrets/\n  etcdkit db keys backup.db --rev 1000 -o json",
 		Args:    cobra.ExactArgs(1),

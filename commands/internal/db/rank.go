@@ -34,7 +34,7 @@ func newDBRankCmd(a *app.App) *cobra.Command {
 	d := &sources.Database{App: a}
 	var walDirs []string
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgMore),
+		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgMore).Lists(),
 		Use:         "rank DIR...", Aliases: []string{"compare"}, Short: "Find the best data directory to recover a cluster from", Long: dbRankHelp,
 		Example: "  etcdkit db rank /mnt/m1/etcd /mnt/m2/etcd /mnt/m3/etcd",
 		Args:    app.Named(cobra.MinimumNArgs(1)),

@@ -42,9 +42,10 @@ func NewCmd(a *app.App) *cobra.Command {
 func newDiskCheckCmd(a *app.App) *cobra.Command {
 	var f diskFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFolder).FlagTakes("require", app.ArgDiskLimits),
-		Use:         "check [DIR]",
-		Short:       "Check whether a disk is fast enough for etcd",
+		Annotations: app.ChangesNothing().Takes(app.ArgFolder).FlagTakes("require", app.ArgDiskLimits).
+			CommonFlags("duration require gentle report compare"),
+		Use:   "check [DIR]",
+		Short: "Check whether a disk is fast enough for etcd",
 		Long: `Measures how long the disk that holds DIR takes to sync small writes, and judges
 whether that is fast enough for etcd. Each round writes 22 MiB to a new file in
 records of 2300 bytes, and syncs after each record. The result also names the

@@ -36,9 +36,10 @@ value is encrypted or damaged, or the SOURCE is unreadable.`
 func newKubeDescribeCmd(a *app.App) *cobra.Command {
 	o := kubeGetOptions{describe: true}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
-		Use:         "describe RESOURCE [NAME...] | RESOURCE/NAME... | KEY...",
-		Short:       "Show objects in detail, with their Events", Long: kubeDescribeHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
+			CommonFlags("namespace all-namespaces selector from rev"),
+		Use:   "describe RESOURCE [NAME...] | RESOURCE/NAME... | KEY...",
+		Short: "Show objects in detail, with their Events", Long: kubeDescribeHelp,
 		Example: "  etcdkit kube describe deployment web -n shop\n  etcdkit kube describe pods -n shop -l app=web --from backup.db",
 		Args:    app.Named(cobra.MinimumNArgs(1)),
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return o.run(ctx, a, args) }),

@@ -53,7 +53,7 @@ func newKubeDuCmd(a *app.App) *cobra.Command {
 	d := &sources.Database{App: a}
 	var f kubeDuFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Lists(),
 		Use:         "du", Short: "Show what fills the database, by resource, namespace, manager or object", Long: kubeDuHelp,
 		Example: "  etcdkit kube du\n  etcdkit kube du --by manager --from @main\n  etcdkit kube du --by object --top 50 --from backup.db --quota 8GiB",
 		Args:    cobra.NoArgs,

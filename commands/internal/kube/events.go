@@ -30,8 +30,9 @@ type kubeEventsOptions struct {
 func newKubeEventsCmd(a *app.App) *cobra.Command {
 	var o kubeEventsOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().FlagTakes("namespace", app.ArgNamespaces).FlagTakes("for", app.ArgOneObject),
-		Use:         "events", Short: "Show Events, oldest first", Long: kubeEventsHelp,
+		Annotations: app.ChangesNothing().FlagTakes("namespace", app.ArgNamespaces).FlagTakes("for", app.ArgOneObject).
+			CommonFlags("namespace all-namespaces for types watch from"),
+		Use: "events", Short: "Show Events, oldest first", Long: kubeEventsHelp,
 		Example: "  etcdkit kube events -A --types Warning\n  etcdkit kube events -n shop --for deployment/web",
 		Args:    cobra.NoArgs,
 		RunE:    a.Run(func(ctx context.Context, _ []string) error { return o.runEvents(ctx, a) }),

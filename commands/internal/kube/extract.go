@@ -53,8 +53,9 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 	var f extractFlags
 	var cmd *cobra.Command
 	cmd = &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
-		Use:         "extract DIR [RESOURCE [NAME...] | RESOURCE/NAME...]", Short: "Write objects to files, ready to be applied", Long: kubeExtractHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgFolder, app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
+			CommonFlags("namespace from rev clean include-secrets"),
+		Use: "extract DIR [RESOURCE [NAME...] | RESOURCE/NAME...]", Short: "Write objects to files, ready to be applied", Long: kubeExtractHelp,
 		Example: "  etcdkit kube extract team-a --from backup.db -n team-a --clean\n" +
 			"  etcdkit kube extract web --rev 5000 -n shop --clean deployments/web configmaps\n" +
 			"  etcdkit kube extract shop --from @main -n shop --clean all",

@@ -63,8 +63,12 @@ type kubeGetOptions struct {
 func newKubeGetCmd(a *app.App) *cobra.Command {
 	var o kubeGetOptions
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces),
-		Use:         "get RESOURCE [NAME...] | RESOURCE/NAME... | KEY...", Short: "Show objects as a table, YAML or JSON", Long: kubeGetHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgObject, app.ArgMore).FlagTakes("namespace", app.ArgNamespaces).
+			CommonFlags("namespace all-namespaces selector watch from rev output").
+			FlagGroup("Which objects", "namespace all-namespaces selector field-selector ignore-not-found from rev consistency etcd-prefix encryption-config").
+			FlagGroup("Watching", "watch watch-only output-watch-events").
+			FlagGroup("What to print", "sort-by no-headers show-labels label-columns show-kind show-managed-fields show-secrets"),
+		Use: "get RESOURCE [NAME...] | RESOURCE/NAME... | KEY...", Short: "Show objects as a table, YAML or JSON", Long: kubeGetHelp,
 		Example: "  etcdkit kube get pods -A\n  etcdkit kube get deployments,services -n shop -l app=web --from backup.db\n" +
 			"  etcdkit kube get configmap/settings -o yaml --rev 1200\n" +
 			"  etcdkit kube get pods -n shop,payments --sort-by size --no-headers\n" +

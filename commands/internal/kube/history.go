@@ -48,8 +48,9 @@ type historyFlags struct {
 func newKubeHistoryCmd(a *app.App) *cobra.Command {
 	var o historyFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgOneObject, app.ArgMore),
-		Use:         "history RESOURCE NAME | RESOURCE/NAME | KEY", Short: "Show what changed in an object, when, and by whom", Long: kubeHistoryHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgOneObject, app.ArgMore).Lists().
+			CommonFlags("namespace diff from rev limit"),
+		Use: "history RESOURCE NAME | RESOURCE/NAME | KEY", Short: "Show what changed in an object, when, and by whom", Long: kubeHistoryHelp,
 		Example: "  etcdkit kube history deployment web -n payments\n  etcdkit kube history configmap/app --from @main --diff",
 		Args:    app.Named(cobra.RangeArgs(1, 2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {

@@ -42,7 +42,7 @@ type writersFlags struct {
 func newKubeWritersCmd(a *app.App) *cobra.Command {
 	var f writersFlags
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing(),
+		Annotations: app.ChangesNothing().Lists(),
 		Use:         "writers", Short: "Show what is written now, by resource, namespace, manager and object", Long: kubeWritersHelp,
 		Example: "  etcdkit kube writers\n  etcdkit kube writers --for 5s --watch\n  etcdkit kube writers --for 5m --top 50 -o json",
 		Args:    cobra.NoArgs,

@@ -78,8 +78,9 @@ SOURCE is damaged; 4 the SOURCE is unreadable. The exit code of COMMAND is used.
 func NewCmd(a *app.App) *cobra.Command {
 	opts := playgroundOptions{Database: sources.Database{App: a}}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgFile, app.ArgMore).FlagTakes("members", app.ArgMemberCount),
-		Use:         "playground [-- COMMAND [ARG...]]", Short: "Run a throwaway etcd cluster on this machine", Long: playgroundHelp,
+		Annotations: app.ChangesNothing().Takes(app.ArgFile, app.ArgMore).FlagTakes("members", app.ArgMemberCount).PrintsNoResult().
+			CommonFlags("members kubernetes from port quota"),
+		Use: "playground [-- COMMAND [ARG...]]", Short: "Run a throwaway etcd cluster on this machine", Long: playgroundHelp,
 		Example: "  etcdkit playground --members 3\n  etcdkit playground --kubernetes -- etcdkit kube get pods -A\n  etcdkit playground --from backup.db --port 2379",
 		Args:    argsAfterDash,
 		RunE:    a.Run(func(ctx context.Context, args []string) error { return opts.run(ctx, args) }),

@@ -43,9 +43,10 @@ func NewCmd(a *app.App) *cobra.Command {
 func newSecretsScanCmd(a *app.App) *cobra.Command {
 	f := &secretsFlags{}
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("encryption-config", app.ArgFile),
-		Use:         "scan [SOURCE]",
-		Short:       "Find Kubernetes Secrets that etcd stores in clear text",
+		Annotations: app.ChangesNothing().Takes(app.ArgSource).FlagTakes("encryption-config", app.ArgFile).Lists().ReadsStoredBytes().
+			CommonFlags("encryption-config decrypt-check fail-on"),
+		Use:   "scan [SOURCE]",
+		Short: "Find Kubernetes Secrets that etcd stores in clear text",
 		Long: `Reads the bytes that etcd has stored and reports which Secrets are in clear
 text, and which provider and key encrypt the others. It prints names, never
 values, and changes nothing. SOURCE is a snapshot, a database file, a data

@@ -105,7 +105,7 @@ func EndOfLogIn(source string) string {
 
 // warnLaterChanges says that a command reads the latest backup, although the log is newer.
 func (f *Flags) warnLaterChanges(a *app.App, source string, backup, end int64) {
-	if f.cmd.Name() == "scan" { // it reads stored bytes, and accepts no moment
+	if !app.AcceptsMoments(f.cmd) {
 		a.Note("scanning the latest backup (revision %d); the log, which continues to revision %d, is not scanned", backup, end)
 		return
 	}

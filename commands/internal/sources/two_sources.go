@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
 // HelpOfTwo explains A and B to the user.
@@ -132,7 +133,10 @@ func (d *Differences) Verdict(a *app.App, noun, ignored string) error {
 
 // withName puts the name of a source before an error that does not begin with it.
 func withName(name string, err error) error {
-	if strings.HasPrefix(strings.TrimPrefix(err.Error(), "stat "), name+": ") {
+	if failed, ok := cli.Core(err).(*fs.PathError); ok && failed.Op == "stat" && failed.Path == name { //nolint:errorlint // only the outermost error
+		return err
+	}
+	if about, ok := cli.Core(err).(*dbfile.FileError); ok && about.Path == name { //nolint:errorlint // only the outermost error
 		return err
 	}
 	return fmt.Errorf("%s: %w", name, err)
