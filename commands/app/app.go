@@ -169,9 +169,15 @@ func (a *App) explain(ctx context.Context, cmd *cobra.Command, err error) error 
 }
 
 // NameDefault adds the default endpoint to the error of a cluster that did not answer, if
-// the user gave no endpoint.
+// the user gave no endpoint. If the certificates of this node may help, that is the first step.
 func (a *App) NameDefault(err error) error {
-	if tried := a.DefaultEndpoint(); err != nil && tried != "" {
+	if err == nil {
+		return nil
+	}
+	if next := a.Global.ReachNext(); next != "" {
+		err = hint.Replace(err, "%s", strings.TrimSpace(next+"\n"+hint.Of(err)))
+	}
+	if tried := a.DefaultEndpoint(); tried != "" {
 		err = fmt.Errorf("%w (no endpoint given; tried %s)", err, tried)
 		if next := a.UnselectedContexts(); next != "" {
 			return hint.Append(err, next)

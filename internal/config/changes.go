@@ -38,7 +38,10 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 			return nil, err
 		}
 	}
-	if (isNew || typed("discover")) && !changes.namesCluster() && changes.first("cacert")+changes.first("cert")+changes.first("key") == "" {
+	needsCluster := (isNew || typed("discover")) && !changes.namesCluster()
+	needsCertificates := typed("discover") && f.Discover != discoverAuto && typed("endpoints")
+	hasCertificates := cmp.Or(changes.first("cacert"), changes.first("cert"), changes.first("key")) != ""
+	if (needsCluster || needsCertificates) && !hasCertificates {
 		if err := f.addDiscovered(changes); err != nil {
 			return nil, err
 		}
@@ -54,7 +57,7 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 	return changes, err
 }
 
-// addDiscovered adds the connection to the etcd of this node.
+// addDiscovered adds the certificates of this node, and its endpoints unless others are set.
 func (f *Flags) addDiscovered(changes Context) error {
 	name := f.Discover
 	switch name {
@@ -64,10 +67,14 @@ func (f *Flags) addDiscovered(changes Context) error {
 		name = ""
 	}
 	c, err := distro.Discover(f.root(), name)
-	if err != nil {
+	switch {
+	case err != nil && changes.namesCluster():
+		return hint.With(err, "set --cacert, --cert and --key, or run the command with sudo on a node of the cluster")
+	case err != nil:
 		return hint.With(fmt.Errorf("no endpoints given: %w", err), "add --endpoints HOST:PORT, or run the command with sudo on a node of the cluster")
+	case !changes.namesCluster():
+		changes["endpoints"] = FileSetting{Values: c.Endpoints, List: true}
 	}
-	changes["endpoints"] = FileSetting{Values: c.Endpoints, List: true}
 	for name, path := range map[string]string{"cacert": c.TLS.CACert, "cert": c.TLS.Cert, "key": c.TLS.Key} {
 		if path != "" {
 			changes[name] = FileSetting{Values: []string{path}}

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -327,11 +326,7 @@ func TestSRVDiscoveryOfNoDomainNamesIt(t *testing.T) {
 	}
 }
 
-func TestDiscoveryIsAllOrNothing(t *testing.T) {
-	node := fstest.MapFS{}
-	for _, file := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
-		node["etc/kubernetes/pki/etcd/"+file] = &fstest.MapFile{}
-	}
+func TestDiscoveryMixesOnlyOnRequest(t *testing.T) {
 	const pki = "/etc/kubernetes/pki/etcd/"
 	for name, tc := range map[string]struct {
 		args     []string
@@ -340,16 +335,19 @@ func TestDiscoveryIsAllOrNothing(t *testing.T) {
 		cert     string
 		note     string
 	}{
-		"nothing is given":            {nil, nil, "https://127.0.0.1:2379", pki + "healthcheck-client.crt", "found kubeadm on this node"},
-		"a layout is asked for":       {[]string{"--discover", "kubeadm"}, nil, "https://127.0.0.1:2379", pki + "healthcheck-client.crt", "found kubeadm"},
-		"an endpoint is given":        {[]string{"--endpoints", "a:1"}, nil, "a:1", "", ""},
-		"a variable names one":        {nil, []string{"ETCDCTL_ENDPOINTS=a:1"}, "a:1", "", ""},
-		"a certificate is given":      {[]string{"--cacert", "x"}, nil, "127.0.0.1:2379", "", ""},
-		"it is turned off":            {[]string{"--discover", "none"}, nil, "127.0.0.1:2379", "", ""},
-		"it is turned off by default": {nil, []string{"ETCDKIT_DISCOVER=none"}, "127.0.0.1:2379", "", ""},
+		"nothing is given":                 {nil, nil, "https://127.0.0.1:2379", pki + "healthcheck-client.crt", "found kubeadm on this node"},
+		"a layout is asked for":            {[]string{"--discover", "kubeadm"}, nil, "https://127.0.0.1:2379", pki + "healthcheck-client.crt", "found kubeadm"},
+		"an endpoint is given":             {[]string{"--endpoints", "a:1"}, nil, "a:1", "", ""},
+		"another member":                   {[]string{"--discover", "kubeadm", "--endpoints", "a:1"}, nil, "a:1", pki + "healthcheck-client.crt", ""},
+		"another member, own certificates": {[]string{"--discover", "kubeadm", "--endpoints", "a:1", "--cacert", "x"}, nil, "a:1", "", ""},
+		"a variable lends no certificates": {[]string{"--endpoints", "a:1"}, []string{"ETCDKIT_DISCOVER=kubeadm"}, "a:1", "", ""},
+		"a variable names one":             {nil, []string{"ETCDCTL_ENDPOINTS=a:1"}, "a:1", "", ""},
+		"a certificate is given":           {[]string{"--cacert", "x"}, nil, "127.0.0.1:2379", "", ""},
+		"it is turned off":                 {[]string{"--discover", "none"}, nil, "127.0.0.1:2379", "", ""},
+		"it is turned off by default":      {nil, []string{"ETCDKIT_DISCOVER=none"}, "127.0.0.1:2379", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := config.Flags{Root: node}
+			f := config.Flags{Root: kubeadmNode()}
 			fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 			f.Bind(fs, cli.Native)
 			if err := fs.Parse(tc.args); err != nil {

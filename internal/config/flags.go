@@ -50,6 +50,8 @@ type Flags struct {
 	Root  fs.FS       // the files that discovery looks at, nil means the machine's
 	Found distro.Node // what discovery found, after Connection
 
+	denied bool // discovery may not read the files of the node
+
 	Several []string          // the contexts, if several were selected, after Fill
 	File    *File             // the configuration file, after Fill
 	outer   *Flags            // see Inherit

@@ -20,14 +20,15 @@ const (
 	discoverNone = "none"
 )
 
-// discover connects to the etcd that it finds in the node's files, unless a setting
-// says where to connect. It never mixes both, because that could send the
-// credentials of one cluster to another. It reports what it found, except with --quiet.
+// discover connects to the etcd that it finds in the node's files, unless a setting says where
+// to connect. Both are mixed only on request, because that could send the credentials of one
+// cluster to another.
 func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	if f.Discover == discoverNone {
 		return nil
 	}
-	if f.directed() {
+	onlyCertificates := f.wantsLocalCertificates()
+	if f.directed() && !onlyCertificates {
 		return f.refuseIgnoredDiscovery()
 	}
 	name := f.Discover
@@ -35,27 +36,70 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 		name = ""
 	}
 	found, err := distro.Discover(f.root(), name)
+	f.denied = errors.Is(err, fs.ErrPermission)
 	switch {
 	case errors.Is(err, distro.ErrNothingFound) && name == "":
 		return nil
 	case err != nil && name == "":
-		fmt.Fprintf(env.Err, "etcdkit: warning: %v; trying %s without certificates\n", err, c.Endpoints[0])
+		f.notify(env, "warning: %v; trying %s without certificates", err, c.Endpoints[0])
 		return nil
+	case f.denied:
+		return cli.Usage(hint.Replace(err, useSudo))
 	case err != nil:
 		return cli.Usage(hint.With(err, "use --discover auto to search for all layouts, or set --endpoints"))
 	}
 	f.Found = found
-	c.Endpoints = slices.Clone(found.Endpoints)
 	c.TLS.CACert, c.TLS.Cert, c.TLS.Key = found.TLS.CACert, found.TLS.Cert, found.TLS.Key
-	if f.Quiet {
+	if onlyCertificates {
 		return nil
 	}
-	fmt.Fprintf(env.Err, "etcdkit: found %s on this node: %s", found.Name, found.Endpoints[0])
-	if found.TLS.Cert != "" {
-		fmt.Fprintf(env.Err, " with %s", found.TLS.Cert)
+	c.Endpoints = slices.Clone(found.Endpoints)
+	if !f.Quiet {
+		f.notify(env, "found %s on this node: %s", found.Name, found.Endpoints[0])
 	}
-	fmt.Fprintln(env.Err, " (use --discover none to ignore it)")
 	return nil
+}
+
+// notify prints a line about the discovery, unless the command runs inside another one, which has printed it.
+func (f *Flags) notify(env *cli.Env, format string, args ...any) {
+	if f.outer == nil {
+		fmt.Fprintf(env.Err, "etcdkit: "+format+"\n", args...)
+	}
+}
+
+// wantsLocalCertificates reports whether the command line has both --discover NAME and the
+// endpoints of another member, and no setting names certificates.
+func (f *Flags) wantsLocalCertificates() bool {
+	named := f.Typed("discover") && f.Discover != discoverAuto && f.Discover != discoverNone
+	return named && f.onlyEndpointsTyped()
+}
+
+// onlyEndpointsTyped reports whether --endpoints was typed, without a context or certificates from any source.
+func (f *Flags) onlyEndpointsTyped() bool {
+	certificates := cmp.Or(f.sources["cacert"], f.sources["cert"], f.sources["key"])
+	return f.Typed("endpoints") && certificates == "" && f.SelectedContext() == ""
+}
+
+// useSudo is the next step if discovery may not read the files of the node.
+const useSudo = "only root can read the certificates of this node: run the command with sudo"
+
+// ReachNext returns what to try first if no member could be reached, and the cause may be the
+// lack of this node's certificates. Otherwise it returns "". Call Connection first.
+func (f *Flags) ReachNext() string {
+	if f.denied {
+		return useSudo
+	}
+	if f.Discover != discoverAuto || !f.onlyEndpointsTyped() {
+		return ""
+	}
+	found, err := distro.Discover(f.root(), "")
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		return "to use the certificates of this node, run the command with sudo and --discover " + found.Name
+	case err == nil && found.TLS.Cert != "":
+		return "to use the certificates of this node, add --discover " + found.Name
+	}
+	return ""
 }
 
 // refuseIgnoredDiscovery returns an error if the user asks for the etcd of this node, but a setting

@@ -1,0 +1,87 @@
+package config_test
+
+import (
+	"io/fs"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+func kubeadmNode() fs.FS {
+	node := fstest.MapFS{}
+	for _, file := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
+		node["etc/kubernetes/pki/etcd/"+file] = &fstest.MapFile{}
+	}
+	return node
+}
+
+// withoutRoot is a node whose private keys cannot be read.
+type withoutRoot struct{ fs.FS }
+
+func (n withoutRoot) Open(name string) (fs.File, error) {
+	f, err := n.FS.Open(name)
+	if err == nil && strings.HasSuffix(name, ".key") {
+		return nil, fs.ErrPermission
+	}
+	return f, err
+}
+
+// connectOn returns what a command line prints while it finds its connection.
+func connectOn(t *testing.T, f *config.Flags, args string) (string, error) {
+	t.Helper()
+	set := pflag.NewFlagSet("", pflag.ContinueOnError)
+	f.Bind(set, cli.Native)
+	if err := set.Parse(strings.Fields(args)); err != nil {
+		t.Fatal(err)
+	}
+	var stderr strings.Builder
+	env := &cli.Env{Err: &stderr, Environ: []string{"ETCDKIT_CONFIG=none"}}
+	if err := f.Fill(set, env); err != nil {
+		t.Fatal(err)
+	}
+	_, err := f.Connection(env)
+	return stderr.String(), err
+}
+
+func TestTheNextStepLeadsToTheCertificatesOfTheNode(t *testing.T) {
+	for name, tc := range map[string]struct {
+		node       fs.FS
+		args, want string
+	}{
+		"root":                         {kubeadmNode(), "", ""},
+		"no root":                      {withoutRoot{kubeadmNode()}, "", "with sudo"},
+		"no root, by name":             {withoutRoot{kubeadmNode()}, "--discover kubeadm", "with sudo"},
+		"another member":               {kubeadmNode(), "--endpoints a:1", "add --discover kubeadm"},
+		"another member, without root": {withoutRoot{kubeadmNode()}, "--endpoints a:1", "sudo and --discover kubeadm"},
+		"certificates are set":         {kubeadmNode(), "--endpoints a:1 --cacert x", ""},
+		"not a node":                   {fstest.MapFS{}, "--endpoints a:1", ""},
+	} {
+		f := &config.Flags{Root: tc.node}
+		_, err := connectOn(t, f, tc.args)
+		next := f.ReachNext()
+		if err != nil {
+			next = hint.Of(err)
+		}
+		if !strings.Contains(next, tc.want) || (next == "") != (tc.want == "") {
+			t.Errorf("%s: got %q, want %q", name, next, tc.want)
+		}
+	}
+}
+
+func TestTheDiscoveryNoticeIsOneLineAndPrintedOnce(t *testing.T) {
+	outer, inner := &config.Flags{Root: kubeadmNode()}, &config.Flags{Root: kubeadmNode()}
+	if notice, err := connectOn(t, outer, ""); err != nil || strings.Count(notice, "\n") != 1 || len(notice) > 80 {
+		t.Errorf("got %q, %v; want one line of at most 80 columns", notice, err)
+	}
+	inner.Inherit(outer, etcd.Auth{})
+	if notice, err := connectOn(t, inner, ""); err != nil || notice != "" || inner.Found.Name != "kubeadm" {
+		t.Errorf("inside another command: found %q, printed %q, %v", inner.Found.Name, notice, err)
+	}
+}
