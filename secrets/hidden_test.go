@@ -255,35 +255,36 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		return parsed
 	}
 	const key = "aescbc: {keys: [{name: k, secret: AAECAwQFBgcICQoLDA0ODw==}]}"
-	encrypt := []string{
-		"write an encryption configuration", "restart them", "to the first place", "rewrite", "secrets scan", "change every credential", "compact",
-		"scan DATADIR", "then scan the new one", "new backup", "only if that scan", "no older backup or log is left",
-	}
+	encrypt := []string{"only then move the encrypting provider to the first place", "rewrite", "scan DATADIR"}
+	const add = "if the encryption configuration has no encrypting provider"
 	for name, tc := range map[string]struct {
 		config *kube.EncryptionConfig
 		want   []string
 	}{
 		"no configuration": {nil, slices.Concat([]string{"stop here"}, encrypt)},
-		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{"if the encryption configuration has no encrypting provider"}, encrypt[1:])},
-		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{"if the encryption configuration has no encrypting provider"}, encrypt[1:])},
-		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), encrypt[3:]},
+		"identity first":   {config("- resources: [secrets]\n  providers: [{identity: {}}, {" + key + "}]\n"), slices.Concat([]string{add}, encrypt)},
+		"another resource": {config("- resources: [widgets.example.com]\n  providers: [{" + key + "}]\n"), slices.Concat([]string{add}, encrypt)},
+		"encryption is on": {config("- resources: [secrets]\n  providers: [{" + key + "}]\n"), encrypt[1:]},
 	} {
-		r := c.scanWith(secrets.Options{Config: tc.config})
-		if len(r.Next) != len(tc.want) {
-			t.Errorf("%s: %d steps, want %d: %+v", name, len(r.Next), len(tc.want), r.Next)
-			continue
-		}
-		for i, s := range r.Next {
-			if !strings.Contains(s.Why+" "+s.Command, tc.want[i]) {
-				t.Errorf("%s: step %d is %+v, want %q", name, i+1, s, tc.want[i])
-			}
-		}
+		wantSteps(t, name, c.scanWith(secrets.Options{Config: tc.config}), tc.want...)
 	}
+	c.put("/registry/secrets/ns/a", encrypted)
+	removal := []string{"change every credential", "compact", "scan DATADIR", "new backup", "only if that scan"}
+	wantSteps(t, "only old copies are in clear text", c.scan(), removal...)
+	other := config("- resources: [secrets]\n  providers: [{" + strings.Replace(key, "name: k,", "name: other,", 1) + "}]\n")
+	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), slices.Concat([]string{"to the configuration", "rewrite"}, removal)...)
 	c.put("/registry/x.example.com/$(reboot)/ns/a", `{"kind":"X","apiVersion":"x.example.com/v1"}`)
 	for _, s := range c.scanWith(secrets.Options{Config: config("- resources: ['*.*']\n  providers: [{" + key + "}]\n")}).Next {
 		if strings.Contains(s.Command, "reboot") {
 			t.Errorf("a command contains a name from etcd: %s", s.Command)
 		}
+	}
+}
+
+func wantSteps(t *testing.T, name string, r *secrets.Report, want ...string) {
+	t.Helper()
+	if !slices.EqualFunc(r.Next, want, func(s secrets.Step, text string) bool { return strings.Contains(s.Why+" "+s.Command, text) }) {
+		t.Errorf("%s: got %+v, want %q", name, r.Next, want)
 	}
 }
 

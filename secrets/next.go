@@ -19,31 +19,38 @@ const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
 // clearStates returns the states of objects that are, or may be, in clear text.
 func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 
-// nextSteps returns the recommended steps in a safe order: an object is rewritten
-// only after encryption is on, and data is deleted only after a check that
-// nothing needs it.
+// nextSteps returns the few steps that matter now, the most urgent first. While live objects are
+// in clear text, the steps end with another scan, and only that scan says how to delete the old
+// copies. So nothing is deleted before encryption works.
 func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
-	steps := readSteps(r)
-	if slices.ContainsFunc(r.Prefixes, kube.IsOpenShift) {
+	steps := slices.Concat(keySteps(r, config), readSteps(r))
+	plain := len(inState(r, Live, Plain, PlainAsConfigured)) > 0
+	switch {
+	case slices.ContainsFunc(r.Prefixes, kube.IsOpenShift):
 		steps = append(steps, openshiftSteps(r)...)
-	} else if config == nil && isPartlyEncrypted(r) {
+	case config == nil && isPartlyEncrypted(r):
 		// A rewrite decrypts the other objects if identity is the first provider, and only the configuration shows that.
 		return append(steps, Step{
 			Why:     "some objects are encrypted, so the API servers have an --encryption-provider-config; scan the running cluster with that file to get the next steps",
 			Command: scanWithConfig,
 		})
-	} else {
-		steps = append(steps, encryptSteps(r, config)...)
-		steps = append(steps, rewriteSteps(r)...)
+	default:
+		steps = slices.Concat(steps, encryptSteps(r, config), rewriteSteps(r))
 	}
-	for _, resource := range inState(r, Live, Unknown) {
-		steps = append(steps, Step{Why: "find out which program wrote the " + resource + " in an unknown format"})
+	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
+		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
 	}
 	if len(r.Credentials) > 0 {
 		steps = append(steps, Step{Why: "check the possible credentials outside of Secrets: move each real one to a Secret, and change it"})
 	}
-	steps = append(steps, removalSteps(r)...)
-	return append(steps, keySteps(r)...)
+	if plain {
+		return append(steps, Step{
+			Why: "change every credential that was in clear text; older revisions, the log and backups still contain it, " +
+				"and a scan of a member's data directory lists the steps that remove these copies",
+			Command: "etcdkit secrets scan DATADIR",
+		})
+	}
+	return append(steps, removalSteps(r)...)
 }
 
 // isPartlyEncrypted reports whether there are both encrypted objects and objects in clear text.
@@ -87,7 +94,6 @@ func openshiftSteps(r *Report) []Step {
 			Why:     "wait until this command prints EncryptionCompleted",
 			Command: `oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
 		},
-		verifyStep(),
 	}
 }
 
@@ -103,22 +109,18 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 		return nil
 	}
 	// An API server without the key cannot list the resource any more as soon as another one has encrypted an object.
-	restart := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key"}
-	turnOn := Step{Why: "only then move the encrypting provider to the first place, and restart every API server again"}
+	rollOut := Step{Why: "pass the configuration to every API server (--encryption-provider-config), and restart them one at a time, so that all of them know the key; " +
+		"only then move the encrypting provider to the first place, and restart them again"}
 	if config != nil {
 		add := Step{Why: "if the encryption configuration has no encrypting provider for " + joinWithCommas(plain) + ", add one after identity, and keep the existing providers"}
-		return []Step{add, restart, turnOn}
+		return []Step{add, rollOut}
 	}
-	check := Step{
-		Why: "if the API servers already have an --encryption-provider-config, stop here, and scan the running cluster with that file: " +
-			"a new file would lack its keys, and the objects that need them would be lost",
-		Command: scanWithConfig,
-	}
-	write := Step{Why: "otherwise, write an encryption configuration for " + joinWithCommas(plain) + " with identity first and an encrypting provider after it, and keep a copy of its key outside etcd"}
+	write := Step{Why: "if the API servers already have an --encryption-provider-config, stop here, and scan with --encryption-config FILE: a new file would lack its keys, and objects would be lost. " +
+		"Otherwise, write an encryption configuration for " + joinWithCommas(plain) + ", and keep a copy of it outside etcd"}
 	if slices.ContainsFunc(plain, isResourceName) {
 		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
 	}
-	return []Step{check, write, restart, turnOn}
+	return []Step{write, rollOut}
 }
 
 // encrypts reports whether a configuration, which can be nil, makes the API servers encrypt a resource.
@@ -132,22 +134,15 @@ func encrypts(config *kube.EncryptionConfig, resource string) bool {
 
 // rewriteSteps rewrite every object with the current provider and key.
 func rewriteSteps(r *Report) []Step {
-	var steps []Step
-	for _, resource := range inState(r, Live, Plain, PlainAsConfigured, Stale) {
-		step := Step{Why: "rewrite all " + resource + " to store them with the current provider and key; check first that kubectl uses this cluster"}
-		if isResourceName(resource) {
-			step.Command = fmt.Sprintf("kubectl get %s --all-namespaces -o json | kubectl replace -f -", resource)
-		}
-		steps = append(steps, step)
-	}
-	if steps == nil {
+	resources := inState(r, Live, Plain, PlainAsConfigured, Stale)
+	if len(resources) == 0 {
 		return nil
 	}
-	return append(steps, verifyStep())
-}
-
-func verifyStep() Step {
-	return Step{Why: "check that nothing is in clear text any more before you delete anything", Command: "etcdkit secrets scan"}
+	step := Step{Why: "rewrite all " + joinWithCommas(resources) + " to store them with the current provider and key; check first that kubectl uses this cluster"}
+	if names := slices.DeleteFunc(resources, func(s string) bool { return !isResourceName(s) }); len(names) > 0 {
+		step.Command = fmt.Sprintf("kubectl get %s --all-namespaces -o json | kubectl replace -f -", strings.Join(names, ","))
+	}
+	return []Step{step}
 }
 
 // removalSteps remove clear text from the places that a read does not return. Old
@@ -162,46 +157,31 @@ func removalSteps(r *Report) []Step {
 	}
 	switch {
 	case history:
-		steps = append(steps, Step{
-			Why: "compact to delete older revisions (API servers also do this every 5 minutes), " +
-				"and defragment every member to delete the unused pages",
-			Command: "etcdkit defrag-all --all --compact --keep 0",
-		})
+		steps = append(steps, Step{Why: "compact and defragment, to delete older revisions and unused pages", Command: "etcdkit defrag-all --all --compact --keep 0"})
 	case found(Free):
 		steps = append(steps, Step{Why: "defragment every member to delete the unused pages", Command: "etcdkit defrag-all --all"})
 	}
 	if found(Other) {
 		steps = append(steps, Step{Why: "check the files with clear text that the member does not use, and delete those that you do not need"})
 	}
-	if inMembers {
-		steps = append(steps,
-			Step{
-				Why: "on every member, repeat this scan until it finds nothing; etcd deletes old log segments " +
-					"only after it has written 5 new ones, which takes about 320 MB of writes",
-				Command: "etcdkit secrets scan DATADIR",
-			},
-			Step{
-				Why:     "if you cannot wait, replace the member; then scan the new one, because the leader may send it the old log",
-				Command: "etcdkit member replace OLD --name NAME --peer-urls URL",
-			},
-			Step{
-				Why:     "take a new backup, verify it, and check that nothing in it is in clear text; prune always keeps the newest verified backup",
-				Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
-			},
-			Step{
-				Why: "only if that scan found nothing, list the older backups, which still contain the clear text; " +
-					"to delete them, run this again without --dry-run",
-				Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
-			},
-			Step{
-				Why: "check that no older backup or log is left: prune keeps locked ones, those of other clusters and lineages, " +
-					"those that the rules of the repository keep, and copies elsewhere; " +
-					"in a bucket with versioning, also delete the old versions, which this list does not show",
-				Command: "etcdkit snapshot list REPO", AllClusters: true,
-			},
-		)
+	if !inMembers {
+		return steps
 	}
-	return steps
+	return append(steps,
+		Step{
+			Why:     "on every member, repeat this scan until it finds nothing; etcd deletes its old log after about 320 MB of writes. If you cannot wait, use member replace, and scan the new member",
+			Command: "etcdkit secrets scan DATADIR",
+		},
+		Step{
+			Why:     "take a new backup, verify it, and check that nothing in it is in clear text",
+			Command: "etcdkit snapshot save REPO && etcdkit snapshot verify REPO --latest && etcdkit secrets scan REPO",
+		},
+		Step{
+			Why: "only if that scan found nothing, delete the older backups: run this, and then again without --dry-run. " +
+				"Backups that it keeps, copies elsewhere and old versions in a bucket still contain the clear text",
+			Command: "etcdkit snapshot prune REPO --keep-last 1 --dry-run",
+		},
+	)
 }
 
 // isResourceName reports whether a name from an etcd key is a valid resource
@@ -215,18 +195,18 @@ func isResourceName(name string) bool {
 	return name != "" && name[0] != '-' && name[0] != '.'
 }
 
-// keySteps list the keys that stored objects need and the configuration lacks.
-func keySteps(r *Report) []Step {
-	if !configured(r) {
-		return nil
-	}
-	var steps []Step
+// keySteps name the keys that the API servers need and the configuration lacks.
+func keySteps(r *Report, config *kube.EncryptionConfig) []Step {
+	var missing []string
 	for _, k := range r.Keys {
-		if !k.Configured {
-			steps = append(steps, Step{Why: "add " + keyName(k) + " to the configuration: the API server cannot read the objects that need it"})
+		if needed := k.Counts[Live]+k.Counts[History] > 0; needed && !k.Configured {
+			missing = append(missing, keyName(k))
 		}
 	}
-	return steps
+	if config == nil || len(missing) == 0 {
+		return nil
+	}
+	return []Step{{Why: "add " + joinWithCommas(missing) + " to the configuration: the API server cannot read the objects that need a missing key"}}
 }
 
 // inState returns the resources that have a version in one of the states in a
@@ -241,16 +221,6 @@ func inState(r *Report, place Place, states ...State) []string {
 		}
 	}
 	return resources
-}
-
-// configured reports whether a configuration was given.
-func configured(r *Report) bool {
-	for _, k := range r.Keys {
-		if k.Configured {
-			return true
-		}
-	}
-	return false
 }
 
 // keyName describes a key in use.

@@ -236,7 +236,7 @@ type Report struct {
 type Step struct {
 	Why     string `json:"why"`
 	Command string `json:"command,omitempty"`
-	// AllClusters means that the command must not be limited to the cluster of the scan.
+	// AllClusters means that the command must not be limited to the cluster of the scan. No step of this version sets it.
 	AllClusters bool `json:"-"`
 }
 
