@@ -9,6 +9,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,57 +21,76 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
-// pairs is how often fio and this package measure in turn.
-const pairs = 11
+const (
+	// checks is how often the check runs for each user; fioRuns is how often fio runs before and after each.
+	checks, fioRuns = 2, 3
+	// tolerance is how far p50 and IOPS may be from fio's.
+	tolerance = 0.15
+	nobody    = 65534
+)
 
-// BenchmarkAgainstFio compares with fio on the folder that DISK_BENCH_DIR
-// names, or a temporary one.
+// BenchmarkAgainstFio compares the check, with its default options, with fio's job. It runs both as
+// this user and, for root, as another one, in the folder that DISK_BENCH_DIR names or a temporary one.
 func BenchmarkAgainstFio(b *testing.B) {
 	fio := findFio(b)
-	dir := benchDir(b)
-	fs, err := StatFilesystem(dir)
+	users := []int{os.Geteuid()}
+	if users[0] == 0 {
+		users = append(users, nobody)
+	}
+	dir, err := os.MkdirTemp(os.Getenv("DISK_BENCH_DIR"), "disk-bench-")
 	if err != nil {
 		b.Fatal(err)
 	}
-	var theirs, ours []Round
-	for i := range pairs + 1 {
-		both := []func(){
-			func() { theirs = append(theirs, fioRound(b, fio, dir)) },
-			func() { ours = append(ours, ownRound(b, dir)) },
-		}
-		if i%2 == 1 { // neither always comes first
-			slices.Reverse(both)
-		}
-		both[0]()
-		both[1]()
+	defer os.RemoveAll(dir)
+	if err := os.Chmod(dir, 0o777); err != nil {
+		b.Fatal(err)
 	}
-	theirs, ours = theirs[1:], ours[1:] // the first pair warms up
-	fmt.Printf("\nfio and disk check in turn, %d pairs, %s on %s\n\n", pairs, fs.Type, fs.Device)
+	program := filepath.Join(dir, "disk.test")
+	tempdir.InstallProgram(b, program)
+	for _, user := range users {
+		var theirs, ours []Round
+		for i := range checks + 1 {
+			for range fioRuns {
+				theirs = append(theirs, fioRound(b, fio, dir, user))
+			}
+			if i < checks {
+				ours = append(ours, ownCheck(b, program, dir, user))
+			}
+		}
+		compareWithFio(b, user, theirs, ours)
+	}
+}
+
+func compareWithFio(b *testing.B, user int, theirs, ours []Round) {
+	b.Helper()
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "median of\tfio\tours\tdifference\tallowed\tfio's interquartile range\t")
-	for _, m := range []struct {
-		metric Metric
-		of     func(Round) float64
-	}{
-		{P50, func(r Round) float64 { return r.Fsync.P50Seconds }},
-		{P90, func(r Round) float64 { return r.Fsync.P90Seconds }},
-		{P99, func(r Round) float64 { return r.Fsync.P99Seconds }},
-		{IOPS, func(r Round) float64 { return r.IOPS }},
-	} {
-		low, their, high := quartiles(theirs, m.of)
-		_, own, _ := quartiles(ours, m.of)
-		allowed := max(0.10*their, high-low)
-		word := "ok"
-		if math.Abs(own-their) > allowed {
-			word = "TOO FAR"
+	defer w.Flush()
+	fmt.Fprintf(w, "\nuser %d\tfio\tdisk check\tdifference\tfio's interquartile range\n", user)
+	for _, metric := range []Metric{P50, P99, IOPS} {
+		of := func(r Round) float64 {
+			return map[Metric]float64{P50: r.Fsync.P50Seconds, P99: r.Fsync.P99Seconds, IOPS: r.IOPS}[metric]
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%+.1f %%\t%.1f %%\t%s to %s\t%s\n", m.metric, m.metric.Format(their), m.metric.Format(own),
-			100*(own-their)/their, 100*allowed/their, m.metric.Format(low), m.metric.Format(high), word)
-		b.ReportMetric(own/their, string(m.metric)+"/fio's")
+		low, their, high := quartiles(theirs, of)
+		_, own, _ := quartiles(ours, of)
+		difference := (own - their) / their
+		fmt.Fprintf(w, "%s\t%s\t%s\t%+.1f %%\t%s to %s\n", metric, metric.Format(their), metric.Format(own), 100*difference, metric.Format(low), metric.Format(high))
+		if metric != P99 && math.Abs(difference) > tolerance {
+			b.Errorf("user %d: %s differs from fio's by more than %.0f %%", user, metric, 100*tolerance)
+		}
 	}
-	w.Flush()
+}
+
+// outputAs runs a command as a user.
+func outputAs(user int, cmd *exec.Cmd) ([]byte, error) {
+	if user != os.Geteuid() {
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uint32(user), Gid: uint32(user)}}
+	}
+	cmd.Dir, cmd.Stderr = "/", os.Stderr
+	return cmd.Output()
 }
 
 // findFio returns the path of fio, which it installs where that is one command.
@@ -98,18 +118,17 @@ func benchDir(b *testing.B) string {
 	return b.TempDir()
 }
 
-// roundVariable makes the test binary measure one round in the folder that it
-// names, so that every round of ours is a new process, as every one of fio's is.
-const roundVariable = "DISK_BENCH_ROUND"
+// checkVariable makes the test binary check the folder that it names, and print the report.
+const checkVariable = "DISK_BENCH_CHECK"
 
 // loadVariable makes it put to an etcd: "ENDPOINT CLIENTS TIME".
 const loadVariable = "DISK_BENCH_LOAD"
 
 func TestMain(m *testing.M) {
 	var err error
-	switch dir, load := os.Getenv(roundVariable), os.Getenv(loadVariable); {
+	switch dir, load := os.Getenv(checkVariable), os.Getenv(loadVariable); {
 	case dir != "":
-		err = printRound(dir)
+		err = printCheck(dir)
 	case load != "":
 		err = printLoad(load)
 	default:
@@ -159,43 +178,34 @@ func printLoad(what string) error {
 	return nil
 }
 
-// printRound measures one round as fio does: no warm-up, no limit.
-func printRound(dir string) error {
-	fs, err := StatFilesystem(dir)
-	if err != nil {
+func printCheck(dir string) error {
+	report, err := Check(context.Background(), Options{Dir: dir})
+	if report == nil {
 		return err
 	}
-	opts, err := Options{Dir: dir}.complete()
-	if err != nil {
-		return err
-	}
-	p := pace{writes: opts.writes(), longest: time.Hour, progress: func(int64) {}}
-	got, _, err := newReport(opts, fs).round(context.Background(), opts, p)
-	if err != nil {
-		return err
-	}
-	return json.NewEncoder(os.Stdout).Encode(got)
+	return json.NewEncoder(os.Stdout).Encode(report)
 }
 
-func ownRound(b *testing.B, dir string) Round {
+// ownCheck returns the numbers that a check reports.
+func ownCheck(b *testing.B, program, dir string, user int) Round {
 	b.Helper()
-	cmd := exec.CommandContext(b.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), roundVariable+"="+dir)
-	out, err := cmd.Output()
+	cmd := exec.CommandContext(b.Context(), program)
+	cmd.Env = append(os.Environ(), checkVariable+"="+dir)
+	out, err := outputAs(user, cmd)
 	if err != nil {
-		b.Fatalf("a round of ours: %v", err)
+		b.Fatalf("disk check: %v", err)
 	}
-	var got Round
-	if err := json.Unmarshal(out, &got); err != nil {
-		b.Fatal(err)
+	var got Report
+	if err := json.Unmarshal(out, &got); err != nil || got.Gentle {
+		b.Fatalf("disk check: %v; warnings: %v", err, got.Warnings)
 	}
-	return got
+	return Round{Fsync: got.Fsync, IOPS: got.IOPS}
 }
 
-func fioRound(b *testing.B, fio, dir string) Round {
+func fioRound(b *testing.B, fio, dir string, user int) Round {
 	b.Helper()
-	out, err := exec.CommandContext(b.Context(), fio, "--name=bench", "--rw=write", "--ioengine=sync", "--fdatasync=1",
-		"--bs=2300", "--size=22m", "--directory="+dir, "--unlink=1", "--output-format=json").Output()
+	out, err := outputAs(user, exec.CommandContext(b.Context(), fio, "--name=bench", "--rw=write", "--ioengine=sync", "--fdatasync=1",
+		"--bs=2300", "--size=22m", "--directory="+dir, "--unlink=1", "--output-format=json"))
 	if err != nil {
 		b.Fatalf("fio: %v", err)
 	}
@@ -217,7 +227,7 @@ func fioRound(b *testing.B, fio, dir string) Round {
 	at := func(p float64) float64 {
 		return got.Jobs[0].Sync.Latency.Percentile[strconv.FormatFloat(p, 'f', 6, 64)] / 1e9
 	}
-	return Round{IOPS: got.Jobs[0].Write.IOPS, Fsync: Latency{P50Seconds: at(50), P90Seconds: at(90), P99Seconds: at(99)}}
+	return Round{IOPS: got.Jobs[0].Write.IOPS, Fsync: Latency{P50Seconds: at(50), P99Seconds: at(99)}}
 }
 
 // quartiles returns the quartiles and the median of a number of the rounds.

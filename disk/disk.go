@@ -29,14 +29,18 @@ var (
 )
 
 // Check measures the disk behind opts.Dir and judges it. If the disk is too slow,
-// it returns ErrTooSlow and a complete report.
+// it returns ErrTooSlow and a complete report. The folder need not exist yet.
 func Check(ctx context.Context, opts Options) (*Report, error) {
 	asked := opts
 	opts, err := opts.complete()
 	if err != nil {
 		return nil, err
 	}
-	if opts.Dir, err = absDir(opts.Dir); err != nil {
+	path, err := filepath.Abs(opts.Dir) // reports are read elsewhere
+	if err != nil {
+		return nil, cannotMeasure(err)
+	}
+	if opts.Dir, err = folderToMeasure(path); err != nil {
 		return nil, err
 	}
 	if opts.at, err = dirfd.Open(opts.Dir); err != nil {
@@ -58,32 +62,15 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 		return nil, err
 	}
 	report := newReport(opts, fs)
-	report.addUnseen(seen, opts)
+	if opts.Dir != path {
+		report.Path, report.MeasuredIn = path, opts.Dir
+	}
+	report.addSight(seen, opts)
 	if err := report.measure(ctx, opts); err != nil {
 		return nil, cannotMeasure(opts.at.Named(err))
 	}
 	report.warn()
 	return report, report.judge(opts.Require)
-}
-
-// absDir returns the absolute path of a folder, because reports are read
-// elsewhere.
-func absDir(dir string) (string, error) {
-	abs, err := filepath.Abs(dir)
-	if err != nil {
-		return "", cannotMeasure(err)
-	}
-	info, err := os.Stat(abs)
-	if errors.Is(err, os.ErrNotExist) {
-		return "", hint.With(cannotMeasure(err), "create the folder first, on the filesystem that etcd will use")
-	}
-	if err != nil {
-		return "", cannotMeasure(err)
-	}
-	if !info.IsDir() {
-		return "", hint.With(fmt.Errorf("%w %s: not a folder", ErrCannotMeasure, abs), "pass the folder that will hold etcd's data")
-	}
-	return abs, nil
 }
 
 // cannotMeasure wraps err in ErrCannotMeasure and adds a hint for the usual

@@ -55,6 +55,23 @@ func TestCheckMeasuresEveryRound(t *testing.T) {
 	}
 }
 
+func TestAFolderThatDoesNotExistYetIsMeasuredInItsParent(t *testing.T) {
+	base, target := tempdir.New(t), tempdir.New(t)
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(filepath.Join(target, "etcd"), link); err != nil {
+		t.Skip(err)
+	}
+	for dir, want := range map[string]string{filepath.Join(base, "var", "lib", "etcd"): base, link: target} {
+		opts := quick(dir)
+		opts.Rounds = 1
+		report, err := disk.Check(t.Context(), opts)
+		if err != nil || report.Path != dir || report.MeasuredIn != want {
+			t.Fatalf("got %+v, %v; want %s measured in %s", report, err, dir, want)
+		}
+		wantEmpty(t, want)
+	}
+}
+
 // endless is more than any disk syncs in a second, and little enough for a small disk.
 const endless = 256 << 20
 

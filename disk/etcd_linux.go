@@ -2,7 +2,10 @@ package disk
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,85 +15,99 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// firstPIDNamespace is the kernel's number of the PID namespace that sees all.
-const firstPIDNamespace = "pid:[4026531836]"
+// survey is a look at the processes and the listeners of this machine. It opens no connection.
+type survey struct {
+	sight
+	fs Filesystem
+	// listeners are the ports of etcd that no known process listens on, by the name of the socket.
+	listeners map[string]uint64
+}
 
 // inspectProcesses finds the running etcds whose data is on fs, including programs that embed one.
-// Processes that this user cannot inspect are counted, and judged by their command line.
+// Processes that this user cannot inspect are judged by their name and command line.
 func inspectProcesses(fs Filesystem) sight {
-	var s sight
-	processes, err := os.ReadDir("/proc")
-	if err != nil {
-		s.blind = append(s.blind, "processes cannot be listed")
-	}
-	if namespace, err := os.Readlink("/proc/self/ns/pid"); err == nil && namespace != firstPIDNamespace {
-		s.blind = append(s.blind, "processes outside of this container's PID namespace are not visible")
-	}
-	if hidesProcesses() {
-		s.blind = append(s.blind, "/proc hides the processes of other users (hidepid)")
-	}
+	s := survey{fs: fs, listeners: etcdListeners()}
+	processes, _ := os.ReadDir("/proc") // without it, only the folder can show an etcd
 	for _, p := range processes {
 		if pid, err := strconv.Atoi(p.Name()); err == nil {
-			s.inspectProcess(fs, pid)
+			s.inspectProcess(pid)
 		}
 	}
-	return s
+	if len(s.listeners) > 0 {
+		s.signs = append(s.signs, fmt.Sprintf("a process that cannot be inspected listens on etcd's port %d", slices.Min(slices.Collect(maps.Values(s.listeners)))))
+	}
+	return s.sight
 }
 
 // inspectProcess looks for etcd's data in one process.
-func (s *sight) inspectProcess(fs Filesystem, pid int) {
+func (s *survey) inspectProcess(pid int) {
 	name := strconv.Itoa(pid)
 	raw, cmdErr := os.ReadFile(filepath.Join("/proc", name, "cmdline"))
-	args := strings.Split(string(bytes.TrimRight(raw, "\x00")), "\x00")
-	data, err := openData(fs, name)
-	if data == "" {
-		data = flaggedData(fs, args)
-	}
+	comm, _ := os.ReadFile(filepath.Join("/proc", name, "comm")) // the process may have ended
+	n := Neighbour{PID: pid, Args: strings.Split(string(bytes.TrimRight(raw, "\x00")), "\x00")}
+	isEtcd := filepath.Base(n.Args[0]) == "etcd" || string(comm) == "etcd\n"
 	isKernels := cmdErr == nil && len(raw) == 0 // a thread of the kernel, or a process that has ended
+	var err error
+	if n.Data, err = s.openData(name); n.Data == "" && isEtcd {
+		n.Data = flaggedData(s.fs, n)
+	}
+	denied := errors.Is(err, os.ErrPermission) && !isKernels
 	switch {
-	case data != "":
-		s.found = append(s.found, Neighbour{PID: pid, Data: data, Args: args})
-	case errors.Is(err, os.ErrPermission) && !isKernels:
+	case n.Data != "":
+		s.found = append(s.found, n)
+	case denied && isEtcd && !storesElsewhere(s.fs, n):
+		s.signs = append(s.signs, fmt.Sprintf("process %d is an etcd whose files cannot be inspected", pid))
+	}
+	if denied && n.Data == "" {
 		s.unseen++
 	}
+	if denied && isEtcd { // the listeners are probably its own, and it has been judged
+		clear(s.listeners)
+	}
 }
 
-// hidesProcesses reports whether /proc lists only the processes of this user.
-func hidesProcesses() bool {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing else is listed either
-	for _, m := range parseMounts(table) {
-		if m.point == "/proc" && slices.ContainsFunc(m.options, func(o string) bool {
-			return o == "hidepid=2" || o == "hidepid=invisible" || o == "hidepid=4" || o == "hidepid=ptraceable"
-		}) {
-			return os.Geteuid() != 0
+// etcdListeners returns the sockets that listen on etcd's client and peer port.
+func etcdListeners() map[string]uint64 {
+	const listening = "0A"
+	sockets := map[string]uint64{}
+	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, _ := os.ReadFile(name) // IPv6 may be off
+		for line := range strings.Lines(string(table)) {
+			columns := strings.Fields(line)
+			if len(columns) < 10 || columns[3] != listening {
+				continue
+			}
+			_, hex, _ := strings.Cut(columns[1], ":")
+			if port, _ := strconv.ParseUint(hex, 16, 16); port == 2379 || port == 2380 {
+				sockets["socket:["+columns[9]+"]"] = port
+			}
 		}
 	}
-	return false
+	return sockets
 }
 
-// openData returns a file of etcd's data that a process has open on fs. The
-// error says that not all of its files could be seen.
-func openData(fs Filesystem, pid string) (string, error) {
+// openData returns a file of etcd's data that a process has open on the filesystem, and forgets the
+// listeners of the process. The error says that not all of its files could be seen.
+func (s *survey) openData(pid string) (data string, denied error) {
 	dir := filepath.Join("/proc", pid, "fd")
 	fds, err := os.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
-	var denied error
 	for _, fd := range fds {
 		path, err := os.Readlink(filepath.Join(dir, fd.Name()))
 		if errors.Is(err, os.ErrPermission) {
 			denied = err
 		}
-		if err != nil || !isData(path) {
+		delete(s.listeners, path)
+		if data != "" || !isData(path) {
 			continue
 		}
-		n, err := strconv.Atoi(fd.Name())
-		if err == nil && onFilesystem(fs, pid, n) {
-			return path, nil
+		if n, err := strconv.Atoi(fd.Name()); err == nil && onFilesystem(s.fs, pid, n) {
+			data = path
 		}
 	}
-	return "", denied
+	return data, denied
 }
 
 // isData reports whether a file name is that of etcd's database or log.
@@ -118,15 +135,29 @@ func deviceOf(path string) string {
 
 // flaggedData returns the data directory on an etcd's command line, if it is
 // on fs.
-func flaggedData(fs Filesystem, args []string) string {
-	if filepath.Base(args[0]) != "etcd" {
-		return ""
-	}
-	n := Neighbour{Args: args}
+func flaggedData(fs Filesystem, n Neighbour) string {
 	for _, name := range []string{"data-dir", "wal-dir"} {
 		if dir := n.Flag(name); filepath.IsAbs(dir) && deviceOf(dir) == fs.id && fs.id != "" {
 			return dir
 		}
 	}
 	return ""
+}
+
+// storesElsewhere reports whether the folders on an etcd's command line are on other filesystems
+// than fs. It asks the mounts of that process, which every user may read, because it may run in a container.
+func storesElsewhere(fs Filesystem, n Neighbour) bool {
+	table, _ := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", n.PID)) // without it, no device is found
+	mounts := parseMounts(table)
+	isElsewhere := func(dir string) bool {
+		var on mount
+		for _, m := range mounts {
+			if len(m.point) >= len(on.point) && strings.HasPrefix(dir+"/", strings.TrimSuffix(m.point, "/")+"/") {
+				on = m
+			}
+		}
+		return filepath.IsAbs(dir) && on.device != "" && on.device != fs.id
+	}
+	data := n.Flag("data-dir")
+	return isElsewhere(data) && isElsewhere(cmp.Or(n.Flag("wal-dir"), data))
 }

@@ -18,6 +18,15 @@ const (
 	gentleRounds = 3
 )
 
+// atFullSpeed says how to get the disk's real numbers.
+const atFullSpeed = "to measure at full speed, stop the etcd of this node and omit --gentle; if no etcd uses this disk, add --force"
+
+// blamesPauses reports whether the pauses of reduced load may be why a limit was missed. A disk
+// that has been idle answers later, but not by as much as etcd's limit.
+func blamesPauses(o Outcome) bool {
+	return !o.OK && (!o.Metric.isLatency() || o.Got < syncLimit)
+}
+
 // pauseAfter is how long a gentle measurement rests after a write that took so long.
 func pauseAfter(took time.Duration) time.Duration {
 	return max(time.Second/gentleRate-took, (gentleShare-1)*took)

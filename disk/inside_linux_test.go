@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,7 +25,8 @@ import (
 
 const (
 	envInside = "ETCDKIT_TEST_DISK_INSIDE"
-	envUser   = "ETCDKIT_TEST_DISK_USER" // who measures, after root has prepared
+	envUser   = "ETCDKIT_TEST_DISK_USER"   // who measures, after root has prepared
+	envListen = "ETCDKIT_TEST_DISK_LISTEN" // an address at which another process of root listens
 )
 
 // TestMain measures the folders that the variable names, where there is one:
@@ -38,6 +40,12 @@ func TestMain(m *testing.M) {
 	if out, err := exec.Command("sh", "-ec", prepare).CombinedOutput(); err != nil {
 		fmt.Printf("CANNOT PREPARE: %v %s\n", err, out)
 		os.Exit(0)
+	}
+	if address := os.Getenv(envListen); address != "" {
+		if err := errors.Join(listenInChild(address), os.Unsetenv(envListen)); err != nil {
+			fmt.Println("CANNOT PREPARE:", err)
+			os.Exit(0)
+		}
 	}
 	if user, err := strconv.Atoi(os.Getenv(envUser)); err == nil {
 		// A program that gave up its rights may look into itself only once it has begun anew.
@@ -58,6 +66,26 @@ func TestMain(m *testing.M) {
 			fmt.Printf("%s: warning %s: %s\n", dir, w.Name, w.Text)
 		}
 	}
+}
+
+// listenInChild leaves a listener to a process that ends with the PID namespace.
+func listenInChild(address string) error {
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	socket, err := l.(*net.TCPListener).File()
+	if err != nil {
+		return err
+	}
+	child := exec.Command("sleep", "600")
+	child.ExtraFiles = []*os.File{socket}
+	return errors.Join(child.Start(), socket.Close(), l.Close())
+}
+
+// alone returns namespaces in which the processes and ports of other tests are not visible.
+func alone() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID | syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS}
 }
 
 // inside runs TestMain's measurement and returns the lines about each folder.
@@ -110,8 +138,7 @@ func wantAbout(t *testing.T, about map[string]string, dir string, want ...string
 	}
 }
 
-// A real etcd outside of the PID namespace is found by its lock. Beside it the
-// load is reduced, for it cannot be ruled out.
+// A real etcd outside of the PID namespace is found by its lock.
 func TestAnEtcdInAnotherPIDNamespaceIsFound(t *testing.T) {
 	base := openDir(t)
 	etcdtest.Start(t, embedded.Options{Dir: base})
@@ -121,26 +148,49 @@ func TestAnEtcdInAnotherPIDNamespaceIsFound(t *testing.T) {
 	}
 	dir := filepath.Dir(data[0])
 	beside := openDir(t)
-	about := inside(t, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS},
-		"mount -t proc proc /proc", dir, data[0], beside)
+	about := inside(t, alone(), "mount -t proc proc /proc", dir, data[0], beside)
 	wantAbout(t, about, dir, disk.ErrEtcdRunning.Error(), "holds the lock of "+filepath.Join(dir, "member", "snap", "db"))
 	wantAbout(t, about, data[0], disk.ErrEtcdRunning.Error())
-	wantAbout(t, about, beside, "gentle true", "warning unseen", "PID namespace")
+	wantAbout(t, about, beside, "gentle false")
 }
 
-// Another user may not enter the data directory, nor look into processes. The
-// processes are the test's own: whatever else runs on this machine is not seen.
-func TestWhatAnotherUserCannotSeeIsSaid(t *testing.T) {
-	closed, full := openDir(t), filepath.Join(openDir(t), "f-orced")
-	err := errors.Join(os.Mkdir(filepath.Join(closed, "member"), 0o700), os.Mkdir(full, 0o700), os.Chown(full, 12346, 12346))
-	if err != nil {
-		t.Fatal(err)
+// Another user cannot look into the processes of root, but sees their names, arguments and ports.
+func TestWhatReducesTheLoadForAnotherUser(t *testing.T) {
+	const user = "12346"
+	etcd := filepath.Join(openDir(t), "etcd")
+	startEtcd := func(flag string) string {
+		return fmt.Sprintf("cp -n /bin/sh %[1]s || :; %[1]s -c 'sleep 600; :' %s >/dev/null 2>&1 & until grep -q etcd /proc/$!/comm; do :; done", etcd, flag)
 	}
+	for name, tc := range map[string]struct {
+		user, prepare, listen string
+		want                  []string
+	}{
+		"other processes":           {user, "sleep 600 >/dev/null 2>&1 &", "", []string{"gentle false, unseen true"}},
+		"etcd's files":              {user, "mkdir -m 700 DIR/member", "", []string{"gentle true", "permission denied", "warning reduced"}},
+		"an etcd":                   {user, startEtcd("--config-file=x"), "", []string{"gentle true", "is an etcd"}},
+		"an etcd on this disk":      {user, startEtcd("--data-dir=DIR"), "", []string{disk.ErrEtcdRunning.Error()}},
+		"an etcd on another disk":   {user, startEtcd("--data-dir=/proc/etcd"), ":2379", []string{"gentle false"}},
+		"a listener":                {user, ":", ":2380", []string{"gentle true", "port 2380"}},
+		"a listener that root sees": {"", ":", ":2380", []string{"gentle false"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := openDir(t)
+			t.Setenv(envUser, tc.user)
+			t.Setenv(envListen, tc.listen)
+			wantAbout(t, inside(t, alone(), "mount -t proc proc /proc; "+strings.ReplaceAll(tc.prepare, "DIR", dir), dir), dir, tc.want...)
+		})
+	}
+}
+
+// Only root may write to /var/lib, where the folder will be.
+func TestAnotherUserMeasuresTheFilesystemOfAMissingFolder(t *testing.T) {
+	temp, closed := openDir(t), filepath.Join(openDir(t), "lib")
+	dir := filepath.Join(closed, "etcd")
 	t.Setenv(envUser, "12346")
-	about := inside(t, &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS},
-		"mount -t proc proc /proc; sleep 600 >/dev/null 2>&1 &", closed, full)
-	wantAbout(t, about, closed, "gentle true, unseen true", "could not be inspected", "permission denied", "measured with reduced load")
-	wantAbout(t, about, full, "gentle false, unseen true", "measured at full speed because of --force")
+	t.Setenv("TMPDIR", temp)
+	prepare := fmt.Sprintf("mount -t proc proc /proc; mkdir -m 755 %s", closed)
+	wantAbout(t, inside(t, alone(), prepare, dir), dir, "measured, gentle false")
+	wantEmpty(t, temp)
 }
 
 // Overlays and loop devices are looked through, on real mounts.

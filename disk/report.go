@@ -15,6 +15,7 @@ import (
 // (docs/disk.md).
 type Report struct {
 	Path       string     `json:"path"`
+	MeasuredIn string     `json:"measuredIn,omitempty"` // the folder that was measured instead, if Path does not exist yet
 	Host       string     `json:"host,omitempty"`
 	Tool       string     `json:"toolVersion,omitempty"` // that measured
 	MeasuredAt time.Time  `json:"measuredAt"`
@@ -207,7 +208,10 @@ func (r *Report) measureBulk(ctx context.Context, opts Options) error {
 // probeBandwidth adds the bandwidth, which a class needs as much as its
 // latency, to a measurement of syncs.
 func (r *Report) probeBandwidth(ctx context.Context, opts Options) error {
-	if opts.SkipBandwidth || opts.Gentle {
+	if opts.Gentle {
+		return nil
+	}
+	if opts.SkipBandwidth {
 		r.addWarning("bandwidth", "bandwidth was not measured; the class is based on latency and IOPS only")
 		return nil
 	}

@@ -3,7 +3,6 @@ package disk
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -56,11 +55,6 @@ func ParseRequirements(s string) (Requirements, error) {
 		all = append(all, Requirement{metric, value})
 	}
 	return all, nil
-}
-
-// needBandwidth reports whether a limit is on the write or read bandwidth.
-func (r Requirements) needBandwidth() bool {
-	return slices.ContainsFunc(r, func(want Requirement) bool { return want.Metric.isRate() })
 }
 
 const metricNames = "p50, p90, p95, p99, p99.9, max, mean, iops, write, read"

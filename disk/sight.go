@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -12,18 +11,17 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // ErrEtcdUnseen means that a running etcd may be using the disk, and that the
 // requested measurement cannot run with reduced load.
 var ErrEtcdUnseen = errors.New("a running etcd may be using this disk")
 
-// sight lists the running etcds on a filesystem, and what could not be inspected.
+// sight lists the running etcds on a filesystem, and the signs of others.
 type sight struct {
 	found  []Neighbour
-	unseen int      // processes that could not be inspected
-	blind  []string // what else could not be inspected, one sentence each
+	signs  []string // what points to an etcd whose data could not be located, one sentence each
+	unseen int      // processes that could not be inspected; by themselves they are no sign
 }
 
 // lookAround looks for running etcds on the filesystem of a folder: in all
@@ -43,7 +41,7 @@ func (s *sight) lookAtLock(at *dirfd.Dir, dir string) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 	case err != nil:
-		s.blind = append(s.blind, fmt.Sprintf("the lock of %s cannot be tested: %v", path, at.Named(err)))
+		s.signs = append(s.signs, fmt.Sprintf("the folder has etcd's files, and their lock cannot be tested: %v", at.Named(err)))
 	case held && !s.sees(dir):
 		s.found = append(s.found, Neighbour{Data: path})
 	}
@@ -94,51 +92,27 @@ func isLockHeld(at *dirfd.Dir, names []string) (_ bool, err error) {
 	return mvccdb.IsHeldAlone(file)
 }
 
-// words returns what could not be inspected, one sentence each.
-func (s sight) words() []string {
-	var all []string
-	switch {
-	case s.unseen == 1:
-		all = append(all, "1 process could not be inspected")
-	case s.unseen > 1:
-		all = append(all, output.Count(s.unseen, "process")+" could not be inspected")
-	}
-	return append(all, s.blind...)
-}
-
-// seeAll says how to inspect all processes. In a container, even root cannot.
-func seeAll() string {
-	if os.Geteuid() == 0 {
-		return "run on the host itself, not in a container"
-	}
-	return "run as root on the host"
-}
-
-// reduceFor returns the options with reduced load if a running etcd may be using
-// the disk; asked are the options before they were completed.
+// reduceFor returns the options with reduced load if there are signs of a running etcd;
+// asked are the options before they were completed.
 func (o Options) reduceFor(s sight, asked Options) (Options, error) {
-	words := s.words()
-	if len(words) == 0 || o.Gentle || o.Force {
+	if len(s.signs) == 0 || o.Gentle || o.Force {
 		return o, nil
 	}
-	if o.Pattern != Fio || o.Jobs > 1 || o.Require.needBandwidth() {
-		err := fmt.Errorf("%w: %s", ErrEtcdUnseen, strings.Join(words, "; "))
-		return o, hint.With(err, "%s, or use --force if no etcd uses this disk; reduced load (--gentle) supports only --pattern %s with one writer, and cannot measure bandwidth", seeAll(), Fio)
+	if o.Pattern != Fio || o.Jobs > 1 {
+		err := fmt.Errorf("%w: %s", ErrEtcdUnseen, strings.Join(s.signs, "; "))
+		return o, hint.With(err, "%s; reduced load supports only --pattern %s with one writer", atFullSpeed, Fio)
 	}
 	asked.Dir, asked.at, asked.Gentle = o.Dir, o.at, true
 	return asked.complete()
 }
 
-// addUnseen adds the running etcds to the report, and a warning for what could
-// not be inspected.
-func (r *Report) addUnseen(s sight, opts Options) {
+// addSight adds the running etcds to the report, and warnings for signs of others and for reduced load.
+func (r *Report) addSight(s sight, opts Options) {
 	r.Neighbours, r.UnseenProcesses = s.found, s.unseen
-	words := strings.Join(s.words(), "; ")
-	switch {
-	case words == "":
-	case opts.Gentle:
-		r.addWarning("unseen", "a running etcd may be using this disk: %s; measured with reduced load and without bandwidth (to inspect all processes, %s; --force measures at full speed)", words, seeAll())
-	default:
-		r.addWarning("unseen", "a running etcd may be using this disk: %s; measured at full speed because of --force", words)
+	if len(s.signs) > 0 {
+		r.addWarning("unseen", "%v: %s", ErrEtcdUnseen, strings.Join(s.signs, "; "))
+	}
+	if opts.Gentle {
+		r.addWarning("reduced", "measured with reduced load, whose pauses raise the latency and lower the IOPS, so the disk gets no class; %s", atFullSpeed)
 	}
 }

@@ -23,7 +23,7 @@ func TestTheLockOfADatabaseIsTried(t *testing.T) {
 	for name, tc := range map[string]struct {
 		make  func(dir string) error
 		found bool
-		blind string
+		sign  string
 	}{
 		"no data":          {func(string) error { return nil }, false, ""},
 		"a file instead":   {func(dir string) error { return os.WriteFile(filepath.Join(dir, "member"), nil, 0o600) }, false, ""},
@@ -55,9 +55,9 @@ func TestTheLockOfADatabaseIsTried(t *testing.T) {
 			case <-time.After(time.Minute):
 				t.Fatal("it waits")
 			}
-			blind := strings.Join(s.blind, "; ")
-			if (len(s.found) == 1) != tc.found || (blind == "") != (tc.blind == "") || !strings.Contains(blind, tc.blind) {
-				t.Errorf("found %v, blind %q; want found %v, blind %q", s.found, blind, tc.found, tc.blind)
+			sign := strings.Join(s.signs, "; ")
+			if (len(s.found) == 1) != tc.found || (sign == "") != (tc.sign == "") || !strings.Contains(sign, tc.sign) {
+				t.Errorf("found %v, sign %q; want found %v, sign %q", s.found, sign, tc.found, tc.sign)
 			}
 		})
 	}
@@ -81,9 +81,9 @@ func makeDatabase(t *testing.T, dir string, held bool) error {
 	return nil
 }
 
-// What cannot be seen reduces the load, and refuses what has no reduced form.
-func TestWhatCannotBeSeenReducesTheLoad(t *testing.T) {
-	blind := sight{unseen: 2}
+// A sign of an etcd reduces the load, and refuses what has no reduced form.
+func TestOnlyASignOfAnEtcdReducesTheLoad(t *testing.T) {
+	sign := sight{signs: []string{"x"}}
 	for name, tc := range map[string]struct {
 		opts    Options
 		seen    sight
@@ -91,12 +91,11 @@ func TestWhatCannotBeSeenReducesTheLoad(t *testing.T) {
 		refused bool
 	}{
 		"all was seen":                   {Options{}, sight{}, false, false},
-		"something was not":              {Options{}, blind, true, false},
-		"with --force":                   {Options{Force: true}, blind, false, false},
-		"a pattern without reduced load": {Options{Pattern: WAL}, blind, false, true},
-		"several writers":                {Options{Jobs: 2}, blind, false, true},
-		"bandwidth is required":          {Options{Require: Requirements{{WriteRate, 1}}}, blind, false, true},
-		"only a place was not":           {Options{}, sight{blind: []string{"x"}}, true, false},
+		"some processes were not":        {Options{}, sight{unseen: 2}, false, false},
+		"a sign":                         {Options{}, sign, true, false},
+		"with --force":                   {Options{Force: true}, sign, false, false},
+		"a pattern without reduced load": {Options{Pattern: WAL}, sign, false, true},
+		"several writers":                {Options{Jobs: 2}, sign, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opts, err := tc.opts.complete()

@@ -3,7 +3,10 @@ package disk
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Verdict says whether a disk is fast enough.
@@ -26,7 +29,7 @@ const (
 	Medium  Class = "medium"
 	Large   Class = "large"
 	XLarge  Class = "xlarge"
-	// Unknown is the class where the latency of syncs was not measured.
+	// Unknown is the class where the latency of syncs was not measured at full speed.
 	Unknown Class = "unknown"
 )
 
@@ -70,10 +73,13 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("%s %s, must be %s", o.Metric, o.Metric.Format(o.Got), o.Requirement.wording())
 }
 
+// syncLimit is etcd's limit for the p99 of its syncs, in seconds.
+const syncLimit = 0.010
+
 // documentedMinimum is etcd's minimum: https://etcd.io/docs/v3.6/op-guide/hardware/
 // and the FAQ's limit for the sync of the log.
 func documentedMinimum() Requirements {
-	return Requirements{{P99, 0.010}, {IOPS, 50}, {WriteRate, 10e6}}
+	return Requirements{{P99, syncLimit}, {IOPS, 50}, {WriteRate, 10e6}}
 }
 
 // classes returns the classes above the minimum, each with its limits. All
@@ -105,16 +111,27 @@ func (r *Report) judge(required Requirements) error {
 	minimum := r.checkLimits(documentedMinimum(), Documented)
 	r.Checks, r.Class = minimum, Unknown
 	if r.Pattern.syncs() {
-		r.classify(minimum)
 		r.LeastElectionTimeout = electionTimeout(r.slowest())
 	}
+	if r.Pattern.syncs() && !r.Gentle {
+		r.classify(minimum)
+	}
+	var undecided error
 	if len(required) > 0 {
 		r.Checks = r.checkLimits(required, Required)
-		if len(r.Checks) < len(required) {
-			return fmt.Errorf("%w: %s is required but was not measured", ErrCannotMeasure, r.missing(required))
-		}
 	}
-	r.Verdict, r.Borderline = OK, r.borderline()
+	if len(r.Checks) < len(required) {
+		undecided = fmt.Errorf("%w: %s is required but was not measured", ErrCannotMeasure, r.missing(required))
+	}
+	r.Borderline = r.borderline()
+	if r.Gentle {
+		if i := slices.IndexFunc(r.Checks, blamesPauses); i >= 0 {
+			c := r.Checks[i]
+			undecided = fmt.Errorf("%w with reduced load whether %s is %s", ErrCannotMeasure, c.Metric, c.wording())
+		}
+		undecided = hint.With(undecided, atFullSpeed)
+		r.Checks, r.Borderline = slices.DeleteFunc(r.Checks, blamesPauses), slices.DeleteFunc(r.Borderline, blamesPauses)
+	}
 	if bad := failed(r.Checks); len(bad) > 0 {
 		r.Verdict = Slow
 		texts := make([]string, len(bad))
@@ -123,7 +140,10 @@ func (r *Report) judge(required Requirements) error {
 		}
 		return fmt.Errorf("%w: %s", ErrTooSlow, strings.Join(texts, "; "))
 	}
-	return nil
+	if undecided == nil {
+		r.Verdict = OK
+	}
+	return undecided
 }
 
 // classify finds the class. It goes up step by step, and stops at the first

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // measured is a report with the numbers that a verdict depends on.
@@ -123,5 +125,33 @@ func TestOneHiccupIsNotAVerdict(t *testing.T) {
 	}
 	if got := median(rounds[:2]); got.Fsync.P99Seconds != 0.090 {
 		t.Errorf("quoted %+v, of two rounds the slower one is quoted", got)
+	}
+}
+
+// The pauses made a disk with 3,077 IOPS fail a limit of 1,500.
+func TestReducedLoadFailsNoLimitThatNeedsFullSpeed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		p99      float64
+		required Requirements
+		verdict  Verdict
+		err      error
+	}{
+		"etcd's minimum is met":       {0.002, nil, OK, nil},
+		"a limit is met anyway":       {0.002, Requirements{{IOPS, 500}}, OK, nil},
+		"IOPS":                        {0.002, Requirements{{IOPS, 1500}}, "", ErrCannotMeasure},
+		"a strict latency":            {0.002, Requirements{{P99, 0.001}}, "", ErrCannotMeasure},
+		"bandwidth":                   {0.002, Requirements{{WriteRate, 1}}, "", ErrCannotMeasure},
+		"slower than pauses explain":  {0.020, nil, Slow, ErrTooSlow},
+		"and the IOPS cannot be told": {0.020, Requirements{{IOPS, 1500}, {P99, 0.005}}, Slow, ErrTooSlow},
+	} {
+		r := measured(tc.p99, 1460, 0)
+		r.Gentle = true
+		err := r.judge(tc.required)
+		if !errors.Is(err, tc.err) || r.Verdict != tc.verdict || r.Class != Unknown {
+			t.Errorf("%s: verdict %q, class %q, %v; want %q, no class, %v", name, r.Verdict, r.Class, err, tc.verdict, tc.err)
+		}
+		if bad := failed(r.Checks); (len(bad) == 1) != (tc.verdict == Slow) || (tc.verdict == "") != strings.Contains(hint.Of(err), "full speed") {
+			t.Errorf("%s: failed %v, next step %q", name, bad, hint.Of(err))
+		}
 	}
 }

@@ -1,0 +1,71 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// folderToMeasure returns path if it exists. Otherwise it returns a folder on the filesystem that
+// path would be on: its nearest parent, or a temporary folder if this user cannot write to that.
+func folderToMeasure(path string) (string, error) {
+	dir, err := nearestFolder(path)
+	if err != nil || dir == path || isWritable(dir) {
+		return dir, err
+	}
+	for _, other := range []string{"/var/tmp", os.TempDir()} {
+		if sameFilesystem(dir, other) && isWritable(other) {
+			return other, nil
+		}
+	}
+	return dir, nil
+}
+
+// maxLinks is how many links with a missing target are followed.
+const maxLinks = 40
+
+// nearestFolder returns path, or else its nearest parent that exists.
+func nearestFolder(path string) (string, error) {
+	for links := 0; ; {
+		info, err := os.Stat(path)
+		parent := filepath.Dir(path)
+		switch {
+		case err == nil && info.IsDir():
+			return path, nil
+		case err == nil:
+			return "", hint.With(fmt.Errorf("%w %s: not a folder", ErrCannotMeasure, path), "pass the folder that will hold etcd's data")
+		case !errors.Is(err, os.ErrNotExist), parent == path, links > maxLinks:
+			return "", cannotMeasure(err)
+		}
+		target, err := os.Readlink(path)
+		switch {
+		case err != nil:
+			path = parent
+		case filepath.IsAbs(target):
+			path, links = filepath.Clean(target), links+1
+		default:
+			path, links = filepath.Join(parent, target), links+1
+		}
+	}
+}
+
+// isWritable reports whether a measurement can create its files in dir.
+func isWritable(dir string) bool {
+	at, err := dirfd.Open(dir)
+	if err != nil {
+		return false
+	}
+	defer at.Close()
+	s, err := scratchFolders().NewIn(at)
+	return err == nil && s.Remove() == nil
+}
+
+func sameFilesystem(a, b string) bool {
+	first, errA := StatFilesystem(a)
+	second, errB := StatFilesystem(b)
+	return errors.Join(errA, errB) == nil && first.id != "" && first.id == second.id
+}
