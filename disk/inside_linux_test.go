@@ -190,7 +190,7 @@ func TestAnotherUserMeasuresTheFilesystemOfAMissingFolder(t *testing.T) {
 	t.Setenv("TMPDIR", temp)
 	prepare := fmt.Sprintf("mount -t proc proc /proc; mkdir -m 755 %s", closed)
 	wantAbout(t, inside(t, alone(), prepare, dir), dir, "measured, gentle false")
-	wantEmpty(t, temp)
+	wantEmpty(t, closed)
 }
 
 // Overlays and loop devices are looked through, on real mounts.

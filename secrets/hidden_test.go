@@ -269,10 +269,9 @@ func TestNextStepsKeepTheirOrder(t *testing.T) {
 		wantSteps(t, name, c.scanWith(secrets.Options{Config: tc.config}), tc.want...)
 	}
 	c.put("/registry/secrets/ns/a", encrypted)
-	removal := []string{"change every credential", "compact", "scan DATADIR", "new backup", "only if that scan"}
-	wantSteps(t, "only old copies are in clear text", c.scan(), removal...)
+	wantSteps(t, "only old copies are in clear text", c.scan(), "change every credential", "compact", "scan DATADIR", "new backup", "only if that scan")
 	other := config("- resources: [secrets]\n  providers: [{" + strings.Replace(key, "name: k,", "name: other,", 1) + "}]\n")
-	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), slices.Concat([]string{"to the configuration", "rewrite"}, removal)...)
+	wantSteps(t, "a key is missing", c.scanWith(secrets.Options{Config: other}), "to the configuration", "rewrite", "old key")
 	c.put("/registry/x.example.com/$(reboot)/ns/a", `{"kind":"X","apiVersion":"x.example.com/v1"}`)
 	for _, s := range c.scanWith(secrets.Options{Config: config("- resources: ['*.*']\n  providers: [{" + key + "}]\n")}).Next {
 		if strings.Contains(s.Command, "reboot") {

@@ -50,7 +50,11 @@ func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
 			Command: "etcdkit secrets scan DATADIR",
 		})
 	}
-	return append(steps, removalSteps(r)...)
+	removal := removalSteps(r)
+	if len(removal) == 0 && len(inState(r, Live, Stale)) > 0 {
+		return append(steps, Step{Why: "check that no object needs an old key any more before you remove it", Command: "etcdkit secrets scan"})
+	}
+	return append(steps, removal...)
 }
 
 // isPartlyEncrypted reports whether there are both encrypted objects and objects in clear text.

@@ -159,7 +159,11 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		return err
 	}
 	if policy := f.Retention.Rules(); sources.IsRepository(target) && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
-		done.pruned, err = f.prune(ctx, a, target, policy, done.saved)
+		if done.pruned, err = f.prune(ctx, a, target, policy, done.saved); done.pruned != nil {
+			for _, note := range done.pruned.Notes {
+				a.Warn("%s", note)
+			}
+		}
 		if err != nil {
 			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)
 		}

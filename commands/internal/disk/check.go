@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/disk"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	toolversion "github.com/etcdkit/etcdkit/internal/version"
@@ -55,9 +54,11 @@ data directory of the etcd on this node, or ` + usualDataDir + `.
 The check needs neither etcd nor fio. It runs the same test as
 fio --rw=write --ioengine=sync --fdatasync=1 --bs=2300 --size=22m.
 
+If DIR does not exist yet, the filesystem that it would be on is measured.
+
 If a running etcd uses the disk, the check refuses to run (exit code 5) without
---gentle or --force. If it cannot inspect all processes, it reduces the load as
-with --gentle; run it as root on the host to avoid this.
+--gentle or --force. If etcd's files, process or ports only suggest one, it
+reduces the load as with --gentle. With reduced load, the disk gets no class.
 
 --require replaces etcd's minimum with your own limits: maximum latencies (p50,
 p90, p95, p99, p99.9, max, mean) and minimum rates (iops, write, read). An "ok"
@@ -65,8 +66,8 @@ is borderline if any other round misses a limit; the exit code stays 0.
 
 Exit codes: 0 fast enough; 1 failed; 2 wrong usage; 3 below etcd's minimum (p99
 below 10 ms, 50 IOPS, 10 MB/s) or below a --require limit; 4 DIR cannot be
-measured; 5 a running etcd uses the disk, or may use it and --pattern, --jobs or
---require does not allow a reduced load.`,
+measured, or a limit needs full speed; 5 a running etcd uses the disk, or may
+use it and --pattern or --jobs does not allow a reduced load.`,
 		Example: "  etcdkit disk check /var/lib/etcd\n" +
 			"  etcdkit disk check /mnt/new --require p99=10ms,iops=500 -o json",
 		Args: app.Named(cobra.MaximumNArgs(1)),
@@ -142,18 +143,9 @@ func (f diskFlags) options(a *app.App, args []string) (disk.Options, error) {
 		opts.Dir = args[0]
 		return opts, nil
 	}
-	var err error
 	_, _ = a.Settings() // only to discover the data directory of this node
-	opts.Dir, err = existingDir(cmp.Or(a.Global.Found.DataDir, usualDataDir))
-	return opts, err
-}
-
-// existingDir returns dir, or an error if it does not exist.
-func existingDir(dir string) (string, error) {
-	if _, err := os.Stat(dir); err != nil {
-		return "", hint.With(fmt.Errorf("no folder given, and the default %s does not exist", dir), "pass the folder that will hold etcd's data")
-	}
-	return dir, nil
+	opts.Dir = cmp.Or(a.Global.Found.DataDir, usualDataDir)
+	return opts, nil
 }
 
 // diskKind gives an error of the disk package its exit code.

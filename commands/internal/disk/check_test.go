@@ -37,14 +37,16 @@ func TestDiskCheckJudges(t *testing.T) {
 		"a limit that is none":              {[]string{"--require", "p99=soon"}, 2, "", `invalid time "soon"`},
 		"an unknown pattern":                {[]string{"--pattern", "vinyl"}, 2, "", "unknown pattern"},
 		"a size that is none":               {[]string{"--size", "huge"}, 2, "", "want a positive number with a unit"},
-		"a folder that does not exist":      {[]string{"/does/not/exist"}, 4, "", "hint: create the folder first"},
+		"a folder that does not exist yet":  {[]string{"--require", "p99=1h", "/var/lib/etcd"}, 0, "does not exist yet", ""},
 		"a format that it does not have":    {[]string{"-w", "protobuf"}, 2, "", "this command supports"},
 		"fewer writes than a p99 is due to": {[]string{"--size", "23000"}, 4, "", "too few to judge"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := tempdir.New(t)
 			args := tc.args
-			if !strings.HasPrefix(args[len(args)-1], "/") {
+			if last := len(args) - 1; strings.HasPrefix(args[last], "/") {
+				args[last] = dir + args[last]
+			} else {
 				args = append(args, dir)
 			}
 			code, out, errs := diskCheck(t, args...)

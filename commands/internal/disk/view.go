@@ -16,6 +16,9 @@ import (
 // printDisk shows a report in words.
 func printDisk(w io.Writer, r *disk.Report) {
 	output.Heading(w, r.Path)
+	if r.MeasuredIn != "" {
+		output.Text(w, 2, "the folder does not exist yet; its filesystem was measured in "+r.MeasuredIn)
+	}
 	output.Lead(w, 0, output.Neutral, "", placeWords(r.Filesystem))
 	if r.Host != "" {
 		fmt.Fprintf(w, "measured on %s by etcdkit %s\n", r.Host, r.Tool)
@@ -121,7 +124,7 @@ func printSyncs(w io.Writer, r *disk.Report) {
 	}
 	note := ""
 	if r.Gentle {
-		note = " (pauses excluded)"
+		note = " (reduced load, pauses excluded)"
 	}
 	fmt.Fprintf(w, "  %-6s %9s   %s/s%s\n", "iops", disk.IOPS.Format(r.IOPS), humanize.Bytes(uint64(r.BytesPerSecond)), note)
 	if c := r.Commit; c != nil && c.Count > 0 {
@@ -201,10 +204,12 @@ func printVerdict(w io.Writer, r *disk.Report) {
 	for _, c := range r.Borderline {
 		output.Text(w, 4, fmt.Sprintf("  borderline: in the worst round, %s; measure again with more --rounds", c))
 	}
-	if r.Class == disk.Unknown {
+	if r.Fsync.Count == 0 {
 		return
 	}
-	output.Lead(w, 2, output.Strong, "class: ", classWords(r.Class))
+	if r.Class != disk.Unknown {
+		output.Lead(w, 2, output.Strong, "class: ", classWords(r.Class))
+	}
 	for _, c := range r.Blockers {
 		if !slices.Contains(r.Checks, c) { // printed above
 			output.Text(w, 4, fmt.Sprintf("  for %s: %s (%s)", r.Next, c, c.Source))

@@ -69,7 +69,7 @@ func commandsThatShowText(dir, repo, file string) [][]string {
 		{"member", "remove", hostileText},
 		{"del", "--prefix", "/registry"},
 		{"move-leader", hostileText},
-		{"disk", "check", absent},
+		{"disk", "check", filepath.Join(file, hostileText)},
 		{"lease", "revoke", hostileText},
 	}
 }

@@ -144,9 +144,6 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 
 // commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
 func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
-	if step.AllClusters {
-		return step.Command
-	}
 	command := step.Command
 	if strings.Contains(command, "etcdkit secrets scan") {
 		if f.config != "" {

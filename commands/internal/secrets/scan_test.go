@@ -74,7 +74,7 @@ func TestSecretsScanJudges(t *testing.T) {
 	for name, tc := range map[string]scanCase{
 		"in clear":                              {[]string{db}, 3, "team-a/plain-3", "14 found"},
 		"against a configuration":               {[]string{db, "--encryption-config", config, "--decrypt-check"}, 3, "decrypted 20 values, 0 failed", "17 found"},
-		"the next scan checks as much":          {[]string{db, "--encryption-config", config}, 3, "etcdkit secrets scan --encryption-config=", ""},
+		"the next scan checks as much":          {[]string{db, "--encryption-config", config}, 3, "etcdkit secrets scan DATADIR --encryption-config=", ""},
 		"the next scan has the same prefix":     {[]string{db, "--etcd-prefix", "/registry"}, 3, "--etcd-prefix=/registry", ""},
 		"in clear as configured":                {[]string{db, "--encryption-config", identity}, 3, "plain-as-configured", "14 found"},
 		"in clear as configured, and wanted":    {[]string{db, "--encryption-config", identity, "--fail-on", "plain,unknown"}, 0, "plain-as-configured", ""},
@@ -352,8 +352,9 @@ func TestTheAdviceOfAScanReachesTheCluster(t *testing.T) {
 	s.Environ = []string{"ETCDKIT_DISCOVER=none"}
 	s.Put("/registry/namespaces/a", "k8s\x00\n\x0f\n\x02v1\x12\x09Namespace")
 	s.Put("/registry/secrets/a/b", "k8s\x00\n\x0c\n\x02v1\x12\x06Secret\x12\x10x")
+	s.Put("/registry/secrets/a/c", "k8s:enc:aescbc:v1:k:"+strings.Repeat("\x01", 32))
 	got := s.Run("--endpoints", s.Endpoint, "secrets", "scan")
-	if got.Code != 3 || !strings.Contains(got.Out, " --endpoints="+s.Endpoint+" secrets scan\n") {
+	if got.Code != 3 || !strings.Contains(got.Out, " --endpoints="+s.Endpoint+" secrets scan --encryption-config FILE\n") {
 		t.Errorf("%+v", got)
 	}
 }
