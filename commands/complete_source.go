@@ -186,7 +186,7 @@ func backupIDs(l *repository.Listing, begun string) (names []string) {
 	return names
 }
 
-const endOfLog = "end\tthe end of the log"
+const endOfLog = "end\tthe end of the change log"
 
 // momentsOf returns the limits of what a log can restore.
 func momentsOf(ctx context.Context, l *repository.Listing) (revisions, times []string) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -24,8 +23,9 @@ func helpTopics() []helpTopic {
 		{"environment", "Variables that etcdkit reads", environmentPage},
 		{"exit-codes", "What each exit code means", func(*cobra.Command) string { return exitCodesPage }},
 		{"formats", "Output formats for people and scripts", func(*cobra.Command) string { return formatsPage }},
+		{"recovery", "What to do if quorum is lost or a member is corrupt", func(*cobra.Command) string { return recoveryPage }},
 		{"sources", "How to name files, backups and earlier moments", func(*cobra.Command) string { return sourcesPage }},
-		{"troubleshooting", "What to run in an emergency, and where the guides are", troubleshootingPage},
+		{"troubleshooting", "What to run first in an emergency", func(*cobra.Command) string { return troubleshootingPage }},
 	}
 }
 
@@ -135,7 +135,7 @@ A SOURCE is one of
   REPO/NAME       one backup; snapshot list shows the names
   REPO/@REVISION  the state at a revision
   REPO/@TIME      the state at a time, such as 2026-01-31T12:00:00Z
-  REPO/@end       the newest state in the log of changes
+  REPO/@end       the newest state in the change log
   latest, ID      a backup in the default repository; snapshot list shows IDs
   @MOMENT         a revision, a time or end, in the default repository
   live            the live cluster, in db diff and kube diff
@@ -145,7 +145,7 @@ A REPO is one of
   s3://BUCKET/PREFIX/  a prefix in a bucket
   @NAME                a repository in the configuration file
 
-Moments between backups require the log of changes that snapshot archive writes.
+Moments between backups require the change log that snapshot archive writes.
 Encrypted backups require --identity.
 
 Examples:
@@ -154,8 +154,7 @@ Examples:
   etcdkit db diff @main/@1200 live
 `
 
-func troubleshootingPage(*cobra.Command) string {
-	return `Start with this command. It names each problem and its next step:
+const troubleshootingPage = `Start with this command. It names each problem and its next step:
   etcdkit health
 
 If etcd reports "database space exceeded", read the plan for the repair:
@@ -169,11 +168,33 @@ If members return different values, compare them:
   etcdkit check consistency
 If an object was deleted or changed, read its history:
   etcdkit kube history RESOURCE NAME
-If quorum is lost, first try to start the other members. Do not delete a data
-directory. To find the one with the newest data, stop etcd and run:
-  etcdkit db rank DIR...
+If quorum is lost, or a member is lost or corrupt, read:
+  etcdkit help recovery
+`
 
-Guides
-  ` + hint.Page("troubleshooting.md") + `
-  ` + hint.Page("disaster-recovery.md") + "\n"
-}
+const recoveryPage = `Do not delete a data directory: it may have the newest data. If a member still
+runs, save its data before you change anything:
+  etcdkit snapshot save before.db --cluster
+
+One member is lost
+The others have quorum, so you need no restore. Read the plan, then run it:
+  etcdkit member replace OLD --name NEW --peer-urls URL --dry-run
+On kubeadm, remove the member and run "kubeadm join --control-plane" instead.
+
+One member is corrupt
+Do not disarm the alarm while this member is in the cluster. This command finds
+the member, and prints the command that replaces it:
+  etcdkit check consistency
+When the remaining members agree, disarm the alarm:
+  etcdkit alarm disarm
+
+Quorum is lost
+If you can start a majority of the voters, do that. Otherwise, stop etcd and the
+API servers on all nodes. Copy the surviving data directories to one machine,
+and compare them with the backups:
+  etcdkit db rank DIR...
+  etcdkit snapshot list REPO
+Print the commands that restore all members from the best SOURCE:
+  etcdkit snapshot restore SOURCE --plan --data-dir /var/lib/etcd
+Do not use etcd's --force-new-cluster: it can drop acknowledged writes.
+`

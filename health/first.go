@@ -188,7 +188,7 @@ func (j *judge) sameCluster() {
 func (j *judge) lostRevisions(first *firstCluster) {
 	const again = "if the data is back, or if you have restored the cluster, start this command again"
 	find := "stop the members that lack the data, and find its newest copy: on a member that is down, on a volume that was not mounted, or in a backup; " +
-		"see \"Quorum is lost\" in:\n" + hint.Page("disaster-recovery.md")
+		"see \"Quorum is lost\" in:" + hint.Topic("recovery")
 	if first.latest < first.revision {
 		j.find(Critical, "", KindMembers, find+"\n"+again, "DATA WAS LOST: the revision went back from %d to %d", first.revision, first.fellTo)
 		return

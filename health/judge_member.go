@@ -187,7 +187,7 @@ func (j *judge) membership(m Member) {
 		j.find(Warning, m.Label(), KindMembers, "restart the member, then check again",
 			"the member list has learner=%v, but the member reports learner=%v", m.Learner, m.Status.Learner)
 	case m.Listed && m.Learner && m.Status != nil && !m.Life().Alive:
-		j.find(Warning, m.Label(), KindLag, "check its log and the network between it and the leader (peer URLs)", "the learner is not alive: %s", m.Life().Evidence)
+		j.find(Warning, m.Label(), KindLag, "check its etcd log and the network between it and the leader (peer URLs)", "the learner is not alive: %s", m.Life().Evidence)
 	case m.Listed && m.Learner && j.facts.Cluster.replacement(m) != nil:
 		r := j.facts.Cluster.replacement(m)
 		j.find(Info, m.Label(), KindMembers, "no action is needed while `member replace` runs. If it was interrupted, resume it:"+r.ResumeCommand(), "the member is a learner that replaces %s", r.OldName)

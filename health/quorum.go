@@ -189,7 +189,7 @@ func restoreNext(facts Facts) string {
 		}
 	}
 	slices.Sort(command[3:])
-	return "\nif that is impossible, see \"Quorum is lost\" in:\n" + hint.Page("disaster-recovery.md") +
+	return "\nif that is impossible, see \"Quorum is lost\" in:" + hint.Topic("recovery") +
 		"\nto find the best data directory, stop etcd everywhere, copy each directory to a folder with the name of its member, and run:" +
 		hint.Command(command...)
 }

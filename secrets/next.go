@@ -45,7 +45,7 @@ func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	}
 	if plain {
 		return append(steps, Step{
-			Why: "change every credential that was in clear text; older revisions, the log and backups still contain it, " +
+			Why: "change every credential that was in clear text; older revisions, the WAL and backups still contain it, " +
 				"and a scan of a member's data directory lists the steps that remove these copies",
 			Command: "etcdkit secrets scan DATADIR",
 		})
@@ -173,7 +173,7 @@ func removalSteps(r *Report) []Step {
 	}
 	return append(steps,
 		Step{
-			Why:     "on every member, repeat this scan until it finds nothing; etcd deletes its old log after about 320 MB of writes. If you cannot wait, use member replace, and scan the new member",
+			Why:     "on every member, repeat this scan until it finds nothing; etcd deletes its old WAL after about 320 MB of writes. If you cannot wait, use member replace, and scan the new member",
 			Command: "etcdkit secrets scan DATADIR",
 		},
 		Step{

@@ -93,7 +93,7 @@ func (o *otherScan) scanFile(ctx context.Context, path string, info fs.FileInfo)
 	o.bytes += size
 	if errors.Is(err, errNoMark) {
 		if !strings.HasSuffix(path, ".snap") && !isPrepared(path) { // such files are normal in a data directory
-			o.addNotScanned(path, "neither a database nor a log", true)
+			o.addNotScanned(path, "neither a database nor a WAL", true)
 		}
 		return nil
 	}

@@ -62,7 +62,7 @@ func (w *walLog) read(dir string) error {
 		}
 	}
 	if segments == 0 {
-		return fmt.Errorf("read write-ahead log: no log segments in %s", dir)
+		return fmt.Errorf("read write-ahead log: no segments in %s", dir)
 	}
 	return nil
 }

@@ -248,10 +248,10 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 	case m.Quorum && reached < b.EarliestRevision() && (s.after.index > 0 || !s.arrivedMeanwhile(b)):
 		return another, fmt.Sprintf("the revision of the cluster decreased: it was at least %d, and is now at most %d", b.EarliestRevision(), reached)
 	case logIsShorter(m, b):
-		return another, fmt.Sprintf("the log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
+		return another, fmt.Sprintf("the raft log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
 			m.AppliedIndex, m.Revision, b.AppliedIndex, b.Revision)
 	case s.after.index > 0 && s.after.index < b.AppliedIndex:
-		return another, fmt.Sprintf("the log index of the cluster decreased from %d to %d", b.AppliedIndex, s.after.index)
+		return another, fmt.Sprintf("the raft index of the cluster decreased from %d to %d", b.AppliedIndex, s.after.index)
 	case s.after.term > 0 && s.after.term < b.RaftTerm:
 		return another, fmt.Sprintf("the raft term of the cluster decreased from %d to %d", b.RaftTerm, s.after.term)
 	case slices.ContainsFunc(s.apart, func(lineage string) bool { return lineage == b.Lineage || slices.Contains(b.Joined, lineage) }):

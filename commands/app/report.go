@@ -19,7 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-// Exit codes of the native dialect, see docs/exit-codes.md.
+// Exit codes of the native dialect, see docs/scripting.md.
 const (
 	ExitOK         = 0
 	ExitFailed     = 1

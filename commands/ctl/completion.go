@@ -52,7 +52,7 @@ PowerShell:
 `
 
 const nativeCompletionHelp = `Prints a script that makes the shell complete commands, flags and their values:
-contexts, members, keys, users, backups, moments of a log and Kubernetes
+contexts, members, keys, users, backups, moments of a change log and Kubernetes
 objects. Keys and objects also come from a file or a backup of up to 64 MiB.
 Completion waits about a second at most, and never asks for a password.
 

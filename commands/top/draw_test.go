@@ -167,8 +167,8 @@ func TestLostQuorumIsTheHeadline(t *testing.T) {
 	}
 	lines, _ = Draw(lost(), pressed(t, "\r"), Screen{Columns: 80, Rows: 40})
 	screen = strings.Join(lines, "\n")
-	if url := "https://github.com/etcdkit/etcdkit/blob/main/docs/disaster-recovery.md"; !strings.Contains(screen, url+"\n") {
-		t.Errorf("the address is broken:\n%s", screen)
+	if !strings.Contains(screen, "etcdkit help recovery\n") {
+		t.Errorf("the help topic is missing:\n%s", screen)
 	}
 }
 

@@ -292,11 +292,11 @@ type stepLine struct {
 }
 
 // stepLines returns the lines of a next step. Only an indented line is a command: a sentence can contain a name
-// that looks like one. An address must reach the clipboard in one piece, too.
+// that looks like one.
 func stepLines(next string) (all []stepLine) {
 	for l := range strings.SplitSeq(next, "\n") {
 		if l != "" {
-			all = append(all, stepLine{strings.TrimSpace(l), hint.IsCommand(l) || strings.HasPrefix(l, "https://")})
+			all = append(all, stepLine{strings.TrimSpace(l), hint.IsCommand(l)})
 		}
 	}
 	return all

@@ -15,7 +15,7 @@ import (
 
 const migrateHelp = `Changes the storage version of a data directory so that another version of etcd
 can start with it. Stop etcd first, and migrate every member. A downgrade also
-lowers the cluster version. It is refused if the log has entries that the older
+lowers the cluster version. It is refused if the WAL has entries that the older
 version cannot read; --force then changes only the storage version.
 
 Exit codes: 0 done; 1 failed; 2 wrong usage.`

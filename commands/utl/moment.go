@@ -49,6 +49,6 @@ func RefuseMoment(a *app.App, source string) error {
 		return nil
 	}
 	return cli.Usage(hint.With(fmt.Errorf("%s is a moment in an archive, which this command does not accept", source),
-		"the repository is %s. To verify its log of changes:%s\nto test that etcd starts from this moment:%s", repo,
+		"the repository is %s. To verify its change log:%s\nto test that etcd starts from this moment:%s", repo,
 		hint.Command("etcdkit", "snapshot", "verify", repo, "--chain"), hint.Command("etcdkit", "playground", "--from", source)))
 }

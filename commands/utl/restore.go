@@ -53,13 +53,13 @@ caches (--bump-revision). The default --initial-cluster-token is derived from
 the snapshot and the bump, so members with different data cannot join.
 
 --to-revision, --to-time and the SOURCE REPO/@MOMENT restore an earlier state. If
-SOURCE is a repository with a log of changes, every revision and every second in
+SOURCE is a repository with a change log, every revision and every second in
 it can be restored; snapshot list shows them. Each member must be restored to the same revision:
 --plan prints it. A single snapshot contains the history since its last
 compaction; db info prints that revision.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: the data directory
-is not empty or in use, or skipping the log of changes was not confirmed.`
+is not empty or in use, or skipping the change log was not confirmed.`
 
 const (
 	defaultName    = "default"

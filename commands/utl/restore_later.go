@@ -29,7 +29,7 @@ func findLaterChanges(ctx context.Context, o *repository.Opened, source string) 
 		return nil
 	}
 	return &laterChanges{
-		summary: fmt.Sprintf("this backup ends at revision %d, but the log of changes continues up to %s",
+		summary: fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s",
 			o.Manifest.LatestRevision(), archive.Dated(end, mark)),
 		last:   end,
 		source: o.Repository(source) + o.Manifest.ClusterID + "/@end",
@@ -61,7 +61,7 @@ func (l *laterChanges) warn(t *tree, o restoreOptions) {
 		if !o.moveAside { // the data directory is no longer empty
 			o.given = append(slices.Clone(o.given), "--move-aside")
 		}
-		t.Warn("this is NOT the newest state; to include the log of changes, run this before you start etcd:%s", l.command(o))
+		t.Warn("this is NOT the newest state; to include the change log, run this before you start etcd:%s", l.command(o))
 	}
 }
 

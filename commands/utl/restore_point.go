@@ -65,8 +65,8 @@ func (r *revisionFlag) Set(s string) error {
 
 func (p *restorePoint) bind(fs *pflag.FlagSet) {
 	p.fs = fs
-	fs.Var(&p.revision, toRevisionFlag, "restore the state at this revision, or end for the end of the log of changes (default the newest backup)")
-	fs.StringVar(&p.moment, toTimeFlag, "", "restore the state at this time, such as 2026-01-31T12:00:00Z, or 5m for 5 minutes ago; requires a log of changes")
+	fs.Var(&p.revision, toRevisionFlag, "restore the state at this revision, or end for the end of the change log (default the newest backup)")
+	fs.StringVar(&p.moment, toTimeFlag, "", "restore the state at this time, such as 2026-01-31T12:00:00Z, or 5m for 5 minutes ago; requires a change log")
 	fs.DurationVar(&p.leaseTTL, leaseTTLFlag, restore.DefaultLeaseTTL,
 		"with --to-revision or --to-time, time to live of leases that SOURCE no longer contains")
 }
@@ -144,7 +144,7 @@ func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUse
 			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
 	}
 	if oldUsers > 0 {
-		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the log does not contain them; they were changed since, or authentication was turned on or off", oldUsers))
+		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the change log does not contain them; they were changed since, or authentication was turned on or off", oldUsers))
 	}
 	return all
 }
@@ -201,7 +201,7 @@ func (s *restoreSource) adviseOthers(t *tree, o restoreOptions) {
 		source += " with the same --bump-revision"
 	}
 	if s.provisional {
-		t.Warn("the log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
+		t.Warn("the change log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
 			"so restore the other members from %s", s.revision, source)
 		return
 	}

@@ -220,7 +220,7 @@ func (s *restoreSource) adviseOlder(err error, flags []string) error {
 			hint.Command("etcdkit", "snapshot", "list", s.repository))
 	}
 	if s.Changes != nil {
-		return hint.With(err, "this backup is damaged; to try another one with its log, run:%s", revisionCommand(s.older, s.revision, flags))
+		return hint.With(err, "this backup is damaged; to try another one with its change log, run:%s", revisionCommand(s.older, s.revision, flags))
 	}
 	return hint.With(err, "this backup is damaged; to restore the newest good one before it, run:%s",
 		hint.Command(append([]string{"etcdkit", "snapshot", "restore", s.older}, flags...)...))

@@ -112,7 +112,7 @@ func (v restoredView) facts(w io.Writer) {
 		v.Source = repository.Label(v.Source)
 	}
 	if v.withLog {
-		v.Source += " with its log"
+		v.Source += " with its change log"
 	}
 	output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s to %s", v.Source, v.start.DataDir))
 	if v.DataTime != nil {

@@ -79,7 +79,7 @@ func NoteLog(ctx context.Context, a *app.App, f *dbfile.File) {
 	case err != nil:
 		a.Note("newer writes may be missing from this database, because the write-ahead log could not be read: %v", err)
 	case missing > 0:
-		a.Note("this database lacks %s of the write-ahead log; a restore from %s applies the whole log", output.Count(int(missing), "entry"), f.DataDir)
+		a.Note("this database lacks %s of the write-ahead log; a restore from %s applies the whole WAL", output.Count(int(missing), "entry"), f.DataDir)
 	}
 }
 

@@ -122,8 +122,8 @@ func (c Consistency) err(facts health.Facts) error {
 	switch {
 	case c.Result == health.HashesDiffer:
 		if c.Ahead != "" {
-			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see \"One member is corrupt\" in:\n%s",
-				hint.Page("disaster-recovery.md"))
+			return hint.With(fmt.Errorf("%w: %s", ErrDiffers, c.Ahead), "one member applied a change that the others did not; compare again in a minute:\n  etcdkit health --hash\nif they still differ, see \"One member is corrupt\" in:%s",
+				hint.Topic("recovery"))
 		}
 		return fmt.Errorf("%w at revision %d", ErrDiffers, c.Revision)
 	case c.Result == health.HashesEqual && len(c.Gaps) == 0:

@@ -8,7 +8,7 @@ import (
 )
 
 // The kinds of failure that have an exit code of their own in the etcdkit tree
-// (docs/exit-codes.md). Anything else is a plain failure.
+// (docs/scripting.md). Anything else is a plain failure.
 var (
 	ErrUsage      = errors.New("wrong usage")               // 2: invalid flags, arguments or configuration; nothing was sent
 	ErrVerdict    = errors.New("the verdict is bad")        // 3: a command that judges found a problem

@@ -22,9 +22,9 @@ func Command(args ...string) string { return "\n" + Indent + ShellLine(args...) 
 // IsCommand reports whether a line of a next step is a command.
 func IsCommand(line string) bool { return strings.HasPrefix(line, Indent) }
 
-// Page returns the address of a page of the documentation, such as "members.md". Installed
-// programs have no copy of it. Name a section in words: with an anchor, the address exceeds 80 columns.
-func Page(page string) string { return "https://github.com/etcdkit/etcdkit/blob/main/docs/" + page }
+// Topic returns the command that shows a help topic, like Command. A next step names no web
+// address, because a node in an outage may reach none.
+func Topic(name string) string { return Command("etcdkit", "help", name) }
 
 // hinted is an error with a next step.
 type hinted struct {

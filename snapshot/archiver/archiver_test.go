@@ -50,7 +50,7 @@ func TestOnceContinuesTheLog(t *testing.T) {
 	_, err := r.client.Compact(t.Context(), lost)
 	fail(t, err)
 	fail(t, archiver.Run(t.Context(), r.Options))
-	if !r.reported("gap in the log") {
+	if !r.reported("gap in the change log") {
 		t.Errorf("no gap was reported: %q", r.events)
 	}
 	end = r.write(5)
@@ -365,11 +365,11 @@ func TestADamagedSegmentInTheSpoolIsAGap(t *testing.T) {
 			r.Saved = func(*snapshot.Saved) { r.report(archiver.Event{Text: "saved a base"}) }
 			start(t, r.Options)
 			r.awaitArchived(r.write(5))
-			if _, err := os.Stat(damaged + ".damaged"); err != nil || !r.reported("gap in the log") {
+			if _, err := os.Stat(damaged + ".damaged"); err != nil || !r.reported("gap in the change log") {
 				t.Errorf("%v; want the damaged segment in the spool, and a report: %q", err, r.events)
 			}
 			etcdtest.Until(t, "a base after the gap", func(context.Context) bool {
-				return r.reported("the last part of the log has no base") && r.reported("saved a base")
+				return r.reported("the last part of the change log has no base") && r.reported("saved a base")
 			})
 		})
 	}
@@ -440,7 +440,7 @@ func TestAForgottenSegmentIsStoredAgain(t *testing.T) {
 	first := r.awaitLog()
 	repo.forgets.Store(true)
 	r.write(10)
-	etcdtest.Until(t, "a report", func(context.Context) bool { return r.reported("check the stored log segment") })
+	etcdtest.Until(t, "a report", func(context.Context) bool { return r.reported("check the stored change log segment") })
 	repo.forgets.Store(false)
 	r.awaitArchived(r.write(5))
 	r.checkSome(first, 6)

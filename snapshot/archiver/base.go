@@ -152,7 +152,7 @@ func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manif
 		return
 	}
 	if gap := archive.GapBefore(base.AsBase(), newest.Last+1); gap.First <= gap.Last {
-		a.warn("gap in the log: %s", gap)
+		a.warn("gap in the change log: %s", gap)
 		a.state.addGap()
 	}
 }
@@ -189,7 +189,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 		a.reportCompacted(err)
 	} else {
 		a.skipped = true
-		a.warn("gap in the log: %v; the log ends at %s, and continues after the new base", err, archive.Dated(a.end.First-1, a.end.LastMark))
+		a.warn("gap in the change log: %v; the change log ends at %s, and continues after the new base", err, archive.Dated(a.end.First-1, a.end.LastMark))
 	}
 	a.continueAfter(base)
 	return nil
@@ -278,11 +278,11 @@ func (a *archiver) merge(ctx context.Context) {
 	log.CanLock = a.Protect != nil && !a.Protect().Until.IsZero()
 	removed, err := log.Merge(ctx, a.Save.Now(), newRun())
 	if err != nil && ctx.Err() == nil {
-		a.warn("merge the log: %v", err)
+		a.warn("merge the change log: %v", err)
 	}
 	base := a.state.latestBase()
 	if damaged, ok := errors.AsType[*archive.MergeError](err); ok && base != nil && damaged.Last[lineage] >= revisionOf(base) {
-		a.state.renew("the log after the last base may be damaged")
+		a.state.renew("the change log after the last base may be damaged")
 	}
 	if removed > 0 { // a reader needs the manifest of a pack that overlaps a segment
 		a.requestIndex()

@@ -56,7 +56,7 @@ func (a *archiver) compareClocks(ctx context.Context) {
 		if ahead < 0 {
 			direction = "behind"
 		}
-		a.warn("the clock of this machine is %s %s the clock of the repository, which sets the times in the log: synchronize both clocks with NTP",
+		a.warn("the clock of this machine is %s %s the clock of the repository, which sets the times in the change log: synchronize both clocks with NTP",
 			output.Duration(ahead.Abs().Round(time.Second)), direction)
 	}
 }

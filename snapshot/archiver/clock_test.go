@@ -65,11 +65,11 @@ func TestTheLogFollowsACorrectedClock(t *testing.T) {
 		t.Fatalf("the log ends at %s, want 5 hours later than now", end)
 	}
 	clock.by.Store(0)
-	etcdtest.Until(t, "a report", func(context.Context) bool { r.write(1); return r.reported("behind the last time in the log") })
+	etcdtest.Until(t, "a report", func(context.Context) bool { r.write(1); return r.reported("behind the last time in the change log") })
 	clock.by.Store(int64(11 * time.Minute)) // that much later
 	etcdtest.Until(t, "a new base", func(context.Context) bool {
 		r.write(1)
-		return r.reported("saving a base: earlier times in the log are wrong")
+		return r.reported("saving a base: earlier times in the change log are wrong")
 	})
 	etcdtest.Until(t, "the right end of the log", func(context.Context) bool {
 		r.write(1)

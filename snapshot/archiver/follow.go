@@ -35,7 +35,7 @@ const probeKey = "etcdkit-archive"
 func (a *archiver) archive(ctx context.Context) error {
 	if err := a.resume(ctx); err != nil {
 		if ctx.Err() != nil {
-			a.warn("interrupted while looking for the end of the log; new changes were not archived")
+			a.warn("interrupted while looking for the end of the change log; new changes were not archived")
 		}
 		return ignoreEnd(ctx, err)
 	}
@@ -178,7 +178,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		}
 	}
 	if a.end == nil || a.unsure {
-		return a.saveAndWatch(ctx, client, now, "a new log begins")
+		return a.saveAndWatch(ctx, client, now, "a new change log begins")
 	}
 	a.checkAbsence(ctx)
 	a.dropLostBacklog(now.Header.GetRevision())
@@ -189,7 +189,7 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	case behind > a.MaxBacklog && time.Now().Before(a.nextBase):
 		return false, sleep.For(ctx, time.Until(a.nextBase))
 	case behind > a.MaxBacklog:
-		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the log is %s behind", output.Count(int(behind), "revision")))
+		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the change log is %s behind", output.Count(int(behind), "revision")))
 	case a.baseFirst.reason != "":
 		return a.saveAndWatch(ctx, client, now, a.baseFirst.reason)
 	case a.fresh && a.end.LastTransaction == "":
@@ -326,10 +326,10 @@ func (a *archiver) seen(s follower.Seen) {
 	a.handleProblems(s.Problems)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
-		a.warn("times in the log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)
-		a.state.renew("earlier times in the log are wrong")
+		a.warn("times in the change log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)
+		a.state.renew("earlier times in the change log are wrong")
 	case s.Behind > 0 && !a.behind:
-		a.warn("the clock is %s behind the last time in the log; for up to %s, the log continues its earlier times, so --to-time may select an older revision",
+		a.warn("the clock is %s behind the last time in the change log; for up to %s, earlier times are continued, so --to-time may select an older revision",
 			behind, output.Duration(follower.TrustAfter))
 	}
 	a.behind = s.Behind > 0 && !s.Corrected
@@ -341,7 +341,7 @@ func (a *archiver) repair(err error) bool {
 	case a.end == nil:
 		return false
 	case errors.Is(err, follower.ErrHistory):
-		a.warn("%v; the log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
+		a.warn("%v; the change log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
 		a.state.setApart(a.end.Lineage)
 		a.end = nil
 		a.state.forget()
@@ -367,10 +367,10 @@ func (a *archiver) reportCompacted(err error) {
 	a.skipped = true
 	compacted, ok := errors.AsType[*follower.CompactedError](err)
 	if !ok || compacted.Revision < a.end.First {
-		a.warn("cannot prove that the cluster continues the log, because it has compacted revision %d; a new part of the log begins", a.end.First-1)
+		a.warn("cannot prove that the cluster continues the change log, because it has compacted revision %d; a new part begins", a.end.First-1)
 		return
 	}
-	a.warn("gap in the log: the cluster has compacted changes before they were archived; the log ends at %s, and continues after a new base",
+	a.warn("gap in the change log: the cluster has compacted changes before they were archived; archiving stopped at %s, and continues after a new base",
 		archive.Dated(a.end.First-1, a.end.LastMark))
 }
 

@@ -140,7 +140,7 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 		err = fmt.Errorf("it has %d bytes instead of %d", stored.Size, opts.Size)
 	}
 	if err != nil {
-		return size, fmt.Errorf("check the stored log segment: %w", err)
+		return size, fmt.Errorf("check the stored change log segment: %w", err)
 	}
 	s.stored(stored)
 	return size, nil
@@ -197,7 +197,7 @@ func (o *outbox) protectListed(ctx context.Context, m *archive.Manifest) error {
 			return err
 		}
 	}
-	return lockError(ctx, "log segment "+m.Name, err)
+	return lockError(ctx, "change log segment "+m.Name, err)
 }
 
 // protect locks objects of a segment in the repository, if requested.
@@ -211,7 +211,7 @@ func (o *outbox) protect(ctx context.Context, m *archive.Manifest, keys ...strin
 	}
 	for _, key := range keys {
 		if err := o.Repository.SetLock(ctx, key, lock); err != nil {
-			return lockError(ctx, "log segment "+m.Name, err)
+			return lockError(ctx, "change log segment "+m.Name, err)
 		}
 	}
 	return nil

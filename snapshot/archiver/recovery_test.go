@@ -432,7 +432,7 @@ func TestAPrunedLogIsContinuedWithItsLink(t *testing.T) {
 	r := newRig(t, 1)
 	r.pruneTheLog()
 	last := r.write(3)
-	if r.once(); r.reported("gap in the log") || r.segments()[0].Previous == "" {
+	if r.once(); r.reported("gap in the change log") || r.segments()[0].Previous == "" {
 		t.Errorf("%+v, %q; want a link, and no gap", r.segments()[0], r.events)
 	}
 	r.checkEnd(last)

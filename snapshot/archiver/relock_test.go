@@ -68,7 +68,7 @@ func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	r.awaitLog()
 	repo.down.Store(true)
 	r.revokeLock()
-	r.awaitReport("continuing the log in the spool")
+	r.awaitReport("continuing the change log in the spool")
 	before := segments.Load()
 	etcdtest.Until(t, "a new segment", func(context.Context) bool { return r.write(1) > 0 && segments.Load() > before })
 	repo.down.Store(false)
@@ -112,7 +112,7 @@ func TestRefusedChangesAreReportedAfterALostLock(t *testing.T) {
 	r.write(1)
 	r.awaitReport("could not be stored")
 	r.revokeLock()
-	r.awaitReport("find the end of the log")
+	r.awaitReport("find the end of the change log")
 	stop()
 	if err := <-ended; !strings.Contains(fmt.Sprint(err), "the archive lacks the revisions") {
 		t.Errorf("%v, want the missing revisions: %q", err, r.events)

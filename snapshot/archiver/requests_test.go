@@ -97,7 +97,7 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	fail(t, err)
 	opts, before, resumed := r.Options, len(proxy.Requests()), []string(nil)
 	opts.Once, opts.Report = true, func(e archiver.Event) {
-		if strings.HasPrefix(e.Text, "continuing the log") {
+		if strings.HasPrefix(e.Text, "continuing the change log") {
 			resumed = requestsAfter(before)
 		}
 	}

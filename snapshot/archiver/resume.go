@@ -41,13 +41,13 @@ func (a *archiver) resume(ctx context.Context) error {
 		base, newest, err = findEnd(finding, repo, cluster, now.Header.GetRevision())
 	}
 	if err != nil && !isUnusable(err) && a.canKeepEnd(ctx) {
-		a.warn("%v; continuing the log in the spool after revision %d", err, a.end.First-1)
+		a.warn("%v; continuing the change log in the spool after revision %d", err, a.end.First-1)
 		a.writer.Epoch++
 		a.absent = true
 		return nil
 	}
 	if err != nil && !isUnusable(err) && seen != nil && (spooled == nil || seen.Last > spooled.Last) {
-		a.warn("%v; continuing the log in the spool after revision %d", err, seen.Last)
+		a.warn("%v; continuing the change log in the spool after revision %d", err, seen.Last)
 		spooled = seen
 	}
 	if spooled != nil && endsLog(spooled, newest, base) {
@@ -77,7 +77,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.resumeAtBase(ctx, repo, base, newest)
 	}
 	if damaged && (a.end == nil || a.unsure || base != nil && a.end.First <= revisionOf(base)) {
-		a.warn("gap in the log: %v", err)
+		a.warn("gap in the change log: %v", err)
 		a.state.lose()
 		a.end = nil
 	}
@@ -92,13 +92,13 @@ func (a *archiver) resume(ctx context.Context) error {
 		a.state.forget()
 		a.skipped = (a.skipped || base.IsFromArchiver()) && now.Header.GetRevision() > a.end.First
 		if a.skipped {
-			a.warn("gap in the log: no segment follows the base at revision %d; the log continues after a new base", a.end.First-1)
+			a.warn("gap in the change log: no segment follows the base at revision %d; archiving continues after a new base", a.end.First-1)
 			a.state.lose()
 		}
 		return nil
 	}
 	a.checkLatest(base)
-	a.note("continuing the log of cluster %s after revision %d", cluster, a.end.First-1)
+	a.note("continuing the change log of cluster %s after revision %d", cluster, a.end.First-1)
 	return a.recoverContent(ctx, client, now.Header.GetRevision())
 }
 
@@ -146,7 +146,7 @@ func (a *archiver) resumeAtBase(ctx context.Context, repo store.Store, latest *r
 func (a *archiver) checkLatest(latest *repository.Manifest) {
 	if latest != nil && latest.Name != a.lastBase && (latest.Lineage != a.end.Lineage || revisionOf(latest) >= a.end.First) {
 		required := latest.IsFromArchiver() // pruning doubts an ordinary backup by itself
-		a.needBaseFirst(fmt.Sprintf("the log does not lead to backup %s, which may have another history", latest.Name), required)
+		a.needBaseFirst(fmt.Sprintf("the change log does not lead to backup %s, which may have another history", latest.Name), required)
 	}
 }
 
@@ -190,7 +190,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 		return err
 	case behind < 0, behind > a.MaxBacklog: // the next steps save a base
 	case a.end.LastContent == "" && (behind > 0 || !a.Once):
-		a.needBaseFirst("the last change in the log cannot be compared with the cluster", true)
+		a.needBaseFirst("the last change in the change log cannot be compared with the cluster", true)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
 	listing, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {
-		return nil, nil, fmt.Errorf("find the end of the log: %w", err)
+		return nil, nil, fmt.Errorf("find the end of the change log: %w", err)
 	}
 	log := archive.Log{Repository: repo, ClusterID: cluster}
 	if base = listing.LatestBase(ctx); base != nil {

@@ -191,7 +191,7 @@ func TestAReturnToAnEarlierHistoryReportsItsGap(t *testing.T) {
 	r.once()
 	toReal()
 	r.events = nil
-	if r.once(); !r.reported("gap in the log") {
+	if r.once(); !r.reported("gap in the change log") {
 		t.Errorf("no gap was reported: %q", r.events)
 	}
 }

@@ -112,7 +112,7 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 				fail(t, lose(path))
 			}
 			repo.down.Store(false)
-			r.awaitReport("gap in the log")
+			r.awaitReport("gap in the change log")
 			etcdtest.Until(t, "a new base", func(context.Context) bool { return bases.Load() > 1 })
 			end := r.write(3)
 			r.awaitArchived(end)

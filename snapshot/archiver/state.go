@@ -18,7 +18,7 @@ const (
 	// get one every few minutes.
 	leastLog = 64 << 20
 	// noBase is the reason for a base after a gap.
-	noBase = "the last part of the log has no base"
+	noBase = "the last part of the change log has no base"
 	// authPause is the shortest time between two bases because of changed users or roles.
 	authPause = 10 * time.Minute
 )
@@ -90,7 +90,7 @@ func (s *state) due(now time.Time, every time.Duration) string {
 	case now.Sub(s.base.CreatedAt) >= every:
 		return "the last base is older than " + output.Duration(every)
 	case s.logBytes > max(leastLog, s.base.StoredBytes):
-		return "the log since the last base is larger than that base"
+		return "the change log since the last base is larger than that base"
 	case s.auth.ChangedSince(s.baseAuth) && now.Sub(s.base.CreatedAt) >= authPause:
 		return "users or roles have changed"
 	}

@@ -71,7 +71,7 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 		switch err := o.uploadOne(ctx, key); {
 		case errors.Is(err, errVanished), archive.IsDamage(err):
 			o.state.loseUpTo(archive.LastIn(key))
-			if o.warn("gap in the log: %v", err); archive.IsDamage(err) {
+			if o.warn("gap in the change log: %v", err); archive.IsDamage(err) {
 				o.setAside(ctx, key)
 			}
 		case err != nil:

@@ -191,7 +191,7 @@ func (d *DataDir) checkMember(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	return d.withoutLog(fmt.Errorf("%w: %s is the log of member %s, which is not in the database", ErrNoLog, d.Log.Dir, output.ID(d.Log.MemberID)))
+	return d.withoutLog(fmt.Errorf("%w: %s is the WAL of member %s, which is not in the database", ErrNoLog, d.Log.Dir, output.ID(d.Log.MemberID)))
 }
 
 // withoutLog adds a hint to err, which says why the log cannot be used.
@@ -200,7 +200,7 @@ func (d *DataDir) withoutLog(err error) error {
 		err = &FileError{d.Path, fmt.Errorf("%w: %w", ErrNoLog, err)}
 	}
 	return hint.With(err, "set the WAL directory with --source-wal-dir, or use the data directory of another member; "+
-		"to restore only the database, without the newer writes in the log:%s", hint.Command("etcdkit", "snapshot", "restore", d.File.Path, "--skip-hash-check"))
+		"to restore only the database, without the newer writes in the WAL:%s", hint.Command("etcdkit", "snapshot", "restore", d.File.Path, "--skip-hash-check"))
 }
 
 // Close closes the files and releases their locks.

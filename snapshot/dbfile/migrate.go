@@ -166,7 +166,7 @@ func refuseNewerLog(ctx context.Context, opts MigrateOptions) error {
 			return err
 		}
 		return hint.With(fmt.Errorf("the write-ahead log sets the cluster version to %s (entry %d), and etcd %s would panic on it", minor(v), e.GetIndex(), minor(opts.Target)),
-			"restore the data directory to a new one, which has a new log, and migrate that one:\n  %s%s",
+			"restore the data directory to a new one, which has a new WAL, and migrate that one:\n  %s%s",
 			RestoreCommand(opts.DataDir, walDir),
 			hint.Command("etcdkit", "migrate", "--data-dir", "NEW", "--target-version", minor(opts.Target)))
 	})

@@ -60,7 +60,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, taken T
 		err = at.compare(seen)
 	}
 	if err != nil {
-		return s.end, fmt.Errorf("continue the log with a snapshot: %w", err)
+		return s.end, fmt.Errorf("continue the change log with a snapshot: %w", err)
 	}
 	if s.open != nil {
 		mark, _, _ := s.times.add(archive.Mark{Revision: s.open.LastRevision(), From: taken.From, To: taken.To}, taken.Monotonic)
@@ -107,7 +107,7 @@ func (p Position) lastTransactionIn(ctx context.Context, db *mvccdb.DB) (*archiv
 // compare returns ErrHistory unless the last transaction of the log is the one that was seen.
 func (p Position) compare(seen *archive.Sequence) error {
 	if p.LastTransaction != "" && !p.follows(seen) {
-		return fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, p.First-1)
+		return fmt.Errorf("%w: revision %d differs from the same revision in the change log", ErrHistory, p.First-1)
 	}
 	return nil
 }

@@ -120,7 +120,7 @@ func (f *Follower) FollowWatch(ctx context.Context, w *Watch, at Position) (Posi
 }
 
 // errStore means that a segment could not be stored. Its changes must be read again.
-var errStore = errors.New("store a log segment")
+var errStore = errors.New("store a change log segment")
 
 // segments cuts the changes of a cluster into segments.
 type segments struct {

@@ -25,10 +25,10 @@ import (
 var (
 	// ErrCompacted means that the cluster has compacted changes that the log lacks, or those
 	// that would prove that it continues the log.
-	ErrCompacted = errors.New("the cluster has compacted revisions that the log needs")
+	ErrCompacted = errors.New("the cluster has compacted revisions that the change log needs")
 	// ErrHistory means that the cluster has another history than the log: it was restored
 	// from a backup, or is another cluster.
-	ErrHistory = errors.New("the cluster does not continue the history of the log")
+	ErrHistory = errors.New("the cluster does not continue the history of the change log")
 )
 
 // CompactedError is ErrCompacted with the revision up to which the changes are lost.
@@ -157,7 +157,7 @@ func (p Position) checkCluster(ctx context.Context, c Client) (m checkedMember, 
 	case id != p.ClusterID:
 		err = fmt.Errorf("%w: its ID is %s instead of %s", ErrHistory, id, p.ClusterID)
 	case revision < p.First-1:
-		err = fmt.Errorf("%w: it is at revision %d, but the log ends at revision %d", ErrHistory, revision, p.First-1)
+		err = fmt.Errorf("%w: it is at revision %d, but the change log ends at revision %d", ErrHistory, revision, p.First-1)
 	case p.RaftOffset != nil && after-revision+applying < *p.RaftOffset:
 		err = fmt.Errorf("%w: its raft log is too short, so it was restored from a backup", ErrHistory)
 	}
@@ -209,7 +209,7 @@ func (p Position) prove(ctx context.Context, c Client, changes []*mvccdb.Record)
 	if isCompacted(ctx, c, last-1) {
 		return nil, fmt.Errorf("%w: revision %d can no longer be compared", ErrCompacted, last)
 	}
-	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the log", ErrHistory, last)
+	return nil, fmt.Errorf("%w: revision %d differs from the same revision in the change log", ErrHistory, last)
 }
 
 // follows reports whether the last transaction of the log is the one that was seen.

@@ -23,7 +23,7 @@ import (
 )
 
 // ErrBacklog means that a watch was ended because it had fallen too far behind.
-var ErrBacklog = errors.New("the log is too far behind the cluster")
+var ErrBacklog = errors.New("the change log is too far behind the cluster")
 
 // Watch receives the changes of a cluster as they happen, even if its reader waits for an upload. It does not use the
 // watch of the client library, which silently continues in another history after the cluster was restored.

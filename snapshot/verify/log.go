@@ -100,7 +100,7 @@ func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*
 		links = append(links, link)
 	}
 	if len(windows)+len(links) == 0 {
-		return nil, fmt.Errorf("verify the log: %w", whyNoWindow(l))
+		return nil, fmt.Errorf("verify the change log: %w", whyNoWindow(l))
 	}
 	for _, w := range windows {
 		if w.MissingBefore > 0 {
@@ -132,7 +132,7 @@ func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*
 func whyNoWindow(l *repository.Listing) error {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
 		if last := archive.LastListed(cluster, l.Logs[cluster]); last > 0 {
-			return fmt.Errorf("%w: the log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last)
+			return fmt.Errorf("%w: the change log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last)
 		}
 	}
 	return repository.ErrNoLog
@@ -271,14 +271,14 @@ func (v *chainVerifier) read(ctx context.Context, b *repository.Backup) error {
 func (v *chainVerifier) inScratch(fn func(dir string) error) error {
 	folder, err := drills().New(v.opts.Scratch)
 	if err != nil {
-		return fmt.Errorf("create a folder to replay the log: %w", err)
+		return fmt.Errorf("create a folder to replay the change log: %w", err)
 	}
 	err = folder.Dir().Named(fn(folder.Through()))
 	return errors.Join(err, folder.Remove())
 }
 
 // errReplayed means that the log leads to other data than the next backup contains.
-var errReplayed = errors.New("the replayed log and the next backup differ")
+var errReplayed = errors.New("the replayed change log and the next backup differ")
 
 // compare restores one revision from two backups, and compares the results. It also compares the superseded changes that the
 // second backup still has.

@@ -157,7 +157,7 @@ func TestAHistoryUpToAMomentReadsTheEarlierLog(t *testing.T) {
 	do(0, "snapshot archive DIR/ --once --base-every 1ms", "") // this base has the last revision of the log
 	do(0, "db history DIR/@end a", `(?s)\n *2 .*\n *17 .*which contains revision`)
 	do(0, "snapshot save DIR/", "") // the end of the lock is not in the log
-	do(0, "db history DIR/@end a", "ignored the log")
+	do(0, "db history DIR/@end a", "ignored the change log")
 }
 
 func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {

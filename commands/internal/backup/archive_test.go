@@ -222,7 +222,7 @@ func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 		t.Fatal(err)
 	}
 	write()
-	old := regexp.MustCompile("users and roles are restored from revision 3, because the log does not contain them; they were changed since")
+	old := regexp.MustCompile("users and roles are restored from revision 3, because the change log does not contain them; they were changed since")
 	if _, errs := do(plan...); !old.MatchString(errs) {
 		t.Errorf("the plan says nothing about the new user: %s", errs)
 	}

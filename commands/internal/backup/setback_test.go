@@ -47,7 +47,7 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	// The archiver writes its lock to the empty cluster.
 	do(0, "snapshot archive DIR/r/ --once", "")
 	do(5, "snapshot restore --data-dir DIR/refused DIR/r/@end", "is empty.*"+advice)
-	do(1, "db history DIR/r/ late --prefix", "ignored the log from")
+	do(1, "db history DIR/r/ late --prefix", "ignored the change log from")
 
 	for range 8 {
 		do(0, "put a 1", "")

@@ -83,10 +83,10 @@ func TestTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 			}
 		}
 	}
-	if got := commandsIn(text); len(got) != 1 || got[0] != "etcdkit db rank m1 m2 m3" {
-		t.Errorf("commands %q, want only the one that works without quorum", got)
-	} else if out, _ := paste(t, endpoints, dir, got[0]); !strings.Contains(out, "etcdkit snapshot restore m") {
-		t.Errorf("%s:\n%s", got[0], out)
+	if got := commandsIn(text); len(got) != 2 || got[0] != "etcdkit help recovery" || got[1] != "etcdkit db rank m1 m2 m3" {
+		t.Errorf("commands %q, want only those that work without quorum", got)
+	} else if out, _ := paste(t, endpoints, dir, got[1]); !strings.Contains(out, "etcdkit snapshot restore m") {
+		t.Errorf("%s:\n%s", got[1], out)
 	}
 	if out, err := paste(t, endpoints, dir, "etcdkit member remove m2 --command-timeout 10s"); err == nil || !strings.Contains(out, "quorum is lost: 1 of 3 voters answers") {
 		t.Errorf("a change without quorum: %v\n%s", err, out)

@@ -21,13 +21,13 @@ const dbHistoryHelp = `Shows every revision of a key that is still stored: when 
 deleted, and the sizes of its values, never the values. For a Kubernetes object,
 "etcdkit kube history" also shows who changed what.
 
-etcd does not store when a key was written. A log of changes (see "etcdkit
+etcd does not store when a key was written. A change log (see "etcdkit
 snapshot archive") contains these times, accurate to about a second. Without a
-log, a change is only known to be older than the backup that contains it. As
-REPO/@TIME, a time from the log selects a state that includes its change.
+change log, a change is only known to be older than the backup that contains it.
+As REPO/@TIME, a time in the history selects a state that includes its change.
 
 ` + sources.Help + `
-With a repository, the history of all its backups and of its log is shown.
+With a repository, the history covers all its backups and its change log.
 "live" is the live cluster.
 
 Exit codes: 0 shown; 1 the key was not found; 2 wrong usage; 4 a source or a
@@ -59,7 +59,7 @@ func newDBHistoryCmd(a *app.App) *cobra.Command {
 			return runDBHistory(ctx, a, &o, args[0], args[1])
 		}),
 	}
-	cmd.Flags().BoolVar(&prefix, "prefix", false, "show each revision in the log of changes that wrote or deleted keys beginning with KEY")
+	cmd.Flags().BoolVar(&prefix, "prefix", false, "show each revision in the change log that wrote or deleted keys beginning with KEY")
 	cmd.Flags().BoolVar(&filter.Deleted, "deleted", false, "with --prefix, show only deletions")
 	cmd.Flags().IntVar(&filter.Limit, "limit", prefixHistoryLimit, "with --prefix, show only the newest N revisions; 0 for all")
 	o.Flags.Bind(cmd)

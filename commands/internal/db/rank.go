@@ -22,7 +22,7 @@ import (
 
 const dbRankHelp = `Ranks the data directories of a cluster that has lost its quorum, and shows
 which one to recover from: the undamaged directory whose write-ahead log ends
-with the highest raft term and index. A restore from it applies the whole log.
+with the highest raft term and index. A restore from it applies the whole WAL.
 The choice is left to you if the histories differ, as after --force-new-cluster,
 or if a damaged directory has committed writes that the others lack.
 
@@ -48,7 +48,7 @@ func newDBRankCmd(a *app.App) *cobra.Command {
 	}
 	d.BindTimeout(cmd)
 	cmd.Flags().StringArrayVar(&walDirs, "wal-dir", nil,
-		`WAL directory of a DIR; repeat the flag for each DIR, in the same order; "" if the DIR contains its log`)
+		`WAL directory of a DIR; repeat the flag for each DIR, in the same order; "" if the DIR contains its WAL`)
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	return cmd
 }
@@ -169,7 +169,7 @@ func (v comparison) table() (header []string, rows [][]string) {
 			state = "good"
 		}
 		if d.LogProblem != "" && d.LogProblem != d.Problem {
-			state += "; log: " + d.LogProblem
+			state += "; WAL: " + d.LogProblem
 		}
 		rows = append(rows, []string{
 			d.DataDir, d.Member, formatUint(d.Term), formatUint(d.CommitIndex), formatUint(d.AppliedIndex), formatUint(d.LastIndex),

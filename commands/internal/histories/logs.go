@@ -20,7 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// LogSource is the source of the events that were found in a log.
+// LogSource is the source of the events that were found in a change log. It is a value in JSON, so it keeps its words.
 const LogSource = "log of changes"
 
 // withoutLogged removes the backups whose revisions are in a log. Only the first one of each window contains earlier
@@ -95,14 +95,14 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	i := slices.IndexFunc(found.Windows, func(w archive.Window) bool { return slices.Contains(w.Bases, moment.Manifest.Name) })
 	last := min(moment.Revision, cmp.Or(r.Revision, moment.Revision))
 	if i < 0 && len(found.Windows) > 0 && found.Windows[0].First < last {
-		r.App.Note("ignored the log, because it does not reach this backup; to read it, omit the moment")
+		r.App.Note("ignored the change log, because it does not reach this backup; to read it, omit the moment")
 	}
 	if i < 0 || last < found.Windows[i].First {
 		return nil
 	}
 	w := found.Windows[i]
 	if w.MissingBefore > 0 {
-		r.App.Note("ignored the log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
+		r.App.Note("ignored the change log before the gap that ends at revision %d; to read it, omit the moment", w.First-1)
 	}
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	bases := repository.BasesIn(w, found.Backups)
@@ -122,7 +122,7 @@ func (r *Reader) windowsOf(found *repository.Contents) (windows []archive.Window
 	apart := otherHistories(found.Backups)
 	for _, w := range found.Windows {
 		if slices.Contains(apart, w.Lineage) {
-			r.App.Note("ignored the log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
+			r.App.Note("ignored the change log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
 			continue
 		}
 		if w.BrokenUpTo > 0 {
@@ -151,7 +151,7 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter arc
 	}
 	place := repository.ParsePlace(source)
 	if kind, err := r.KindOf(source); place.Name != "" || sources.LiveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != sources.Backup {
-		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the log of changes")
+		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the change log")
 	}
 	identities, err := r.ReadIdentities(r.App)
 	if err != nil {

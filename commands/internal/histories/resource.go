@@ -101,7 +101,7 @@ func (r *Reader) eachLoggedValue(ctx context.Context, repo store.Store, found *r
 		}
 	}
 	if err != nil {
-		return cli.CannotTell(fmt.Errorf("find the resource in the log: %w", err))
+		return cli.CannotTell(fmt.Errorf("find the resource in the change log: %w", err))
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ The values in Secrets are never shown.
 
 API servers compact etcd every five minutes, so a live cluster has few revisions.
 With --from, history also reads the write-ahead log of a data directory, or all
-backups of a repository (REPO/ or @NAME) and its log of changes. The output shows
+backups of a repository (REPO/ or @NAME) and its change log. The output shows
 where revisions are missing.
 
 etcd does not store who deleted an object, or when. The writes before and after a

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 )
 
 // headings returns the anchors of a page.
@@ -61,24 +63,26 @@ func TestLinksLeadToPagesThatExist(t *testing.T) {
 	}
 }
 
-func TestNextStepsLeadToPagesThatExist(t *testing.T) {
+func TestNextStepsLeadToHelpTopicsThatExist(t *testing.T) {
 	t.Parallel()
+	mention := regexp.MustCompile(`(?:see \\"([^"]+)\\" in:[^()]*)?hint\.Topic\("([^"]+)"\)`)
 	found := 0
 	err := filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" {
 			return err
 		}
 		raw, err := os.ReadFile(path)
-		for _, link := range regexp.MustCompile(`hint\.Page\("([^"#]+)#?([^"]*)"\)`).FindAllStringSubmatch(string(raw), -1) {
+		for _, m := range mention.FindAllStringSubmatch(string(raw), -1) {
 			found++
-			if page := "../../../docs/" + link[1]; !slices.Contains(append(headings(t, page), ""), link[2]) {
-				t.Errorf("%s names %s, which has no heading #%s", path, page, link[2])
+			section, topic := m[1], m[2]
+			if code, page, _ := clitest.Run(t, "etcdkit", "help", topic); code != 0 || !strings.Contains(page, section+"\n") {
+				t.Errorf("%s names the section %q of the help topic %s: exit code %d\n%s", path, section, topic, code, page)
 			}
 		}
 		return err
 	})
 	if err != nil || found < 2 {
-		t.Errorf("found %d links in next steps, %v", found, err)
+		t.Errorf("found %d help topics in next steps, %v", found, err)
 	}
 }
 

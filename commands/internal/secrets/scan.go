@@ -59,7 +59,7 @@ Places:
   free     unused pages of the database file, until a defragmentation
   wal      the write-ahead log of a data directory, and received databases
   other    files in a data directory that the member does not use, such as old
-           logs, copies of the database, or a member that a restore moved aside
+           WAL files, database copies, or a member that a restore moved aside
 In a live cluster, the scan can read only live (the default) and history.
 
 With --encryption-config, the scan checks every resource that the file lists,

@@ -108,7 +108,7 @@ func written(revision, created int64, index uint64) string {
 	case revision > 0:
 		return fmt.Sprintf("  written at revision %d", revision)
 	case index > 0:
-		return fmt.Sprintf("  in log entry %d", index)
+		return fmt.Sprintf("  in WAL entry %d", index)
 	}
 	return ""
 }

@@ -33,7 +33,7 @@ func (k *KeepFlags) Bind(fs *pflag.FlagSet) {
 	fs.IntVar(&k.Monthly, "keep-monthly", 0, "keep the newest backup of each month, for the last N months that have one")
 	fs.IntVar(&k.Yearly, "keep-yearly", 0, "keep the newest backup of each year, for the last N years that have one")
 	fs.Var(&k.within, "keep-within", "keep all backups younger than this, such as 36h or 14d")
-	fs.Var(&k.log, "keep-log", "keep the log of changes for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
+	fs.Var(&k.log, "keep-log", "keep the change log for this long, such as 7d, and the backups that it needs (default since the oldest kept backup)")
 	fs.Var(&k.maxSize, "max-size", "maximum total size of the kept backups, such as 50GiB; the oldest are deleted first")
 	fs.BoolVar(&k.ByMember, "keep-by-member", false, "apply the --keep-* rules to the backups of each member separately")
 }

@@ -30,8 +30,8 @@ import (
 // Help explains SOURCE to the user.
 const Help = `SOURCE is a snapshot or database file, a data directory (its member may be
 running), a backup (REPO/NAME or REPO/latest), or a repository for its newest
-state: the end of its log of changes, or else its latest backup. If the
-repository has a log of changes, REPO/@MOMENT is any earlier state: MOMENT is a
+state: the end of its change log, or else its latest backup. If the
+repository has a change log, REPO/@MOMENT is any earlier state: MOMENT is a
 revision, a time such as 2026-01-31T12:00:00Z, 5m for 5 minutes ago, or end.
 For the default repository, write only latest, the ID of a backup, or @MOMENT.`
 

@@ -106,7 +106,7 @@ func EndOfLogIn(source string) string {
 // warnLaterChanges says that a command reads the latest backup, although the log is newer.
 func (f *Flags) warnLaterChanges(a *app.App, source string, backup, end int64) {
 	if !app.AcceptsMoments(f.cmd) {
-		a.Note("scanning the latest backup (revision %d); the log, which continues to revision %d, is not scanned", backup, end)
+		a.Note("scanning the latest backup (revision %d); the change log, which continues to revision %d, is not scanned", backup, end)
 		return
 	}
 	next := "use " + EndOfLogIn(source)
@@ -115,7 +115,7 @@ func (f *Flags) warnLaterChanges(a *app.App, source string, backup, end int64) {
 		args[i] = EndOfLogIn(source)
 		next = "run:" + hint.Command(slices.Concat(strings.Fields(f.cmd.CommandPath()), args, utl.OwnFlags(f.cmd))...)
 	}
-	a.Remind("reading the latest backup (revision %d), but the log continues to revision %d; for the newest state, %s", backup, end, next)
+	a.Remind("reading the latest backup (revision %d), but the change log continues to revision %d; for the newest state, %s", backup, end, next)
 }
 
 // GapsOf describes the revisions that are missing before and after a window.

@@ -19,8 +19,8 @@ import (
 // HelpOfTwo explains A and B to the user.
 const HelpOfTwo = `A and B are each a snapshot or database file, a data directory (its member may be
 running), a backup (REPO/NAME or REPO/latest), a repository for its newest state
-(the end of its log of changes, or else its latest backup), an earlier
-state in a log (REPO/@REVISION or REPO/@TIME), or "live" for the live cluster.
+(the end of its change log, or else its latest backup), an earlier state
+(REPO/@REVISION or REPO/@TIME), or "live" for the live cluster.
 To compare two revisions of one source, name it twice.`
 
 // Names of the flags for the revisions of two sources.
