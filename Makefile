@@ -89,6 +89,14 @@ REPETITIVE = EveryBitFlip|^Test(DamageThatChangesWhatEtcdReadsIsFound|Decompress
 test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
 	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)|$(REPETITIVE)"'
 
+.PHONY: compat
+compat: ## check that programs and data of earlier releases still work
+	$(TEST) -count=1 -tags compat ./internal/testing/compat
+
+.PHONY: compat-record
+compat-record: ## write the record of the tag RELEASE for make compat
+	$(TEST) -count=1 -tags compat -v -run '^TestRecord$$' ./internal/testing/compat -release '$(or $(RELEASE),$(error set RELEASE to a tag))'
+
 # RUNS is how often test-stress runs the tests.
 RUNS ?= 5
 
@@ -167,7 +175,7 @@ image: ## build the container image as an OCI layout, without a container engine
 	internal/tools/image/build $(IMAGE) $(VERSION) $(PLATFORMS)
 
 .PHONY: check
-check: lint fmt-check gen-check test ## run everything that a change must pass
+check: lint fmt-check gen-check compat test ## run everything that a change must pass
 
 .PHONY: clean
 clean: ## remove build results

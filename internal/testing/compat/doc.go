@@ -1,0 +1,15 @@
+// Package compat checks that etcdkit keeps its two promises: programs that were written against a
+// release keep working, and what a release has stored still opens. "make compat" runs its tests,
+// which have the build tag compat.
+//
+// Each release has a folder in testdata/releases, so the check needs no git history:
+//
+//   - config.yaml has every key of the configuration file. It is written by hand.
+//   - names.txt lists commands, flags, variables, JSON fields and metrics.
+//   - calls.txt has command lines with their exit codes, JSON fields and metrics.
+//   - stored.tar.gz has repositories that the release wrote, their keys, and the data directory of their cluster.
+//   - api.zip is the exported Go API, as apidiff writes it. Releases before 0c34fda5 promised none.
+//
+// To add a release, create its folder with a config.yaml, and run "make compat-record RELEASE=TAG". Never
+// edit a record. If one of its lines is no promise, add the line to testdata/exceptions.txt, with the reason.
+package compat

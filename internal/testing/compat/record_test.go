@@ -1,0 +1,167 @@
+//go:build compat && unix
+
+package compat_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+var toRecord = flag.String("release", "", "tag or commit whose record TestRecord writes")
+
+// TestRecord builds a release from git, and writes its record.
+func TestRecord(t *testing.T) {
+	if *toRecord == "" {
+		t.Skip("make compat-record runs this")
+	}
+	release := abs(t, releases, *toRecord)
+	b := build{source: t.TempDir(), bin: t.TempDir()}
+	mustOutput(t, root, "git", "archive", "-o", filepath.Join(b.bin, "source.tar"), *toRecord)
+	mustOutput(t, b.source, "tar", "-xf", filepath.Join(b.bin, "source.tar"))
+	for _, helper := range []string{"tree", "pack"} {
+		check(t, os.RemoveAll(filepath.Join(b.source, helpers, helper)))
+		check(t, os.CopyFS(filepath.Join(b.source, helpers, helper), os.DirFS("testdata/"+helper)))
+	}
+	check(t, b.compile(t.Context()))
+
+	names := b.names(t)
+	writeLines(t, filepath.Join(release, "names.txt"), names)
+	recordAPI(t, b, release)
+	recordStored(t, b, release, func(command string) bool { return slices.Contains(names, "command etcdkit "+command) })
+	recordCalls(t, b, release)
+}
+
+// recordAPI leaves out the internal packages, which apidiff writes but does not compare.
+func recordAPI(t *testing.T, b build, release string) {
+	b.apidiff(t, "-w", filepath.Join(b.bin, "all.zip"), module)
+	all, err := zip.OpenReader(filepath.Join(b.bin, "all.zip"))
+	check(t, err)
+	defer all.Close()
+	var content bytes.Buffer
+	exported := zip.NewWriter(&content)
+	for _, file := range all.File {
+		if !strings.Contains(file.Name, "/internal/") {
+			check(t, exported.Copy(file))
+		}
+	}
+	check(t, exported.Close())
+	check(t, os.WriteFile(filepath.Join(release, "api.zip"), content.Bytes(), 0o644))
+}
+
+func recordCalls(t *testing.T, b build, release string) {
+	sh := prepareCalls(t, b, release)
+	sh.must("etcdkit config validate --config config.yaml --context all")
+	var lines []string
+	for _, call := range readLines(t, "testdata/calls.txt") {
+		facts, stderr := sh.facts(call)
+		if facts[0] == "exit 2" {
+			t.Logf("left out, because the release does not know it: %s\n%s", call, stderr)
+			continue
+		}
+		lines = append(lines, call+"\n\t"+strings.Join(facts, "\n\t"))
+	}
+	writeLines(t, filepath.Join(release, "calls.txt"), lines)
+}
+
+func recordStored(t *testing.T, b build, release string, has func(command string) bool) {
+	server := etcdtest.StartServers(t, etcdtest.ServerOptions{}).Members[0]
+	cluster := etcdtest.Client(t, server.Endpoint)
+	sh := shell{t: t, build: b, dir: t.TempDir(), endpoint: server.Endpoint}
+	identity, err := age.GenerateX25519Identity()
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(sh.dir, "age.key"), []byte(identity.String()+"\n"), 0o600))
+	check(t, os.WriteFile(filepath.Join(sh.dir, "empty.yaml"), nil, 0o600))
+	clitest.KeyFiles(t, sh.dir, "sign")
+
+	encrypt, decrypt := " --compress zstd --encrypt-to "+identity.Recipient().String(), " --identity age.key"
+	sign, trust := " --sign-with sign.key --trust sign.pub", " --trust sign.pub"
+	all := []repository{{Folder: "plain/"}, {Folder: "compressed/", Write: "--compress zstd"}, {Folder: "encrypted/", Write: encrypt, Read: decrypt}}
+	var logs []repository
+	if has("snapshot archive") { // signatures came with it
+		all = append(all, repository{Folder: "signed/", Write: sign, Read: trust})
+		logs = []repository{{Folder: "log/", Write: "--compress none"}, {Folder: "sealed-log/", Write: encrypt + sign, Read: decrypt + trust}}
+	}
+	for i := range all {
+		all[i].fill(sh, cluster)
+	}
+	for i := range logs {
+		logs[i].fillWithLog(sh, cluster)
+	}
+
+	index, err := json.MarshalIndent(append(all, logs...), "", "  ")
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(sh.dir, "repositories.json"), index, 0o600))
+	server.Stop()
+	check(t, os.Rename(server.DataDir, filepath.Join(sh.dir, "etcd")))
+	mustOutput(t, sh.dir, "tar", "--sparse", "--owner=0", "--group=0", "--numeric-owner", "--exclude=./.local", "--exclude=./.cache",
+		"-czf", filepath.Join(release, "stored.tar.gz"), ".")
+}
+
+// fill stores two backups, and the records of a verification and of an unchanged cluster.
+func (r *repository) fill(sh shell, cluster *clientv3.Client) {
+	r.Backups = map[string]int64{}
+	for range 2 {
+		revision := change(sh.t, cluster)
+		r.Backups[r.save(sh, "--label site=a").Name] = revision
+	}
+	r.save(sh, "--label site=a --skip-unchanged")
+	sh.must("etcdkit snapshot verify %s --latest --drill %s %s", r.Folder, r.Read, r.ifSigned("--sign-with sign.key"))
+}
+
+func (r *repository) ifSigned(argument string) string {
+	if strings.Contains(r.Write, "--sign-with") {
+		return argument
+	}
+	return ""
+}
+
+// fillWithLog stores bases, a pack, single segments, and the records of pruning and of an idle cluster.
+func (r *repository) fillWithLog(sh shell, cluster *clientv3.Client) {
+	t := sh.t
+	archive := func() int64 {
+		revision := change(t, cluster)
+		change(t, cluster)
+		sh.must("etcdkit snapshot archive %s --once %s", r.Folder, r.Write)
+		return revision
+	}
+	for range 2 {
+		archive()
+		archive()
+		r.save(sh, "")
+	}
+	etcdtest.Until(t, "the first segments to be pruned", func(context.Context) bool {
+		sh.must("etcdkit snapshot prune %s --keep-last 1 --keep-log 1s --force %s", r.Folder, r.ifSigned("--sign-with sign.key"))
+		return r.hasInLog(sh, "pruned.json")
+	})
+	for range 3 {
+		r.Logged = append(r.Logged, archive())
+	}
+	revision := change(t, cluster)
+	saved := r.save(sh, "")
+	r.Backups = map[string]int64{saved.Name: revision}
+	pack := []string{"run", "./" + helpers + "pack", filepath.Join(sh.dir, r.Folder), saved.ClusterID, saved.Lineage}
+	mustOutput(t, sh.build.source, "go", append(pack, strings.Fields(r.ifSigned(filepath.Join(sh.dir, "sign.key")))...)...)
+	r.Logged = append(r.Logged, archive())
+	if !r.hasInLog(sh, "*.pack") || !r.hasInLog(sh, "idle.json") {
+		t.Fatal("the log lacks a pack, or the record of an idle cluster")
+	}
+}
+
+func (r *repository) hasInLog(sh shell, pattern string) bool {
+	found, err := filepath.Glob(filepath.Join(sh.dir, r.Folder, "*", "log", pattern))
+	return err == nil && len(found) > 0
+}
