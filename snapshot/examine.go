@@ -24,6 +24,10 @@ func examine(ctx context.Context, m *repository.Manifest, name string) error {
 	if err != nil {
 		return fmt.Errorf("check the snapshot: %w", err)
 	}
+	return examineDatabase(ctx, m, db)
+}
+
+func examineDatabase(ctx context.Context, m *repository.Manifest, db *mvccdb.DB) error {
 	var origins mvccdb.OriginScan
 	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: origins.Watch})
 	if err != nil {

@@ -85,7 +85,7 @@ func Judged(err error) error {
 		return err
 	case verify.IsDamage(err):
 		return cli.Verdict(err)
-	case errors.Is(err, dbfile.ErrLocked), cannotRead:
+	case errors.Is(err, dbfile.ErrLocked), verify.IsUnknownFormat(err), cannotRead:
 		return cli.CannotTell(err)
 	}
 	return err

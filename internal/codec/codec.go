@@ -222,18 +222,28 @@ func Decode(src io.Reader, identities []age.Identity) (plain io.ReadCloser, enco
 		}
 		buffered, encoded = bufio.NewReaderSize(decrypted, bufferSize), true
 	}
-	plain = io.NopCloser(buffered)
+	plain, encrypted := io.NopCloser(buffered), encoded
 	if head, _ := buffered.Peek(len(zstdMagic)); string(head) == zstdMagic {
-		d, err := zstd.NewReader(buffered, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(decoderWindow))
-		if err != nil {
-			return nil, true, fmt.Errorf("decompress: %w", err)
+		if plain, err = decompress(buffered); err != nil {
+			return nil, true, err
 		}
-		plain, encoded = d.IOReadCloser(), true
+		encoded = true
 	}
 	if encoded {
-		plain = &decoding{ReadCloser: plain, stored: stored}
+		plain = &decoding{ReadCloser: plain, stored: stored, encrypted: encrypted}
 	}
 	return plain, encoded, nil
+}
+
+// Decoder is Decode or Unpack.
+type Decoder func(src io.Reader, identities []age.Identity) (plain io.ReadCloser, encoded bool, err error)
+
+func decompress(src io.Reader) (io.ReadCloser, error) {
+	d, err := zstd.NewReader(src, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(decoderWindow))
+	if err != nil {
+		return nil, fmt.Errorf("decompress: %w", err)
+	}
+	return d.IOReadCloser(), nil
 }
 
 func isEncrypted(head []byte) bool {
@@ -278,7 +288,7 @@ func (s *source) Read(p []byte) (int, error) {
 // judge adds ErrDamaged to an error of a decoder, unless the data could not be read or needs
 // more memory than the decoder may use.
 func (s *source) judge(err error) error {
-	if s.err != nil || errors.Is(err, ErrNoIdentity) || errors.Is(err, ErrWindowSize) {
+	if s.err != nil || errors.Is(err, ErrNoIdentity) || errors.Is(err, ErrWindowSize) || errors.Is(err, ErrFormat) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
@@ -287,7 +297,14 @@ func (s *source) judge(err error) error {
 // decoding is the decoded data of a source.
 type decoding struct {
 	io.ReadCloser
-	stored *source
+	stored    *source
+	encrypted bool
+}
+
+// WasEncrypted reports whether a result of Decode or Unpack is decrypted data.
+func WasEncrypted(plain io.Reader) bool {
+	d, ok := plain.(*decoding)
+	return ok && d.encrypted
 }
 
 func (d *decoding) Read(p []byte) (int, error) {
@@ -318,18 +335,13 @@ func (l *shortLines) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// IsEncoded reports whether a file is compressed or encrypted in a format that Decode can
+// IsEncoded reports whether a file is compressed or encrypted in a format that Unpack can
 // read. It checks the first bytes, not the name.
 func IsEncoded(file io.ReaderAt) bool {
-	head := make([]byte, markSize)
+	head := make([]byte, headSize)
 	n, _ := file.ReadAt(head, 0)
-	head = head[:n]
-	for _, mark := range []string{zstdMagic, ageMagic, armor.Header} {
-		if bytes.HasPrefix(head, []byte(mark)) {
-			return true
-		}
-	}
-	return false
+	format := formatOf(head[:n])
+	return format != "" && format != Database
 }
 
 const (

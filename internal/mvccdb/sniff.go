@@ -33,7 +33,20 @@ func (db *DB) notDatabase() error {
 	if kind := sniff(head); kind != "" {
 		return fmt.Errorf("%w: it looks like %s", ErrNotDatabase, kind)
 	}
+	if db.hasUnknownFormat(head) {
+		return fmt.Errorf("%w: its format is unknown; if it is compressed or encrypted, unpack it first", packedError{})
+	}
 	return nil
+}
+
+// hasUnknownFormat reports whether nothing points to a database, not even a damaged one: neither the size of the file,
+// nor its first page.
+func (db *DB) hasUnknownFormat(head []byte) bool {
+	if db.size%TrailerUnit == 0 || len(head) < metaEnd {
+		return false
+	}
+	isFirstPage := binary.NativeEndian.Uint64(head) == 0 || binary.NativeEndian.Uint32(head[pageHeaderSize:]) == metaMagic
+	return !isFirstPage
 }
 
 // ErrPacked means that a file is compressed or encrypted, and may contain a

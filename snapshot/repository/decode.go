@@ -24,7 +24,7 @@ var errOther = errors.New("the data differs from its manifest")
 // done.
 func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifest, opts OpenOptions) (*Opened, error) {
 	stored := stream.NewCounted(stream.WithContext(ctx, body))
-	plain, encoded, err := codec.Decode(stored, opts.Identities)
+	plain, encoded, err := m.Decoder()(stored, opts.Identities)
 	withoutIdentity := opts.withoutIdentity() && m != nil
 	if withoutIdentity && errors.Is(err, codec.ErrNoIdentity) {
 		return &Opened{ReadCloser: undecryptable{body, err}, Name: name, Manifest: m, WithoutIdentity: true}, nil
@@ -37,7 +37,7 @@ func openStored(ctx context.Context, body io.ReadCloser, name string, m *Manifes
 	if !encoded { // the stored bytes are the snapshot, which is hashed anyway
 		stored.Hash, d.local = nil, store.Local(body)
 	}
-	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity, decoded: d}
+	o := &Opened{Name: name, Manifest: m, Size: size, WithoutIdentity: withoutIdentity, Encrypted: codec.WasEncrypted(plain), decoded: d}
 	checked := stream.NewChecked(d)
 	checked.Check = d.check
 	o.ReadCloser = struct {
@@ -146,7 +146,7 @@ func (m *Manifest) Bound(r io.Reader, encoded bool) (bound io.Reader, size int64
 		return &bounded{src: whole, beyond: err}, 0
 	}
 	size = db.Extent()
-	return &bounded{src: whole, left: size + unusedBytes, beyond: fmt.Errorf("%w: %w", stream.ErrIncomplete, errBeyond)}, size
+	return &bounded{src: whole, left: size + unusedBytes, beyond: fmt.Errorf("%w: %w: %w", stream.ErrIncomplete, codec.ErrDamaged, errBeyond)}, size
 }
 
 // bounded is a reader that fails with an error at the first byte beyond left.

@@ -35,6 +35,7 @@ type Listing struct {
 	Files           map[string]store.Object   // included files of backups, by key
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
+	others          []store.Object            // not written by this program
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. Commands
 	// that read all backups do not compare them.
 	Brief bool
@@ -65,6 +66,8 @@ func NewListing(repo store.Store, objects []store.Object) *Listing {
 		case !ok:
 			if cluster, _, below := strings.Cut(o.Key, "/"); below && strings.HasPrefix(o.Key, archive.Folder(cluster)) && isHex(cluster, memberDigits) {
 				l.Logs[cluster] = append(l.Logs[cluster], o)
+			} else {
+				l.others = append(l.others, o)
 			}
 		case name.Kind == KindManifest:
 			l.Manifests = append(l.Manifests, name)

@@ -58,6 +58,8 @@ type Opened struct {
 	OlderOK bool
 	// WithoutIdentity means that OpenOptions.IdentityOptional applies: there is a manifest, and no identity was given.
 	WithoutIdentity bool
+	// Encrypted means that the snapshot is stored encrypted.
+	Encrypted bool
 
 	decoded   *decoded                                     // nil if the snapshot cannot be decrypted
 	readFiles func(context.Context) ([]bundle.File, error) // nil without a manifest
@@ -158,6 +160,9 @@ func OpenSource(ctx context.Context, source string, opts OpenOptions) (*Opened, 
 		if info, err := os.Stat(source); err == nil && info.Mode().IsRegular() {
 			return openFile(ctx, source, opts)
 		}
+	}
+	if object := SingleAt(ctx, source, opts.OpenStore); object != nil {
+		return object.Open(ctx, source, opts)
 	}
 	location, cluster, name := splitSource(source)
 	if err := checkExists(location); err != nil {

@@ -18,6 +18,7 @@ type Contents struct {
 
 	repo    store.Store
 	logs    map[string][]store.Object // by cluster
+	others  []store.Object            // see Foreign
 	orphans error                     // see CheckOrphans
 }
 
@@ -42,7 +43,7 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows, repo: l.Repo, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
+	return &Contents{Backups: all, Windows: windows, repo: l.Repo, others: l.others, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
 }
 
 // mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.

@@ -29,7 +29,15 @@ func isLogFault(err error) bool {
 	return isBackupFault(err) || isFault(err, archive.ErrForeign, archive.ErrGap, archive.ErrForked, archive.ErrOtherHistory, repository.ErrUntrusted, errReplayed)
 }
 
-// isFault reports whether err is one of faults, unless a missing identity caused it.
+// isFault reports whether err is one of faults, unless a missing identity or an unknown format caused it.
 func isFault(err error, faults ...error) bool {
-	return !errors.Is(err, codec.ErrNoIdentity) && slices.ContainsFunc(faults, func(fault error) bool { return errors.Is(err, fault) })
+	if errors.Is(err, codec.ErrNoIdentity) || IsUnknownFormat(err) {
+		return false
+	}
+	return slices.ContainsFunc(faults, func(fault error) bool { return errors.Is(err, fault) })
+}
+
+// IsUnknownFormat reports whether err means that a file may be an intact backup in a format that cannot be read.
+func IsUnknownFormat(err error) bool {
+	return errors.Is(err, codec.ErrFormat) || errors.Is(err, mvccdb.ErrPacked)
 }

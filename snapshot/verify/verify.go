@@ -138,6 +138,19 @@ func File(ctx context.Context, name string, opts Options) (*repository.Verificat
 	return alone, nil
 }
 
+// Object verifies a snapshot without a manifest in a bucket. name is for the result.
+func Object(ctx context.Context, o *repository.Single, name string, opts Options) (*repository.Verification, error) {
+	if opts.Signing.Trusting() {
+		v := newVerifier(name, opts)
+		v.add("signed", repository.ResultBad, fmt.Sprintf("%v: the file has no manifest", repository.ErrUntrusted), 0)
+		return v.close(), nil
+	}
+	return verify(ctx, subject{name: name, open: func(ctx context.Context) (io.ReadCloser, error) {
+		body, _, err := o.Store.Get(ctx, o.Key)
+		return body, err
+	}}, opts)
+}
+
 // isOther reports whether a verification found that the stored bytes differ from the manifest.
 func isOther(v *repository.Verification) bool {
 	return slices.ContainsFunc(v.Checks, func(c repository.Check) bool { return c.Name == "stored" && c.Result == repository.ResultBad })
@@ -254,13 +267,18 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 		v.withoutIdentity(opts, decodeErr)
 		return false, nil
 	}
-	return v.checkSnapshot(s.manifest, plain, orNotDatabase(to, decodeErr), opts.Now().Sub(start)), nil
+	decodeErr = orNotDatabase(to, decodeErr)
+	if s.manifest == nil && IsUnknownFormat(decodeErr) {
+		v.add("decoded", repository.ResultUnknown, decodeErr.Error(), 0)
+		return false, nil
+	}
+	return v.checkSnapshot(s.manifest, plain, decodeErr, opts.Now().Sub(start)), nil
 }
 
 // decode reads the snapshot to its end. It copies it into to, unless the local file can be
 // examined itself or only the stored bytes are checked.
 func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*stream.Checked, error) {
-	decoded, encoded, err := codec.Decode(stored, opts.Identities)
+	decoded, encoded, err := s.manifest.Decoder()(stored, opts.Identities)
 	if err != nil {
 		return nil, err
 	}
@@ -315,8 +333,9 @@ func (v verifier) withoutIdentity(opts Options, cause error) {
 // checkSnapshot checks the end of the decoded snapshot, and reports whether the database
 // can be examined.
 func (v verifier) checkSnapshot(m *repository.Manifest, plain *stream.Checked, err error, took time.Duration) bool {
+	lacksTrailer := plain != nil && plain.Size > 0 && plain.Size%mvccdb.TrailerUnit == 0 && !errors.Is(err, codec.ErrDamaged)
 	switch {
-	case err != nil && m == nil && plain != nil && plain.Size > 0 && plain.Size%mvccdb.TrailerUnit == 0:
+	case err != nil && m == nil && lacksTrailer:
 		v.add("sha256", repository.ResultUnknown, "integrity unknown: the file has no SHA-256 at its end and no manifest", took)
 		return true
 	case err != nil:

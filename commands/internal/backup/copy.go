@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
@@ -35,11 +36,25 @@ the way. The --s3-* flags apply to FROM, the --to-s3-* flags to TO.
 Without names, the logs of "snapshot archive" are copied, too, and each run adds
 what is new.
 
+If FROM is a snapshot file, also one that another tool has packed, it is checked
+and imported as a backup. It is compressed, encrypted and signed as TO is
+configured, or as --encrypt-to says.
+
 Exit codes: 0 copied, or already in TO; 1 failed; 2 wrong usage or
 configuration.`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
+			first, err := from.Locate(a, args[0], "")
+			if err != nil {
+				return err
+			}
+			if file := from.Single(ctx, a, first); file != nil {
+				return runImport(ctx, a, &from, &to, file, args, opts.Cluster)
+			}
+			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
+				return cli.Usagef("--encrypt-to and --identity require a file as FROM: backups are copied as they are stored")
+			}
 			src, name, err := from.Place(ctx, a, args[0], &opts.Cluster)
 			if err != nil {
 				return err
@@ -60,8 +75,10 @@ configuration.`,
 	}
 	from.BindS3(cmd, "")
 	from.BindTrust()
+	from.BindIdentity()
+	from.BindEncryption()
 	to.BindS3(cmd, "to-")
-	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster")
+	bindCluster(cmd.Flags(), &opts.Cluster, "copy only backups of this cluster; for a file, the cluster that it belongs to")
 	return cmd
 }
 

@@ -31,7 +31,8 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 		Long: `Lists the backups of REPO (a folder, s3://BUCKET/PREFIX/ or @NAME), oldest
 first, with the state of each (good, without quorum, damaged or incomplete) and
 its newest verification. If REPO has a log of changes, its windows follow: spans
-of time in which snapshot restore --to-time can restore every second.
+of time in which snapshot restore --to-time can restore every second. Snapshots that
+other tools have stored there are listed as foreign.
 
 The ID is the end of the name. Other commands accept REPO/ID or REPO/NAME. If REPO
 has several clusters, --context or --endpoints selects one of them.
@@ -58,13 +59,14 @@ usage or configuration.`,
 			if err == nil {
 				err = found.FindUntimed(ctx)
 			}
-			if len(found.Backups) == 0 {
+			foreign := findForeign(ctx, a, found)
+			if len(found.Backups) == 0 && len(foreign) == 0 {
 				a.Note("no backups in %s", location)
 			}
 			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
 				a.Warn("%s", lost)
 			}
-			return errors.Join(a.Print(listResult(found, location, a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
+			return errors.Join(a.Print(listResult(found, foreign, location, a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
 		}),
 	}
 	f.BindS3(cmd, "")
@@ -99,19 +101,25 @@ func listed(b *repository.Backup) listedBackup {
 	return listedBackup{b, repository.ShortID(b.Name), b.Good()}
 }
 
-func listResult(found *repository.Contents, location string, now time.Time) output.Result {
+func listResult(found *repository.Contents, foreign []repository.Foreign, location string, now time.Time) output.Result {
 	all := found.Backups
 	list := make([]listedBackup, len(all))
 	for i, b := range all {
 		list[i] = listed(b)
 	}
+	after := func(w io.Writer) {
+		writeWindows(w, found.Windows, location, now)
+		writeForeign(w, foreign, location, true)
+	}
 	return output.Result{
 		JSON: struct {
-			Backups []listedBackup   `json:"backups"`
-			Windows []archive.Window `json:"windows"`
-		}{list, append([]archive.Window{}, found.Windows...)},
+			Backups []listedBackup       `json:"backups"`
+			Windows []archive.Window     `json:"windows"`
+			Foreign []repository.Foreign `json:"foreign"`
+		}{list, append([]archive.Window{}, found.Windows...), foreign},
 		Simple: func(w io.Writer) {
 			if len(all) == 0 {
+				writeForeign(w, foreign, location, false)
 				return
 			}
 			if output.IsScreen(w) {
@@ -120,9 +128,9 @@ func listResult(found *repository.Contents, location string, now time.Time) outp
 				header, rows := listTable(all, now)
 				output.Columns(w, header, rows, optionalInList()...)
 			}
-			writeWindows(w, found.Windows, location, now)
+			after(w)
 		},
-		After:    func(w io.Writer) { writeWindows(w, found.Windows, location, now) },
+		After:    after,
 		WideOnly: wideInList(all),
 		Optional: optionalInList(),
 		Shared:   map[string]string{"cluster": "cluster"},

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -111,8 +110,8 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		opts.Progress = meter.Update
 	}
 	defer meter.Done()
-	if info, err := os.Stat(location); err == nil && info.Mode().IsRegular() && len(names) == 0 && !f.chain {
-		v, err := verify.File(ctx, location, opts)
+	if file := f.Single(ctx, a, location); file != nil && len(names) == 0 && !f.chain {
+		v, err := verifySingle(ctx, file, location, opts)
 		if err != nil {
 			return err
 		}
@@ -151,6 +150,14 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		verdict = f.checkSetback(ctx, source, chosen)
 	}
 	return errors.Join(err, verdict)
+}
+
+// verifySingle verifies a file or an object. Only a file can have a manifest beside it.
+func verifySingle(ctx context.Context, file *repository.Single, location string, opts verify.Options) (*repository.Verification, error) {
+	if store.IsRemote(location) {
+		return verify.Object(ctx, file, location, opts)
+	}
+	return verify.File(ctx, location, opts)
 }
 
 // checkSetback returns a verdict if the latest backup is intact, but lacks the data of an earlier history. It skips

@@ -1,0 +1,213 @@
+package codec
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zlib"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// ErrFormat means that intact data may have a snapshot in a form that Unpack does not know, or none. It is no damage.
+var ErrFormat = errors.New("unknown format")
+
+// Format is a way to store a snapshot.
+type Format string
+
+// The formats that are recognised by their first bytes.
+const (
+	Database Format = "db"
+	Age      Format = "age"
+	Zstd     Format = "zstd" // Talos
+	Gzip     Format = "gzip" // kOps, Gardener
+	Zlib     Format = "zlib" // Gardener
+	Zip      Format = "zip"  // k3s, RKE2
+	Tar      Format = "tar"  // k0s, inside gzip
+)
+
+const (
+	// headSize contains the beginnings of both meta pages of a database with the usual page size.
+	headSize = 4096 + 32
+	// mostLayers limits formats inside each other. An encrypted tar.gz has three.
+	mostLayers = 4
+	// mostSkipped limits the unpacked bytes, and mostEntries the files, that precede the snapshot in an archive.
+	mostSkipped = 4 << 30
+	mostEntries = 100_000
+)
+
+// formatOf recognises data by its first bytes. It returns "" for an unknown format.
+func formatOf(head []byte) Format {
+	has := func(at int, mark string) bool { return len(head) >= at && bytes.HasPrefix(head[at:], []byte(mark)) }
+	meta := string(binary.NativeEndian.AppendUint32(nil, 0xED0CDAED))
+	switch {
+	case has(16, meta):
+		return Database
+	case isEncrypted(head):
+		return Age
+	case has(0, zstdMagic):
+		return Zstd
+	case has(0, "\x1f\x8b\x08"):
+		return Gzip
+	case has(0, "PK\x03\x04"):
+		return Zip
+	case has(257, "ustar"):
+		return Tar
+	case has(0, "\x78\x01"), has(0, "\x78\x5e"), has(0, "\x78\x9c"), has(0, "\x78\xda"):
+		return Zlib
+	case has(4096+16, meta): // the first page is damaged
+		return Database
+	}
+	return ""
+}
+
+// Unpack is Decode for a snapshot that any tool may have stored. Of an archive, it returns the first file that is a
+// database. It writes no file, and ignores the names in an archive.
+func Unpack(src io.Reader, identities []age.Identity) (plain io.ReadCloser, encoded bool, err error) {
+	u := &unpacker{stored: &source{Reader: src}, identities: identities, skippable: mostSkipped}
+	snapshot, err := u.unpack()
+	if err != nil {
+		return nil, true, errors.Join(u.stored.judge(err), u.Close())
+	}
+	if len(u.formats) == 0 {
+		return io.NopCloser(snapshot), false, nil
+	}
+	return &decoding{stored: u.stored, encrypted: slices.Contains(u.formats, Age), ReadCloser: struct {
+		io.Reader
+		io.Closer
+	}{snapshot, u}}, true, nil
+}
+
+// Identify returns how a snapshot is stored, such as "tar+gzip", or "" if src does not begin like one. It reads only
+// the beginning, and takes all encrypted data for a snapshot.
+func Identify(src io.Reader) string {
+	const skippable = 16 << 20
+	u := &unpacker{stored: &source{Reader: src}, skippable: skippable}
+	defer u.Close()
+	snapshot, err := u.unpack()
+	if !errors.Is(err, ErrNoIdentity) && (err != nil || peekFormat(snapshot) != Database) {
+		return ""
+	}
+	names := []string{}
+	for _, f := range u.formats {
+		names = append([]string{string(f)}, names...)
+	}
+	if len(names) == 0 {
+		return string(Database)
+	}
+	return strings.Join(names, "+")
+}
+
+// unpacker removes one format after the other.
+type unpacker struct {
+	stored     *source
+	identities []age.Identity
+	skippable  int64    // bytes of other files that may still be read
+	formats    []Format // the outermost first
+	closers    []io.Closer
+}
+
+func peekFormat(r *bufio.Reader) Format {
+	head, _ := r.Peek(headSize) // the next read returns an error again
+	return formatOf(head)
+}
+
+func (u *unpacker) unpack() (*bufio.Reader, error) {
+	r, foreign := bufio.NewReaderSize(u.stored, bufferSize), false
+	for {
+		head, err := r.Peek(headSize)
+		format := formatOf(head)
+		switch {
+		case format == "" && err != nil && err != io.EOF: // only the bare EOF is an end
+			return nil, err
+		case format == "" && foreign:
+			return nil, u.noSnapshot()
+		case format == "", format == Database: // the reader of databases judges the rest
+			return r, nil
+		case len(u.formats) == mostLayers:
+			return nil, fmt.Errorf("%w: the data is packed more than %d times", ErrFormat, mostLayers)
+		}
+		u.formats = append(u.formats, format)
+		foreign = foreign || format != Age && format != Zstd
+		inner, err := u.open(format, r, head)
+		if err != nil {
+			return nil, err
+		}
+		r = bufio.NewReaderSize(inner, bufferSize)
+	}
+}
+
+// open returns the content of r, which begins with head.
+func (u *unpacker) open(format Format, r *bufio.Reader, head []byte) (io.Reader, error) {
+	switch format {
+	case Age:
+		return decrypt(r, head, u.identities)
+	case Zstd:
+		d, err := decompress(r)
+		if err == nil {
+			u.closers = append(u.closers, d)
+		}
+		return d, err
+	case Gzip:
+		return gzip.NewReader(r)
+	case Zlib:
+		return zlib.NewReader(r)
+	case Zip:
+		return u.findDatabase(func() (io.Reader, error) { return nextInZip(r) })
+	default:
+		files := tar.NewReader(r)
+		return u.findDatabase(func() (io.Reader, error) {
+			_, err := files.Next()
+			return files, err
+		})
+	}
+}
+
+// findDatabase returns the first file of an archive that is a database. next returns io.EOF after the last file.
+func (u *unpacker) findDatabase(next func() (io.Reader, error)) (io.Reader, error) {
+	file := bufio.NewReaderSize(nil, headSize)
+	for range mostEntries {
+		content, err := next()
+		if err == io.EOF { // only the bare EOF is an end
+			return nil, u.noSnapshot()
+		}
+		if err != nil {
+			return nil, err
+		}
+		file.Reset(content)
+		if peekFormat(file) == Database {
+			return file, nil
+		}
+		skipped, err := io.Copy(io.Discard, io.LimitReader(file, u.skippable))
+		if err != nil {
+			return nil, err
+		}
+		if u.skippable -= skipped; u.skippable == 0 {
+			break
+		}
+	}
+	return nil, hint.With(fmt.Errorf("%w: too many other files precede a snapshot in the archive", ErrFormat), "unpack the snapshot first")
+}
+
+func (u *unpacker) noSnapshot() error {
+	return hint.With(fmt.Errorf("%w: found no etcd snapshot in the %s data", ErrFormat, u.formats[len(u.formats)-1]),
+		"name a full snapshot; the incremental backups and the other files of a backup tool cannot be read")
+}
+
+// Close frees the decoders.
+func (u *unpacker) Close() error {
+	var errs []error
+	for _, c := range u.closers {
+		errs = append(errs, c.Close())
+	}
+	return errors.Join(errs...)
+}
