@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
@@ -57,6 +59,7 @@ func runDefrag(ctx context.Context, t *tree, dir string) error {
 	if err != nil || t.upstream() {
 		return err
 	}
+	defer adviseCompact(t, d)
 	return t.print(output.Result{
 		Routine: true,
 		JSON:    defragmented{DataDir: d.DataDir, BytesBefore: d.Before, BytesAfter: d.After},
@@ -64,6 +67,21 @@ func runDefrag(ctx context.Context, t *tree, dir string) error {
 			fmt.Fprintf(w, "defragmented %s: %s\n", d.DataDir, output.SizeChange(d.Before, d.After))
 		},
 	})
+}
+
+// adviseCompact says what a defragmentation could not repair.
+func adviseCompact(t *tree, d *dbfile.Defragmented) {
+	var left []string
+	if d.History > 0 {
+		left = append(left, output.Bytes(d.History)+" of the file are old revisions, which only a compaction frees")
+	}
+	if d.NoSpace {
+		left = append(left, "NOSPACE is still armed")
+	}
+	if len(left) > 0 {
+		t.Warn("%s. If etcd starts, run etcdkit alarm recover. Otherwise, restore all members without their history:%s", strings.Join(left, ", and "),
+			hint.Command("etcdkit", "snapshot", "restore", d.DataDir, "--compact", "--plan", "--move-aside", "--data-dir", d.DataDir))
+	}
 }
 
 type defragmented struct {

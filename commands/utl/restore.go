@@ -72,15 +72,16 @@ type restoreOptions struct {
 	mmapSize, bump                               uint64
 
 	// Native only.
-	bumpText, owner string
-	sourceWALDir    string
-	moveAside, plan bool
-	noMembers       bool // no flag gives peer URLs
-	noCluster       bool // --initial-cluster is not set
-	point           restorePoint
-	access          []string // the given flags for access to SOURCE
-	given           []string // the given flags of the command that also apply to another backup
-	damaged         []string // backups that turned out to be damaged
+	bumpText, owner      string
+	sourceWALDir         string
+	moveAside, plan      bool
+	compact, disableAuth bool
+	noMembers            bool // no flag gives peer URLs
+	noCluster            bool // --initial-cluster is not set
+	point                restorePoint
+	access               []string // the given flags for access to SOURCE
+	given                []string // the given flags of the command that also apply to another backup
+	damaged              []string // backups that turned out to be damaged
 }
 
 func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
@@ -90,7 +91,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 			CommonFlags("data-dir plan name initial-cluster identity move-aside").
 			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls plan move-aside owner wal-dir").
 			FlagGroup("What to restore", "to-revision to-time any-quorum older-ok source-wal-dir identity trust").
-			FlagGroup("New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl"),
+			FlagGroup("New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl compact disable-auth"),
 		Use:   "restore <filename> --data-dir {output dir} [options]",
 		Short: t.text("Restores an etcd member snapshot to an etcd directory", "Restore a snapshot to a data directory"),
 	}
@@ -164,6 +165,8 @@ func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
 	fs.StringVar(&o.sourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
+	fs.BoolVar(&o.compact, "compact", false, "drop the history of all keys and disarm NOSPACE, for a member that is over its quota")
+	fs.BoolVar(&o.disableAuth, "disable-auth", false, "turn authentication off, if the password of root is lost; users and roles stay")
 	fs.BoolVar(&o.plan, "plan", false, "only print the restore commands for all members")
 	o.point.bind(fs)
 }
@@ -247,6 +250,10 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	}
 	if at := r.Rewound; at != nil {
 		t.warn(o.point.warnings(at.Revision, at.UnknownTTLs, at.OldUsers))
+	}
+	if o.disableAuth {
+		t.Warn("authentication is off, so every client that can connect has full access. After the start, set a password and turn it on:%s%s",
+			hint.Command("etcdkit", "user", "passwd", "root"), hint.Command("etcdkit", "auth", "enable"))
 	}
 	if warning := ownerWarning(r); warning != "" {
 		t.Warn("%s", warning)
@@ -337,6 +344,7 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 		return opts, err
 	}
 	opts.Bump, opts.MoveAside, opts.CheckToken = bump, o.moveAside, true
+	opts.Compact, opts.DisableAuth = o.compact, o.disableAuth
 	if err := o.point.apply(&opts, t.Now()); err != nil {
 		return opts, err
 	}

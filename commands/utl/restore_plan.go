@@ -210,6 +210,12 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	if o.skipHash {
 		args = append(args, "--skip-hash-check")
 	}
+	if o.compact {
+		args = append(args, "--compact")
+	}
+	if o.disableAuth {
+		args = append(args, "--disable-auth")
+	}
 	lines = append(lines, hint.ShellLine(args...))
 	for _, flag := range o.access {
 		lines = append(lines, hint.ShellLine(flag))

@@ -183,7 +183,7 @@ func disarming(alarms []string) string {
 	if slices.ContainsFunc(alarms, func(a string) bool { return !strings.HasPrefix(a, "NOSPACE") }) {
 		return "fix the cause, then disarm them:\n  etcdkit alarm disarm"
 	}
-	return "after the start, free space and disarm them:\n  etcdkit alarm recover"
+	return "restore with --compact, or free space after the start:\n  etcdkit alarm recover"
 }
 
 // ownerName converts UID:GID to names if the system knows them.

@@ -20,6 +20,8 @@ import (
 type Defragmented struct {
 	DataDir       string
 	Before, After int64 // size of the database file, in bytes
+	NoSpace       bool  // the alarm NOSPACE is armed
+	History       int64 // bytes of old revisions if they are most of a large or full database, else 0
 }
 
 // Defragment rewrites the database of a data directory without its free pages.
@@ -44,7 +46,9 @@ func Defragment(ctx context.Context, dataDir string, wait time.Duration, log *za
 	if err != nil {
 		return nil, err
 	}
-	return &Defragmented{DataDir: dataDir, Before: info.Size(), After: after}, nil
+	d = &Defragmented{DataDir: dataDir, Before: info.Size(), After: after}
+	_ = d.measureHistory(ctx, wait) // it only improves the advice, and an etcd may have started meanwhile
+	return d, nil
 }
 
 // rewrite defragments the database and returns its new size.

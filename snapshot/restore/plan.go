@@ -70,6 +70,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 	if err != nil {
 		return f, err
 	}
+	c.variant = opts.changes()
 	if kept.File != nil {
 		src.At = kept.File
 	}

@@ -76,6 +76,11 @@ type Options struct {
 	// that the source no longer contains. 0 selects DefaultLeaseTTL.
 	UnknownLeaseTTL time.Duration
 
+	// Compact drops the history of all keys and disarms NOSPACE, for a member that is over its quota.
+	Compact bool
+	// DisableAuth turns authentication off. Users and roles stay.
+	DisableAuth bool
+
 	Bump      Bump
 	MoveAside bool // rename an existing member directory instead of refusing it
 	Owner     *owner.IDs
@@ -97,6 +102,7 @@ type Copied struct {
 	Replayed   *Replayed      // nil if the source has no write-ahead log
 	Rewound    *Rewound       // nil without Options.ToRevision
 
+	variant    string         // see Options.changes
 	toRevision int64          // that of the options
 	leaseTTL   time.Duration  // Options.UnknownLeaseTTL
 	changes    []byte         // hash of the changes in Source.Changes up to toRevision, nil if they were not needed
@@ -170,7 +176,16 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err != nil {
 		return nil, err
 	}
+	if opts.Compact && opts.ToRevision == 0 {
+		if err := copied.dropHistory(ctx, src.Name, t, opts); err != nil {
+			return nil, err
+		}
+	}
+	copied.variant = opts.changes()
 	r.Copied = *copied
+	if err := changeState(t.database(), r, opts); err != nil {
+		return nil, err
+	}
 	r.Kubernetes, r.StaleKeys = r.seen.prefix(), r.seen.stale()
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err

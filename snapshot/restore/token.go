@@ -21,7 +21,7 @@ const (
 
 // Token returns the cluster token that a restore with the automatic bump uses if Options.Token is empty.
 // It is derived from the database, from the entries of the log that were applied,
-// and from Options.ToRevision and UnknownLeaseTTL. All members that are restored from one snapshot get the same token. It
+// and from the options that change the data. All members that are restored from one snapshot get the same token. It
 // differs from the token of the old cluster, so a member that still has old data
 // cannot join.
 func (c *Copied) Token() string {
@@ -34,6 +34,9 @@ func (c *Copied) Token() string {
 	}
 	if c.toRevision > 0 && c.leaseTTL > 0 && c.leaseTTL != DefaultLeaseTTL {
 		sum = sha256.Sum256(fmt.Appendf(sum[:], "lease %d", c.leaseTTL))
+	}
+	if c.variant != "" {
+		sum = sha256.Sum256(append(sum[:], c.variant...))
 	}
 	return tokenPrefix + hex.EncodeToString(sum[:])[:tokenDigits]
 }
@@ -70,5 +73,5 @@ func (c *Copied) checkTokenSource(opts Options) error {
 		return nil
 	}
 	return hint.With(fmt.Errorf("--initial-cluster-token %s belongs to another snapshot; the token of this snapshot is %s", opts.Token, own),
-		"restore every member from the same snapshot, with the same --to-revision and --unknown-lease-ttl")
+		"restore every member from the same snapshot, with the same --to-revision, --unknown-lease-ttl, --compact and --disable-auth")
 }
