@@ -13,7 +13,7 @@ import (
 )
 
 // connecting lists the commands that use the connection flags.
-const connecting = `alarm|auth|check|compaction|db du|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
+const connecting = `alarm|auth|check|compaction|db (?:du|put-back)|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
 	`kube (?:api-resources|describe|diff|du|events|extract|get|history|writers)|member|move-leader|put|role|snapshot (?:archive|save)|top|txn|user|watch`
 
 // readingDefault lists the other commands that next steps suggest for the default repository, which the context selects.

@@ -18,9 +18,6 @@ import (
 // errCompacted means that the source has compacted the changes to follow.
 var errCompacted = errors.New("the revision was compacted")
 
-// maxTxnBytes keeps a transaction below the size that servers accept.
-const maxTxnBytes = 1 << 20
-
 // follow applies the source's changes from the checkpoint on. A watch that the
 // source ends, for example because it has no leader, is restarted.
 func (m *Mirror) follow(ctx context.Context) error {
@@ -89,52 +86,27 @@ func (m *Mirror) apply(ctx context.Context, resp clientv3.WatchResponse) error {
 	return m.reached(rev)
 }
 
-// batch collects changes for a transaction at the destination.
-type batch struct {
-	m     *Mirror
-	ops   []clientv3.Op
-	bytes int
-	done  int
-}
+func (m *Mirror) batch() *batch { return &batch{most: m.MaxTxnOps, send: m.send} }
 
-func (m *Mirror) batch() *batch { return &batch{m: m} }
-
-func (b *batch) add(ctx context.Context, op clientv3.Op) error {
-	size := len(op.KeyBytes()) + len(op.ValueBytes())
-	if len(b.ops) > 0 && (len(b.ops) >= b.m.MaxTxnOps || b.bytes+size > maxTxnBytes) {
-		if err := b.flush(ctx); err != nil {
-			return err
-		}
-	}
-	b.ops = append(b.ops, op)
-	b.bytes += size
-	return nil
-}
-
-// flush applies the changes. It retries while the destination is unreachable, because
+// send applies changes. It retries while the destination is unreachable, because
 // applying a change twice does no harm.
-func (b *batch) flush(ctx context.Context) error {
-	if len(b.ops) == 0 {
-		return nil
-	}
+func (m *Mirror) send(ctx context.Context, ops []clientv3.Op) error {
 	began, told := time.Now(), false
 	for {
-		err := b.commit(ctx)
+		err := m.commit(ctx, ops)
 		switch {
 		case err == nil:
-			b.done += len(b.ops)
-			b.m.applied += int64(len(b.ops))
-			b.ops, b.bytes = nil, 0
+			m.applied += int64(len(ops))
 			return nil
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case !canRetry(err):
 			return fmt.Errorf("destination: %w", err)
-		case b.m.GiveUp > 0 && time.Since(began) > b.m.GiveUp:
-			return fmt.Errorf("destination: %w (%s): %w", ErrLost, output.Duration(b.m.GiveUp), err)
+		case m.GiveUp > 0 && time.Since(began) > m.GiveUp:
+			return fmt.Errorf("destination: %w (%s): %w", ErrLost, output.Duration(m.GiveUp), err)
 		case !told:
 			told = true
-			b.m.Note("the destination does not respond, retrying: %v", err)
+			m.Note("the destination does not respond, retrying: %v", err)
 		}
 		if err := sleep.For(ctx, time.Second); err != nil {
 			return err
@@ -142,10 +114,10 @@ func (b *batch) flush(ctx context.Context) error {
 	}
 }
 
-func (b *batch) commit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, b.m.Timeout)
+func (m *Mirror) commit(ctx context.Context, ops []clientv3.Op) error {
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
 	defer cancel()
-	_, err := b.m.To.Txn(ctx).Then(b.ops...).Commit()
+	_, err := m.To.Txn(ctx).Then(ops...).Commit()
 	return err
 }
 

@@ -1,6 +1,6 @@
 // Package mirror copies keys from one cluster to another and follows their
 // changes, from where an earlier run has stopped if there is a checkpoint. It
-// does not copy leases, users or old revisions.
+// does not copy leases, users or old revisions. PutBack writes the keys of a backup into a cluster.
 package mirror
 
 import (

@@ -1,0 +1,163 @@
+package mirror
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+)
+
+// putBackOps is the number of keys in one transaction. etcd allows 128 requests by default, including nested ones.
+const putBackOps = 100
+
+// PutBack writes the keys of a source into a cluster, without losing what the cluster has.
+type PutBack struct {
+	From keyspace.Side
+	To   *keyspace.Cluster
+	// SaveReplaced, if set, makes keys with another value be replaced. Plan passes it the present state of each.
+	SaveReplaced func(*keyspace.Record) error
+	// Guarded are prefixes, each without its last slash. Outcome counts the keys below them.
+	Guarded []string
+
+	planned map[string]int64 // the keys to write, each with its revision in the cluster, 0 if it is missing
+	Outcome
+}
+
+// Outcome counts the keys of the source. After Plan, it says what would happen.
+type Outcome struct {
+	Created   int
+	Replaced  int
+	Same      int      // the cluster has the same value
+	Different int      // the cluster has another value, which stays
+	NoLease   []string // skipped, because their lease is gone
+	Changed   []string // skipped, because somebody wrote them after the plan
+
+	BelowGuard    int    // number of the keys to write that are below a guarded prefix
+	GuardedPrefix string // of one of these
+}
+
+// Plan compares the source with the cluster, and changes nothing. It needs memory for the names of the keys to write.
+func (p *PutBack) Plan(ctx context.Context) error {
+	p.planned = map[string]int64{}
+	leases := map[int64]bool{0: true}
+	live := keyspace.Side{Source: p.To, Range: keyspace.Range{Prefix: p.From.Range.Prefix}}
+	revisions, err := keyspace.Join(ctx, p.From, live, func(old, now *keyspace.Record) (err error) {
+		switch {
+		case old == nil:
+			return nil
+		case now != nil && bytes.Equal(old.Value, now.Value):
+			p.Same++
+			return nil
+		case now != nil && p.SaveReplaced == nil:
+			p.Different++
+			return nil
+		}
+		if _, known := leases[old.Lease]; !known {
+			if leases[old.Lease], err = p.hasLease(ctx, old.Lease); err != nil {
+				return err
+			}
+		}
+		if !leases[old.Lease] {
+			p.NoLease = append(p.NoLease, string(old.Key))
+			return nil
+		}
+		return p.plan(string(old.Key), now)
+	})
+	p.From.Range.Revision = revisions[0]
+	return err
+}
+
+// plan records that a key will be written. now is nil if it does not exist.
+func (p *PutBack) plan(key string, now *keyspace.Record) error {
+	if i := slices.IndexFunc(p.Guarded, func(prefix string) bool { return strings.HasPrefix(key, prefix+"/") }); i >= 0 {
+		p.BelowGuard++
+		p.GuardedPrefix = p.Guarded[i]
+	}
+	if now == nil {
+		p.planned[key] = 0
+		p.Created++
+		return nil
+	}
+	p.planned[key] = now.ModRevision
+	p.Replaced++
+	return p.SaveReplaced(now)
+}
+
+func (p *PutBack) hasLease(ctx context.Context, id int64) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.To.Timeout)
+	defer cancel()
+	resp, err := p.To.Client.TimeToLive(ctx, clientv3.LeaseID(id))
+	if err != nil {
+		return false, fmt.Errorf("look up a lease: %w", err)
+	}
+	return resp.TTL > 0, nil
+}
+
+// Write writes the planned keys, each only if nobody has written it since the plan. Afterwards, and also after an error,
+// Outcome counts what is known to be written. Another run continues where this one has failed.
+func (p *PutBack) Write(ctx context.Context) error {
+	p.Created, p.Replaced = 0, 0
+	writes := &batch{most: putBackOps, send: p.send}
+	_, err := p.From.Source.Each(ctx, p.From.Range, func(r *keyspace.Record) error {
+		key := string(r.Key)
+		revision, planned := p.planned[key]
+		if !planned {
+			return nil
+		}
+		unchanged := clientv3.Compare(clientv3.ModRevision(key), "=", revision)
+		put := clientv3.OpPut(key, string(r.Value), clientv3.WithLease(clientv3.LeaseID(r.Lease)))
+		return writes.add(ctx, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{put}, nil))
+	})
+	if err != nil {
+		return err
+	}
+	return writes.flush(ctx)
+}
+
+// send applies guarded writes. If etcd refuses the transaction because of its size or one lease, it sends both halves.
+func (p *PutBack) send(ctx context.Context, ops []clientv3.Op) error {
+	sending, cancel := context.WithTimeout(ctx, p.To.Timeout)
+	resp, err := p.To.Client.Txn(sending).Then(ops...).Commit()
+	cancel()
+	leaseGone := etcd.Is(err, rpctypes.ErrLeaseNotFound)
+	tooLarge := etcd.Is(err, rpctypes.ErrTooManyOps) || etcd.Is(err, rpctypes.ErrRequestTooLarge)
+	switch {
+	case (leaseGone || tooLarge) && len(ops) > 1:
+		if err := p.send(ctx, ops[:len(ops)/2]); err != nil {
+			return err
+		}
+		return p.send(ctx, ops[len(ops)/2:])
+	case leaseGone:
+		p.NoLease = append(p.NoLease, keyOf(ops[0]))
+		return nil
+	case err != nil:
+		return err
+	case len(resp.Responses) != len(ops):
+		return errors.New("etcd has not answered each write of a transaction")
+	}
+	for i, r := range resp.Responses {
+		switch key := keyOf(ops[i]); {
+		case !r.GetResponseTxn().GetSucceeded():
+			p.Changed = append(p.Changed, key)
+		case p.planned[key] == 0:
+			p.Created++
+		default:
+			p.Replaced++
+		}
+	}
+	return nil
+}
+
+// keyOf returns the key of a guarded write.
+func keyOf(op clientv3.Op) string {
+	_, then, _ := op.Txn()
+	return string(then[0].KeyBytes())
+}
