@@ -12,7 +12,7 @@ import (
 )
 
 // Report is the result of a measurement. Its JSON form is stable
-// (docs/disk.md).
+// (docs/reference/json.md).
 type Report struct {
 	Path       string     `json:"path"`
 	MeasuredIn string     `json:"measuredIn,omitempty"` // the folder that was measured instead, if Path does not exist yet
@@ -24,7 +24,7 @@ type Report struct {
 	Size       int64      `json:"sizeBytes"`
 	Block      int        `json:"blockBytes"`
 	Jobs       int        `json:"jobs"`
-	Gentle     bool       `json:"gentle,omitempty"`
+	Gentle     bool       `json:"gentle,omitempty"` // the load was reduced
 	Filesystem Filesystem `json:"filesystem"`
 
 	// Fsync, Write, IOPS and BytesPerSecond are those of the median round.

@@ -72,7 +72,7 @@ func TestAlertsNameTheNextCommand(t *testing.T) {
 
 func TestAlertsAreTestedAndDocumented(t *testing.T) {
 	t.Parallel()
-	for _, path := range []string{"prometheus/rules_test.yaml", "../docs/monitoring.md"} {
+	for _, path := range []string{"prometheus/rules_test.yaml", "../docs/reference/alerts.md"} {
 		text := read(t, path)
 		for _, rule := range readAlerts(t) {
 			if !regexp.MustCompile(`\b` + rule.Alert + `\b`).MatchString(text) {

@@ -213,8 +213,8 @@ type Report struct {
 	// Opened, NotOpened and CannotTell are the results of the decrypt check: the
 	// number of values that were decrypted, that failed, and whose KMS plugin did
 	// not answer.
-	Opened     int        `json:"opened,omitempty"`
-	NotOpened  int        `json:"notOpened,omitempty"`
+	Opened     int        `json:"opened,omitempty"`    // with --decrypt-check: values that were decrypted
+	NotOpened  int        `json:"notOpened,omitempty"` // values that could not be decrypted
 	CannotTell int        `json:"cannotTell,omitempty"`
 	Unopened   []Unopened `json:"unopened,omitempty"` // those that failed or got no answer, at most MostNamed for each place
 	// Credentials and Detected are the results of Detect. Detected has at most

@@ -29,7 +29,7 @@ type restoredView struct {
 	MemberID       string   `json:"memberID"`
 	ClusterID      string   `json:"clusterID"`
 	Token          string   `json:"token"`
-	SourceRevision int64    `json:"sourceRevision"`
+	SourceRevision int64    `json:"sourceRevision"` // before the bump
 	Revision       int64    `json:"revision"`
 	BumpedBy       uint64   `json:"bumpedBy"`
 	MarkCompacted  bool     `json:"markCompacted"`
@@ -44,10 +44,10 @@ type restoredView struct {
 	SnapshotBytes  int64    `json:"snapshotBytes"`
 	SnapshotSHA256 string   `json:"snapshotSHA256"`
 	Kubernetes     string   `json:"kubernetesPrefix"`
-	StaleKeys      []string `json:"staleKeys"`
-	Unapplied      uint64   `json:"unappliedEntries"` // always 0, because the whole log is applied
-	Applied        uint64   `json:"appliedEntries"`
-	BeyondCommit   uint64   `json:"entriesBeyondCommit"`
+	StaleKeys      []string `json:"staleKeys"`           // keep stopped API servers in the service kubernetes until they expire
+	Unapplied      uint64   `json:"unappliedEntries"`    // always 0, because the whole log is applied
+	Applied        uint64   `json:"appliedEntries"`      // entries of a data directory's WAL that its database lacked
+	BeyondCommit   uint64   `json:"entriesBeyondCommit"` // those of them after the commit index that the member recorded
 	Start          string   `json:"start"`
 	Owner          string   `json:"owner"`          // UID:GID, "" if unknown
 	BootsIn        []string `json:"bootsIn"`        // minor versions of etcd

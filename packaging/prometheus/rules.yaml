@@ -1,4 +1,4 @@
-# Alerts on the metrics files of etcdkit. docs/monitoring.md explains each alert.
+# Alerts on the metrics files of etcdkit. "make gen" lists them in docs/reference/alerts.md.
 # Delete the group of a command that you do not run.
 #
 # Pods move between nodes, and leave their files (pod-*.prom) behind. Only the newest file of a
@@ -7,6 +7,7 @@
 groups:
   - name: etcdkit-files
     rules:
+      # Fires if a metrics file was written by a machine whose clock is more than 10 minutes ahead, so its age is unknown.
       - alert: EtcdMetricsFromTheFuture
         expr: max by (cluster, instance) ({__name__=~"etcdkit_.+_timestamp_seconds"}) - time() > 600
         labels: {severity: warning}
@@ -31,6 +32,7 @@ groups:
           max by (cluster) (etcdkit_backup_last_success_timestamp_seconds <= time() + 600 and etcdkit:backup:pod_file_time)
           or etcdkit_backup_last_success_timestamp_seconds
 
+      # Fires if the last backup failed.
       - alert: EtcdBackupFailed
         expr: etcdkit_backup_success == 0 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
@@ -40,6 +42,7 @@ groups:
             Older backups are unchanged. Take a backup by hand to see the error:
               etcdkit snapshot save @main --cluster
 
+      # Fires if no backup has succeeded yet.
       - alert: EtcdBackupNeverSucceeded
         expr: etcdkit_backup_success == 0 unless etcdkit:backup:last_success unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: critical}
@@ -50,6 +53,7 @@ groups:
               etcdkit snapshot check-store @main
               etcdkit snapshot save @main --cluster
 
+      # Fires if the last successful backup is more than 26 hours old.
       - alert: EtcdBackupTooOld
         expr: time() - etcdkit:backup:last_success > 26 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: critical}
@@ -59,6 +63,7 @@ groups:
             Check that the timer is active (systemctl list-timers 'etcdkit-*'), then take a backup:
               etcdkit snapshot save @main --cluster
 
+      # Fires if no run has written its metrics for 3 hours, for example because a flag is invalid.
       - alert: EtcdBackupNotRun
         expr: time() - etcdkit_backup_last_run_timestamp_seconds > 3 * 3600 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
@@ -68,6 +73,7 @@ groups:
             The job does not start, is killed, or has an invalid configuration. Read its log, and check the configuration:
               etcdkit config validate
 
+      # Fires if no machine of a cluster has reported backups for 2 hours.
       - alert: EtcdBackupMetricsMissing
         expr: >-
           absent(etcdkit_backup_success)
@@ -80,6 +86,7 @@ groups:
             Backups have stopped, or Prometheus does not receive their metrics file. Check the store:
               etcdkit snapshot age @main --max 26h
 
+      # Fires if the last backup comes from a member without quorum, so it may lack recent writes.
       - alert: EtcdBackupWithoutQuorum
         expr: etcdkit_backup_quorum == 0 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
@@ -90,6 +97,7 @@ groups:
               etcdkit health
               etcdkit snapshot save @main --cluster
 
+      # Fires if a backup has a lower revision than the one before it, because the cluster was restored or replaced.
       - alert: EtcdBackupRevisionDecreased
         expr: resets(etcdkit_backup_revision[1d]) > 0
         labels: {severity: warning}
@@ -99,6 +107,7 @@ groups:
             The cluster was restored from an old backup, or this is the backup of another cluster. Compare the backups:
               etcdkit snapshot list @main
 
+      # Fires if the last backup took more than 30 minutes.
       - alert: EtcdBackupSlow
         expr: etcdkit_backup_duration_seconds > 1800 unless on (cluster, instance) etcdkit:backup:left_behind
         labels: {severity: warning}
@@ -111,6 +120,7 @@ groups:
 
   - name: etcdkit-age
     rules:
+      # Fires if `snapshot age` found no recent backup, or could not read the repository.
       - alert: EtcdBackupNotFresh
         expr: etcdkit_backup_fresh == 0
         labels: {severity: critical}
@@ -120,6 +130,7 @@ groups:
             The newest backup or the newest verified backup is too old, the cluster has lost data, or the repository cannot be read. Show the reason:
               etcdkit snapshot age @main --max 26h --verified-max 8d
 
+      # Fires if no backup has been verified for 8 days.
       - alert: EtcdBackupNotVerified
         expr: >-
           etcdkit_backup_verified_age_seconds > 8 * 86400
@@ -131,6 +142,7 @@ groups:
             Prove that the latest backup can be restored:
               etcdkit snapshot verify @main --latest --drill
 
+      # Fires if `snapshot age` has not run for 3 hours.
       - alert: EtcdBackupAgeNotChecked
         expr: time() - node_textfile_mtime_seconds{file=~"(.*/)?age[.]prom"} > 3 * 3600
         labels: {severity: warning}
@@ -159,6 +171,7 @@ groups:
           unless time() - etcdkit_archive_updated_timestamp_seconds > 600
           unless on (cluster) (etcdkit:archive:active and etcdkit_archive_lag_seconds <= 300)
 
+      # Fires if `snapshot archive` has not stored the changes of the last 5 minutes.
       - alert: EtcdArchiveBehind
         expr: last_over_time(etcdkit_archive_lag_seconds[10m]) > 300 and etcdkit:archive:responsible
         for: 5m
@@ -169,6 +182,7 @@ groups:
             If the cluster is lost now, the changes of this time are lost, too. Test the access to the store:
               etcdkit snapshot check-store @main
 
+      # Fires if `snapshot archive` has been active for an hour without storing its first changes.
       - alert: EtcdArchiveNotStarted
         expr: etcdkit:archive:responsible unless last_over_time(etcdkit_archive_lag_seconds[10m])
         for: 1h
@@ -179,6 +193,7 @@ groups:
             Read the errors of the run (journalctl -u etcdkit-archive), and test the access to the store:
               etcdkit snapshot check-store @main
 
+      # Fires if a gap in the archive was found in the last 24 hours.
       - alert: EtcdArchiveGap
         expr: time() - etcdkit_archive_last_gap_timestamp_seconds < 86400
         labels: {severity: warning}
@@ -188,6 +203,7 @@ groups:
             Moments in the gap cannot be restored. Show what can be restored:
               etcdkit snapshot list @main
 
+      # Fires if no run of `snapshot archive` has been active for 10 minutes.
       - alert: EtcdArchiveInactive
         # The file of a killed run still says that the run is active.
         expr: max by (cluster) (0 * (time() - etcdkit_archive_updated_timestamp_seconds > 600) or etcdkit_archive_active) == 0
@@ -200,6 +216,7 @@ groups:
             (journalctl -u etcdkit-archive), and check etcd:
               etcdkit health
 
+      # Fires if `snapshot archive` has not written its metrics for 10 minutes.
       - alert: EtcdArchiveStopped
         expr: time() - etcdkit_archive_updated_timestamp_seconds > 600 unless on (cluster, instance) etcdkit:archive:left_behind
         labels: {severity: critical}
@@ -211,6 +228,7 @@ groups:
 
   - name: etcdkit-health
     rules:
+      # Fires if the verdict is UNHEALTHY.
       - alert: EtcdUnhealthy
         expr: etcdkit_health_verdict{verdict="unhealthy"} == 1
         labels: {severity: critical}
@@ -220,6 +238,7 @@ groups:
             Show each problem with its next step:
               etcdkit health
 
+      # Fires if the verdict has been UNKNOWN on all machines for 6 minutes, for example because all members are down.
       - alert: EtcdUnreachable
         # If all members are down, the verdict is UNKNOWN and not UNHEALTHY.
         expr: >-
@@ -233,6 +252,7 @@ groups:
             All members may be down, or their certificates may have expired. Show the reason:
               etcdkit health
 
+      # Fires if the verdict has been DEGRADED for 15 minutes.
       - alert: EtcdDegraded
         expr: etcdkit_health_verdict{verdict="degraded"} == 1
         for: 15m
@@ -243,6 +263,7 @@ groups:
             The cluster works, but has a problem. Show each problem with its next step:
               etcdkit health
 
+      # Fires if the verdict has been UNKNOWN for 10 minutes.
       - alert: EtcdHealthUnknown
         expr: etcdkit_health_verdict{verdict="unknown"} == 1
         for: 10m
@@ -253,6 +274,7 @@ groups:
             etcd does not answer this machine, or required evidence is missing. Show the reason:
               etcdkit health
 
+      # Fires if the cluster stops if one more voter fails, and this was different in the last week.
       - alert: EtcdToleratesNoFailure
         expr: etcdkit_health_can_lose == 0 and max_over_time(etcdkit_health_can_lose[7d]) > 0
         for: 10m
@@ -264,6 +286,7 @@ groups:
               etcdkit health
               etcdkit member replace OLD --name NEW --peer-urls URL
 
+      # Fires if `health` has not run for 30 minutes.
       - alert: EtcdHealthNotChecked
         expr: time() - etcdkit_health_checked_timestamp_seconds > 1800
         labels: {severity: warning}
@@ -287,6 +310,7 @@ groups:
           max by (cluster) (etcdkit_secrets_last_success_timestamp_seconds <= time() + 600 and etcdkit:secrets:pod_file_time)
           or etcdkit_secrets_last_success_timestamp_seconds
 
+      # Fires if `secrets scan` found what `--fail-on` lists, by default values in clear text.
       - alert: EtcdSecretsInClearText
         expr: >- # a failed scan reports no number
           (etcdkit_secrets_hits or last_over_time(etcdkit_secrets_hits[7d]) and etcdkit_secrets_success == 0) > 0
@@ -298,6 +322,7 @@ groups:
             Show their names and places:
               etcdkit secrets scan
 
+      # Fires if a value could not be decrypted, with `--decrypt-check`.
       - alert: EtcdSecretsNotDecryptable
         expr: >- # a failed scan reports no number
           (etcdkit_secrets_unopened or last_over_time(etcdkit_secrets_unopened[7d]) and etcdkit_secrets_success == 0) > 0
@@ -309,6 +334,7 @@ groups:
             The encryption configuration lacks their key, or a KMS plugin does not answer. Keep all old keys and show the reasons:
               etcdkit secrets scan --decrypt-check
 
+      # Fires if other objects contain credentials, with `--detect`.
       - alert: EtcdCredentialsInClearText
         expr: sum without (place) (etcdkit_secrets_credentials) > 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}
@@ -318,6 +344,7 @@ groups:
             Show the objects, move the credentials to Secrets, and replace them:
               etcdkit secrets scan --detect
 
+      # Fires if objects have needed an old encryption key for a day.
       - alert: EtcdSecretsOldKey
         # Without the label instance, the day does not begin again when a pod moves.
         expr: >-
@@ -331,6 +358,7 @@ groups:
             Rewrite these objects before you remove the key from the encryption configuration. Show them:
               etcdkit secrets scan --fail-on stale@live
 
+      # Fires if the last scan failed or was incomplete.
       - alert: EtcdSecretsScanFailed
         expr: etcdkit_secrets_success == 0 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}
@@ -340,6 +368,7 @@ groups:
             Run the scan by hand to see the error:
               etcdkit secrets scan
 
+      # Fires if the last complete scan is more than 3 days old.
       - alert: EtcdSecretsNotScanned
         expr: time() - etcdkit:secrets:last_success > 3 * 86400 unless on (cluster, instance) etcdkit:secrets:left_behind
         labels: {severity: warning}

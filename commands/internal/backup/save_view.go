@@ -44,8 +44,8 @@ func savedResult(o outcome) output.Result {
 			*repository.Manifest
 			ID        string            `json:"id"`
 			Unchanged bool              `json:"unchanged"`
-			New       bool              `json:"newRepository,omitempty"`
-			Foreign   bool              `json:"foreignRepository,omitempty"`
+			New       bool              `json:"newRepository,omitempty"`     // the repository had no backups
+			Foreign   bool              `json:"foreignRepository,omitempty"` // it had only backups of other clusters
 			Pruned    *retention.Pruned `json:"pruned,omitempty"`
 		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
 		Routine: true,

@@ -49,7 +49,7 @@ func (d *Database) Measure(ctx context.Context, source string, o usage.Options) 
 // ReadRevisions are the revisions of a live cluster that were read. They differ if it was
 // compacted meanwhile.
 type ReadRevisions struct {
-	First int64 `json:"firstRevision,omitempty"`
+	First int64 `json:"firstRevision,omitempty"` // of a live cluster; the two revisions differ if it was compacted meanwhile
 	Last  int64 `json:"lastRevision,omitempty"`
 }
 

@@ -1,5 +1,5 @@
-// gen generates the reference pages in docs/reference, the man pages in docs/man and the shell
-// completions in completions. With -check, it writes nothing and fails if a file differs.
+// gen generates the pages of commands, JSON fields and alerts in docs/reference, the man pages in docs/man
+// and the shell completions in completions. With -check, it writes nothing and fails if a file differs.
 package main
 
 import (
@@ -11,6 +11,8 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -77,7 +79,46 @@ func generate(dir string) error {
 		return err
 	}
 	hideShared(root, false)
-	return rootPages(root, dir)
+	return errors.Join(rootPages(root, dir), listExitCodes(dir), tables(dir))
+}
+
+// tables writes the pages that do not belong to a command.
+func tables(dir string) error {
+	for name, page := range map[string]func() (string, error){"alerts.md": alertsPage, "json.md": fieldsPage} {
+		text, err := page()
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, "docs/reference", name), []byte(text), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// listExitCodes turns the sentence "Exit codes: 0 done; 1 failed." of each reference page into a list.
+func listExitCodes(dir string) error {
+	pages, err := filepath.Glob(filepath.Join(dir, "docs/reference/etcdkit*.md"))
+	if err != nil {
+		return err
+	}
+	paragraph := regexp.MustCompile(`(?s)Exit codes: .*?\n\n`)
+	code := regexp.MustCompile(`(?:^|[;,] )(\d|129, 130, 131, 143) `)
+	for _, path := range pages {
+		page, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		listed := paragraph.ReplaceAllStringFunc(string(page), func(text string) string {
+			codes, rest, _ := strings.Cut(strings.Join(strings.Fields(strings.TrimPrefix(text, "Exit codes: ")), " "), ". ")
+			list := code.ReplaceAllString(strings.TrimSuffix(codes, "."), "\n- **$1** ")
+			return strings.TrimSpace("Exit codes:\n"+list+"\n\n"+rest) + "\n\n"
+		})
+		if err := os.WriteFile(path, []byte(listed), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func hideShared(root *cobra.Command, hidden bool) {
