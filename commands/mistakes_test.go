@@ -89,6 +89,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 	}
 }
 
+// Peer URLs are checked in advance, because member replace may remove the old member before etcd sees them.
 func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{

@@ -102,6 +102,7 @@ func TestCheckShowsTheLeaderThatWasElectedWhileItWaited(t *testing.T) {
 }
 
 // A second member dies after it has served its reads, while the check samples the metrics.
+// A read proves a quorum only until a voter fails, so the check asks for every status again, and then reads again.
 func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
 	t.Parallel()
 	for _, first := range []string{"the leader", "a follower", "no member"} {

@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+// Members are equal only if everything that was seen is equal: the hashed revision must be as new as any that a member had. Only
+// readings that a second look confirms count.
 func TestCompareHashes(t *testing.T) {
 	type member struct {
 		states []HashState // returned in this order, the last one repeatedly

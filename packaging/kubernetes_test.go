@@ -157,6 +157,7 @@ func (p pod) runsOn(role string) bool {
 	return len(terms) == 0
 }
 
+// Backups contain all Secrets, so no job runs on a worker.
 func TestJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 	t.Parallel()
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)

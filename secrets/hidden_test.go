@@ -223,6 +223,7 @@ func (c *changing) ReadAt(b []byte, at int64) (int, error) {
 	return bytes.NewReader(m).ReadAt(b, at)
 }
 
+// The file of a running member is read again. If it still changes, the scan is incomplete.
 func TestAChangingFileIsNotReportedAsDamaged(t *testing.T) {
 	whole := mixed(t).bytes(t)
 	newest := whole[:4096]
@@ -244,6 +245,8 @@ func TestAChangingFileIsNotReportedAsDamaged(t *testing.T) {
 	}
 }
 
+// Advice must not cause harm: after each step, the state is no worse than before, even if the next one never follows. A step that
+// can leave clear text is followed by a check.
 func TestNextStepsKeepTheirOrder(t *testing.T) {
 	c := newCluster(t)
 	c.put("/registry/secrets/ns/a", inClear)

@@ -101,7 +101,7 @@ func openshiftSteps(r *Report) []Step {
 	}
 }
 
-// encryptSteps make the API servers encrypt new writes.
+// encryptSteps make the API servers encrypt new writes. Every API server must know a key before any of them uses it.
 func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	var plain []string
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured) {

@@ -142,6 +142,7 @@ func TestTheLinkAtABackupIsChecked(t *testing.T) {
 	}
 }
 
+// A restore can select each backup of a window, even if the revision has not changed.
 func TestAChainIncludesBackupsWithTheSameRevision(t *testing.T) {
 	t.Parallel()
 	for damaged := range 5 { // the last round damages nothing

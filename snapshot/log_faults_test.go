@@ -77,6 +77,7 @@ func (l *logged) merge(repo store.Store) (removed int, err error) {
 	return repository.TrustedLog(repo, l.first.ClusterID, "").Merge(l.t.Context(), time.Now().Add(24*time.Hour), "0123abcd")
 }
 
+// An apparent gap can be a base that is unreadable for a moment, or an incomplete listing.
 func TestOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
@@ -113,6 +114,7 @@ func TestPruningWithoutATimeFails(t *testing.T) {
 	}
 }
 
+// A manifest does not prove that a copy is complete, so each run adds missing data and signatures.
 func TestTheNextCopyAddsWhatWasLost(t *testing.T) {
 	t.Parallel()
 	from := store.NewFolder(t.TempDir())
@@ -132,6 +134,7 @@ func TestTheNextCopyAddsWhatWasLost(t *testing.T) {
 	}
 }
 
+// Merging neither signs an untrusted segment nor drops a signature.
 func TestMergingDoesNotChangeWhatIsTrusted(t *testing.T) {
 	t.Parallel()
 	ours := signer(t)
@@ -232,6 +235,7 @@ func TestALogIsCheckedWhileItIsMerged(t *testing.T) {
 	}
 }
 
+// A forged record of pruning would hide every later loss.
 func TestAForgedRecordOfPruningIsNotSigned(t *testing.T) {
 	t.Parallel()
 	ours, folder, key := signer(t), store.NewFolder(t.TempDir()), archive.Folder("c")+"pruned.json"

@@ -25,6 +25,7 @@ func (s afterUpload) Put(ctx context.Context, key string, src io.Reader, opts st
 	return s.Store.Put(ctx, key, src, opts)
 }
 
+// The snapshot may be the last one.
 func TestACompleteSnapshotOutlivesItsMember(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})

@@ -30,6 +30,8 @@ func (l *logged) logObjects() int {
 	return len(all)
 }
 
+// Without --keep-log, only the change log before the oldest kept backup is deleted. With it, one backup of each day stays as a later
+// starting point.
 func TestPruningKeepsTheLogOfKeptBackups(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
@@ -281,6 +283,7 @@ func TestASegmentWithoutItsSignatureCountsAsDamaged(t *testing.T) {
 	}
 }
 
+// A base is stored before its change log, so a prune can see it without a segment.
 func TestABaseIsKeptBeforeItsFirstSegmentArrives(t *testing.T) {
 	t.Parallel()
 	for _, afterGap := range []bool{false, true} {

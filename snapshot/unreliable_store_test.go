@@ -51,6 +51,7 @@ func saves(t *testing.T, n int) (*store.Folder, snapshot.Source) {
 	return repo, source(c.Endpoints()...)
 }
 
+// A listing can be outdated, so the store is asked for exactly the missing object, and again after a second if it is young.
 func TestASingleListingNeverCausesADeletion(t *testing.T) {
 	const stale = 48 * time.Hour
 	last := retention.Policy{Last: 5}
@@ -104,6 +105,7 @@ func TestDataThatArrivesBeforeItsManifestIsKept(t *testing.T) {
 	}
 }
 
+// A repository is read as it was written, also through links. A broken link is an unreadable object.
 func TestARepositoryIsReadThroughLinks(t *testing.T) {
 	repo, src := saves(t, 1)
 	b := only(t, repo)
@@ -132,6 +134,7 @@ func TestARepositoryIsReadThroughLinks(t *testing.T) {
 	}
 }
 
+// An unreadable backup may be the newest one, so no command treats it as missing.
 func TestUnreadableIsNotAbsent(t *testing.T) {
 	repo, src := saves(t, 2)
 	all, err := repository.List(t.Context(), repo, "")
@@ -196,6 +199,8 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 	}
 }
 
+// Ages are measured by the clock that stamps the objects. A folder's clock is often the local one, so an unusually old newest backup
+// stops pruning, too.
 func TestOneWrongClockDeletesNoBackups(t *testing.T) {
 	const year = 365 * 24 * time.Hour
 	within := retention.Policy{Within: 36 * time.Hour}

@@ -30,6 +30,7 @@ func (s *flaky) Get(ctx context.Context, key string) (io.ReadCloser, int64, erro
 	}{io.MultiReader(strings.NewReader("x"), body), body}, size, nil
 }
 
+// Damaged data is read a second time before the result is stored, because that result would stand.
 func TestATransientReadErrorIsNotDamage(t *testing.T) {
 	for times, want := range map[int]repository.Result{1: repository.ResultOK, 2: repository.ResultBad} {
 		repo, _ := saves(t, 1)

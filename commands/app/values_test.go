@@ -12,6 +12,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
+// An empty value is usually an unset shell variable: --expect-cluster-id would protect nothing, and --context would select the
+// default. Zero is a value, not the default.
 func TestValuesThatNoFlagCanMeanAreRefused(t *testing.T) {
 	for line, want := range map[string]string{
 		"--pause -1s":            "invalid --pause -1s: a duration cannot be negative",

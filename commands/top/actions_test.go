@@ -85,6 +85,7 @@ func TestAKeyThatCannotBeShownHasNoCommands(t *testing.T) {
 	}
 }
 
+// A command can be harmful without its condition, so it is shown with it, and is never preselected.
 func TestANextStepKeepsItsCondition(t *testing.T) {
 	t.Parallel()
 	const replace = "etcdkit '--config=config (1).yaml' member replace a2"

@@ -195,6 +195,7 @@ func TestOnlyChangesAreSent(t *testing.T) {
 	})
 }
 
+// The limit also holds after a key or a resize.
 func TestNoSecondExceedsTheBandwidthAndThePageArrives(t *testing.T) {
 	t.Parallel()
 	for _, columns := range []int{80, 140, 2000} {
@@ -318,6 +319,7 @@ func TestTheShellWaitsForTheAnswerAndTheClipboard(t *testing.T) {
 	})
 }
 
+// Only cli.FullScreen changes the modes of the terminal, because it also restores them after a crash.
 func TestThePageIsDrawnAgainAndNoModeIsChanged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

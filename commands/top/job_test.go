@@ -61,6 +61,7 @@ func succeeds(_ context.Context, terminal cli.Terminal) int {
 	return 0
 }
 
+// A y counts only after its question has been on the screen for a moment, so a key changes only what the user has seen.
 func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -31,6 +31,7 @@ func (hangingTerminal) Reopen() error               { return nil }
 func (hangingTerminal) Resized() <-chan os.Signal   { return nil }
 func (hangingTerminal) Continued() <-chan os.Signal { return nil }
 
+// A terminal behind a hanging connection accepts no output, so the last writes have a time limit.
 func TestASignalEndsTheViewOnATerminalThatHangs(t *testing.T) {
 	t.Parallel()
 	terminal := hangingTerminal{make(chan struct{}, 1), make(chan struct{})}
@@ -55,6 +56,7 @@ func TestASignalEndsTheViewOnATerminalThatHangs(t *testing.T) {
 	}
 }
 
+// Members that hang delay the next measurement, and the view would show a state that has passed.
 func TestALateMeasurementIsReported(t *testing.T) {
 	t.Parallel()
 	s, start := &session{Program: &Program{Interval: 2 * time.Second}}, time.Unix(0, 0)

@@ -240,6 +240,7 @@ func awaitAnswers(t *testing.T, m *live.Monitor, members int) {
 	})
 }
 
+// A repeated check keeps the last member list, asks all its members again, and gives no good verdict without a new list.
 func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
@@ -294,6 +295,7 @@ func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Clien
 	awaitAnswers(t, m, 2)
 }
 
+// A repeated check must not end because of an endpoint that it has added itself. It stays with the first cluster.
 func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
@@ -373,6 +375,7 @@ func (c alarmKillingClient) AlarmList(ctx context.Context) (*clientv3.AlarmRespo
 }
 
 // The member returns with the same IDs.
+// An empty disk looks healthy, so a revision that went back stays critical until the command is started again.
 func TestACheckRemembersThatDataWasLost(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})

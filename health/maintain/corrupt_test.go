@@ -68,6 +68,7 @@ func TestReplaceOfACorruptMember(t *testing.T) {
 
 // The quota is used up and a member cannot be recovered. The recovery says how to continue, and a
 // replacement works without writes.
+// Two refusals must never refer to each other.
 func TestReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 3, nil)

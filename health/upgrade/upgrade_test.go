@@ -83,6 +83,7 @@ func TestWhichVersionsMayBeUpgraded(t *testing.T) {
 	}
 }
 
+// After an upgrade from an unsafe patch, or with other members in the database than in the list, removed members can return.
 func TestWhatBlocksAnUpgrade(t *testing.T) {
 	for name, tc := range map[string]upgradeCase{
 		"a member without a status":     {"3.6", func(r *health.Report, _ *Evidence) { r.Members[1].Status = nil }, "does not answer"},

@@ -6,6 +6,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
+// The home of many service users is /dev/null. etcdkit neither creates a home nor requires one.
 func TestStateDir(t *testing.T) {
 	home := t.TempDir()
 	for name, tc := range map[string]struct {

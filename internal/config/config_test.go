@@ -195,6 +195,7 @@ func TestWhichPasswordBelongsToAContext(t *testing.T) {
 	}
 }
 
+// A password in a variable belongs to the cluster that the other variables name.
 func TestThePasswordOfOtherVariablesStaysWithThem(t *testing.T) {
 	path := writeConfig(t, "contexts: {a: {endpoints: 'a:1,a:2', user: ops}, b: {endpoints: [b:1]}}")
 	for variable, want := range map[string]string{

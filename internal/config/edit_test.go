@@ -44,6 +44,7 @@ func editCases() map[string]editCase {
 	}
 }
 
+// The new text is parsed, and every setting is compared, before the file is replaced.
 func TestEditsKeepTheRestOfTheFile(t *testing.T) {
 	t.Parallel()
 	for name, tc := range editCases() {

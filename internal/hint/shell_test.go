@@ -73,6 +73,7 @@ func eachLiteral(t *testing.T, visit func(position, text string)) {
 	}
 }
 
+// Text from outside stays one argument of a suggested command, in sh, zsh and fish.
 func TestAnArgumentCannotLeaveItsQuotes(t *testing.T) {
 	t.Parallel()
 	args := []string{`x\';echo OUT;#`, `a\\b`, `end\`, `C:\dir`, `it's`, "two\n  lines"}

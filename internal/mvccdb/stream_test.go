@@ -29,6 +29,7 @@ func stream(t testing.TB, b []byte, piece int) *mvccdb.Streamed {
 }
 
 // The examination of a stream has the same result as the check of the file.
+// A member with a changed bit keeps serving, so every snapshot is examined before it becomes a backup.
 func TestAStreamIsExaminedLikeAFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	s := openStore(t, path)

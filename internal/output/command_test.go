@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// A command is broken only between arguments and with a backslash, so that it can be pasted.
 func TestAContinuedCommandKeepsItsArguments(t *testing.T) {
 	args := []string{"etcdkit", "put", "it's a  key", `a\`, "--lease", "12", `say "a b"`, "", "--cacert", "/etc/etcd/ca.crt"}
 	for columns := 25; columns < 60; columns += 3 {

@@ -35,6 +35,7 @@ func intercept(t *testing.T, server string, answer func(http.ResponseWriter, *ht
 }
 
 // rclone treats a request for a lock as one for the object, and reports an empty list of uploads as an error.
+// A lock is therefore read before it is set: setting it could replace the backup.
 func TestAStoreThatIgnoresRequestsForLocks(t *testing.T) {
 	server := startS3(t)
 	endpoint := intercept(t, server.URL, func(w http.ResponseWriter, r *http.Request) bool {

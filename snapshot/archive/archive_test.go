@@ -164,6 +164,8 @@ func TestWhatIsOutOfOrderIsNotWritten(t *testing.T) {
 	}
 }
 
+// Each segment names its predecessor in its manifest and in its data, so a truncated, changed, swapped or foreign one is never
+// applied.
 func TestChangedAndForeignDataIsRefusedByName(t *testing.T) {
 	t.Parallel()
 	at := archive.Origin{ClusterID: cluster, Lineage: "l", First: 11}

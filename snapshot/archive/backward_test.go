@@ -66,6 +66,7 @@ func TestBackwardReadsEachChangeOnceWhileSegmentsAreMerged(t *testing.T) {
 	}
 }
 
+// Only the revisions before the oldest damage can be restored, so that is the damage to report.
 func TestBackwardNamesTheOldestDamage(t *testing.T) {
 	t.Parallel()
 	log, segments := largeLog(t)
@@ -97,6 +98,8 @@ func (f forger) Get(ctx context.Context, key string) (io.ReadCloser, int64, erro
 	return io.NopCloser(io.MultiReader(bytes.NewReader(forged), iotest.ErrReader(store.ErrNotExist))), size, errors.Join(err, body.Close())
 }
 
+// Entries count only after the hash of their segment was checked. A second read never continues a failed one, because a store could
+// forge the first.
 func TestChangesOfABrokenReadNeverCount(t *testing.T) {
 	t.Parallel()
 	log, _ := largeLog(t)

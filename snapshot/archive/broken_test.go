@@ -8,6 +8,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
+// An earlier lineage has the data that an emptied cluster has lost, so it is checked until it is superseded.
 func TestTheEndOfAnEarlierLineageIsChecked(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -41,6 +42,7 @@ func TestTheEndOfAnEarlierLineageIsChecked(t *testing.T) {
 	}
 }
 
+// A record of pruning is not copied to a repository that keeps more, where it would explain a lost segment.
 func TestPruningTheSourceDoesNotExcuseALossInItsCopy(t *testing.T) {
 	t.Parallel()
 	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())

@@ -241,6 +241,8 @@ func TestAWindowNamesTheOverlapsThatWereNotCompared(t *testing.T) {
 }
 
 // Only the short segment shows that the long one has another history than a later base.
+// The segment with the last change of a base shows whether the change log continues this base. Only data shows that two segments are
+// equal, because two histories can end with the same transaction.
 func TestPruningKeepsASegmentThatOverlapsAKeptOne(t *testing.T) {
 	t.Parallel()
 	for base, want := range map[int64]int{28: 3, 31: 1} {

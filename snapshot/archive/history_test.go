@@ -206,6 +206,8 @@ func TestAMergedLogIsTheSame(t *testing.T) {
 	}
 }
 
+// Deleted first segments look like backups from before the first run, so a late beginning is a gap unless the first base or a prune
+// has left a record.
 func TestWindowsShowWhatCanBeRestored(t *testing.T) {
 	t.Parallel()
 	repo := store.NewFolder(t.TempDir())

@@ -139,6 +139,7 @@ func TestASignedWeekNeedsFewRequests(t *testing.T) {
 	w.check("without signatures", w.plain, w.next.First-1)
 }
 
+// One lineage can have two histories, and nothing may join them. A window ends where a restore would.
 func TestListAndAgeShowAFork(t *testing.T) {
 	t.Parallel()
 	w := newWeek(t)

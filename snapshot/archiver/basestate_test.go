@@ -70,6 +70,7 @@ func TestABaseOfACorruptClusterKeepsItsAlarm(t *testing.T) {
 	}
 }
 
+// The alarm CORRUPT makes the data of a member doubtful, and so a base from it.
 func TestACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
@@ -93,6 +94,7 @@ func TestACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 }
 
 // The tests have no etcd 3.4, so this one imitates the answer of a member that has such peers.
+// Members with etcd 3.4 crash on a request through raft that they do not know.
 func TestUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
 	t.Parallel()
 	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
@@ -116,6 +118,7 @@ func TestUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
 	}
 }
 
+// Alarms have no history, so the alarm of a base can be outdated at the restored revision.
 func TestAPutInTheLogDisarmsTheAlarmOfTheBase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -168,6 +171,7 @@ func TestABacklogFromABaseShowsChangedUsers(t *testing.T) {
 }
 
 // etcd before 3.5.16 removes a deletion if it compacts exactly that revision. The test does this by hand.
+// No watch may wait for such a change, and no comparison may require it.
 func TestACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

@@ -23,6 +23,8 @@ func answersOf(cluster uint64, revision int64, members, answering string) (all [
 	return all
 }
 
+// A cluster ID does not prove who answers: the first member gets the same ID again if it starts with an empty disk. Members belong
+// together if they list each other.
 func TestWhichEndpointsAreUsed(t *testing.T) {
 	t.Parallel()
 	old := func(answering string) []answer { return answersOf(1, 100, "abc", answering) }

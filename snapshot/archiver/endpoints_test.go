@@ -100,6 +100,7 @@ func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	fail(t, stop())
 }
 
+// A failure that another base cannot mend never causes one.
 func TestALearnerProvidesNoBase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

@@ -44,6 +44,7 @@ func newForkedRig(t *testing.T) (r *rig, lost *repository.Manifest) {
 	return r, lost
 }
 
+// A rollback keeps the oldest keys, so a common lineage does not prove that a backup and a change log are one history.
 func TestABackupAfterTheLogRequiresANewBase(t *testing.T) {
 	t.Parallel()
 	r, _ := newForkedRig(t)
@@ -144,6 +145,7 @@ func TestBackupsBetweenRunsKeepOneWindow(t *testing.T) {
 	}
 }
 
+// The changes after the gap cannot be restored yet. The next run finds the same gap.
 func TestAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

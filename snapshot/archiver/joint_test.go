@@ -90,6 +90,8 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 }
 
 // Two transactions that each create a key have the same revisions and versions. Only their content differs.
+// Keys and values could be guessed from their hash, so the hash for an encrypted change log is encrypted with the random value of
+// the writer's lock.
 func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -188,6 +190,7 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 }
 
 // A run can be suspended directly after a takeover, before it has archived anything.
+// It goes on standby and does not exit, because the other run may fail next.
 func TestARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

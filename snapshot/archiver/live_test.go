@@ -89,6 +89,7 @@ func (r *rig) watchers() int {
 
 // While the spool is full, nothing is received, because the changes would use up the memory. The log then continues
 // as after any backlog.
+// Changes that were already received wait for room, because etcd may have compacted them since.
 func TestAFullSpoolEndsTheWatch(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

@@ -28,6 +28,7 @@ func (s *unlistedOnce) List(ctx context.Context, prefix string) ([]store.Object,
 	return slices.DeleteFunc(all, func(o store.Object) bool { return s.name != "" && strings.Contains(o.Key, s.name) }), err
 }
 
+// Deleting a change log without backups requires its lineage, --force, a second listing and a newer backup.
 func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -85,6 +86,7 @@ type yearAhead struct{ store.Store }
 
 func (yearAhead) Now(context.Context) (time.Time, error) { return inAYear(), nil }
 
+// A doubt about the clock protects the change log, even if no backup would be deleted.
 func TestAClockThatHasJumpedDeletesNoLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

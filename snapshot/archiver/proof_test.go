@@ -284,6 +284,7 @@ func (r *rig) checkComplete(after, upTo int64) (changes int) {
 }
 
 // A run that was paused longer than its lock lasts, and then continues, does no harm.
+// A lock does not stop a paused writer, but each run has names of its own, so no segment is overwritten.
 func TestAPausedRunIsReplaced(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

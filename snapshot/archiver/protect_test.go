@@ -30,6 +30,7 @@ func protectFor(d time.Duration) func() store.Lock {
 	return func() store.Lock { return store.Lock{Until: time.Now().Add(d).UTC().Truncate(time.Second)} }
 }
 
+// Segments are useless without their base, so it is locked for as long as they are.
 func TestLockedSegmentsGetALockedBase(t *testing.T) {
 	t.Parallel()
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
@@ -53,6 +54,7 @@ func TestLockedSegmentsGetALockedBase(t *testing.T) {
 }
 
 // Otherwise, a week would be 40,000 objects.
+// A pack is locked for as long as its segments before these are deleted, so merging never shortens a lock.
 func TestLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
 	t.Parallel()
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})

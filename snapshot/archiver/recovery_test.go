@@ -276,6 +276,7 @@ func (s truncating) Put(ctx context.Context, key string, src io.Reader, opts sto
 	return s.Store.Put(ctx, key, src, opts)
 }
 
+// A pack is read back before its segments are deleted.
 func TestADamagedPackDoesNotReplaceItsSegments(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -336,6 +337,7 @@ func TestAnEncryptedLogContinuesWithoutATemporaryCopy(t *testing.T) {
 	}
 }
 
+// The first unencrypted backup after an encrypted one warns. It is not refused, because the backup matters more.
 func TestTheEndOfEncryptionIsReported(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

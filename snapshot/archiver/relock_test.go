@@ -79,6 +79,8 @@ func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	}
 }
 
+// A run with a spool never waits long for the repository, because etcd may compact meanwhile. A standby therefore remembers the end
+// of the change log.
 func TestAStandbyTakesOverWhileTheRepositoryIsAway(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -128,6 +130,7 @@ func TestACopiedLockBlocksNoRun(t *testing.T) {
 	r.once()
 }
 
+// A running change log must stay beside its base, so segments do not create the folder again.
 func TestSegmentsWaitWhileTheFolderIsNotMounted(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
@@ -184,6 +187,7 @@ func TestAVanishedBaseIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	})
 }
 
+// The base may be the last copy of the data, so a lost lock does not cancel its upload.
 func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
@@ -222,6 +226,7 @@ func TestAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 	}
 }
 
+// Answers after a snapshot count only if the member still has its data.
 func TestTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

@@ -186,6 +186,7 @@ func (s refusingIdle) Put(ctx context.Context, key string, src io.Reader, opts s
 }
 
 // Each segment follows an Idle as quickly as it can.
+// A segment is stored in a later second than the Idle before it, so a listing shows which of the two a reader needs.
 func TestAnOutdatedIdleCostsNoRequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -272,6 +273,7 @@ func (s hangingIdle) Stat(ctx context.Context, key string) (store.Object, error)
 }
 
 // If each segment waited for a second, these would exceed the time limit of awaitArchived.
+// The Idle is optional, so it must not delay segments.
 func TestSegmentsDoNotQueueBehindAnIdleThatHangs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

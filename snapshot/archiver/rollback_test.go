@@ -213,6 +213,7 @@ func TestTheBaseOfABacklogAfterARollbackBeginsANewLineage(t *testing.T) {
 	}
 }
 
+// A guess never overrules a proof: new UUIDs suggest another history only if no change log connects both backups.
 func TestUUIDsThatChangeAreNotAnotherHistory(t *testing.T) {
 	t.Parallel()
 	r := newEncryptedRig(t)

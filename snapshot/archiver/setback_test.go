@@ -65,6 +65,8 @@ func (r *rig) loseTwoSegments() {
 	rollBack()
 }
 
+// A loss of data stays visible, whichever run saves next. A change log that had a higher revision before the latest backup began is
+// proof enough.
 func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -145,6 +147,7 @@ func TestALargeBacklogDoesNotHideARollback(t *testing.T) {
 	}
 }
 
+// A backup and a change log can have different clocks. A backup is never newer than its arrival in the store.
 func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
@@ -228,6 +231,7 @@ func TestABacklogThatTheClusterHasLostIsReported(t *testing.T) {
 	fail(t, stop())
 }
 
+// A base is discarded if the history changes during its upload.
 func TestARegularBaseDoesNotSpanARollback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)

@@ -73,6 +73,7 @@ func TestADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
 	}
 }
 
+// The change log continues after the spool only if that is intact. Damage never blocks later segments.
 func TestADamagedEndOfTheSpoolIsReadFromTheClusterAgain(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
@@ -149,6 +150,7 @@ func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
 	}
 }
 
+// Damage after the last base requires a new base, whichever step finds it.
 func TestDamageThatAMergeFindsCausesOneBase(t *testing.T) {
 	t.Parallel()
 	r, now := newRig(t, 1), time.Now().Truncate(time.Hour).Add(-2*time.Hour)
@@ -180,6 +182,7 @@ func (s *refusingLog) Put(ctx context.Context, key string, src io.Reader, opts s
 	return s.Store.Put(ctx, key, src, opts)
 }
 
+// The revisions of a gap decide whether a base is due, not the time at which the gap is found.
 func TestALossBeforeTheLatestBaseNeedsNoOtherBase(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)

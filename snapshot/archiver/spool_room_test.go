@@ -93,6 +93,7 @@ func TestTheLagGrowsWhileTheSpoolIsFull(t *testing.T) {
 	r.awaitArchived(end)
 }
 
+// A run remembers what it has spooled, so it notices a segment that is deleted or damaged.
 func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(string) error{"deleted": os.Remove, "damaged": func(path string) error { return os.Truncate(path, 1) }} {
@@ -121,6 +122,7 @@ func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 	}
 }
 
+// A run that is behind says so everywhere, even without a watch.
 func TestABacklogThatWaitsCountsAsLag(t *testing.T) {
 	t.Parallel()
 	r, repo := newRigWithBacklog(t)

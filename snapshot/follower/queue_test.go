@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
+// The temporary file would otherwise have Secrets in clear text. Its key is only in memory.
 func TestWaitingChangesKeepTheirOrderAndAreEncrypted(t *testing.T) {
 	t.Parallel()
 	q := newQueue(t.TempDir(), 1<<30)

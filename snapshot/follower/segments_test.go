@@ -359,6 +359,7 @@ func TestAMarkFromBeforeTheEndOfTheLogIsNoWrongClock(t *testing.T) {
 	}
 }
 
+// The end of a change log describes only what was stored.
 func TestARefusedSegmentDoesNotDateTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	var refusal error

@@ -16,6 +16,7 @@ import (
 )
 
 // etcd sends 1,000 old revisions every 100 ms. The cluster is compacted at the revision with which a response begins.
+// The guard cannot recognize a live watch that falls behind by exactly one revision.
 func TestACompactionNeverTearsATransaction(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct{ before, after int }{"the first response": {0, 0}, "a later one": {1000, 3}, "the newest revision": {1000, 0}} {

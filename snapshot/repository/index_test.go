@@ -137,6 +137,8 @@ func (w *indexedWeek) list(repo store.Store) int {
 	return len(w.proxy.Requests()) - before
 }
 
+// A copy in the index counts only while the listing shows the same version of its object. Nothing that restores, verifies or deletes
+// uses it.
 func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	t.Parallel()
 	w, index := newIndexedWeek(t), archive.Folder(indexedCluster)+"index.zst"

@@ -341,6 +341,7 @@ func (l *timeline) loseData(n int64) {
 	delete(l.Objects, repositorytest.ClusterID+"/"+l.backup(n).Data)
 }
 
+// @end follows the newest change log, and does not skip a newer, damaged backup. A revision before a gap gets a note.
 func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
 	end := atRevision(archive.End)
 	checkMoments(t, map[string]momentCase{

@@ -31,6 +31,8 @@ func (l *timeline) remark(late time.Duration, without ...int64) {
 	l.writeLog(codec.Codec{}, 0)
 }
 
+// A history rounds its times up, so that they include their change. A moment is never rounded up, because it could include the
+// mistake to undo.
 func TestAPrintedTimeSelectsItsRevision(t *testing.T) {
 	t.Parallel()
 	const at = `(?P<time>1999-\S+Z)`

@@ -8,6 +8,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
+// A successor has only later backups, no lower revision, a raft log that began again, and old keys in common. Commands that delete
+// never use this rule.
 func TestOnlyARestoredClusterIsASuccessor(t *testing.T) {
 	t.Parallel()
 	backup := func(cluster string, at int64, index uint64) *Backup {

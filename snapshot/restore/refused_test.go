@@ -259,6 +259,7 @@ func (e *endless) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// A stream of unknown length could fill the disk before any other check fails.
 func TestAnEndlessStreamIsRefusedAtItsFirstPage(t *testing.T) {
 	t.Parallel()
 	e := &endless{}

@@ -135,6 +135,7 @@ func TestASnapshotDoesNotGiveItsTimeToLiveToAnEarlierGrant(t *testing.T) {
 	}
 }
 
+// A restored lock with a long time to live would keep the cluster from being archived.
 func TestALockOfEtcdkitGetsNoLongTimeToLive(t *testing.T) {
 	t.Parallel()
 	snapshot, tokens := database(t, []*mvccpb.KeyValue{{Key: []byte("etcdkit/lock/archive/1"), Lease: 1}}), map[string]bool{}

@@ -92,6 +92,8 @@ func scattered(t *testing.T, pageSize int) ([]byte, map[string]string) {
 	return b, values
 }
 
+// A part of the copy is deleted only after the last read of all its pages, including branch pages, and only once the snapshot is
+// accepted.
 func TestATemporaryCopyShrinksWhileItIsRead(t *testing.T) {
 	t.Parallel()
 	const pageSize = 512

@@ -17,6 +17,7 @@ import (
 )
 
 // Who did not read the warning of the run that found a gap finds it in the list and in the verification.
+// A gap has one size: the revisions between the end of the change log and the next base. Backups inside it do not divide it.
 func TestAGapInTheLogIsShown(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{})
@@ -158,6 +159,7 @@ func TestADeletionOfAllBasesOfTheArchiverIsReported(t *testing.T) {
 	do(0, "snapshot verify DIR/r/ --chain --quiet", `warning: the archive before revision \d+ is missing`)
 }
 
+// The folders of killed runs can contain decrypted data.
 func TestVerifyingAChainRemovesWhatAKilledRunHasLeft(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -250,6 +252,7 @@ func TestAPrunedBaseBeforeAGapIsNotALoss(t *testing.T) {
 	do(0, "snapshot verify DIR/r/ --chain --quiet", "^$")
 }
 
+// A chain is OK only if every base, every segment and the end of the change log were read.
 func TestALostEndAndADamagedBaseFailTheChain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -310,6 +313,7 @@ func TestTheChainReadsItsOnlyBase(t *testing.T) {
 	do(3, "snapshot verify DIR/r/ --chain", "the log is damaged")
 }
 
+// A rule deletes only what it is about.
 func TestARuleForTheLogAloneKeepsAllBackups(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
+// A history must not depend on the last state, which lacks the definition.
 func TestAHistoryFindsTheObjectsOfADeletedDefinition(t *testing.T) {
 	t.Parallel()
 	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])

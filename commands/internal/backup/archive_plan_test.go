@@ -192,6 +192,8 @@ func TestAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
 	do(0, "snapshot restore DIR/repo/@end --data-dir DIR/new", "authentication was turned on")
 }
 
+// Clients may know the newest revision in the repository. The bump is never derived from it, because members are restored at
+// different times.
 func TestABumpMustPassTheEndOfTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
+// The new backup could be in clear text.
 func TestTopDoesNotOfferThePlaceOfAnEncryptedBackup(t *testing.T) {
 	t.Parallel()
 	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Environ: []string{"HOME=" + t.TempDir()}})

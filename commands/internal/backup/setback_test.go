@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
+// --supersede requires the lineage, because a flag without a value could stay in a job and hide the next loss.
 func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})

@@ -13,6 +13,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
+// The selected cluster is asked for its ID. ETCDKIT_CONTEXT protects like --context, but never makes "delete latest" choose among
+// clusters.
 func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -40,6 +42,7 @@ func TestDeletingStaysInTheSelectedCluster(t *testing.T) {
 	prod(0, "snapshot prune DIR/ --keep-last 1 --dry-run", "would delete")
 }
 
+// Otherwise REPO/CLUSTERID/latest would ignore all later backups in REPO.
 func TestTheFolderOfAClusterBecomesNoRepository(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

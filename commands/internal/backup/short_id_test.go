@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
+// An existing file or repository with the same name comes first.
 func TestAShortIDNamesOneBackup(t *testing.T) {
 	t.Parallel()
 	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
@@ -48,6 +49,8 @@ func TestAShortIDNamesOneBackup(t *testing.T) {
 	do(1, "snapshot restore --plan DIR/bk/"+id, "ambiguous")
 }
 
+// A clone looks like a successor, and its backups would hide that those of production have stopped. Checks therefore never follow a
+// new cluster by themselves.
 func TestTheFirstBackupOfAnotherClusterWarns(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -76,6 +79,7 @@ func TestTheSuggestedIDLetsEncryptedBackupsBePruned(t *testing.T) {
 	}
 }
 
+// Deleting by name protects what pruning protects, and the start of a change log. The checks are repeated after the confirmation.
 func TestDeletingABackupAsksAndProtects(t *testing.T) {
 	t.Parallel()
 	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])

@@ -37,6 +37,7 @@ func TestKillEndsAStoppedCommand(t *testing.T) {
 	}
 }
 
+// A prompt that a signal ends discards its input.
 func TestAHalfTypedPasswordNeverReachesTheShell(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]

@@ -7,6 +7,8 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
+// Only the later of two backups records that their histories differ, and a cluster can return to the older one. Selecting a history
+// therefore looks in both directions.
 func TestTheNewestBackupDecidesWhichHistoriesAreOthers(t *testing.T) {
 	t.Parallel()
 	backup := func(lineage string, apart ...string) *repository.Backup {

@@ -55,6 +55,7 @@ func showsSecret(text string) bool {
 	return strings.Contains(text, "SElEREVO") || strings.Contains(text, "HIDDEN")
 }
 
+// Selectors and paths see only the masked object. Otherwise a selector could confirm a guess of a secret.
 func TestDescribeAndFieldSelectorsKeepSecrets(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]

@@ -112,6 +112,7 @@ func TestKubeHistory(t *testing.T) {
 	}
 }
 
+// The old and the new value of a field are shown only if neither needs masking.
 func TestKubeHistoryShowsValuesExceptSecrets(t *testing.T) {
 	t.Parallel()
 	s := clitest.NewSession(t)

@@ -205,6 +205,7 @@ func TestTopLeavesTheTerminalAsItWas(t *testing.T) {
 	}
 }
 
+// The shell changes the terminal while a program is stopped, so the settings are restored before Ctrl-Z, and set again afterwards.
 func TestTopCanBeStoppedAndContinued(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
