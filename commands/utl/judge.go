@@ -108,3 +108,10 @@ func upstreamWords(err error) error {
 	}
 	return err
 }
+
+// warnOfGaps warns of a database that etcd can use, but did not write this way.
+func warnOfGaps(t *tree, name string, r *mvccdb.Report) {
+	if len(r.Warnings) > 0 {
+		t.Warn("%s may have lost records, although etcd can use it: %v", name, r.Warnings[0])
+	}
+}

@@ -248,6 +248,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if damage := r.MetaDamage; damage != nil {
 		t.Warn("%s: %v; restored from the other meta page; all other data is undamaged", arg, damage)
 	}
+	warnOfGaps(t, arg, r.Report)
 	if at := r.Rewound; at != nil {
 		t.warn(o.point.warnings(at.Revision, at.UnknownTTLs, at.OldUsers))
 	}

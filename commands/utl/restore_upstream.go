@@ -25,9 +25,10 @@ func upstreamRestore(ctx context.Context, t *tree, o restoreOptions, args []stri
 	opts := o.common(t)
 	opts.Bump = restore.Bump{By: o.bump, Compacted: o.compacted}
 	src := &lazyFile{ctx: ctx, path: args[0]}
-	_, err := restore.Run(ctx, restore.Source{Name: args[0], Reader: src}, opts)
+	r, err := restore.Run(ctx, restore.Source{Name: args[0], Reader: src}, opts)
 	err = errors.Join(err, src.close())
 	if err == nil {
+		warnOfGaps(t, args[0], r.Report)
 		return nil
 	}
 	return upstreamRestoreError(err, opts, src)

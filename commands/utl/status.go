@@ -68,6 +68,7 @@ func runStatus(ctx context.Context, t *tree, args []string) (err error) {
 		return t.judged(err)
 	}
 	NoteLog(ctx, t.App, f)
+	warnOfGaps(t, f.Path, s.Report)
 	return errors.Join(t.print(nativeStatus(s)), Verdict(s))
 }
 

@@ -70,6 +70,7 @@ type Report struct {
 
 	Damage      []*Damage // the first faults
 	DamageCount int       // number of all faults
+	Warnings    []*Damage // the first faults that do not hinder etcd, see Damage.Warning
 }
 
 // BucketInfo describes the size of a bucket.
@@ -139,6 +140,12 @@ func (c *checker) damage(d *Damage) error {
 	return nil
 }
 
+func (c *checker) warn(d *Damage) {
+	if len(c.report.Warnings) < c.opts.MaxDamage {
+		c.report.Warnings = append(c.report.Warnings, d)
+	}
+}
+
 func (c *checker) scan(ctx context.Context) error {
 	// The scan needs the state before it begins. It finds damage of the small
 	// buckets again, so such damage is ignored here.
@@ -151,7 +158,7 @@ func (c *checker) scan(ctx context.Context) error {
 	c.history.trackVersions()
 	c.history.distinct, c.history.keys.GrowFast = c.opts.Distinct, c.opts.GrowFast
 	c.history.keys.Reserve(c.opts.Keys)
-	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Reached: c.reached, Progress: c.opts.Progress}
+	opts := Options{Workers: c.opts.Workers, Damage: c.damage, Warning: c.warn, Reached: c.reached, Progress: c.opts.Progress}
 	if err := Scan(ctx, c.db, opts, c.digest, c.addDigest); err != nil {
 		return err
 	}
@@ -235,7 +242,7 @@ func (c *checker) finish() error {
 	}
 	r.HashKV, r.Hash = h.hashKV(), c.hash.crc
 	if h.gap != nil {
-		_ = c.damage(h.gap)
+		c.warn(h.gap)
 	}
 	for run := range c.db.Unreachable(c.reached) {
 		if run.First < r.Pages {
@@ -257,7 +264,7 @@ func (c *checker) finish() error {
 	for _, d := range append(wrong, bucketDamage(names)...) {
 		_ = c.damage(d)
 	}
-	if h.broken != nil && r.DamageCount == 0 { // other damage may be the cause
+	if h.broken != nil && r.DamageCount == 0 && len(r.Warnings) == 0 { // another fault may be the cause
 		_ = c.damage(h.broken)
 	}
 	return nil

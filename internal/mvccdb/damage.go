@@ -20,6 +20,11 @@ type Damage struct {
 	Offset int64  // position in the file, in bytes
 	Bucket string // the bucket whose tree contains the page, "" for the file itself
 	What   string // what is wrong, as a clause
+	// Warning means that bbolt and etcd read all that is there, but etcd never writes it this way. A
+	// record may have been lost, for example in a repair by hand.
+	Warning bool
+	// First is the first revision in a page that cannot be read, according to its parent; zero if unknown.
+	First Revision
 }
 
 // Error returns the position and the fault.

@@ -48,11 +48,11 @@ func checkBytes(t testing.TB, b []byte) (*mvccdb.Report, error) {
 	return r, nil
 }
 
-// found reports whether a check of b finds damage.
+// found reports whether a check of b finds damage, or warns.
 func found(t testing.TB, b []byte) bool {
 	t.Helper()
 	r, err := checkBytes(t, b)
-	return err != nil || !r.Good()
+	return err != nil || !r.Good() || len(r.Warnings) > 0
 }
 
 func TestATruncatedFileIsDamagedAtAnyLength(t *testing.T) {

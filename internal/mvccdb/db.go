@@ -170,8 +170,7 @@ func (db *DB) findSecondMeta(first metaPage) (metaPage, error) {
 	if first.wrong == "" {
 		return db.readMetaPage(1, int64(first.meta.pageSize))
 	}
-	const usual = 4096
-	fallback := metaPage{offset: usual, wrong: "meta page 1 has no bbolt signature"}
+	fallback := metaPage{offset: usualPageSize, wrong: "meta page 1 has no bbolt signature"}
 	for size := int64(minPageSize); size <= maxPageSize && size < db.size; size *= 2 {
 		p, err := db.readMetaPage(1, size)
 		if err != nil {
@@ -180,7 +179,7 @@ func (db *DB) findSecondMeta(first metaPage) (metaPage, error) {
 		if p.wrong == "" && int64(p.meta.pageSize) == size {
 			return p, nil
 		}
-		if size == usual {
+		if size == usualPageSize {
 			fallback = p
 			if p.wrong == "" {
 				fallback.wrong = "the page size in meta page 1 does not match its position"

@@ -167,7 +167,7 @@ func (d *digest) follow(at place, tombstone bool, compact int64) {
 	}
 }
 
-// gapAfter returns damage if revisions are missing between last and p. etcd
+// gapAfter returns a warning if revisions are missing between last and p. etcd
 // numbers changes without gaps, and only a compaction removes revisions.
 func (p place) gapAfter(last Revision, compact int64) *Damage {
 	next := p.rev == Revision{Main: last.Main, Sub: last.Sub + 1} || p.rev == Revision{Main: last.Main + 1}
@@ -178,7 +178,7 @@ func (p place) gapAfter(last Revision, compact int64) *Damage {
 		return nil
 	}
 	return &Damage{
-		Page: p.page, Offset: p.offset, Bucket: KeyBucket,
+		Page: p.page, Offset: p.offset, Bucket: KeyBucket, Warning: true,
 		What: fmt.Sprintf("revision %d/%d follows %d/%d: revisions between them are missing", p.rev.Main, p.rev.Sub, last.Main, last.Sub),
 	}
 }

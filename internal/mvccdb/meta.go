@@ -18,6 +18,7 @@ const (
 	flagLeaf     = 0x02
 	flagMeta     = 0x04
 	flagFreelist = 0x10
+	flagBucket   = 0x01 // of an element in a leaf
 
 	metaMagic   = 0xED0CDAED
 	metaVersion = 2
@@ -109,6 +110,11 @@ func (db *DB) ClearSpareMeta() Patch {
 // MetaPages returns both meta pages for a copy of the database that has another root page, and
 // another number and size of pages.
 func (db *DB) MetaPages(root, pages uint64, pageSize int) []byte {
+	return MetaPages(root, pages, pageSize, db.meta.txid)
+}
+
+// MetaPages returns both meta pages of a new database whose last transaction is txid or the next one.
+func MetaPages(root, pages uint64, pageSize int, txid uint64) []byte {
 	order, both := binary.NativeEndian, make([]byte, 2*pageSize)
 	for index := range uint64(2) {
 		page := both[int(index)*pageSize:]
@@ -121,7 +127,7 @@ func (db *DB) MetaPages(root, pages uint64, pageSize int) []byte {
 		order.PutUint64(body[16:], root)
 		order.PutUint64(body[32:], noFreelist)
 		order.PutUint64(body[40:], pages)
-		order.PutUint64(body[48:], db.meta.txid&^1+index) // even transactions write page 0
+		order.PutUint64(body[48:], txid&^1+index) // even transactions write page 0
 		order.PutUint64(body[metaSize-8:], metaSum(body))
 	}
 	return both

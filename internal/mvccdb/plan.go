@@ -27,7 +27,7 @@ func (s *scan) plan(ctx context.Context) error {
 }
 
 func (s *scan) planBucket(ctx context.Context, r *reader, b root) error {
-	p := &planner{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded}, first: true}
+	p := &planner{s: s, reader: reader{db: r.db, reached: r.reached, bucket: b.name, loaded: r.loaded, warnings: r.takeWarnings()}, first: true}
 	r.loaded = nil
 	if b.page == 0 {
 		inline, err := p.inlinePage(b)
@@ -152,6 +152,7 @@ func (p *planner) cut(ctx context.Context, list []child, depth int) error {
 func (p *planner) send(ctx context.Context, t *task) error {
 	t.bucket, t.first, t.done = p.bucket, p.first, make(chan struct{})
 	t.above, p.loaded, p.first = p.loaded, nil, false
+	t.addWarnings(&p.reader)
 	for _, to := range []chan *task{p.s.order, p.s.queue} {
 		select {
 		case to <- t:

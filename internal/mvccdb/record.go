@@ -1,6 +1,7 @@
 package mvccdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,6 +20,11 @@ const (
 // that of the change in this transaction.
 type Revision struct {
 	Main, Sub int64
+}
+
+// Compare returns -1 if r is earlier than other, 0 if both are equal, and else 1.
+func (r Revision) Compare(other Revision) int {
+	return cmp.Or(cmp.Compare(r.Main, other.Main), cmp.Compare(r.Sub, other.Sub))
 }
 
 // before reports whether r is earlier than other.
@@ -72,8 +78,7 @@ const (
 // DecodeRecord decodes an element of the key bucket. The result shares its
 // memory.
 //
-// It accepts only the encoding that etcd writes: known fields in ascending
-// order, each at most once, in the shortest form, and no empty fields. A single
+// It accepts only known fields, each at most once. A single
 // changed bit can turn a field into another one, and etcd would then read the
 // record without its key or value.
 func DecodeRecord(e Element) (Record, error) {
@@ -92,29 +97,29 @@ func DecodeRecord(e Element) (Record, error) {
 }
 
 func (r *Record) decodeFields(b []byte) error {
-	var last protowire.Number
+	var seen [fieldLease + 1]bool
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)
 		switch {
 		case n < 0:
 			return protowire.ParseError(n)
 		case num > fieldLease:
-			return fmt.Errorf("unknown field %d%s", num, r.missing(last))
-		case num <= last || n > 1:
-			return fmt.Errorf("field %d is out of order%s", num, r.missing(last))
+			return fmt.Errorf("unknown field %d%s", num, r.missing())
+		case seen[num]:
+			return fmt.Errorf("field %d is repeated%s", num, r.missing())
 		}
 		m, err := r.decodeField(num, typ, b[n:])
 		if err != nil {
 			return err
 		}
-		b, last = b[n+m:], num
+		b, seen[num] = b[n+m:], true
 	}
 	return nil
 }
 
-// missing returns a text for an error if there was no key up to field last.
-func (r *Record) missing(last protowire.Number) string {
-	if last < fieldKey {
+// missing returns a text for an error if there was no key so far.
+func (r *Record) missing() string {
+	if r.Key == nil {
 		return ": the record has no key"
 	}
 	return ""
@@ -123,7 +128,7 @@ func (r *Record) missing(last protowire.Number) string {
 // decodeField decodes the content of a field at the beginning of b, and returns
 // its length.
 func (r *Record) decodeField(num protowire.Number, typ protowire.Type, b []byte) (int, error) {
-	want, n, shortest := protowire.VarintType, 0, 0
+	want, n := protowire.VarintType, 0
 	switch num {
 	case fieldKey, fieldValue:
 		want = protowire.BytesType
@@ -134,23 +139,16 @@ func (r *Record) decodeField(num protowire.Number, typ protowire.Type, b []byte)
 	if typ == protowire.BytesType {
 		var v []byte
 		if v, n = protowire.ConsumeBytes(b); n >= 0 {
-			shortest = protowire.SizeBytes(len(v))
 			r.setBytes(num, v)
 		}
 	} else {
 		var v uint64
 		if v, n = protowire.ConsumeVarint(b); n >= 0 {
-			shortest = protowire.SizeVarint(v)
 			r.setNumber(num, int64(v))
 		}
 	}
-	switch {
-	case n < 0:
+	if n < 0 {
 		return 0, protowire.ParseError(n)
-	case n != shortest:
-		return 0, fmt.Errorf("field %d has a number that is not encoded in its shortest form", num)
-	case n == 1 && b[0] == 0:
-		return 0, fmt.Errorf("field %d is empty, but etcd omits empty fields", num)
 	}
 	return n, nil
 }
@@ -167,12 +165,13 @@ func (r *Record) setBytes(num protowire.Number, v []byte) {
 // other. The text of the error continues a sentence that begins with the
 // revision.
 func (r *Record) check() error {
+	noValue := r.ModRevision|r.CreateRevision|r.Version|r.Lease == 0 && len(r.Value) == 0
 	switch {
 	case r.Tombstone && len(r.Key) == 0:
 		return errors.New("deletes a key without a name")
-	case r.Tombstone && (r.ModRevision != 0 || r.CreateRevision != 0 || r.Version != 0 || r.Lease != 0 || len(r.Value) > 0):
+	case r.Tombstone && !noValue:
 		return errors.New("is a deletion with a value")
-	case r.Tombstone || len(r.RawValue) == 0: // a restore with a bumped revision adds an empty record
+	case r.Tombstone, noValue && len(r.Key) == 0: // a restore with a bumped revision adds an empty record
 		return nil
 	case len(r.Key) == 0:
 		return errors.New("has no key")

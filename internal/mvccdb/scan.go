@@ -57,6 +57,8 @@ type Options struct {
 	// scan continues with the undamaged rest. If it returns an error, or if
 	// Damage is not set, the scan ends.
 	Damage func(*Damage) error
+	// Warning, if set, is called like Damage with each fault that is only a warning.
+	Warning func(*Damage)
 	// Reached, if set, receives the numbers of all pages that were read. If the
 	// scan includes all buckets, these are all pages in use.
 	Reached *PageSet
@@ -122,6 +124,13 @@ type task struct {
 	err     error // ends the scan
 }
 
+// addWarnings moves the warnings of r to the results.
+func (t *task) addWarnings(r *reader) {
+	for _, d := range r.takeWarnings() {
+		t.results = append(t.results, result{damage: d})
+	}
+}
+
 // result is the result of a batch, or damage.
 type result struct {
 	value  any
@@ -149,10 +158,16 @@ func (s *scan) visitAll(ctx context.Context) error {
 }
 
 func (s *scan) report(d *Damage) error {
-	if s.opts.Damage == nil {
+	switch {
+	case d.Warning && s.opts.Warning != nil:
+		s.opts.Warning(d)
+	case d.Warning:
+	case s.opts.Damage == nil:
 		return d
+	default:
+		return s.opts.Damage(d)
 	}
-	return s.opts.Damage(d)
+	return nil
 }
 
 // collect passes on the results in order.

@@ -4,13 +4,11 @@ package mvccdb
 type span struct {
 	first, last               Revision
 	firstDeleted, lastDeleted bool     // the first or the last revision is a deletion
-	jump                      bool     // there is a gap between from and to
-	from, to                  Revision // the revisions before and after the last gap
 	count, tombstones         int32
 	overflow                  uint32
 }
 
-const spanBytes = 96 // size of a span in bytes, including its entry in a spanTable
+const spanBytes = 96 // upper bound of the size of a span in bytes, including its entry in a spanTable
 
 // spanTable stores the spans of pages in chunks. A single slice would be copied, and
 // need twice its memory, whenever it grows.
@@ -47,20 +45,12 @@ func (t *spanTable) of(page uint64) *span {
 }
 
 func (s *span) add(rev Revision, deleted bool) {
-	switch {
-	case s.count == 0:
+	if s.count == 0 {
 		s.first, s.firstDeleted = rev, deleted
-	case !follows(s.last, rev):
-		s.jump, s.from, s.to = true, s.last, rev
 	}
 	s.last, s.lastDeleted = rev, deleted
 	s.count++
 	if deleted {
 		s.tombstones++
 	}
-}
-
-// follows reports whether next is the revision after last, without a gap.
-func follows(last, next Revision) bool {
-	return next == Revision{Main: last.Main, Sub: last.Sub + 1} || next == Revision{Main: last.Main + 1}
 }

@@ -86,13 +86,7 @@ type Alarm struct {
 // State reads the small buckets. It stores damaged records in State.Damage.
 func (db *DB) State(ctx context.Context) (*State, error) {
 	s := &State{ScheduledCompact: NeverCompacted, FinishedCompact: NeverCompacted}
-	readers := map[string]func(Element) error{
-		MetaBucket: s.readMeta, ClusterBucket: s.readCluster,
-		MembersBucket: s.readMember, removedBucket: s.readRemoved,
-		AlarmBucket: s.readAlarm,
-		AuthBucket:  s.readAuth, UsersBucket: s.readUser, RolesBucket: s.readRole,
-		LeaseBucket: s.readLease,
-	}
+	readers := s.readers()
 	err := db.eachElement(ctx, slices.Sorted(maps.Keys(readers)), func(bucket string, e Element) error {
 		if err := readers[bucket](e); err != nil {
 			s.Damage = append(s.Damage, &Damage{Page: e.Page, Offset: e.Offset, Bucket: bucket, What: err.Error()})
@@ -105,6 +99,20 @@ func (db *DB) State(ctx context.Context) (*State, error) {
 	}
 	return s, err
 }
+
+// readers returns the function that adds an element to s, for each small bucket.
+func (s *State) readers() map[string]func(Element) error {
+	return map[string]func(Element) error{
+		MetaBucket: s.readMeta, ClusterBucket: s.readCluster,
+		MembersBucket: s.readMember, removedBucket: s.readRemoved,
+		AlarmBucket: s.readAlarm,
+		AuthBucket:  s.readAuth, UsersBucket: s.readUser, RolesBucket: s.readRole,
+		LeaseBucket: s.readLease,
+	}
+}
+
+// CheckElement returns an error if an element of one of etcd's small buckets is damaged.
+func CheckElement(bucket string, e Element) error { return new(State).readers()[bucket](e) }
 
 func (s *State) readMeta(e Element) (err error) {
 	switch string(e.RawKey) {
@@ -222,7 +230,7 @@ func memberID(key []byte) (id uint64, err error) {
 
 func (s *State) readAlarm(e Element) error {
 	var a etcdserverpb.AlarmMember
-	err := decodeExact(e.RawKey, &a)
+	err := decodeKnown(e.RawKey, &a)
 	if _, known := etcdserverpb.AlarmType_name[int32(a.GetAlarm())]; err == nil && !known {
 		err = fmt.Errorf("unknown type %d", a.GetAlarm())
 	}
@@ -240,7 +248,7 @@ func (s *State) readLease(e Element) error {
 		return fmt.Errorf("lease: the ID %w", err)
 	}
 	var l leasepb.Lease
-	switch err := decodeExact(e.RawValue, &l); {
+	switch err := decodeKnown(e.RawValue, &l); {
 	case err != nil:
 		return fmt.Errorf("lease %x: %w", id, err)
 	case l.GetID() != int64(id):
@@ -271,7 +279,7 @@ func (s *State) readAuth(e Element) (err error) {
 
 func (s *State) readUser(e Element) error {
 	var u authpb.User
-	err := decodeExact(e.RawValue, &u)
+	err := decodeKnown(e.RawValue, &u)
 	if err == nil && !bytes.Equal(u.GetName(), e.RawKey) {
 		err = errOtherName
 	}
@@ -284,7 +292,7 @@ func (s *State) readUser(e Element) error {
 
 func (s *State) readRole(e Element) error {
 	var r authpb.Role
-	err := decodeExact(e.RawValue, &r)
+	err := decodeKnown(e.RawValue, &r)
 	if err == nil && !bytes.Equal(r.GetName(), e.RawKey) {
 		err = errOtherName
 	}

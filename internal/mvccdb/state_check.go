@@ -1,7 +1,6 @@
 package mvccdb
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -11,9 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// bucketNames returns the names of etcd's buckets. etcd creates an empty bucket
+// BucketNames returns the names of etcd's buckets. etcd creates an empty bucket
 // for a name that it does not find, so a damaged name would lose its data.
-func bucketNames() []string {
+func BucketNames() []string {
 	return []string{KeyBucket, MetaBucket, LeaseBucket, AlarmBucket, ClusterBucket, MembersBucket, removedBucket, AuthBucket, UsersBucket, RolesBucket}
 }
 
@@ -35,7 +34,7 @@ func authNames() []string { return []string{"authEnabled", "authRevision"} }
 // names contains all buckets of a file.
 func bucketDamage(names []string) (wrong []*Damage) {
 	for _, name := range names {
-		if known := nearMiss([]byte(name), bucketNames()); known != "" {
+		if known := nearMiss([]byte(name), BucketNames()); known != "" {
 			wrong = append(wrong, &Damage{Page: NoPage, What: fmt.Sprintf("bucket %q must be named %q", name, known)})
 		}
 	}
@@ -92,20 +91,20 @@ func checkVersion(e Element) error {
 	return nil
 }
 
-var errNotCanonical = errors.New("the record is not encoded as etcd encodes it")
+var errUnknownField = errors.New("the record is not encoded as etcd encodes it: it has an unknown field")
 
-// decodeExact decodes a message. It returns an error if etcd would encode the
-// same message differently.
-func decodeExact(raw []byte, to proto.Message) error {
+// decodeKnown decodes a message. It returns an error for a field that etcd would ignore, because one
+// changed bit turns a known field into such a one.
+func decodeKnown(raw []byte, to proto.Message) error {
+	if err := proto.Unmarshal(raw, to); err != nil {
+		return err
+	}
+	all := proto.Size(to)
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, to); err != nil {
 		return err
 	}
-	again, err := proto.MarshalOptions{Deterministic: true}.Marshal(to)
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(again, raw) {
-		return errNotCanonical
+	if proto.Size(to) != all {
+		return errUnknownField
 	}
 	return nil
 }

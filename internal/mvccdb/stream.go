@@ -2,7 +2,6 @@ package mvccdb
 
 import (
 	"context"
-	"fmt"
 	"io"
 )
 
@@ -40,7 +39,7 @@ type Streamed struct {
 // branch pages and a summary of each leaf, because the pages in use are known
 // only at the end.
 //
-// It does not check what requires the revisions in order: the hashes, the number
+// It reports no warnings, and does not check what requires the revisions in order: the hashes, the number
 // of live keys, and the sequence of the versions of a key.
 type Examiner struct {
 	full, free chan []byte
@@ -198,7 +197,7 @@ func (s *pageStream) addPage(b []byte) {
 		s.open = append(s.open, o)
 		s.countMemory(int64(o.want))
 	default:
-		s.fault(id, fault{12, fmt.Sprintf("%d overflow pages, more than an etcd database can have", h.overflow)})
+		s.fault(id, *faultf(12, "%d overflow pages, more than an etcd database can have", h.overflow))
 	}
 }
 
@@ -239,17 +238,10 @@ func (s *pageStream) summarize(id uint64, b []byte) {
 		return
 	}
 	p := &page{header: parseHeader(b), offset: int64(id) * int64(s.page), data: b}
-	end, f := p.check(false)
-	if f == nil {
-		f = p.checkOverflow(end, s.page)
-	}
-	if f == nil {
-		f = p.checkKeys(nil, nil)
-	}
-	switch {
-	case f != nil:
+	switch f := p.verify(s.page, nil, nil); {
+	case f.isFatal():
 		s.fault(id, *f)
-	case p.flags == flagBranch || p.count == 0 || !isRevision(p.element(0).key):
+	case f != nil || p.flags == flagBranch || p.count == 0 || !isRevision(p.element(0).key):
 		s.keep(id, b)
 	default:
 		if sp, ok := s.spanOf(p); ok {

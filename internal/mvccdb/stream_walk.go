@@ -40,7 +40,6 @@ type streamWalk struct {
 	reader  reader
 	compact int64
 	last    Revision
-	gap     bool // a gap between revisions was found
 }
 
 // damage records err if it is damage, and returns any other error.
@@ -159,7 +158,7 @@ func (w *streamWalk) leaf(p *page) error {
 			w.origins.add(&rec, inUse)
 			var one span
 			one.add(rec.Rev, rec.Tombstone)
-			w.add(&one, rec.place())
+			w.add(&one)
 		}
 	}
 	return nil
@@ -170,9 +169,8 @@ func (w *streamWalk) span(c child, s *span) error {
 	if err := w.reader.enter(c); err != nil {
 		return err
 	}
-	at := place{rev: s.first, page: c.id, offset: int64(c.id) * int64(w.page)}
 	wrong := func(what string, args ...any) error {
-		return &Damage{Page: c.id, Offset: at.offset, Bucket: KeyBucket, What: fmt.Sprintf(what, args...)}
+		return &Damage{Page: c.id, Offset: int64(c.id) * int64(w.page), Bucket: KeyBucket, What: fmt.Sprintf(what, args...)}
 	}
 	for i := uint64(1); i <= uint64(s.overflow); i++ {
 		if !w.reader.reached.add(c.id + i) {
@@ -181,29 +179,20 @@ func (w *streamWalk) span(c child, s *span) error {
 	}
 	first, last := revisionKey(s.first, s.firstDeleted), revisionKey(s.last, s.lastDeleted)
 	switch {
-	case c.lower != nil && string(c.lower) != string(first):
+	case string(first) < string(c.lower):
 		return wrong("the first key %s does not match the key %s in the parent page", show(first), show(c.lower))
 	case c.upper != nil && string(last) >= string(c.upper):
 		return wrong("the last key %s is not less than the first key of the next page, %s", show(last), show(c.upper))
 	}
-	w.add(s, at)
+	w.add(s)
 	return nil
 }
 
-// add counts revisions, and records the first gap.
-func (w *streamWalk) add(s *span, at place) {
+// add counts revisions.
+func (w *streamWalk) add(s *span) {
 	w.report.Revisions += int(s.count)
 	w.report.Tombstones += int(s.tombstones)
-	gap := at.gapAfter(w.last, w.compact)
-	if gap == nil && s.jump {
-		at.rev = s.to
-		gap = at.gapAfter(s.from, w.compact)
-	}
 	w.last = s.last
-	if gap != nil && !w.gap {
-		w.gap = true
-		_ = w.damage(gap)
-	}
 }
 
 // revisionKey returns the key of a revision in the key bucket. It is the

@@ -36,6 +36,7 @@ type reader struct {
 	reached *PageSet
 	bucket  string
 	loaded  []Run // pages that are not in a Batch yet
+	warnings []*Damage // that are not reported yet
 }
 
 // addLoaded adds a page to r.loaded. Consecutive pages form one run.
@@ -69,13 +70,29 @@ func (r *reader) enter(c child) error {
 	default:
 		return nil
 	}
-	return at
+	return c.locate(at)
+}
+
+// locate sets Damage.First if err is damage of the page of c.
+func (c child) locate(err error) error {
+	if d, ok := errors.AsType[*Damage](err); ok && d.Bucket == KeyBucket {
+		d.First, _, _ = ParseRevision(c.lower)
+	}
+	return err
 }
 
 // load returns the page of c, for which enter was called. buf contains the
 // bytes of the file from this page on. If the page is longer than buf, load
 // reads it from the file.
 func (r *reader) load(c child, buf []byte) (*page, error) {
+	p, err := r.parse(c, buf)
+	if err != nil {
+		return nil, c.locate(err)
+	}
+	return p, nil
+}
+
+func (r *reader) parse(c child, buf []byte) (*page, error) {
 	ps := int(r.db.meta.pageSize)
 	p := &page{header: parseHeader(buf), offset: int64(c.id) * int64(ps)}
 	switch {
@@ -108,19 +125,30 @@ func (r *reader) load(c child, buf []byte) (*page, error) {
 	return p, r.verify(p, c)
 }
 
-// verify returns damage if the layout or the keys of a page are wrong.
+// verify returns damage if the layout or the keys of a page are wrong. It adds a warning to r.warnings.
+// A gap in the root of the file is damage, because etcd would replace a lost bucket by an empty one.
 func (r *reader) verify(p *page, c child) error {
-	end, f := p.check(false)
-	if f == nil {
-		f = p.checkOverflow(end, int(r.db.meta.pageSize))
+	f := p.verify(r.db.PageSize(), c.lower, c.upper)
+	switch {
+	case f == nil:
+		return nil
+	case f.warning && r.bucket != "":
+		r.warn(p, f)
+		return nil
 	}
-	if f != nil {
-		return r.damage(p, f)
-	}
-	if f := p.checkKeys(c.lower, c.upper); f != nil {
-		return r.damage(p, f)
-	}
-	return nil
+	return r.damage(p, f)
+}
+
+func (r *reader) warn(p *page, f *fault) {
+	d := r.damage(p, f)
+	d.Warning = true
+	r.warnings = append(r.warnings, d)
+}
+
+// takeWarnings returns the warnings since the last call.
+func (r *reader) takeWarnings() (all []*Damage) {
+	all, r.warnings = r.warnings, nil
+	return all
 }
 
 // read reads the page of c, for which enter was called.
@@ -226,10 +254,10 @@ func (r *reader) root(p *page, e element) (root, error) {
 	switch {
 	case b.page != 0 && len(inline) > 0:
 		return root{}, r.damage(p, faultf(e.at, "bucket %q has both a root page and an inline page", e.key))
-	case binary.NativeEndian.Uint64(e.value[8:]) != 0:
-		return root{}, r.damage(p, faultf(e.at, "the entry of bucket %q has a sequence number, which etcd never sets", e.key))
 	case b.page == 0 && len(inline) < pageHeaderSize:
 		return root{}, r.damage(p, faultf(e.at, "bucket %q has neither a root page nor an inline page", e.key))
+	case binary.NativeEndian.Uint64(e.value[8:]) != 0:
+		r.warn(p, warningf(e.at, "the entry of bucket %q has a sequence number, which etcd never sets", e.key))
 	}
 	data := binary.NativeEndian.Uint32(p.data[e.at+4:]) // offset of the key from the element's header
 	b.inline, b.inside = inline, b.offset+int64(data)+int64(len(e.key))+bucketHeaderSize
@@ -244,12 +272,12 @@ func (r *reader) inlinePage(b root) (*page, error) {
 	if f == nil {
 		f = p.checkKeys(nil, nil)
 	}
-	if f == nil && (p.id != 0 || p.overflow != 0) {
-		f = faultf(0, "the inline page has a page number")
-	}
-	if f != nil {
+	if f != nil { // also a gap: a changed size in such a small page renames one of etcd's settings
 		f.at = 0
 		return nil, r.damage(at, f)
+	}
+	if p.id != 0 || p.overflow != 0 {
+		r.warn(at, warningf(0, "the inline page has a page number"))
 	}
 	p.id = at.id
 	return p, nil

@@ -20,7 +20,7 @@ type versionLink struct {
 
 func versionOf(r *Record) versionLink {
 	return versionLink{
-		at: r.place(), first: r.Version == 1 && r.CreateRevision == r.ModRevision, bumped: len(r.RawValue) == 0,
+		at: r.place(), first: r.Version == 1 && r.CreateRevision == r.ModRevision, bumped: len(r.Key) == 0,
 		before: link(r.CreateRevision, r.Version), after: link(r.CreateRevision, r.Version+1),
 	}
 }

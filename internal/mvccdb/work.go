@@ -189,6 +189,7 @@ func (w *worker) note(el Element, what string) {
 // flush calls each with the batch, and begins a new one. It ignores an empty
 // batch, unless it is the first one of its bucket.
 func (w *worker) flush() error {
+	w.task.addWarnings(&w.reader)
 	if len(w.batch.Elements) == 0 && w.batch.Pages == 0 && !w.first {
 		return nil
 	}

@@ -153,6 +153,9 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, opts mvcc
 	if report.DamageCount > 0 && report.SpareMetaDamage() == nil {
 		return &dbfile.DamageError{First: report.Damage[0], Count: report.DamageCount}
 	}
+	if c.Report != nil && len(c.Report.Warnings) > 0 { // those of the source
+		report.Warnings = c.Report.Warnings
+	}
 	c.Report = report
 	if !opts.Distinct {
 		releaseTables(report.Revisions)

@@ -380,8 +380,12 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
 	v.Level = repository.LevelDecoded
-	v.add("decoded", repository.ResultOK, fmt.Sprintf("%s of %s up to revision %d, hash %d",
-		output.Count(report.Revisions, "revision"), output.Count(report.LiveKeys, "key"), report.Revision, report.HashKV.Hash), took)
+	detail := fmt.Sprintf("%s of %s up to revision %d, hash %d",
+		output.Count(report.Revisions, "revision"), output.Count(report.LiveKeys, "key"), report.Revision, report.HashKV.Hash)
+	if len(report.Warnings) > 0 {
+		detail += fmt.Sprintf("; etcd can use it, but records may be lost: %v", report.Warnings[0])
+	}
+	v.add("decoded", repository.ResultOK, detail, took)
 	return nil
 }
 

@@ -68,14 +68,40 @@ func (d *Database) Finish(ctx context.Context, out io.Writer, old *mvccdb.DB, ke
 	for _, leaves := range slices.Backward(d.later) {
 		d.keys.adopt(leaves)
 	}
+	root := d.writeRoot()
+	return old.MetaPages(root, d.pages.count, d.pages.size), d.pages.flush()
+}
+
+// Bucket is the name and the content of a bucket. The keys of its elements ascend.
+type Bucket struct {
+	Name     string
+	Elements iter.Seq2[[]byte, []byte]
+}
+
+// Build writes a database that consists of these buckets, whose names ascend. It returns the meta pages like Finish.
+func Build(out io.Writer, pageSize int, buckets []Bucket) (meta []byte, err error) {
+	d := New(pageSize)
+	d.pages.out = out
+	for _, b := range buckets {
+		to := &bucket{tree{pages: d.pages}, b.Name}
+		d.buckets = append(d.buckets, to)
+		for key, value := range b.Elements {
+			to.put(key, value)
+		}
+	}
+	root := d.writeRoot()
+	return mvccdb.MetaPages(root, d.pages.count, pageSize, metaPages), d.pages.flush()
+}
+
+// writeRoot ends all buckets, and returns the page that lists them.
+func (d *Database) writeRoot() uint64 {
 	root := tree{pages: d.pages, flags: bucketElement}
 	for _, b := range d.buckets {
 		var entry [16]byte // the root page, and a sequence number that etcd never uses
 		binary.NativeEndian.PutUint64(entry[:], b.finish())
 		root.put([]byte(b.name), entry[:])
 	}
-	rootPage := root.finish()
-	return old.MetaPages(rootPage, d.pages.count, d.pages.size), d.pages.flush()
+	return root.finish()
 }
 
 func (d *Database) addBatch(b *mvccdb.Batch, keep func() bool, release func([]mvccdb.Run)) error {

@@ -1,0 +1,219 @@
+package mvccdb
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+)
+
+// Wreck is a database file that may have any damage, also in both meta pages.
+type Wreck struct {
+	// Damage lists the faults of the meta pages and of the size of the file.
+	Damage []*Damage
+	// Trees are the states that the valid meta pages name, the newest first. A transaction may have
+	// reused pages of the older one. They ignore a stored list of free pages, and a missing end of the file.
+	Trees []*DB
+
+	pages DB // the file without a tree
+}
+
+// OpenWreck opens a file of size bytes. It returns ErrNotDatabase for a compressed file and the like.
+func OpenWreck(r io.ReaderAt, size int64) (*Wreck, error) {
+	w := &Wreck{pages: DB{r: r, size: size, file: size}}
+	db, err := Open(r, size)
+	d, damaged := errors.AsType[*Damage](err)
+	switch {
+	case size == 0:
+		w.Damage, w.pages.meta.pageSize = []*Damage{{Page: NoPage, What: "the file is empty"}}, usualPageSize
+		return w, nil
+	case damaged:
+		w.Damage = []*Damage{d}
+		return w, w.guessPageSize()
+	case err != nil:
+		return nil, err
+	}
+	w.Damage, w.pages.size, w.pages.meta.pageSize = db.damage, db.size, db.meta.pageSize
+	w.Trees = []*DB{w.tree(db.meta)}
+	spare, err := db.readMetaPage(0, db.ClearSpareMeta().Offset)
+	if err == nil && spare.wrong == "" && spare.meta.pageSize == db.meta.pageSize && spare.meta.root != db.meta.root {
+		w.Trees = append(w.Trees, w.tree(spare.meta))
+	}
+	return w, err
+}
+
+const usualPageSize = 4096
+
+// guessPageSize selects the size with which most of the first pages contain their own number.
+func (w *Wreck) guessPageSize() error {
+	const samples = 4096
+	w.pages.meta.pageSize = usualPageSize
+	most, head := 0, make([]byte, pageHeaderSize)
+	for size := int64(usualPageSize); size <= 64<<10; size *= 2 {
+		found, pages := 0, w.pages.size/size
+		for id := int64(2); id < pages; id += 1 + pages/samples {
+			if err := w.pages.readAt(head, id*size); err != nil {
+				return err
+			}
+			if parseHeader(head).beginsTreePage(uint64(id)) {
+				found++
+			}
+		}
+		if found > most {
+			most, w.pages.meta.pageSize = found, uint32(size)
+		}
+	}
+	return nil
+}
+
+// beginsTreePage reports whether h can be the header of a leaf or a branch with this number.
+func (h header) beginsTreePage(id uint64) bool {
+	return h.id == id && (h.flags == flagLeaf || h.flags == flagBranch)
+}
+
+func (w *Wreck) pageCount() uint64 { return uint64(w.pages.size) / uint64(w.pages.meta.pageSize) }
+
+func (w *Wreck) tree(m meta) *DB {
+	db := w.pages
+	db.meta = meta{pageSize: db.meta.pageSize, root: m.root, txid: m.txid, freelist: noFreelist, pages: max(1, min(m.pages, w.pageCount()))}
+	return &db
+}
+
+// Root returns the number of the page that lists the buckets.
+func (db *DB) Root() uint64 { return db.meta.root }
+
+// eachPage calls visit with every page that has the header of a leaf or a branch, in use or not. The data of
+// a page ends early if the file does, or if another page has overwritten its end. It is valid during the call.
+func (w *Wreck) eachPage(ctx context.Context, visit func(*page)) (err error) {
+	size := uint64(w.pages.meta.pageSize)
+	var buf []byte
+	var open *page // a page whose overflow pages follow
+	for run := range w.pages.Unreachable(new(PageSet)) {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if buf, err = w.pages.ReadPages(run, buf); err != nil {
+			return err
+		}
+		for i := range run.Count {
+			id, b := run.First+i, buf[i*size:][:size]
+			h := parseHeader(b)
+			if open != nil && (h.beginsTreePage(id) || id > open.id+min(uint64(open.overflow), streamOverflow)) {
+				visit(open)
+				open = nil
+			}
+			switch {
+			case open != nil:
+				open.data = append(open.data, b...)
+			case h.beginsTreePage(id) && h.overflow == 0:
+				visit(&page{header: h, offset: int64(id * size), data: b})
+			case h.beginsTreePage(id):
+				open = &page{header: h, offset: int64(id * size), data: slices.Clone(b)}
+			}
+		}
+	}
+	if open != nil {
+		visit(open)
+	}
+	return nil
+}
+
+// FindTrees searches the file for the roots of other trees than w.Trees. It returns those whose meta bucket
+// can be read, the highest consistent index first. Any of their pages may have been reused since.
+func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
+	var roots []uint64
+	err := w.eachPage(ctx, func(p *page) {
+		if _, f := p.check(false); f != nil || p.count == 0 {
+			return
+		}
+		first := p.element(0)
+		isKnown := slices.ContainsFunc(w.Trees, func(db *DB) bool { return db.meta.root == p.id })
+		if string(first.key) == AlarmBucket && (first.bucket || p.flags == flagBranch) && !isKnown { // the first name of etcd's buckets
+			roots = append(roots, p.id)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	var found []*DB
+	index := map[*DB]uint64{}
+	for _, root := range roots {
+		db, state := w.tree(meta{root: root, pages: w.pageCount(), txid: 2}), new(State)
+		err := db.eachElement(ctx, []string{MetaBucket}, func(_ string, e Element) error {
+			_ = state.readMeta(e) // a check of the tree reports it
+			return nil
+		})
+		if err != nil && !errors.Is(err, ErrDamaged) {
+			return nil, err
+		}
+		if state.ConsistentIndex > 0 {
+			found, index[db] = append(found, db), state.ConsistentIndex
+		}
+	}
+	slices.SortStableFunc(found, func(a, b *DB) int { return cmp.Compare(index[b], index[a]) })
+	return found, nil
+}
+
+// EachRecord calls visit with every record that can be decoded in any leaf of the file, in use or not.
+// The record is valid during the call.
+func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record)) error {
+	order := binary.NativeEndian
+	return w.eachPage(ctx, func(p *page) {
+		if p.flags != flagLeaf {
+			return
+		}
+		for i := range min(int(p.count), (len(p.data)-pageHeaderSize)/elementSize) {
+			at := pageHeaderSize + i*elementSize
+			h := p.data[at:]
+			if end := uint64(at) + uint64(order.Uint32(h[4:])) + uint64(order.Uint32(h[8:])) + uint64(order.Uint32(h[12:])); end > uint64(len(p.data)) {
+				continue
+			}
+			e := p.element(i)
+			if r, err := DecodeRecord(Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(at)}); err == nil {
+				visit(&r)
+			}
+		}
+	})
+}
+
+// RecordAt is DB.RecordAt for a record of any tree or leaf.
+func (w *Wreck) RecordAt(offset int64, rev Revision) (Record, error) {
+	return w.pages.RecordAt(offset, rev)
+}
+
+// Zeros says where a record contains a run of zeros.
+type Zeros int
+
+// Values of Zeros.
+const (
+	NoZeros    Zeros = iota
+	OwnZeros         // not bounded by pages, so a client has written them
+	ZeroedPage       // exactly an overflow page, or its part in the record; no other check finds such a lost page
+)
+
+// ZerosIn looks for a run of zeros in a record from a scan.
+func (db *DB) ZerosIn(r *Record) (Zeros, error) {
+	const stride, run = 512, 4 // bytes
+	b, size := r.RawValue, int64(db.meta.pageSize)
+	found := len(r.Value) >= run && allZero(b[len(b)-run:])
+	for at := stride; at+4*run <= len(b) && !found; at += stride {
+		found = allZero(b[at : at+4*run])
+	}
+	if !found {
+		return NoZeros, nil
+	}
+	h := make([]byte, elementSize)
+	if err := db.readAt(h, r.Offset); err != nil {
+		return NoZeros, fmt.Errorf("read page %d: %w", r.Page, err)
+	}
+	begin := r.Offset + int64(binary.NativeEndian.Uint32(h[4:])) + int64(len(r.RawKey))
+	for at := size - begin%size; at+run <= int64(len(b)); at += size {
+		if allZero(b[at:min(at+size, int64(len(b)))]) && !allZero(b[max(0, at-run):at]) {
+			return ZeroedPage, nil
+		}
+	}
+	return OwnZeros, nil
+}
