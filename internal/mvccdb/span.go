@@ -3,7 +3,7 @@ package mvccdb
 // span is the summary of an undamaged leaf of the key bucket.
 type span struct {
 	first, last               Revision
-	firstDeleted, lastDeleted bool     // the first or the last revision is a deletion
+	firstDeleted, lastDeleted bool // the first or the last revision is a deletion
 	count, tombstones         int32
 	overflow                  uint32
 }

@@ -32,10 +32,10 @@ type root struct {
 
 // reader reads the trees of a database, and adds the position to every fault.
 type reader struct {
-	db      *DB
-	reached *PageSet
-	bucket  string
-	loaded  []Run // pages that are not in a Batch yet
+	db       *DB
+	reached  *PageSet
+	bucket   string
+	loaded   []Run     // pages that are not in a Batch yet
 	warnings []*Damage // that are not reported yet
 }
 
