@@ -3,7 +3,6 @@ package histories
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/dustin/go-humanize"
 
@@ -19,52 +18,22 @@ type historyRun struct {
 	last    int64 // revision of the last one
 }
 
-// minFolded is how many updates are one line.
-const minFolded = 3
-
 // runs folds the events, unless the user wants to see all.
 func (v *View) runs() (all []historyRun) {
-	for begin := 0; begin < len(v.Events); {
-		run := historyRun{Event: v.Events[begin], begin: begin, updates: 1}
-		end, newest := begin+1, run.Changes
-		for !v.All && end < len(v.Events) && run.repeats(&v.Events[end]) {
-			if !v.Events[end].Rewritten {
-				run.updates++
-				newest = v.Events[end].Changes
-			}
-			end++
+	if v.All {
+		for i, e := range v.Events {
+			all = append(all, historyRun{Event: e, begin: i, updates: 1})
 		}
-		if end-begin < minFolded {
-			run.updates, end = 1, begin+1
-		} else {
-			run.last, run.Changes = v.Events[end-1].Revision, spanChanges(run.Changes, newest)
+		return all
+	}
+	for _, r := range objects.Fold(v.source) {
+		run := historyRun{Event: v.Events[r.Begin], begin: r.Begin, updates: r.Updates}
+		if r.End > r.Begin+1 {
+			run.last, run.Changes = v.Events[r.End-1].Revision, r.Changes
 		}
-		all, begin = append(all, run), end
+		all = append(all, run)
 	}
 	return all
-}
-
-// spanChanges combines the old values of the first update with the new values of the last update of the same fields.
-func spanChanges(first, last []objects.FieldChange) (all []objects.FieldChange) {
-	for i, c := range first {
-		c.New, c.Hidden = last[i].New, c.Hidden || last[i].Hidden
-		all = append(all, c)
-	}
-	return all
-}
-
-// repeats reports whether an event changes the same as the first one of the run. An object that was written again with
-// the same content does not interrupt a run.
-func (r *historyRun) repeats(e *Event) bool {
-	const updated = string(objects.Updated)
-	switch {
-	case r.Action != updated || e.Action != updated, r.Rewritten, r.Problem+e.Problem != "", r.LogIndex+e.LogIndex > 0, e.Missing > 0, e.MayMiss,
-		r.Revision == 0 || e.Revision == 0:
-		return false
-	case e.Rewritten:
-		return true
-	}
-	return e.Manager == r.Manager && e.Subresource == r.Subresource && slices.Equal(e.Fields, r.Fields)
 }
 
 // revision returns the first and the last revision of a run.
@@ -90,7 +59,8 @@ func (v *View) Shorten(limit int) {
 		return
 	}
 	v.hidden = len(runs) - limit
-	v.Events = v.Events[runs[v.hidden].begin:]
+	begin := runs[v.hidden].begin
+	v.Events, v.source = v.Events[begin:], v.source[begin:]
 }
 
 // older says how many entries --limit has omitted.

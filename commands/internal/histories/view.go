@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	sourcescmd "github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -19,7 +19,8 @@ import (
 
 // View is what kube history shows.
 type View struct {
-	Events []Event `json:"events"` // oldest first
+	Events []Event         `json:"events"` // oldest first
+	source []objects.Event // of Events
 	diff   bool
 	All    bool `json:"-"` // repeated updates are not folded
 
@@ -54,7 +55,7 @@ type Event struct {
 
 // ViewOf describes events; with diff, their changes are unified diffs.
 func ViewOf(events []objects.Event, diff bool) *View {
-	v := &View{diff: diff}
+	v := &View{source: events, diff: diff}
 	for _, e := range events {
 		h := Event{
 			Action: string(e.Action), Revision: e.Revision, After: e.After, LogIndex: e.LogIndex, Source: e.Source,
@@ -75,7 +76,7 @@ func ViewOf(events []objects.Event, diff bool) *View {
 		}
 		if e.Err != nil {
 			h.Problem = e.Err.Error()
-			v.Encrypted = v.Encrypted || sourcescmd.IsEncrypted(e.Err)
+			v.Encrypted = v.Encrypted || sources.IsEncrypted(e.Err)
 		}
 		v.Events = append(v.Events, h)
 	}
@@ -91,7 +92,7 @@ func TimeOrNil(t time.Time) *time.Time {
 }
 
 // UnreadError returns an error if sources or revisions could not be read.
-func (v *View) UnreadError(sources int) error {
+func (v *View) UnreadError(unread int) error {
 	revisions := 0
 	for _, e := range v.Events {
 		if e.Problem != "" {
@@ -101,7 +102,7 @@ func (v *View) UnreadError(sources int) error {
 	switch {
 	case revisions > 0:
 		return cli.CannotTell(fmt.Errorf("%s could not be decoded", output.Count(revisions, "revision")))
-	case sources > 0:
+	case unread > 0:
 		return cli.CannotTell(errors.New("revisions may be missing, because not everything could be read"))
 	}
 	return nil
