@@ -20,7 +20,7 @@ import (
 
 // NewCmd returns the group of commands that inspect database files.
 func NewCmd(a *app.App) *cobra.Command {
-	cmd := a.Group("db", "Inspect snapshot files and data directories; files are never changed",
+	cmd := a.Group("db", "Inspect snapshots and data directories; files are never changed",
 		newDBInfoCmd(a), newDBKeysCmd(a), newDBGetCmd(a), newDBHistoryCmd(a), newDBDiffCmd(a), newDBDuCmd(a), newDBRankCmd(a), newDBPutBackCmd(a))
 	cmd.Long = `Inspects the databases of snapshots, data directories and backups. Files are never
 changed. If a file is damaged, the error shows where.
