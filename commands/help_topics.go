@@ -131,7 +131,7 @@ const sourcesPage = `The db and kube commands, secrets scan and snapshot restore
 A SOURCE is one of
   FILE            a snapshot or a database file
   DIR             the data directory of a member
-  REPO            the latest backup in a repository
+  REPO            the latest backup; db and kube read the end of its change log
   REPO/NAME       one backup; snapshot list shows the names
   REPO/@REVISION  the state at a revision
   REPO/@TIME      the state at a time, such as 2026-01-31T12:00:00Z
