@@ -120,11 +120,11 @@ func valuesOf(flag string) string {
 // pathCompleter is flagCompleter for flags that name files, folders and backups.
 func pathCompleter(flag string) completer {
 	switch flag {
-	case "cacert", "cert", "key", "dest-cacert", "dest-cert", "dest-key", "checkpoint", "compare", "report", "sign-with", "snapshot":
+	case "cacert", "cert", "key", "dest-cacert", "dest-cert", "dest-key", "checkpoint", "compare", "report", "sign-with", "snapshot", "include":
 		return offerFiles
 	case "identity", "encrypt-to", "trust":
 		return offerFileList
-	case "data-dir", "wal-dir", "source-wal-dir", "scratch", "spool", "stage":
+	case "data-dir", "wal-dir", "source-wal-dir", "scratch", "spool", "stage", "files-to":
 		return offerFolders
 	case "config":
 		return offerFilesOr(config.NoFile)

@@ -31,8 +31,11 @@ type Include struct {
 // IsSet reports whether any files are to be stored.
 func (i Include) IsSet() bool { return len(i.Paths) > 0 || i.Node != nil }
 
-// errIncludeClear refuses to store the keys of a cluster in clear text.
-func errIncludeClear() error {
+// Check returns ErrOptions if files would be stored without encryption.
+func (i Include) Check(c Codec) error {
+	if !i.IsSet() || len(c.Recipients) > 0 {
+		return nil
+	}
 	return hint.With(fmt.Errorf("%w: --include and --node-files require encryption, because such files are the keys to the cluster", ErrOptions),
 		"add --encrypt-to RECIPIENT; to create a key and print its recipient, run:\n  etcdkit snapshot keygen backup.key")
 }

@@ -111,8 +111,8 @@ func (o SaveOptions) plan() (SaveOptions, error) {
 		return o, hint.With(fmt.Errorf("%w: etcd would keep a read transaction open until the rate-limited upload ends", ErrOptions),
 			"use --stage DIR to store the snapshot locally before the upload, or --hold-stream to accept this")
 	}
-	if o.Include.IsSet() && len(o.Recipients) == 0 {
-		return o, errIncludeClear()
+	if err := o.Include.Check(o.Codec); err != nil {
+		return o, err
 	}
 	for key := range o.Labels {
 		if !validLabel(key) {

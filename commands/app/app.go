@@ -64,6 +64,7 @@ func New(name string, dialect cli.Dialect, env *cli.Env) *App {
 		}
 	}
 	a := &App{Env: env, Name: name, Dialect: dialect, Format: output.Simple}
+	a.Global.Root = env.Root
 	if open := env.TTY; open != nil && dialect == cli.Native {
 		env.TTY = func() (cli.Terminal, error) {
 			a.waiting.Do(func() {}) // a person who thinks about a question is not waiting

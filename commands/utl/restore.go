@@ -58,7 +58,11 @@ it can be restored; snapshot list shows them. Each member must be restored to th
 --plan prints it. A single snapshot contains the history since its last
 compaction; db info prints that revision.
 
-Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: the data directory
+--files-to writes the files that were saved with the backup below a new folder.
+Without --data-dir and the flags of a member, nothing else is restored; a backup
+of k3s, RKE2 or OpenShift then also yields the snapshot file that they restore.
+
+Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
 is not empty or in use, or skipping the change log was not confirmed.`
 
 const (
@@ -79,7 +83,9 @@ type restoreOptions struct {
 	noMembers            bool // no flag gives peer URLs
 	noCluster            bool // --initial-cluster is not set
 	point                restorePoint
-	access               []string // the given flags for access to SOURCE
+	flags                *pflag.FlagSet
+	filesTo              string
+	onlyFiles            bool     // see wantsOnlyFiles
 	given                []string // the given flags of the command that also apply to another backup
 	damaged              []string // backups that turned out to be damaged
 }
@@ -90,16 +96,17 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 		Annotations: app.ChangesNothing().Takes(app.ArgSource).
 			CommonFlags("data-dir plan name initial-cluster identity move-aside").
 			FlagGroup("New member", "data-dir name initial-cluster initial-advertise-peer-urls plan move-aside owner wal-dir").
-			FlagGroup("What to restore", "to-revision to-time any-quorum older-ok source-wal-dir identity trust").
+			FlagGroup("What to restore", "to-revision to-time files-to any-quorum older-ok source-wal-dir identity trust").
 			FlagGroup("New history", "bump-revision mark-compacted initial-cluster-token unknown-lease-ttl compact disable-auth"),
 		Use:   "restore <filename> --data-dir {output dir} [options]",
 		Short: t.text("Restores an etcd member snapshot to an etcd directory", "Restore a snapshot to a data directory"),
 	}
 	cmd.RunE = t.run(func(ctx context.Context, args []string) error {
-		o.access = AccessFlags(cmd.Flags())
+		o.flags = cmd.Flags()
 		o.given = slices.DeleteFunc(OwnFlags(cmd), func(arg string) bool { return arg == "--older-ok" })
 		o.noCluster = o.cluster == ""
 		o.noMembers = o.noCluster && o.peers == ""
+		o.onlyFiles = o.wantsOnlyFiles()
 		if err := t.refuseEmpty(cmd.Flags()); err != nil {
 			return err
 		}
@@ -123,7 +130,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
   etcdkit snapshot restore @main/@2026-01-31T12:00:00Z --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/820d451d --data-dir /var/lib/etcd
   etcdkit snapshot restore @main/@end --data-dir /var/lib/etcd --plan
-  etcdkit snapshot restore s3://backups/prod/latest --data-dir /var/lib/etcd
+  etcdkit snapshot restore s3://backups/prod/latest --files-to /root/files
   etcdkit snapshot restore backup.db --data-dir /var/lib/etcd --plan \
     --initial-cluster m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380`, func(cmd *cobra.Command, args []string) error {
 		return cobra.ExactArgs(1)(cmd, joinBackup(args))
@@ -163,6 +170,7 @@ func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
 		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none)")
 	fs.StringVar(&o.sourceWALDir, "source-wal-dir", "", "WAL directory of SOURCE, if SOURCE is a data directory (default inside SOURCE)")
+	fs.StringVar(&o.filesTo, "files-to", "", "new or empty folder for the files that were saved with the backup")
 	fs.StringVar(&o.owner, "owner", "", "owner of the restored files, as USER or USER:GROUP")
 	fs.BoolVar(&o.moveAside, "move-aside", false, "rename an existing member directory to member.old-TIME")
 	fs.BoolVar(&o.compact, "compact", false, "drop the history of all keys and disarm NOSPACE, for a member that is over its quota")
@@ -203,9 +211,12 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 		}
 		src.notes = slices.DeleteFunc(src.notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.notes...)
-		err = restoreFrom(ctx, t, o, opts, src, args[0])
-		if err == nil {
+		if o.onlyFiles {
+			err = errors.Join(restoreOnlyFiles(ctx, t, o, src), src.close())
+		} else if err = restoreFrom(ctx, t, o, opts, src, args[0]); err == nil {
 			src.later.warn(t, o)
+		}
+		if err == nil {
 			return nil
 		}
 		if !src.olderOK || !verify.IsDamage(err) {
@@ -235,11 +246,15 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	if o.plan {
 		return errors.Join(showPlan(ctx, t, o, opts, src), src.close())
 	}
+	files, err := src.extractFiles(ctx, t, o)
+	if err != nil {
+		return errors.Join(err, src.close())
+	}
 	update, done := t.meter("restoring " + arg)
 	opts.Progress = update
 	r, err := restore.Run(ctx, src.Source, opts)
 	done()
-	if err := errors.Join(err, src.close()); err != nil {
+	if err := finishFiles(files, errors.Join(err, src.close())); err != nil {
 		return restoreError(err)
 	}
 	for _, l := range r.LeftAlone {
@@ -269,7 +284,8 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.alone = o.isAloneByDefault(&r.Report.State)
-	v.Start, v.backups = v.start.Line(), src.newPlace(r)
+	v.Start, v.Files = v.start.Line(), files
+	v.backup, v.check = src.nextBackup(t, o), src.nextCheck(t, o, r)
 	v.DataTime, v.now = src.dataTime(v.NewestRevision > v.SourceRevision), t.Now()
 	return t.print(output.Result{JSON: v, Routine: true, Simple: func(w io.Writer) {
 		v.facts(w)
@@ -293,7 +309,7 @@ func (t *tree) refuseEmpty(fs *pflag.FlagSet) error {
 	if t.upstream() {
 		return nil
 	}
-	for _, name := range []string{"data-dir", "wal-dir", "source-wal-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "bump-revision", "owner"} {
+	for _, name := range []string{"data-dir", "wal-dir", "source-wal-dir", "name", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls", "bump-revision", "owner", "files-to"} {
 		if f := fs.Lookup(name); f.Changed && f.Value.String() == "" {
 			return cli.Usage(hint.With(fmt.Errorf("--%s is empty", name), "set a value, or omit the flag to use its default"))
 		}
@@ -311,6 +327,9 @@ func restoreError(err error) error {
 
 // native converts the flags of etcdkit's restore to options.
 func (o *restoreOptions) native(t *tree) (restore.Options, error) {
+	if o.plan && o.filesTo != "" {
+		return restore.Options{}, cli.Usagef("--plan and --files-to cannot be used together: a plan changes nothing")
+	}
 	if _, err := types.NewURLs(strings.Split(o.peers, ",")); err != nil && o.peers != "" {
 		return restore.Options{}, cli.Usagef("invalid --initial-advertise-peer-urls %q: want https://HOST:2380", o.peers)
 	}
@@ -335,7 +354,7 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 	if o.peers == "" {
 		o.peers = strings.Join(members[o.name].StringSlice(), ",")
 	}
-	if o.dataDir == "" {
+	if o.dataDir == "" && !o.onlyFiles {
 		o.dataDir = o.name + ".etcd"
 		t.Note("--data-dir is not set, so the data directory is %s in the current folder", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
 	}

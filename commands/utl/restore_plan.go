@@ -1,7 +1,6 @@
 package utl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -35,11 +35,13 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	if err != nil {
 		return err
 	}
-	source := src.pinned
-	if !strings.Contains(source, "://") && !strings.HasPrefix(source, "@") {
+	source := src.location()
+	remote := strings.Contains(source, "://")
+	if !remote {
 		source = absolute(source)
 	}
-	files := filesOnNodes(t, o, src)
+	access := effectiveFlags(t, o.flags, source, func(flag string) bool { return isAccess(flag) && flag != "config" })
+	files := append(filesOnNodes(o, src), filesIn(access)...)
 	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
 	switch {
 	case opts.ToRevision > 0 && facts.Bump.Auto:
@@ -50,7 +52,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	opts.InitialCluster = plannedCluster(t, o, facts.State, unread)
 	var plan []planStep
 	for _, m := range restore.Members(opts) {
-		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source)
+		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source, access)
 		start = withClientURLs(start, opts, facts.State)
 		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
 	}
@@ -74,13 +76,11 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			for _, step := range plan {
 				step.restore[0] = src.shown(output.IsScreen(w), step.restore[0])
 			}
-			if output.IsScreen(w) && src.stored != "" && len(files) > 0 { // a pattern with the ID is shorter than the name
+			if output.IsScreen(w) && src.stored != "" && !remote { // a pattern with the ID is shorter than the name
 				files[0] = strings.Replace(files[0], src.Name, "*"+repository.ShortID(src.Name), 1)
 			}
-			if strings.HasPrefix(source, "@") { // the file of this user must not replace that of a node
-				name, _, _ := strings.Cut(source, "/")
-				fmt.Fprintf(&script, "# each node needs the repository %s in its configuration file\n", name)
-				files = slices.DeleteFunc(slices.Clone(files), func(file string) bool { return file == absolute(t.Global.File.Path) })
+			if remote && len(plan) > 1 {
+				script.WriteString("# each node needs the credentials of the store\n")
 			}
 			printPlan(&script, plan, files, opts.DataDir, output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
@@ -131,10 +131,10 @@ func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, bri
 	fmt.Fprintf(w, "# finally, check the cluster%s\n%s\n", etcd.AddTLS(endpoints), hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(endpoints, ",")))
 }
 
-// filesOnNodes returns the local files and folders that the commands of a plan read, with absolute paths.
-func filesOnNodes(t *tree, o restoreOptions, src *restoreSource) []string {
+// filesOnNodes returns the local files and folders of the source, with absolute paths.
+func filesOnNodes(o restoreOptions, src *restoreSource) []string {
 	files := []string{}
-	if stored := cmp.Or(src.stored, src.pinned); !strings.Contains(stored, "://") {
+	if stored := src.location(); !strings.Contains(stored, "://") {
 		path := absolute(stored)
 		switch {
 		case src.Changes != nil: // the folder of the cluster, with the backup and the log
@@ -146,13 +146,10 @@ func filesOnNodes(t *tree, o restoreOptions, src *restoreSource) []string {
 		}
 		files = append(files, path)
 	}
-	if strings.HasPrefix(src.pinned, "@") {
-		files = append(files, absolute(t.Global.File.Path))
-	}
 	if o.sourceWALDir != "" {
 		files = append(files, absolute(o.sourceWALDir))
 	}
-	return append(files, filesIn(o.access)...)
+	return files
 }
 
 // absolute returns a path that does not depend on the current folder.
@@ -174,7 +171,7 @@ type planStep struct {
 }
 
 // restoreLine returns the command that restores a member, in the parts that have a line of their own.
-func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m restore.Member, source string) []string {
+func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m restore.Member, source string, access []string) []string {
 	lines := []string{
 		hint.ShellLine("etcdkit", "snapshot", "restore", source),
 		hint.ShellLine("--data-dir", dirOf(opts.DataDir, opts, m), "--name", m.Name),
@@ -217,7 +214,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		args = append(args, "--disable-auth")
 	}
 	lines = append(lines, hint.ShellLine(args...))
-	for _, flag := range o.access {
+	for _, flag := range access {
 		lines = append(lines, hint.ShellLine(flag))
 	}
 	return lines
@@ -225,7 +222,7 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 
 // isAccess reports whether a flag is needed to open SOURCE, so that the commands of a plan repeat it.
 func isAccess(flag string) bool {
-	return slices.Contains([]string{"identity", "trust", "config", "timeout"}, flag) || strings.HasPrefix(flag, "s3-")
+	return slices.Contains([]string{"identity", "trust", "config", "timeout"}, flag) || config.IsStoreFlag(flag)
 }
 
 // AccessFlags returns the given flags that another command needs to open the same repository.
@@ -238,30 +235,55 @@ func OwnFlags(cmd *cobra.Command) []string {
 	})
 }
 
-// givenFlags returns the given flags for which wanted returns true, to repeat them in a command. It omits a proxy URL
-// with a password.
+// givenFlags returns the typed flags for which wanted returns true, to repeat them in a command.
 func givenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string) {
 	fs.VisitAll(func(f *pflag.Flag) {
-		if !f.Changed || !wanted(f.Name) {
-			return
-		}
-		if f.Value.Type() == "bool" && f.Value.String() == "true" {
-			args = append(args, "--"+f.Name)
-			return
-		}
-		values := []string{f.Value.String()}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, v := range values {
-			if f.Name != "s3-proxy" || !strings.Contains(v, "@") {
-				if path, exists := fileIn(v); exists {
-					v = strings.TrimSuffix(v, path) + absolute(path)
-				}
-				args = append(args, "--"+strings.Replace(f.Name, "write-out", "output", 1)+"="+v) // the name in the help
-			}
+		if f.Changed && wanted(f.Name) {
+			args = append(args, argumentsOf(f)...)
 		}
 	})
+	return args
+}
+
+// effectiveFlags is givenFlags for a command that runs in another shell or on another machine. It also has the values
+// that variables and the configuration file give for the store at a location.
+func effectiveFlags(t *tree, fs *pflag.FlagSet, location string, wanted func(flag string) bool) (args []string) {
+	fs.VisitAll(func(f *pflag.Flag) {
+		variable := config.StoreVariable(t.Env, location, f.Name)
+		switch {
+		case !wanted(f.Name):
+		case f.Changed || f.Value.String() != f.DefValue:
+			args = append(args, argumentsOf(f)...)
+		case f.Name == "s3-profile" && t.Getenv("AWS_ACCESS_KEY_ID") != "": // the key takes precedence over the variable, but not over the flag
+		case variable != "":
+			args = append(args, arguments(f.Name, variable)...)
+		}
+	})
+	return args
+}
+
+// argumentsOf returns the arguments that give a flag its value.
+func argumentsOf(f *pflag.Flag) []string {
+	if f.Value.Type() == "bool" && f.Value.String() == "true" {
+		return []string{"--" + f.Name}
+	}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return arguments(f.Name, list.GetSlice()...)
+	}
+	return arguments(strings.Replace(f.Name, "write-out", "output", 1), f.Value.String()) // the name in the help
+}
+
+// arguments returns a flag with each value. Paths become absolute, and a URL that may contain a password or a token is omitted.
+func arguments(flag string, values ...string) (args []string) {
+	for _, v := range values {
+		if (flag == "s3-proxy" || config.IsEndpointFlag(flag)) && strings.ContainsAny(v, "@?") {
+			continue
+		}
+		if path, exists := fileIn(v); exists {
+			v = strings.TrimSuffix(v, path) + absolute(path)
+		}
+		args = append(args, "--"+flag+"="+v)
+	}
 	return args
 }
 

@@ -17,7 +17,7 @@ func TestThePlanNamesTheWALDirectory(t *testing.T) {
 	if got := startOf(opts, m).Line(); !strings.Contains(got, " --wal-dir /wal/m2.etcd ") {
 		t.Errorf("start: %s", got)
 	}
-	got := strings.Join(restoreLine(o, opts, restore.Facts{Token: "t"}, m, "/old/data"), " ")
+	got := strings.Join(restoreLine(o, opts, restore.Facts{Token: "t"}, m, "/old/data", nil), " ")
 	if !strings.Contains(got, " --wal-dir /wal/m2.etcd") || !strings.Contains(got, " --source-wal-dir /old/wal") {
 		t.Errorf("restore: %s", got)
 	}

@@ -1,9 +1,11 @@
 package utl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/user"
 	"slices"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -28,6 +31,7 @@ import (
 type restoreSource struct {
 	restore.Source
 	close    func() error
+	opened   *repository.Opened // nil for a plain file or a data directory
 	notes    []string
 	pinned   string               // name that still means the same snapshot later and on other machines
 	manifest *repository.Manifest // nil if there is no manifest
@@ -200,7 +204,7 @@ func openBackup(ctx context.Context, sources Sources, name string, opts restoreO
 		return nil, err
 	}
 	return &restoreSource{
-		Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At, after: o.After,
+		opened: o, Source: o.Source(), close: o.Close, notes: o.Notes, pinned: o.Pinned(name), manifest: o.Manifest, revision: o.Revision, at: o.At, after: o.After,
 		later: findLaterChanges(ctx, o, name), reached: o.Reached, provisional: o.Provisional,
 		repository: o.Repository(name), stored: o.Stored, older: o.Older(name), olderOK: o.OlderOK, withoutIdentity: o.WithoutIdentity,
 	}, nil
@@ -234,13 +238,61 @@ func revisionCommand(source string, revision int64, flags []string) string {
 	return hint.Command(append([]string{"etcdkit", "snapshot", "restore", source, fmt.Sprint("--to-revision=", revision)}, flags...)...)
 }
 
-// newPlace returns where the backups of the restored cluster will be if it is saved to the repository of the source. It
-// returns "" if the source is not a backup, or if the cluster has kept its ID.
-func (s *restoreSource) newPlace(r *restore.Restored) string {
-	if s.repository == "" || s.manifest == nil || s.manifest.ClusterID == output.ID(r.ClusterID) {
-		return ""
+// location returns the backup as other machines can open it: without the name of a configured repository.
+func (s *restoreSource) location() string {
+	if s.stored == "" && strings.HasPrefix(s.pinned, "@") { // a file in that repository
+		return s.Name
 	}
-	return repository.InCluster(s.repository, output.ID(r.ClusterID))
+	return cmp.Or(s.stored, s.pinned)
+}
+
+// nextBackup returns the command that saves the restored cluster like the source, or nil if the source is neither
+// in a repository nor encrypted.
+func (s *restoreSource) nextBackup(t *tree, o restoreOptions) []string {
+	m := s.manifest
+	if m == nil || s.repository == "" && !m.Encrypted() {
+		return nil
+	}
+	args := []string{"etcdkit", "snapshot", "save", cmp.Or(s.repository, "REPO/")}
+	if m.Compression != "" {
+		args = append(args, "--compress", m.Compression)
+	}
+	for _, recipient := range s.recipients(t) {
+		args = append(args, "--encrypt-to", recipient)
+	}
+	if m.Files != nil && m.Files.Distribution != "" {
+		args = append(args, "--node-files")
+	}
+	return append(args, s.storeFlags(t, o)...)
+}
+
+// recipients returns those that the configuration file has for the repository of the source, which may be newer than
+// those of its manifest.
+func (s *restoreSource) recipients(t *tree) []string {
+	for _, name := range slices.Sorted(maps.Keys(t.Global.File.Repositories)) {
+		r := t.Global.File.Repositories[name]
+		if own := r.Settings["encrypt-to"].Values; len(own) > 0 && r.IsAt(repository.ParsePlace(s.location()).Repository) {
+			return own
+		}
+	}
+	return s.manifest.Recipients
+}
+
+// nextCheck returns the command that checks the backups of the restored cluster in the repository of the source. It
+// returns nil if the source is not a backup, or if the cluster has kept its ID.
+func (s *restoreSource) nextCheck(t *tree, o restoreOptions, r *restore.Restored) []string {
+	if s.repository == "" || s.manifest == nil || s.manifest.ClusterID == output.ID(r.ClusterID) {
+		return nil
+	}
+	return append([]string{"etcdkit", "snapshot", "age", repository.InCluster(s.repository, output.ID(r.ClusterID))}, s.storeFlags(t, o)...)
+}
+
+// storeFlags returns the flags with which a later command reaches the repository of the source.
+func (s *restoreSource) storeFlags(t *tree, o restoreOptions) []string {
+	if strings.HasPrefix(s.repository, "@") {
+		return givenFlags(o.flags, func(flag string) bool { return flag == "config" || config.IsStoreFlag(flag) })
+	}
+	return effectiveFlags(t, o.flags, s.location(), config.IsStoreFlag)
 }
 
 // parseOwner reads USER or USER:GROUP, by name or number.

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -58,13 +59,15 @@ type restoredView struct {
 
 	DataTime *dataTime `json:"dataTime"` // nil if unknown
 
-	replayed *restore.Replayed
-	start    etcd.Start
-	members  int    // of the new cluster
-	backups  string // see newPlace
-	now      time.Time
-	alone    bool // see isAloneByDefault
-	withLog  bool // changes after the backup were applied
+	Files *snapshot.Extracted `json:"files,omitempty"`
+
+	replayed      *restore.Replayed
+	start         etcd.Start
+	members       int      // of the new cluster
+	backup, check []string // see nextBackup and nextCheck
+	now           time.Time
+	alone         bool // see isAloneByDefault
+	withLog       bool // changes after the backup were applied
 }
 
 func restoredViewOf(r *restore.Restored) restoredView {
@@ -141,6 +144,9 @@ func (v restoredView) facts(w io.Writer) {
 	if v.Owner != "" {
 		row("owner", "%s", ownerName(v.Owner))
 	}
+	if v.Files != nil {
+		row("files", "%s below %s, each under its old path", output.Count(v.Files.Files, "file"), v.Files.Dir)
+	}
 	if len(v.MovedAside) > 0 {
 		row("renamed", "%s", strings.Join(v.MovedAside, ", "))
 	}
@@ -172,9 +178,13 @@ func (v restoredView) nextSteps(w io.Writer) {
 	}
 	step("Check the cluster" + etcd.AddTLS(v.start.Endpoints()) + ":")
 	output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(v.start.Endpoints(), ",")))
-	if v.backups != "" {
-		step("The cluster ID is new. Back up to a new repository, or add the ID to checks:")
-		output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "snapshot", "age", v.backups))
+	if v.backup != nil {
+		step("Take a backup" + etcd.AddTLS(v.start.Endpoints()) + ":")
+		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, []string{"--endpoints", strings.Join(v.start.Endpoints(), ",")})...))
+	}
+	if v.check != nil {
+		step("The cluster ID is new. Add it to the checks of this repository:")
+		output.Script(w, hint.Indent+hint.ShellLine(v.check...))
 	}
 }
 

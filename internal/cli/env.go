@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ type Env struct {
 	ErrWidth int  // columns of the terminal behind Err, 0 when there is none
 	Environ  []string
 	Now      func() time.Time
+	Root     fs.FS // the files of this node; nil means its root folder
 	// TTY opens the user's terminal for a question, even if the standard streams are redirected. It fails
 	// without a terminal, as under cron.
 	TTY func() (Terminal, error)

@@ -19,7 +19,7 @@ func repositoryFlags() map[string]string {
 		"trust": "trust", "signWith": "sign-with", "signPasswordFile": "sign-password-file",
 		"keepLast": "keep-last", "keepHourly": "keep-hourly", "keepDaily": "keep-daily", "keepWeekly": "keep-weekly",
 		"keepMonthly": "keep-monthly", "keepYearly": "keep-yearly", "keepWithin": "keep-within", "maxSize": "max-size",
-		"keepLog": "keep-log", "keepByMember": "keep-by-member", "compress": "compress",
+		"keepLog": "keep-log", "keepByMember": "keep-by-member", "compress": "compress", "include": "include", "nodeFiles": "node-files",
 	}
 }
 

@@ -60,6 +60,8 @@ func storableInRepository(flag, text string) (string, error) {
 	switch {
 	case text == "":
 		return "", hint.With(errors.New("the value is empty or zero"), "to remove the setting, use --unset %s", flag)
+	case flag == "include":
+		return filepath.Abs(text)
 	case prefix != "" && hasPrefix, slices.Contains([]string{"s3-ca-file", "identity", "sign-with", "sign-password-file"}, flag),
 		err == nil && (flag == "encrypt-to" || flag == "trust"):
 		if err != nil || !info.Mode().IsRegular() {

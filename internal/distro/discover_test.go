@@ -127,7 +127,7 @@ func TestDiscover(t *testing.T) {
 			data /mnt/etcd
 			prefixes /kube
 			encryption /etc/kubernetes/enc.yaml
-			files /etc/kubernetes/pki /etc/kubernetes/enc.yaml`,
+			files /etc/kubernetes/pki /etc/kubernetes/manifests /etc/kubernetes/enc.yaml`,
 		},
 		"kubeadm with an external etcd has no local member": {
 			[]string{pki + "etcd/ca.crt", pki + "apiserver-etcd-client.{crt,key}", "var/lib/etcd/old", manifests + "kube-apiserver.yaml\n" + withFlags("--etcd-servers=https://10.0.1.1:2379,https://10.0.1.2:2379")},
@@ -136,7 +136,7 @@ func TestDiscover(t *testing.T) {
 			local none
 			prefixes /kube
 			encryption /etc/kubernetes/enc.yaml
-			files /etc/kubernetes/pki`,
+			files /etc/kubernetes/pki /etc/kubernetes/manifests`,
 		},
 		"kubeadm with another certificatesDir, and volumes at other paths": {
 			[]string{"opt/pki/etcd/ca.crt", "opt/pki/etcd/healthcheck-client.{crt,key}", manifests + "etcd.yaml\n" + strings.Replace(etcdManifest, "    name: etcd\n",
@@ -145,7 +145,7 @@ func TestDiscover(t *testing.T) {
 			tls /opt/pki/etcd/ca.crt /opt/pki/etcd/healthcheck-client.crt
 			metrics http://127.0.0.1:2381
 			data /disk/etcd
-			files /opt/pki`,
+			files /opt/pki /etc/kubernetes/manifests`,
 		},
 		"k3s with its own folder, on IPv6": {
 			[]string{

@@ -39,7 +39,7 @@ func staticPods(certs, dataDir string) description {
 		apiServer: []string{manifests + "/kube-apiserver.yaml"},
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: dataDir,
-			Files: []string{certs},
+			Files: []string{certs, manifests},
 			Advice: Advice{
 				Stop:  "mv " + manifests + "/etcd.yaml /etc/kubernetes/",
 				Start: "mv /etc/kubernetes/etcd.yaml " + manifests + "/",

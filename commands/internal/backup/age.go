@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -62,6 +63,7 @@ has a date in the future.`,
 	fs.Var(&f.limit, "max", "maximum age of the newest good backup, such as 26h or 2d; 0 for no limit")
 	fs.Var(&f.verifiedLimit, "verified-max", "maximum age of the newest verified backup, such as 8d (default no limit)")
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")
+	config.Env(fs, "cluster-id")
 	fs.StringVar(&f.metricsFile, "metrics-file", "", "write the ages to this file, for the Prometheus textfile collector")
 	a.SetFleet(cmd, ageFleet())
 	return cmd

@@ -34,6 +34,7 @@ import (
 type archiveFlags struct {
 	saveFlags
 	archiver.Options
+	omitted            error // of the files of a base, with --once
 	maxSize, spoolSize flagvalue.Bytes
 	baseEvery          flagvalue.Duration
 }
@@ -43,7 +44,7 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgRepository).PrintsNoResult().
 			CommonFlags("once interval base-every encrypt-to metrics-file").
-			FlagGroup("What to store, and when", "cluster once interval max-size base-every compress").
+			FlagGroup("What to store, and when", "cluster once interval max-size base-every compress node-files include").
 			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until").
 			FlagGroup("If the repository fails", "spool spool-size"),
 		Use:   "archive [REPO]",
@@ -70,6 +71,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	f.BindTrust()
 	f.BindSigning()
 	f.BindEncryption()
+	f.BindInclude()
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "use all members of the cluster, not only --endpoints")
 	fs.StringSliceVar(&f.saveFlags.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
@@ -103,7 +105,6 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if !sources.IsRepository(target) {
 		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
-	f.WarnUnencrypted(a, target)
 	f.Target = target
 	target, err = f.Locate(a, target, "")
 	if err != nil {
@@ -120,6 +121,9 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return cli.Usage(err)
 	}
 	if opts.Repository, err = f.OpenTarget(ctx, a, target); err != nil {
+		return err
+	}
+	if err := f.guardClearText(ctx, a, &opts); err != nil {
 		return err
 	}
 	f.destination = newDestination(opts.Repository, f.Target)
@@ -152,7 +156,27 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		archiver.UploadSpool(ctx, opts)
 	}
 	done()
+	if err == nil && f.Once {
+		return f.omitted
+	}
 	return explainArchive(err, f.Target)
+}
+
+// guardClearText keeps an archive without encryption from following encrypted backups unnoticed. A person is asked at
+// the start, because a later question would stop the archive.
+func (f *archiveFlags) guardClearText(ctx context.Context, a *app.App, opts *archiver.Options) error {
+	confirm := func() error { return confirmClearText(a, f.Target) }
+	if !a.InTTY || !a.Live {
+		opts.Save.ClearText = confirm
+		return nil
+	}
+	if len(opts.Save.Recipients) > 0 {
+		return nil
+	}
+	if l, err := repository.ReadListing(ctx, opts.Repository, ""); err == nil && l.NewestIsEncrypted() { // the archiver reports an error
+		return confirm()
+	}
+	return nil
 }
 
 // explainArchive adds the exit code and the next step to the error of a run.
@@ -183,6 +207,11 @@ func (f *archiveFlags) report(a *app.App, opts *archiver.Options) (done func()) 
 	opts.Saved = func(saved *snapshot.Saved) {
 		reportProblems(a, saved)
 		f.destination.check(a, saved)
+		if err := omittedError(saved); err != nil && f.Once {
+			f.omitted = err
+		} else if err != nil {
+			a.Warn("%v", err)
+		}
 		m := saved.Manifest
 		last.Store(&archiver.Status{Active: true, Revision: m.RevisionAfter, CompleteUntil: m.CreatedAt})
 		a.Note("saved base %s from %s: %s, %s stored", repository.ShortID(m.Name), m.Endpoint, revisionOf(m), output.Bytes(m.StoredBytes))

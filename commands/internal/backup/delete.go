@@ -21,7 +21,7 @@ import (
 )
 
 func newSnapshotDeleteCmd(a *app.App) *cobra.Command {
-	var f sources.RepoFlags
+	f := sources.RepoFlags{Deletes: true}
 	opts := retention.DeleteOptions{Now: a.Now}
 	cmd := &cobra.Command{
 		Annotations: app.Unabbreviated(app.ChangesNothing()).Takes(app.ArgBackupPath, app.ArgBackup, app.ArgMore).OnlyInRepositories(),

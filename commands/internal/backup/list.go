@@ -318,6 +318,9 @@ func manifestTable(m *repository.Manifest) ([]string, [][]string) {
 		{"snapshot", fmt.Sprintf("%s, SHA-256 %s", output.Bytes(m.SnapshotBytes), m.SnapshotSHA256)},
 		{"stored", fmt.Sprintf("%s, SHA-256 %s", output.Bytes(m.StoredBytes), m.StoredSHA256)},
 	}
+	if f := m.Files; f != nil {
+		rows = append(rows, []string{"files", fmt.Sprintf("%s, SHA-256 %s", output.Bytes(f.StoredBytes), f.StoredSHA256)})
+	}
 	if m.Unproven != "" {
 		rows = append(rows, []string{"unproven", "may continue the lineage of backup " + m.Unproven})
 	}

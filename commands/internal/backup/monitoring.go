@@ -33,6 +33,8 @@ func (t *monitoring) bind(fs *pflag.FlagSet) {
 	fs.StringVar(&t.pingURL, "ping-url", "", "URL to call after success, or with /fail appended after failure; use env:NAME or file:PATH to keep it secret")
 }
 
+func (t *monitoring) isMonitored() bool { return t.metricsFile != "" || t.pingURL != "" }
+
 // outcome is the result of a save.
 type outcome struct {
 	saved   *snapshot.Saved
@@ -50,19 +52,15 @@ const (
 	metricQuorum      = "etcdkit_backup_quorum"
 )
 
-// report writes the metrics file and calls the ping URL. It joins an error of the
-// metrics file to err, and prints an error of the ping as a warning.
+// report writes the metrics file and calls the ping URL. Both report success only if the result, and so the exit code,
+// does. It joins an error of the metrics file to err, and prints an error of the ping as a warning.
 func (t *monitoring) report(ctx context.Context, a *app.App, o outcome, start time.Time, err error) error {
-	ok := err == nil // success of the backup, whether or not the metrics file can be written
-	if o.saved != nil && o.saved.Manifest != nil && !o.saved.Manifest.Quorum {
-		ok = false // snapshot age does not count this backup either
-	}
 	if t.metricsFile != "" {
-		gauges := backupMetrics(o, start, a.Now(), ok)
+		gauges := backupMetrics(o, start, a.Now(), err == nil)
 		err = errors.Join(err, metricsfile.Write(t.metricsFile, gauges, metricLastSuccess, metricSize, metricStored, metricRevision, metricQuorum))
 	}
 	if t.pingURL != "" {
-		if pingErr := t.ping(ctx, a, ok); pingErr != nil {
+		if pingErr := t.ping(ctx, a, err == nil); pingErr != nil {
 			a.Warn("ping failed: %v", pingErr)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 )
 
 func newSnapshotPruneCmd(a *app.App) *cobra.Command {
-	var f sources.RepoFlags
+	f := sources.RepoFlags{Deletes: true}
 	opts := retention.PruneOptions{Now: a.Now}
 	var stale flagvalue.Duration
 	cmd := &cobra.Command{

@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -24,6 +25,11 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 	if code != 4 || !strings.HasPrefix(stdout, "Saved ") || !strings.Contains(stderr, "has no quorum") {
 		t.Errorf("exit code %d, want 4 and a backup:\n%s%s", code, stdout, stderr)
 	}
+	metrics := filepath.Join(t.TempDir(), "save.prom")
+	code, _, stderr = clitest.Run(t, append(save, "--metrics-file", metrics)...)
+	if written, _ := os.ReadFile(metrics); code != 4 || !strings.Contains(string(written), "etcdkit_backup_success 0") {
+		t.Errorf("exit code %d, want the same failure as in the metrics:\n%s%s", code, stderr, written)
+	}
 	if code, _, stderr := clitest.Run(t, "etcdkit", "snapshot", "age", repo); code != 3 || !strings.Contains(stderr, "without quorum") {
 		t.Errorf("age: exit code %d, want 3 and the cause:\n%s", code, stderr)
 	}
@@ -33,8 +39,8 @@ func TestABackupWithoutQuorumFailsIfQuorumIsRequired(t *testing.T) {
 			t.Errorf("verify %s: exit code %d, want a warning:\n%s", args, code, stderr)
 		}
 	}
-	if _, stdout, _ := clitest.Run(t, "etcdkit", "snapshot", "list", repo); strings.Count(stdout, "without quorum") != 2 {
-		t.Errorf("want both backups:\n%s", stdout)
+	if _, stdout, _ := clitest.Run(t, "etcdkit", "snapshot", "list", repo); strings.Count(stdout, "without quorum") != 3 {
+		t.Errorf("want all backups:\n%s", stdout)
 	}
 	if code, _, stderr := clitest.Kit(t, "db", "info", repo+"latest"); code != 0 || !strings.Contains(stderr, "without quorum") {
 		t.Errorf("db info: exit code %d, want the only backups that exist, and a warning:\n%s", code, stderr)

@@ -55,18 +55,19 @@ member. The SHA-256 that etcd appends is checked before an upload completes. An
 existing file is replaced only by a newer snapshot of the same cluster. In a
 repository, leftovers of killed runs are removed first; --keep-* prunes last.
 Without TARGET, the default repository is used (see snapshot --help).
-A backup counts as verified only after snapshot verify has read it back.
+The ping and the metrics file report success exactly if the exit code is 0.
 
-Exit codes: 0 saved; 1 not saved, or saved but pruning or locking failed; 2
-wrong usage or configuration; 4 saved, but without quorum (--require-quorum); 5
-TARGET is a file that must not be replaced, or pruning was not confirmed.`
+Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or
+pruning or locking failed; 2 wrong usage or configuration; 4 saved, but without
+quorum (--require-quorum); 5 TARGET is a file that must not be replaced, or
+pruning or a backup without encryption was refused.`
 
 func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f := &saveFlags{}
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
-			CommonFlags("compress encrypt-to keep-last keep-daily require-quorum keep-hourly metrics-file").
-			FlagGroup("What to save", "cluster require-quorum no-create skip-unchanged compress label overwrite").
+			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
+			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite").
 			FlagGroup("Which backups to keep", "keep "+sources.KeepFlagNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
@@ -84,12 +85,13 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	f.BindTrust()
 	f.BindSigning()
 	f.BindEncryption()
+	f.BindInclude()
 	f.Retention.Bind(cmd.Flags())
 	f.monitoring.bind(cmd.Flags())
 	a.OnBadSettings(cmd, func(err error) error { return f.report(cmd.Context(), a, outcome{}, a.Now(), err) })
 	fs := cmd.Flags()
 	fs.BoolVar(&f.cluster, "cluster", false, "consider all members of the cluster, not only --endpoints")
-	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum; the backup is saved anyway, but may be outdated")
+	fs.BoolVar(&f.quorum, "require-quorum", false, "exit 4 if no member has quorum, but save anyway; implied by --ping-url and --metrics-file")
 	fs.BoolVar(&f.noCreate, "no-create", false, "fail if the repository has no backups yet, as with a mistyped path or an unmounted disk")
 	fs.StringSliceVar(&f.metrics, "metrics-urls", nil, "URLs of the members' metrics pages, matched by host (default /metrics at each client URL)")
 	config.Env(fs, "metrics-urls")
@@ -98,7 +100,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
 	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier lineage that the cluster replaces on purpose, so that age and verify report no data loss")
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
-	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup")
+	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")
 	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
 	fs.Var(&f.limit, "limit-upload", "maximum upload rate per second, such as 20MiB; requires --stage or --hold-stream")
 	fs.BoolVar(&f.HoldStream, "hold-stream", false, "allow --limit-upload without --stage; etcd keeps a read transaction open meanwhile")
@@ -123,8 +125,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		a.GCPercent(garbagePercent)
 	}
 	var done outcome
-	var printed error // the backup itself succeeded, so monitoring does not see this error
-	defer func() { err = errors.Join(f.report(ctx, a, done, start, err), printed) }()
+	defer func() { err = f.report(ctx, a, done, start, err) }()
 	target, err := f.target(a, args)
 	if err != nil {
 		return err
@@ -133,6 +134,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return err
 	}
+	opts.ClearText = func() error { return confirmClearText(a, f.Target) }
 	src, err := f.source(ctx, a)
 	if err != nil {
 		return err
@@ -153,10 +155,8 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if done.target = target; sources.IsRepository(target) {
 		done.unusual = f.destination.check(a, done.saved)
 	}
-	if f.quorum && !done.saved.Manifest.Quorum {
-		err = cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
-		printed = f.printSaved(a, done)
-		return err
+	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
+		return errors.Join(err, f.printSaved(a, done))
 	}
 	if policy := f.Retention.Rules(); sources.IsRepository(target) && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
 		if done.pruned, err = f.prune(ctx, a, target, policy, done.saved); done.pruned != nil {
@@ -168,8 +168,38 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)
 		}
 	}
-	printed = f.printSaved(a, done)
-	return err
+	return errors.Join(err, f.printSaved(a, done))
+}
+
+// judge returns an error if a stored backup is not what the flags ask for.
+func (f *saveFlags) judge(saved *snapshot.Saved) error {
+	if (f.quorum || f.isMonitored()) && !saved.Manifest.Quorum { // snapshot age does not count this backup either
+		return cli.CannotTell(hint.With(errors.New("the backup was saved, but it may lack recent writes, because its member has no quorum"), "find out why:\n  etcdkit health"))
+	}
+	return omittedError(saved)
+}
+
+// omittedError names the first files that are missing in a backup. It returns nil if none is missing.
+func omittedError(saved *snapshot.Saved) error {
+	const shown = 5
+	if len(saved.Omitted) == 0 {
+		return nil
+	}
+	causes := slices.Clone(saved.Omitted[:min(len(saved.Omitted), shown)])
+	if more := len(saved.Omitted) - shown; more > 0 {
+		causes = append(causes, fmt.Errorf("and %d more", more))
+	}
+	return hint.Replace(fmt.Errorf("the snapshot of backup %s was saved, but files are missing: %w", repository.ShortID(saved.Manifest.Name), errors.Join(causes...)),
+		"make the files readable, or correct --include and --node-files; until then, saves do not prune")
+}
+
+// confirmClearText is called before a backup without encryption follows an encrypted one. It asks a person, and warns a job.
+func confirmClearText(a *app.App, target string) error {
+	a.Warn("this backup is not encrypted, although the newest backup in %s is; to encrypt it, add --encrypt-to RECIPIENT", target)
+	if !a.InTTY || !a.Live {
+		return nil
+	}
+	return a.Confirm("store all data of the cluster in clear text?")
 }
 
 // target returns where to save. A configured repository is resolved.
@@ -198,7 +228,6 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 	if err := f.ConfirmTypedRules(a); err != nil {
 		return "", err
 	}
-	f.WarnUnencrypted(a, target)
 	return f.Locate(a, target, "")
 }
 
@@ -220,6 +249,12 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	var err error
 	if opts.Recipients, err = f.ReadRecipients(a); err != nil {
 		return opts, err
+	}
+	if opts.Include, err = f.Included(a); err != nil {
+		return opts, err
+	}
+	if err := opts.Include.Check(opts.Codec); err != nil {
+		return opts, cli.Usage(err)
 	}
 	if _, err := codec.ParseCompression(opts.Compression); err != nil {
 		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))

@@ -66,7 +66,7 @@ func savedResult(o outcome) output.Result {
 				tone, lead = output.Warning, "Saved to "+o.unusual+": "
 			}
 			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
-			output.Text(w, 2, savedDetails(o.target, m))
+			output.Text(w, 2, savedDetails(o.target, o.saved))
 			if o.pruned != nil {
 				output.Text(w, 2, prunedTotal(o.pruned))
 			}
@@ -76,10 +76,14 @@ func savedResult(o outcome) output.Result {
 }
 
 // savedDetails returns the second line of a save.
-func savedDetails(target string, m *repository.Manifest) string {
+func savedDetails(target string, saved *snapshot.Saved) string {
+	m := saved.Manifest
 	line := fmt.Sprintf("%s, %s stored in %s", revisionOf(m), output.Bytes(m.StoredBytes), output.Seconds(m.TookSeconds))
 	if sources.IsRepository(target) {
 		line = "ID " + repository.ShortID(m.Name) + ", " + line
+	}
+	if saved.Included > 0 {
+		line += ", with " + output.Count(saved.Included, "file")
 	}
 	if isEncryptedBackup(m) {
 		return line + ", encrypted"

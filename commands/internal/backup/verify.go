@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -25,12 +26,13 @@ import (
 type verifyFlags struct {
 	sources.RepoFlags
 	verify.Options
-	level       string
-	drill       bool
-	all, latest bool
-	chain       bool
-	cluster     string
-	listing     *repository.Listing // from which the backups were chosen
+	level            string
+	drill            bool
+	all, latest      bool
+	chain            bool
+	cluster          string
+	encryptionConfig string
+	listing          *repository.Listing // from which the backups were chosen
 }
 
 const verifyHelp = `Verifies backups of REPO (the latest, NAME, or all with --all) or a FILE, up to
@@ -50,6 +52,10 @@ to the next one, and compares all keys. A gap in the log counts as damage.
 The result is recorded beside the backup, for list, show and age. Without an
 identity, an encrypted backup is verified only to level stored, with a warning.
 With --level decoded or --drill, a missing identity is an error.
+
+Files that were saved with the backup are verified, too. If Kubernetes has
+encrypted Secrets, a note says whether the stored encryption configuration, or
+--encryption-config, opens them; without either, it names the keys they need.
 
 ` + sources.DefaultRepositoryHelp + `
 
@@ -89,6 +95,8 @@ func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&f.Scratch, "scratch", "", "folder for decoded and restored copies (default the system's temporary folder)")
 	fs.BoolVar(&f.NoRecord, "no-record", false, "do not record the result beside the backup")
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")
+	config.Env(fs, "cluster-id")
+	sources.BindEncryptionConfig(cmd, &f.encryptionConfig)
 	return cmd
 }
 
@@ -143,7 +151,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		sources.WarnOtherContext(a, &chosen[0].Manifest)
 	}
 	verdict := reportVerified(a, results)
-	if errors.Is(verdict, cli.ErrVerdict) && !f.all {
+	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
 		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)
 	}
 	if err == nil && verdict == nil && (len(names) == 0 || names[0] == "latest") {
@@ -265,6 +273,11 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 		opts.NoRecord = true
 		a.Note("the result is not recorded: without --sign-with the record would not be trusted")
 	}
+	if f.encryptionConfig != "" {
+		if opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig, ""); err != nil {
+			return opts, cli.Usage(err)
+		}
+	}
 	ids, err := f.ReadIdentities(a)
 	opts.Identities, opts.Now, opts.ToolVersion = ids, a.Now, toolversion.String()
 	return opts, err
@@ -329,7 +342,10 @@ func reportVerified(a *app.App, results []*repository.Verification) error {
 		}
 	}
 	err := a.Print(verifyResult(results))
+	noteSecrets(a, results)
 	switch {
+	case len(results) == 1 && verify.OnlyFilesDamaged(results[0]):
+		return errors.Join(err, cli.Verdict(hint.With(repository.ErrFilesDamaged, "save a new backup; the snapshot of this one can still be restored, without --files-to")))
 	case bad == 1 && len(results) == 1:
 		return errors.Join(err, cli.Verdict(errors.New("the backup is damaged")))
 	case bad > 0:

@@ -40,6 +40,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 		Annotations: app.AddsContexts().Takes(app.ArgRepositoryName, app.ArgFolder).FlagTakes("unset", app.ArgRepositorySettings).
 			CommonFlags("keep-last keep-daily compress encrypt-to unset").
 			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("What to save", "node-files include compress").
 			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
 		Use:   "set-repository NAME [URL]",
 		Short: "Add a repository for backups, or change its settings",
@@ -120,6 +121,10 @@ func setRepository(ctx context.Context, a *app.App, name string, changes config.
 	action := "unchanged"
 	if changed {
 		action = map[bool]string{true: "changed", false: "created"}[exists]
+	}
+	settings := config.Context(file.Repositories[name].Settings).Shown()
+	if (settings["include"] != "" || settings["node-files"] == "true") && settings["encrypt-to"] == "" {
+		a.Warn("saves to @%s will fail: --include and --node-files require --encrypt-to", name)
 	}
 	return a.Print(repositoryEditResult(file.Path, name, action, file.Repositories[name]))
 }

@@ -31,8 +31,8 @@ func TestAnEmptyValueTurnsNoProtectionOff(t *testing.T) {
 	}
 }
 
-// Monitoring is told of the backup, not of a metrics file that cannot be written.
-func TestAPingTellsOfTheBackup(t *testing.T) {
+// A metrics file that cannot be written keeps its old content, so the ping must report the failure.
+func TestAPingAgreesWithTheExitCode(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{})
 	called := make(chan string, 1)
@@ -46,7 +46,7 @@ func TestAPingTellsOfTheBackup(t *testing.T) {
 	case path = <-called:
 	default:
 	}
-	if code != 1 || path != "/t0ken" {
-		t.Errorf("exit code %d, called %s; want 1, and that the backup is stored\n%s", code, path, shown)
+	if code != 1 || path != "/t0ken/fail" {
+		t.Errorf("exit code %d, called %s; want 1 and a failure\n%s", code, path, shown)
 	}
 }

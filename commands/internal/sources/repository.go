@@ -33,6 +33,8 @@ type RepoFlags struct {
 	encryptTo []string
 	identity  []string
 	signFlags
+	includeFlags
+	Deletes   bool // the command deletes backups even without rules in Retention
 	Retention KeepFlags
 	FlagSet   *pflag.FlagSet
 	prefix    string // of the flags
@@ -41,6 +43,8 @@ type RepoFlags struct {
 	byDefault config.DefaultRepository // zero if the user has named the repository
 	asked     bool                     // etcd was asked for its cluster ID
 	running   string                   // cluster ID found by selectedCluster
+	named     bool                     // @NAME has given its settings
+	inherited *inheritance             // nil unless a URL has named a configured repository
 	onlyReads bool                     // the command reads a SOURCE, so the current context may select a cluster
 }
 
@@ -86,6 +90,7 @@ func (f *RepoFlags) BindSettings(cmd *cobra.Command) {
 	f.BindEncryption()
 	f.BindTrust()
 	f.BindSigning()
+	f.BindInclude()
 	f.Retention.Bind(cmd.Flags())
 	f.FlagSet.String("compress", "", "compression: none, zstd, or zstd:1 to zstd:22")
 }
@@ -129,15 +134,17 @@ func IsRepository(target string) bool {
 }
 
 // Locate resolves @NAME to the repository's location and takes its settings
-// from the configuration file where no flag or variable gave one.
+// from the configuration file where no flag or variable gave one. Its URL gets some of them, see inherit.
 func (f *RepoFlags) Locate(a *app.App, location, prefix string) (string, error) {
 	if own := fromRestic(location); own != "" {
 		return "", cli.Usage(hint.With(fmt.Errorf("invalid location %s", location), "use: %s", own))
 	}
+	f.disinherit(location)
 	rest, named := strings.CutPrefix(location, "@")
 	if !named {
-		return location, nil
+		return location, f.inherit(a, location)
 	}
+	f.named = true
 	name, below, _ := strings.Cut(rest, "/")
 	repository, ok := a.Global.File.Repositories[name]
 	if !ok {

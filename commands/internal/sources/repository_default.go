@@ -164,10 +164,14 @@ func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []st
 	return nil
 }
 
-// selectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
+// selectedCluster returns the cluster that --context, --endpoints or ETCDKIT_CLUSTER_ID selects, or "". A cluster that
 // needs a restore rarely answers, so the endpoints in the manifests decide then.
 // For a command that reads a SOURCE, the current context also selects its cluster, as in WithOneCluster.
 func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
+	if id := strings.TrimSpace(a.Getenv("ETCDKIT_CLUSTER_ID")); slices.Contains(among.Clusters, id) && !a.Global.ClusterTyped() {
+		a.Note("the repository has several clusters; using %s, from ETCDKIT_CLUSTER_ID", id)
+		return id, nil
+	}
 	if f.onlyReads && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
 		if err := f.askUsualCluster(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
 			return "", err
@@ -217,15 +221,6 @@ func MissingAtSign(a *app.App, path string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s is a path in the current folder; for the configured repository, write @%s", path, name)
-}
-
-// WarnUnencrypted warns if target is the URL of a configured repository with encryption, which only applies to @NAME.
-func (f *RepoFlags) WarnUnencrypted(a *app.App, target string) {
-	for name, r := range a.Global.File.Repositories {
-		if _, encrypted := r.Settings["encrypt-to"]; encrypted && len(f.encryptTo) == 0 && r.IsAt(target) {
-			a.Warn("writing to %s without encryption; to use the settings of this repository, write @%s", target, name)
-		}
-	}
 }
 
 // ConfigCommand returns a config command for the same file, as a next step.

@@ -83,6 +83,7 @@ const (
 // KindOf finds out what a SOURCE is. A file counts as a backup if its signature must be
 // checked.
 func (f *Flags) KindOf(source string) (Kind, error) {
+	f.disinherit(source)
 	info, err := os.Stat(source)
 	switch {
 	case err == nil && info.IsDir() && !isRepositoryDir(source):

@@ -30,6 +30,9 @@ func Main(m *testing.M) {
 	run := func() {
 		env := cli.System()
 		env.GRPCLog = grpclog.SetLoggerV2 // as main does
+		if root := os.Getenv(RootVariable); root != "" {
+			env.Root = os.DirFS(root)
+		}
 		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 	}
 	programs := map[string]func(){"etcdkit": run, "etcdctl": run, "etcdutl": run}
@@ -41,6 +44,9 @@ func Main(m *testing.M) {
 	}
 	testscript.Main(m, programs)
 }
+
+// RootVariable names a folder that stands for the root folder of the node on which the program runs.
+const RootVariable = "TEST_NODE_ROOT"
 
 // Patience is how long a command waits for an answer in a test that is not about
 // how long: the default is too short for a busy machine.

@@ -1,0 +1,158 @@
+package sources
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// inheritance is what the flags have taken from a configured repository that the user has named by its URL.
+type inheritance struct {
+	from   config.Repository
+	before *RepoFlags
+}
+
+// isKeyFlag reports whether a flag names keys for encryption or signatures.
+func isKeyFlag(flag string) bool {
+	return flag == "identity" || flag == "encrypt-to" || isSigningFlag(flag)
+}
+
+func isSigningFlag(flag string) bool {
+	return flag == "trust" || flag == "sign-with" || flag == "sign-password-file"
+}
+
+// contains reports whether location is a repository, or a cluster, a backup or a moment in it. Any other folder
+// below it is a repository of its own.
+func contains(r config.Repository, location string) bool {
+	if r.IsAt(location) {
+		return true
+	}
+	if parent, last := filepath.Split(location); parent != "" && (strings.HasPrefix(last, "@") || repository.BeginsShortID(last)) {
+		location = parent
+	}
+	return r.IsAt(repository.ParsePlace(location).Repository)
+}
+
+// inherit gives a URL the access settings and the keys of the configured repository that it names. Rules for deleting
+// apply only to @NAME. A command that deletes inherits only keys, so a command line never starts to delete in another place.
+func (f *RepoFlags) inherit(a *app.App, location string) error {
+	if f.named || f.inherited != nil || a.Global.File == nil {
+		return nil
+	}
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(a.Global.File.Repositories)) {
+		if contains(a.Global.File.Repositories[name], location) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	name, r, before := names[0], a.Global.File.Repositories[names[0]], *f
+	f.inherited = &inheritance{r, &before}
+	if len(names) > 1 {
+		f.noteNotInherited(a, names, "several configured repositories have this URL")
+		return nil
+	}
+	if flag := f.otherPlace(a, r); flag != "" {
+		f.noteNotInherited(a, names, "a flag or a variable names another "+flag[strings.LastIndex(flag, "-")+1:])
+		return nil
+	}
+	deletes := f.Deletes || !f.Retention.Rules().IsZero()
+	var taken []string
+	for _, setting := range slices.Sorted(maps.Keys(r.Settings)) {
+		flag := f.lookup(setting)
+		switch {
+		case flag == nil, !isKeyFlag(setting) && !config.IsStoreFlag(setting), isSet(flag):
+			continue
+		case isSigningFlag(setting) && (before.signWith != "" || len(before.trust) > 0): // these keys must fit each other
+			continue
+		case deletes && config.IsEndpointFlag(setting) && strings.Contains(r.URL, "://") && f.given(a, r, setting) == "":
+			return cli.Guard(hint.With(fmt.Errorf("refusing to delete in %s: only the configured repository @%s names its endpoint", r.URL, name),
+				"write @%s in place of the URL, which also applies its --keep-* rules; or add --%s", name, setting))
+		case deletes && config.IsStoreFlag(setting):
+			continue
+		}
+		if err := config.FillFrom(f.FlagSet, flag.Name, r.Settings[setting]); err != nil {
+			return badRepositorySetting(a.Global.File, name, setting, err)
+		}
+		taken = append(taken, setting)
+	}
+	if len(taken) > 0 {
+		a.Note("using these settings of @%s, which has this URL: %s", name, strings.Join(taken, ", "))
+	}
+	return nil
+}
+
+// lookup returns the flag for a setting, or nil if the command does not have it.
+func (f *RepoFlags) lookup(setting string) *pflag.Flag { return f.FlagSet.Lookup(f.prefix + setting) }
+
+func isSet(flag *pflag.Flag) bool { return flag.Changed || flag.Value.String() != flag.DefValue }
+
+// given returns the value that a flag or any variable gives to a setting of the command, or "".
+func (f *RepoFlags) given(a *app.App, r config.Repository, setting string) string {
+	if flag := f.lookup(setting); isSet(flag) {
+		return flag.Value.String()
+	}
+	return config.StoreVariable(a.Env, r.URL, setting)
+}
+
+// selectsPlace reports whether a setting decides which objects a URL means.
+func selectsPlace(setting string) bool {
+	return config.IsEndpointFlag(setting) || setting == "s3-profile"
+}
+
+// otherPlace returns the setting with which a flag or a variable selects another store than that of a repository, or "". A
+// variable for a setting that the repository lacks applies to @NAME, too.
+func (f *RepoFlags) otherPlace(a *app.App, r config.Repository) string {
+	if !strings.Contains(r.URL, "://") {
+		return ""
+	}
+	for _, setting := range config.RepositorySettings() {
+		if !selectsPlace(setting) || f.lookup(setting) == nil {
+			continue
+		}
+		given, own := f.given(a, r, setting), strings.Join(r.Settings[setting].Values, ",")
+		if own == "" && !f.lookup(setting).Changed {
+			continue
+		}
+		own = cmp.Or(own, config.StoreVariable(a.Env, r.URL, setting))
+		if given != "" && strings.TrimSuffix(given, "/") != strings.TrimSuffix(own, "/") {
+			return setting
+		}
+	}
+	return ""
+}
+
+// noteNotInherited says why a URL does not get the settings of repositories. It is a warning if that leaves a backup unencrypted.
+func (f *RepoFlags) noteNotInherited(a *app.App, names []string, reason string) {
+	encrypted := slices.ContainsFunc(names, func(name string) bool {
+		return len(a.Global.File.Repositories[name].Settings["encrypt-to"].Values) > 0
+	})
+	text := fmt.Sprintf("not using the settings of @%s, because %s", strings.Join(names, " or @"), reason)
+	if encrypted && f.lookup("encrypt-to") != nil && len(f.encryptTo) == 0 {
+		a.Warn("%s; the backup is not encrypted", text)
+		return
+	}
+	a.Note("%s", text)
+}
+
+// disinherit takes inherited settings back if location is somewhere else, as the second SOURCE of a command can be.
+func (f *RepoFlags) disinherit(location string) {
+	if f.inherited == nil || contains(f.inherited.from, location) {
+		return
+	}
+	before := f.inherited.before
+	f.S3Options, f.encryptTo, f.identity, f.signFlags, f.inherited = before.S3Options, before.encryptTo, before.identity, before.signFlags, nil
+}

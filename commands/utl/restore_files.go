@@ -1,0 +1,91 @@
+package utl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// wantsOnlyFiles reports whether the flags name a folder for the files, but no member to restore.
+func (o *restoreOptions) wantsOnlyFiles() bool {
+	return o.filesTo != "" && o.dataDir == "" && o.noMembers && o.name == defaultName
+}
+
+// extractFiles writes the files of the source to --files-to. It returns nil without this flag.
+func (s *restoreSource) extractFiles(ctx context.Context, t *tree, o restoreOptions) (files *snapshot.Extracted, err error) {
+	if o.filesTo == "" {
+		return nil, nil
+	}
+	if err = repository.ErrNoFiles; s.opened != nil {
+		files, err = snapshot.ExtractFiles(ctx, s.opened, absolute(o.filesTo))
+	}
+	switch {
+	case errors.Is(err, bundle.ErrNotEmpty):
+		return nil, cli.Guard(hint.With(err, "name a new folder with --files-to, and copy the files into place from there"))
+	case errors.Is(err, repository.ErrNoFiles):
+		return nil, hint.With(err, "to restore only the snapshot, omit --files-to; backups have files if they are saved with --node-files or --include")
+	case errors.Is(err, repository.ErrFilesDamaged):
+		return nil, hint.With(err, "to restore only the snapshot, omit --files-to; take the files from another backup")
+	case err != nil:
+		return nil, err
+	}
+	if files.Omitted > 0 {
+		t.Warn("the files are incomplete: the save could not read %s; an earlier backup may have all of them", output.Count(files.Omitted, "path"))
+	}
+	if !files.Owned {
+		t.Warn("some files belong to you instead of their old owners; to keep the owners, run the command as root")
+	}
+	return files, nil
+}
+
+// finishFiles keeps the extracted files, if there are any, unless the restore has failed.
+func finishFiles(files *snapshot.Extracted, failure error) error {
+	switch {
+	case files == nil:
+		return failure
+	case failure != nil:
+		return errors.Join(failure, files.Discard())
+	}
+	return files.Keep()
+}
+
+// restoreOnlyFiles writes the files of the source, and the plain snapshot if its distribution restores that itself.
+func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *restoreSource) error {
+	for _, note := range src.notes {
+		t.Note("%s", note)
+	}
+	withSnapshot := snapshot.RestoresItself(src.manifest)
+	if withSnapshot && o.point.selected().IsSet() {
+		return cli.Usage(hint.With(fmt.Errorf("%s restores a plain snapshot, which cannot contain another moment than that of its backup", src.manifest.Files.Distribution),
+			"name a backup, or latest, in place of the moment"))
+	}
+	files, err := src.extractFiles(ctx, t, o)
+	if err == nil && withSnapshot {
+		err = files.AddSnapshot(src.opened)
+	}
+	if err := finishFiles(files, err); err != nil {
+		return err
+	}
+	if withSnapshot && src.later != nil {
+		t.Warn("%s", src.later.summary)
+	}
+	result := map[string]any{"source": src.Name, "files": files}
+	return t.print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
+		output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s of %s to %s", output.Count(files.Files, "file"), repository.Label(src.Name), files.Dir))
+		if files.Snapshot != "" {
+			fmt.Fprintf(w, "snapshot  %s\n", files.Snapshot)
+		}
+		if files.Resources != "" {
+			fmt.Fprintf(w, "resources %s\n", files.Resources)
+		}
+		output.Text(w, 0, "Each file is below this folder under its old path. No data directory was restored.")
+	}})
+}
