@@ -179,7 +179,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 	step("Check the cluster" + etcd.AddTLS(v.start.Endpoints()) + ":")
 	output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(v.start.Endpoints(), ",")))
 	if v.backup != nil {
-		step("Take a backup" + etcd.AddTLS(v.start.Endpoints()) + ":")
+		step("Take a backup, with the same connection flags:")
 		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, []string{"--endpoints", strings.Join(v.start.Endpoints(), ",")})...))
 	}
 	if v.check != nil {

@@ -84,7 +84,7 @@ groups:
           summary: No machine reports backups of etcd{{ with $labels.cluster }} of cluster {{ . }}{{ end }}
           description: |-
             Backups have stopped, or Prometheus does not receive their metrics file. Check the store:
-              etcdkit snapshot age @main --max 26h
+              etcdkit snapshot age @main --max 3h
 
       # Fires if the last backup comes from a member without quorum, so it may lack recent writes.
       - alert: EtcdBackupWithoutQuorum
@@ -128,7 +128,7 @@ groups:
           summary: The repository that {{ $labels.instance }} checks has no backup that is recent enough
           description: |-
             The newest backup or the newest verified backup is too old, the cluster has lost data, or the repository cannot be read. Show the reason:
-              etcdkit snapshot age @main --max 26h --verified-max 8d
+              etcdkit snapshot age @main --max 3h --verified-max 8d
 
       # Fires if no backup has been verified for 8 days.
       - alert: EtcdBackupNotVerified
@@ -150,7 +150,7 @@ groups:
           summary: '{{ $labels.instance }} has not checked the age of the backups for {{ $value | humanizeDuration }}'
           description: |-
             Check that the timer is active (systemctl list-timers 'etcdkit-*'), then check the age:
-              etcdkit snapshot age @main --max 26h --verified-max 8d
+              etcdkit snapshot age @main --max 3h --verified-max 8d
 
   - name: etcdkit-archive
     rules:

@@ -46,7 +46,7 @@ one of these levels:
              keys at the same revision with the same hash (--drill); the times
              of the steps add up to the recovery time
 
---chain verifies the log of changes instead: it replays the log from each backup
+--chain verifies the change log instead: it replays the log from each backup
 to the next one, and compares all keys. A gap in the log counts as damage.
 
 The result is recorded beside the backup, for list, show and age. Without an
@@ -91,7 +91,7 @@ func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	fs.BoolVar(&f.drill, "drill", false, "test the restore; same as --level restored")
 	fs.BoolVar(&f.latest, "latest", false, "verify the latest backup (the default)")
 	fs.BoolVar(&f.all, "all", false, "verify all backups")
-	fs.BoolVar(&f.chain, "chain", false, "verify the log of changes: replay it from each backup to the next, and compare")
+	fs.BoolVar(&f.chain, "chain", false, "verify the change log: replay it from each backup to the next, and compare")
 	fs.StringVar(&f.Scratch, "scratch", "", "folder for decoded and restored copies (default the system's temporary folder)")
 	fs.BoolVar(&f.NoRecord, "no-record", false, "do not record the result beside the backup")
 	bindCluster(fs, &f.cluster, "consider only backups of this cluster")

@@ -64,10 +64,7 @@ func newCronMachine(t *testing.T, bin, endpoint, repo, keys string) cronMachine 
 	contexts := "context: here\ncontexts: {here: {endpoints: [" + endpoint + "]}}\n"
 	m.write(t, "root/.config/etcdkit/config.yaml", contexts, 0o600) // hides the file of the system, in which the guides store @main
 	m.write(t, "etc/etcdkit/config.yaml", contexts+"repositories: {main: {url: "+repo+"}}\n", 0o600)
-	if keys != "" {
-		m.createKeys(t)
-		m.write(t, "etc/etcdkit/backup.env", keys, 0o600)
-	}
+	m.write(t, "etc/etcdkit/backup.env", m.here("ETCDKIT_CONFIG=/etc/etcdkit/config.yaml\n")+keys, 0o600)
 	return m
 }
 
@@ -75,25 +72,6 @@ func (m cronMachine) write(t *testing.T, name, content string, mode os.FileMode)
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(m.root, name), []byte(content), mode); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// createKeys creates the file of the access keys with the documented command.
-func (m cronMachine) createKeys(t *testing.T) {
-	t.Helper()
-	for _, page := range []string{"../../../docs/backups.md", "../../../docs/kubeadm-to-s3.md"} {
-		raw, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		command := regexp.MustCompile(`(?m)^mkdir .*backup\.env$`).FindString(string(raw))
-		if out, err := exec.CommandContext(t.Context(), "sh", "-c", "umask 022; "+m.here(command)).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %q: %v\n%s", page, command, err, out)
-		}
-		info, err := os.Stat(filepath.Join(m.root, "etc/etcdkit/backup.env"))
-		if err != nil || info.Mode().Perm() != 0o600 {
-			t.Fatalf("%s: %q: mode %v, %v", page, command, info.Mode(), err)
-		}
 	}
 }
 
@@ -135,7 +113,7 @@ func TestDocumentedCronJobsWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m := newCronMachine(t, c.bin, endpoint, c.repo, c.keys)
-			first := jobs[0] // the guides take the first backup by hand
+			first := jobs[slices.IndexFunc(jobs, func(job cronJob) bool { return strings.Contains(job.command, "snapshot save") })] // the guides take the first backup by hand
 			first.command = strings.ReplaceAll(first.command, " --no-create", "")
 			m.run(t, first, c.repo)
 			for _, job := range jobs {

@@ -20,11 +20,10 @@ import (
 // docs is the folder of the pages.
 const docs = "../../../docs/"
 
-// guides are the pages whose commands are run on one cluster, in this order.
+// guides are the pages whose commands are run on one cluster, in this order. TestJourney runs those on backups and restores.
 func guides() []string {
 	return []string{
 		"../README.md",
-		"restore.md", "restore-details.md", "backups.md", "from-cron.md", "kubeadm-to-s3.md",
 		"repositories.md", "signatures.md", "monitoring.md",
 		"health.md", "top.md", "files.md", "maintenance.md", "members.md", "disaster-recovery.md",
 		"disk.md", "configuration.md", "scripting.md", "migrating.md",

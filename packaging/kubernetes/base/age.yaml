@@ -38,7 +38,7 @@ spec:
           containers:
             - name: etcdkit
               image: etcdkit
-              args: [snapshot, age, "@main", --max, 26h, --verified-max, 8d]
+              args: [snapshot, age, "@main", --max, 3h, --verified-max, 8d]
               env:
                 - {name: XDG_STATE_HOME, value: /var/lib}
               envFrom:

@@ -1,0 +1,245 @@
+package manual_test
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/kube/sample"
+	"github.com/etcdkit/etcdkit/internal/testing/certs"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/s3test"
+)
+
+// journeyStore is a remote store without backups, as the reader of the guides knows it.
+type journeyStore struct {
+	url     string   // of the repository, with a slash at its end
+	flags   string   // of config set-repository, such as the endpoint
+	environ []string // the credentials, as lines of backup.env
+}
+
+func TestJourney(t *testing.T) {
+	t.Parallel()
+	server := s3test.Start(t, s3test.Options{})
+	followTheGuides(t, journeyStore{url: "s3://" + server.Bucket(t) + "/etcd/", flags: "--s3-endpoint " + server.URL, environ: server.Environ()})
+}
+
+// encryptionConfig is where Kubernetes' documentation puts the encryption configuration.
+const encryptionConfig = "/etc/kubernetes/enc/enc.yaml"
+
+// journey is a reader of the guides, with a cluster of three nodes and a machine outside it.
+type journey struct {
+	*site
+	backups, restore, kubeadm *guide
+	nodes                     []*machine
+	vault                     *machine
+	files                     map[string]string // that exist only on the nodes, by path
+}
+
+// followTheGuides runs every command of three guides, in the order of a reader: set up backups, return to one, lose all
+// nodes, and restore on a new machine. The jobs must be silent after each of these, and every backup encrypted.
+func followTheGuides(t *testing.T, store journeyStore) {
+	s := &site{t: t, dir: t.TempDir(), program: clitest.Installed(t, t.TempDir()), ca: certs.NewCA(t)}
+	s.words = []string{"s3://backups/etcd/", store.url, "--s3-endpoint https://s3.example.com", store.flags}
+	j := &journey{site: s, backups: readGuide(t, "backups.md"), restore: readGuide(t, "restore.md"), kubeadm: readGuide(t, "kubeadm-restore.md"), vault: s.newMachine("vault")}
+	j.startCluster()
+	first := j.nodes[0]
+
+	j.setUpBackups(store)
+	first.run("etcdkit put /mark nightly")
+	j.runJobs(first)
+	j.wantAlertsToWork()
+	j.practiseARestore()
+
+	first.run("etcdkit put /mark mistake")
+	j.returnToTheBackup()
+	j.wantMark(first, "nightly", 1e9)
+	j.afterTheRestore(j.nodes)
+	first.run("etcdkit put /mark second")
+	j.runJobs(first)
+
+	for _, n := range j.nodes {
+		n.lose()
+	}
+	replacement := j.restoreOnANewMachine()
+	j.wantMark(replacement, "second", 2e9)
+	j.afterTheRestore([]*machine{replacement})
+	j.runJobs(replacement)
+	j.wantOnlyEncryptedBackups()
+}
+
+// startCluster starts three nodes with the files of kubeadm, and with objects of which some are encrypted.
+func (j *journey) startCluster() {
+	objects, err := sample.NewCluster(time.Now())
+	if err != nil {
+		j.t.Fatal(err)
+	}
+	j.files = map[string]string{encryptionConfig: string(objects.EncryptionConfig()), "/etc/kubernetes/pki/etcd/ca.crt": readFile(j.t, j.ca.File)}
+	for _, name := range []string{"ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.key"} {
+		j.files["/etc/kubernetes/pki/"+name] = "the content of " + name
+	}
+	var members []string
+	for _, name := range []string{"cp1", "cp2", "cp3"} {
+		n := j.newMachine(name)
+		for path, content := range j.files {
+			n.write(path, content, 0o600)
+		}
+		j.nodes, members = append(j.nodes, n), append(members, name+"="+n.peer)
+	}
+	for _, n := range j.nodes { // kubeadm adds one member after the other, which takes longer
+		n.kubeadm(strings.Join(members, ","))
+		n.write("/etc/kubernetes/manifests/etcd.yaml", strings.Replace(n.read("/etc/kubernetes/manifests/etcd.yaml"), "=existing", "=new", 1), 0o600)
+		n.kubelet()
+	}
+	for i, n := range j.nodes { // the manifests that kubeadm leaves
+		n.await("etcdkit endpoint health")
+		n.kubeadm(strings.Join(members[:i+1], ","))
+	}
+	client := etcdtest.ClientTLS(j.t, j.ca, []certs.Pair{j.ca.Client(j.t, "root")}, j.nodes[0].client)
+	if err := objects.Fill(j.t.Context(), client); err != nil {
+		j.t.Fatal(err)
+	}
+	const config = `{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"kubeadm-config","namespace":"kube-system"},"data":{"ClusterConfiguration":"kind: ClusterConfiguration\n"}}`
+	if _, err := client.Put(j.t.Context(), "/registry/configmaps/kube-system/kubeadm-config", config); err != nil {
+		j.t.Fatal(err)
+	}
+}
+
+func (j *journey) setUpBackups(store journeyStore) {
+	node := j.nodes[0]
+	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(node.run(j.backups.block("keygen"))))
+	node.run(j.backups.block("set-repository"))
+	settings, _, _ := strings.Cut(j.backups.block("AWS_ACCESS_KEY_ID="), "AWS_")
+	for _, line := range store.environ {
+		name, value, _ := strings.Cut(line, "=")
+		settings += name + "='" + value + "'\n"
+	}
+	node.write("/etc/etcdkit/backup.env", node.here(settings), 0) // the file exists
+	if mode := node.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
+		j.t.Errorf("the secrets have the modes %q", mode)
+	}
+	node.run(j.backups.block("check-store"))
+	if out := node.sample(j.backups.block("$ etcdkit snapshot verify")); !strings.Contains(out, "configuration in the backup opens the Secrets") {
+		j.t.Errorf("the drill says nothing of the Secrets:\n%s", out)
+	}
+	node.run(j.backups.block("scp "))
+}
+
+// runJobs runs the backup job on a node, and then the checks. None may fail or print anything.
+func (j *journey) runJobs(node *machine) {
+	j.t.Helper()
+	if mails := node.cron(j.backups.block("root set -a; . /etc/etcdkit/backup.env; etcdkit snapshot save")) + j.vault.cron(j.backups.block("snapshot age")); mails != "" {
+		j.t.Fatalf("cron sends mails:\n%s", mails)
+	}
+}
+
+// wantAlertsToWork proves that the silence of the checks means something: without the key and with a short limit, both fail.
+func (j *journey) wantAlertsToWork() {
+	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.backups.block("snapshot age"))
+	j.vault.run("etcdkit snapshot keygen /root/other.key")
+	if mails := j.vault.cron(jobs); !strings.Contains(mails, "exit code 4") || !strings.Contains(mails, "exit code 3") {
+		j.t.Errorf("want two alerts:\n%s", mails)
+	}
+}
+
+// practiseARestore follows the general guide up to the start of etcd. A second machine has only what the plan says that it needs.
+func (j *journey) practiseARestore() {
+	m1, m2 := j.newMachine("m1"), j.newMachine("m2")
+	m1.run(j.restore.block("scp "))
+	m1.run(j.restore.block("snapshot list"))
+	plan := m1.sample(j.restore.block("--plan"))
+	m1.run(j.restore.block("--files-to"))
+	m2.write("/etc/etcdkit/backup.key", m1.read("/etc/etcdkit/backup.key"), 0o600)
+	m2.write("/root/credentials", regexp.MustCompile(`ETCDKIT_.*`).ReplaceAllString(m1.read("/etc/etcdkit/backup.env"), ""), 0o600)
+	if out := m2.run("set -a; . /root/credentials\n" + commandOf(j.t, plan, m1, "m2")); !strings.Contains(out, "--encrypt-to age1") {
+		j.t.Errorf("the steps after the restore would save in clear text:\n%s", out)
+	}
+}
+
+// commandOf returns the restore command of a member, from a plan that a machine has printed.
+func commandOf(t *testing.T, plan string, from *machine, member string) string {
+	t.Helper()
+	_, rest, _ := strings.Cut(plan, "# on "+member+"\n")
+	command, _, _ := strings.Cut(rest, "\n# ")
+	if !strings.HasPrefix(command, "etcdkit snapshot restore ") {
+		t.Fatalf("no command for %s in\n%s", member, plan)
+	}
+	// The nodes of this test share a host, so the plan gives each its own directory.
+	return strings.NewReplacer(from.root+"/var/lib/etcd-"+member, "/var/lib/etcd", from.root, "").Replace(command)
+}
+
+func (j *journey) returnToTheBackup() {
+	onAll := func(block string) {
+		for _, n := range j.nodes {
+			n.run(block)
+		}
+	}
+	onAll(j.kubeadm.block("--drill"))
+	onAll(j.kubeadm.block("mkdir -p /root/manifests"))
+	plan := j.nodes[0].run(j.kubeadm.block("--plan"))
+	for _, n := range j.nodes {
+		n.run(commandOf(j.t, plan, j.nodes[0], n.name))
+	}
+	onAll(j.kubeadm.block("mv /root/manifests/etcd.yaml"))
+	for _, n := range j.nodes {
+		n.await(j.kubeadm.block("etcdkit health"))
+	}
+}
+
+func (j *journey) restoreOnANewMachine() *machine {
+	m := j.newMachine("cp4")
+	j.words = append(j.words, "https://10.0.0.4:2380", m.peer)
+	for _, step := range []string{"--drill", "--files-to", "cp -p ", "kubeadm init"} {
+		m.run(j.kubeadm.block(step))
+	}
+	for path, content := range j.files {
+		if m.read(path) != content {
+			j.t.Errorf("%s differs", path)
+		}
+	}
+	if got := m.read("/root/kubeadm.yaml"); strings.TrimSpace(got) != "kind: ClusterConfiguration" {
+		j.t.Errorf("kubeadm gets the configuration %q", got)
+	}
+	m.kubeadm(m.name + "=" + m.peer)
+	m.kubelet()
+	m.await("etcdkit health")
+	m.run("etcdkit kube get secrets -A --encryption-config " + encryptionConfig)
+	return m
+}
+
+func (j *journey) afterTheRestore(nodes []*machine) {
+	out := nodes[0].run(j.restore.block("snapshot save"))
+	id := regexp.MustCompile(`warning: (?s:.*)--cluster-id ([0-9a-f]{16})`).FindStringSubmatch(out)
+	if id == nil {
+		j.t.Fatalf("the save does not name the new cluster ID:\n%s", out)
+	}
+	j.vault.run(strings.Replace(j.restore.block("ETCDKIT_CLUSTER_ID"), "d42a3e1724e2b8c8", id[1], 1))
+	for _, n := range nodes {
+		n.run(j.restore.block("rm /etc/etcdkit/backup.key"))
+	}
+}
+
+// wantMark checks which state the cluster has, and that its revision was bumped.
+func (j *journey) wantMark(node *machine, want string, leastRevision int64) {
+	j.t.Helper()
+	var got struct {
+		Header struct{ Revision int64 }
+		Kvs    []struct{ Value []byte }
+	}
+	out := node.run("etcdkit get /mark -w json")
+	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got.Kvs) != 1 || string(got.Kvs[0].Value) != want || got.Header.Revision < leastRevision {
+		j.t.Errorf("want %s and a revision above %d: %s", want, leastRevision, out)
+	}
+}
+
+func (j *journey) wantOnlyEncryptedBackups() {
+	out := j.vault.run("etcdkit snapshot list @main -o json")
+	data := regexp.MustCompile(`"data": ?"([^"]*\.db[^"]*)"`).FindAllStringSubmatch(out, -1)
+	if len(data) < 3 || slices.ContainsFunc(data, func(name []string) bool { return !strings.HasSuffix(name[1], ".age") }) {
+		j.t.Errorf("want encrypted backups of three clusters: %q", data)
+	}
+}
