@@ -39,24 +39,18 @@ type Sources interface {
 	Signing() (repository.Signing, error)
 }
 
-const restoreHelp = `Restores a snapshot to a data directory, for one member of a new cluster. SOURCE
-is a snapshot file, a data directory or a backup. If SOURCE is a data directory,
-its whole write-ahead log is applied. The snapshot is checked while it is
-copied, and a failed restore leaves nothing behind. Without a repository, latest,
-an ID and @MOMENT refer to the default repository (see snapshot --help).
+const restoreHelp = `Restores a snapshot file, a backup, or a data directory with its whole WAL, for
+one member of a new cluster. A failed restore leaves nothing behind. Without a
+repository, latest, an ID and @MOMENT refer to the default repository.
 
-Restore each member of the new cluster with a separate command, from the same
-snapshot and with the same --initial-cluster; --plan prints the commands for all
-members. If the snapshot is from Kubernetes, the revision is bumped by one
-billion and older revisions are compacted, which makes clients discard their
-caches (--bump-revision). The default --initial-cluster-token is derived from
-the snapshot and the bump, so members with different data cannot join.
+Restore all members from the same snapshot and with the same --initial-cluster;
+--plan prints their commands. For Kubernetes, the revision is bumped, which makes
+clients discard their caches. The default token is derived from the snapshot and
+the bump, so members with different data cannot join.
 
---to-revision, --to-time and the SOURCE REPO/@MOMENT restore an earlier state. If
-SOURCE is a repository with a change log, every revision and every second in
-it can be restored; snapshot list shows them. Each member must be restored to the same revision:
---plan prints it. A single snapshot contains the history since its last
-compaction; db info prints that revision.
+--to-revision, --to-time and REPO/@MOMENT restore an earlier state: any in a
+change log (see snapshot list), or one since the last compaction of a snapshot
+(see db info). Each member must get the same revision; --plan prints it.
 
 --files-to writes the files that were saved with the backup below a new folder.
 Without --data-dir and the flags of a member, nothing else is restored; a backup
