@@ -42,6 +42,7 @@ func resultTitles() map[string][]string {
 		"internal/db/history.go":                {"db history"},
 		"internal/db/history_prefix.go":         {"db history --prefix"},
 		"internal/db/keys.go":                   {"db keys"},
+		"internal/db/put_back.go":               {"db put-back"},
 		"internal/db/rank.go":                   {"db rank"},
 		"internal/disk/check.go":                {"disk check"},
 		"internal/histories/view.go":            {"kube history"},
@@ -57,6 +58,7 @@ func resultTitles() map[string][]string {
 		"utl/hashkv.go":                         {"hashkv"},
 		"utl/migrate.go":                        {"migrate"},
 		"utl/restore.go":                        {"snapshot restore"},
+		"utl/restore_files.go":                  {"snapshot restore --files-to"},
 		"utl/restore_plan.go":                   {"snapshot restore --plan"},
 		"utl/status.go":                         {undocumented, "snapshot status"},
 	}
