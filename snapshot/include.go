@@ -63,7 +63,8 @@ func (i Include) collect(ctx context.Context) collected {
 		if i.Node != nil {
 			c.distribution, paths, err = i.Node()
 		}
-		if c.files, c.omitted = bundle.Collect(i.Root, append(paths, i.Paths...)); err != nil {
+		c.files, c.omitted = bundle.Collect(i.Root, append(paths, i.Paths...))
+		if err != nil {
 			c.omitted = append(c.omitted, err)
 		}
 		done <- c
@@ -85,7 +86,8 @@ func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
 		return
 	}
 	c, m := k.opts.Include.collect(ctx), saved.Manifest
-	if saved.Omitted = c.omitted; len(c.files) == 0 {
+	saved.Omitted = c.omitted
+	if len(c.files) == 0 {
 		return
 	}
 	name := m.Name + repository.FilesSuffix

@@ -24,7 +24,8 @@ func (s *restoreSource) extractFiles(ctx context.Context, t *tree, o restoreOpti
 	if o.filesTo == "" {
 		return nil, nil
 	}
-	if err = repository.ErrNoFiles; s.opened != nil {
+	err = repository.ErrNoFiles
+	if s.opened != nil {
 		files, err = snapshot.ExtractFiles(ctx, s.opened, absolute(o.filesTo))
 	}
 	switch {

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,7 @@ func (l *Listing) NewestIsEncrypted() bool {
 	}
 	newest := l.Manifests[0]
 	for _, o := range l.Manifests {
-		if !o.Arrived.Before(newest.Arrived) && o.At.Equal(newest.At) || o.At.After(newest.At) {
+		if cmp.Or(o.At.Compare(newest.At), o.Arrived.Compare(newest.Arrived)) > 0 { // names have a precision of one second
 			newest = o
 		}
 	}

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,7 +21,8 @@ func noteSecrets(a *app.App, results []*repository.Verification) {
 		if slices.Contains(said, text) {
 			continue
 		}
-		if said = append(said, text); len(results) > 1 {
+		said = append(said, text)
+		if len(results) > 1 {
 			text = repository.Label(v.Name) + ": " + text
 		}
 		if wrong {
@@ -45,8 +45,10 @@ func describeSecrets(s *repository.Secrets) (text string, wrong bool) {
 			closed = append(closed, name)
 		}
 	}
-	config := map[repository.ConfigSource]string{repository.ConfigStored: "the encryption configuration in the backup"}[s.Config]
-	config = cmp.Or(config, "--encryption-config")
+	config := "--encryption-config"
+	if s.Config == repository.ConfigStored {
+		config = "the encryption configuration in the backup"
+	}
 	switch {
 	case s.Config == "":
 		return "Kubernetes has encrypted Secrets, and the backup has no encryption configuration. A restore will need these keys: " + strings.Join(closed, ", ") +

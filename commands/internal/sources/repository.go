@@ -280,7 +280,7 @@ func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, clus
 	if isRepository, err := repository.HasClusters(ctx, repo); err != nil || isRepository { // its name only looks like a cluster ID
 		return repo, p.Name, err
 	}
-	if *cluster != "" && *cluster != p.Cluster {
+	if f.FlagSet.Changed("cluster-id") && *cluster != p.Cluster { // the location takes precedence over the variable
 		return nil, "", cli.Usagef("%s and --cluster-id %s name different clusters", location, *cluster)
 	}
 	*cluster = p.Cluster

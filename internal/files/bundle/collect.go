@@ -21,7 +21,8 @@ func Collect(root fs.FS, paths []string) (files []File, omitted []error) {
 	c := &collector{seen: map[string]bool{}, room: MaxBytes}
 	for _, p := range paths {
 		volume := filepath.VolumeName(p)
-		if c.root = root; root == nil {
+		c.root = root
+		if root == nil {
 			c.root = os.DirFS(volume + "/")
 		}
 		name := cmp.Or(strings.TrimPrefix(path.Clean(filepath.ToSlash(p[len(volume):])), "/"), ".")

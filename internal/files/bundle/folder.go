@@ -52,7 +52,8 @@ func (f *Folder) Discard() error {
 	for _, name := range f.written {
 		errs = append(errs, f.root.RemoveAll(name))
 	}
-	if errs = append(errs, f.root.Close()); f.created {
+	errs = append(errs, f.root.Close())
+	if f.created {
 		errs = append(errs, os.Remove(f.root.Name()))
 	}
 	return errors.Join(errs...)

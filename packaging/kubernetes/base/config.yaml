@@ -5,6 +5,10 @@ repositories:
     url: s3://backups/etcd/
     endpoint: https://s3.example.com
     region: us-east-1
+    compress: zstd
+    # Backups contain all Secrets. To encrypt them, add the public key, and the Secret etcdkit-key.
+    # encryptTo: age1...
+    # identity: /etc/etcdkit-key/backup.key
     keepHourly: 48
     keepDaily: 14
     keepWeekly: 8

@@ -51,11 +51,14 @@ spec:
                 requests: {cpu: 100m, memory: 128Mi}
               volumeMounts:
                 - {name: config, mountPath: /etc/etcdkit, readOnly: true}
+                - {name: key, mountPath: /etc/etcdkit-key, readOnly: true}
                 - {name: state, mountPath: /var/lib/etcdkit}
                 - {name: scratch, mountPath: /tmp}
           volumes:
             - name: config
               configMap: {name: etcdkit}
+            - name: key
+              secret: {secretName: etcdkit-key, optional: true, defaultMode: 0440} # only for encrypted backups
             - name: state
               emptyDir: {}
             - name: scratch
