@@ -79,7 +79,8 @@ func adviseCompact(t *tree, d *dbfile.Defragmented) {
 		left = append(left, "NOSPACE is still armed")
 	}
 	if len(left) > 0 {
-		t.Warn("%s. If etcd starts, run etcdkit alarm recover. Otherwise, restore all members without their history:%s", strings.Join(left, ", and "),
+		t.Warn("%s. If etcd starts, run:%s\nOtherwise, restore all members without their history:%s", strings.Join(left, ", and "),
+			hint.Command("etcdkit", "alarm", "recover"),
 			hint.Command("etcdkit", "snapshot", "restore", d.DataDir, "--compact", "--plan", "--move-aside", "--data-dir", d.DataDir))
 	}
 }

@@ -47,7 +47,7 @@ func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, fil
 	m := imported.Manifest
 	if imported.Derived {
 		a.Note("a snapshot does not contain the ID of its cluster; using %s, which is right if the members have never changed. "+
-			"Otherwise, delete this backup, and import it with the --cluster-id that etcdkit health shows", m.ClusterID)
+			"Otherwise, delete this backup, and import it with the --cluster-id that this command shows:%s", m.ClusterID, hint.Command("etcdkit", "health"))
 	}
 	return a.Print(copiedResult([]snapshot.CopiedBackup{{Name: m.Name, Copied: !imported.Existed, Bytes: m.StoredBytes}}, nil))
 }
