@@ -112,8 +112,6 @@ func TestAnInvalidValueNamesTheValidOnes(t *testing.T) {
 		"member promote a b":                       "accepts at most 1 argument, got 2\n",
 		"completion csh":                           "want one of bash, ",
 		"db diff a.db ":                            "argument B is empty",
-		"snapshot prune a/ --keep-within 6m":       "186d for months, or 6min",
-		"snapshot prune a/ --keep-log 1m12h":       "months or minutes",
 		"snapshot prune a/ --keep-within 30000w":   `invalid --keep-within "30000w": want`,
 		"make-mirror host":                         `destination: invalid endpoint "host"`,
 		"make-mirror 127.0.0.1:1 --dest-cacert no": "--dest-cacert: open no",

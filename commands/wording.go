@@ -5,9 +5,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/config"
 )
 
-// reword gives the usage lines and the durations of all help pages one style.
+// reword gives the usage lines and the durations of all help pages one style, and makes whole numbers decimal.
 func reword(root *cobra.Command) {
 	eachCommand(root, func(cmd *cobra.Command) {
 		if cmd.HasSubCommands() {
@@ -15,7 +18,10 @@ func reword(root *cobra.Command) {
 		}
 		cmd.Use = strings.Replace(cmd.Use, " [options]", "", 1) // cobra appends [flags]
 		shorten := func(f *pflag.Flag) {
-			if _, done := f.Value.(shortDuration); !done && f.Value.Type() == "duration" {
+			config.ReadDecimal(f)
+			_, done := f.Value.(shortDuration)
+			_, formatsItself := f.Value.(app.Guesser)
+			if !done && !formatsItself && f.Value.Type() == "duration" {
 				f.Value = shortDuration{f.Value}
 				f.DefValue = f.Value.String()
 			}

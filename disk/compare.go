@@ -1,11 +1,14 @@
 package disk
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/files/text"
 )
 
 // Comparison compares a report with an older one.
@@ -32,8 +35,12 @@ const MaxReport = 256 << 20
 
 // ReadReport reads a report that was written as JSON.
 func ReadReport(from io.Reader) (*Report, error) {
+	raw, err := io.ReadAll(io.LimitReader(from, MaxReport))
+	if err != nil {
+		return nil, fmt.Errorf("read report: %w", err)
+	}
 	r := new(Report)
-	if err := json.NewDecoder(io.LimitReader(from, MaxReport)).Decode(r); err != nil {
+	if err := json.NewDecoder(bytes.NewReader(text.Decode(raw))).Decode(r); err != nil {
 		return nil, fmt.Errorf("read report: invalid JSON: %w", err)
 	}
 	if r.Path == "" || r.Pattern == "" || len(r.Rounds) == 0 {

@@ -55,6 +55,19 @@ func TestDecompressionWithoutAManifestIsBounded(t *testing.T) {
 	}
 }
 
+// verify called such a file intact, apart from its missing SHA-256.
+func TestVerifyNamesDataAfterTheDatabase(t *testing.T) {
+	t.Parallel()
+	good, err := os.ReadFile("../internal/testing/snapshottest/testdata/kubernetes.db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := verify.File(t.Context(), compressedFile(t, good, 128<<20), verify.Options{Now: time.Now, Scratch: t.TempDir()})
+	if err != nil || v.Result != repository.ResultBad || !strings.Contains(v.Checks[len(v.Checks)-1].Detail, "larger than the database in it") {
+		t.Errorf("got %+v, %v", v, err)
+	}
+}
+
 // A database can also say that it is huge itself.
 func TestAHugeDatabaseWithoutAManifestNeedsSpace(t *testing.T) {
 	t.Parallel()

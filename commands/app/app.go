@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -148,8 +149,24 @@ func (a *App) Run(fn func(ctx context.Context, args []string) error) func(*cobra
 		ctx := progress.WithWaits(cmd.Context(), func(what string) func() { return a.Waiting(longWait, "%s", what) })
 		err := a.explain(ctx, cmd, fn(ctx, args))
 		noteEnd(err)
+		a.warnOfGuesses(cmd.Flags())
 		return a.withTemplateError(err)
 	}
+}
+
+// A Guesser is the value of a flag that had to choose between two meanings.
+type Guesser interface {
+	// Guess says what was chosen, or returns "" if the value was clear.
+	Guess() string
+}
+
+// warnOfGuesses runs after a command, because the settings of a repository set flags, too.
+func (a *App) warnOfGuesses(fs *pflag.FlagSet) {
+	fs.VisitAll(func(f *pflag.Flag) {
+		if g, ok := f.Value.(Guesser); ok && g.Guess() != "" {
+			a.Warn("--%s %s", f.Name, g.Guess())
+		}
+	})
 }
 
 func (a *App) explain(ctx context.Context, cmd *cobra.Command, err error) error {

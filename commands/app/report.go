@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"regexp"
 	"strings"
 	"syscall"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -44,7 +46,11 @@ func (a *App) Report(cmd string, err error) int {
 		return code
 	}
 	next := a.NextStep(hint.Of(err))
-	if next == "" && code == ExitUsage {
+	switch {
+	case next != "":
+	case errors.Is(err, fs.ErrPermission) && os.Geteuid() > 0:
+		next = "run the command with sudo, or as the owner of the file"
+	case code == ExitUsage && !text.IsFault(err):
 		next = "read the help:" + hint.Command(append(strings.Fields(cmd), "--help")...)
 	}
 	if cli.Signal(err) == 0 {
@@ -112,20 +118,20 @@ func (a *App) exitCode(err error) int {
 
 // errorText returns the error's text on one line, without grpc's prefix and the name of the system call stat.
 func errorText(err error) string {
-	text := err.Error()
+	message := err.Error()
 	if s, ok := status.FromError(err); ok && s.Message() != "" {
-		text = s.Message()
+		message = s.Message()
 	}
 	if p, ok := errors.AsType[*fs.PathError](err); ok && p.Op == "stat" {
-		text = strings.Replace(text, p.Error(), p.Path+": "+p.Err.Error(), 1)
+		message = strings.Replace(message, p.Error(), p.Path+": "+p.Err.Error(), 1)
 	}
-	return strings.Join(strings.Split(strings.TrimSpace(withoutGRPCText(text)), "\n"), "; ")
+	return strings.Join(strings.Split(strings.TrimSpace(withoutGRPCText(message)), "\n"), "; ")
 }
 
 // withoutGRPCText replaces the words of gRPC in a message.
-func withoutGRPCText(text string) string {
-	if !strings.Contains(text, "desc = ") && !strings.Contains(text, "transport: ") && !strings.Contains(text, "error reading from server") {
-		return text
+func withoutGRPCText(message string) string {
+	if !strings.Contains(message, "desc = ") && !strings.Contains(message, "transport: ") && !strings.Contains(message, "error reading from server") {
+		return message
 	}
 	for _, r := range [][2]string{
 		{`rpc error: code = \w+ desc = (\S)`, "$1"},
@@ -134,9 +140,9 @@ func withoutGRPCText(text string) string {
 		{`transport: Error while dialing: (?:dial tcp (\S+ )connect: )?`, "$1"},
 		{`error reading from server: EOF`, "the connection was lost"},
 	} {
-		text = regexp.MustCompile(r[0]).ReplaceAllString(text, r[1])
+		message = regexp.MustCompile(r[0]).ReplaceAllString(message, r[1])
 	}
-	return text
+	return message
 }
 
 // Logger returns the log of the client library. It discards everything unless --debug

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -109,7 +110,7 @@ func (o *putOptions) op(t *tree, args []string) (clientv3.Op, error) {
 	if len(args) == 1 && !o.ignoreValue {
 		t.NoteTyping("the value")
 	}
-	value, err := o.value(t.Input(), args)
+	value, err := o.value(t.limited(t.Input()), args)
 	if errors.Is(err, errNoValue) {
 		err = badArgs("%s", t.text(errNoValue.Error(), "missing argument <value>: add it, or send it on standard input"))
 	}
@@ -145,13 +146,21 @@ func (o *putOptions) value(stdin io.Reader, args []string) (string, error) {
 		return args[1], nil
 	}
 	b, err := io.ReadAll(stdin)
-	if cli.Signal(err) != 0 {
+	if cli.Signal(err) != 0 || errors.Is(err, cli.ErrInputTooLarge) {
 		return "", err
 	}
 	if err != nil || len(b) == 0 {
 		return "", errNoValue
 	}
 	return string(b), nil
+}
+
+// maxInput bounds a request on standard input, in bytes. etcd accepts 1.5 MiB by default, and advises against more than 10 MiB.
+const maxInput = 16 << 20
+
+// limited bounds the text of one request. It may be four times as long as the request, because of escapes.
+func (t *tree) limited(in io.Reader) io.Reader {
+	return cli.LimitInput(in, max(maxInput, 4*int64(min(t.Global.Conn.MaxRequestBytes, math.MaxInt32))))
 }
 
 // errNoValue means that neither the arguments nor standard input contain a value.

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -108,11 +109,11 @@ type transaction struct {
 }
 
 func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, err error) {
-	in := bufio.NewReader(t.Input())
+	in := bufio.NewReader(t.limited(t.Input()))
 	typed := false
-	prompt := func(text, example string) {
+	prompt := func(list, example string) {
 		if interactive {
-			fmt.Fprintln(t.Out, text)
+			fmt.Fprintln(t.Out, list)
 		}
 		if typed {
 			output.Remark(t.Screen(t.Err), "such as "+example)
@@ -125,6 +126,9 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 		in, typed = bufio.NewReader(lines), true
 	}
 	if !t.upstream() && !interactive {
+		if first, _, err := in.ReadRune(); err == nil && string(first) != text.BOM {
+			_ = in.UnreadRune() // never fails after ReadRune
+		}
 		if first, err := in.Peek(1); err == nil && first[0] == '{' { // JSON: no condition begins like this
 			return readTxnJSON(in)
 		}

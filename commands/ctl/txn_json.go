@@ -10,14 +10,10 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// maxTxnJSON is far above the largest request of a server (1.5 MiB by default) in
-// base64.
-const maxTxnJSON = 64 << 20
-
 // readTxnJSON reads a transaction in the format of etcd's JSON gateway: a TxnRequest
 // with keys and values in base64.
 func readTxnJSON(in io.Reader) (transaction, error) {
-	text, err := io.ReadAll(io.LimitReader(in, maxTxnJSON))
+	text, err := io.ReadAll(in)
 	if err != nil {
 		return transaction{}, err
 	}

@@ -17,11 +17,15 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
+// maxTxnLines bounds a transaction. etcd accepts 128 entries in each list, unless --max-txn-ops raises that.
+const maxTxnLines = 30_000
+
 // txnParser reads a transaction line by line.
 type txnParser struct {
 	t     *tree
 	in    *bufio.Reader
 	typed bool // a person types the lines, and can correct a mistake
+	lines int  // read so far
 }
 
 // forgive reports whether a mistake was shown to the person who can correct it.
@@ -35,6 +39,9 @@ func (p *txnParser) forgive(err error) bool {
 // line reads one condition or request, or "" at the end of a list. Natively, it reads
 // further lines while open reports an unclosed quote.
 func (p *txnParser) line(open func(string) bool) (string, error) {
+	if p.lines++; p.lines > maxTxnLines {
+		return "", errInput(fmt.Errorf("the transaction has more than %d conditions and requests", maxTxnLines))
+	}
 	line, err := p.in.ReadString('\n')
 	if p.t.upstream() {
 		open = func(string) bool { return false }
@@ -42,10 +49,14 @@ func (p *txnParser) line(open func(string) bool) (string, error) {
 	if p.typed && err == nil && open(line) {
 		output.Text(p.t.Screen(p.t.Err), 0, "the text continues on the next line; end it with the closing quote")
 	}
-	for err == nil && open(line) {
+	var whole strings.Builder
+	whole.WriteString(line)
+	for isOpen := open(line); err == nil && isOpen; {
 		var more string
 		more, err = p.in.ReadString('\n')
-		line += more
+		whole.WriteString(more)
+		line = whole.String()
+		isOpen = !strings.ContainsAny(more, "'\"`") || open(line)
 	}
 	switch {
 	case err == nil:

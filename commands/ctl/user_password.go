@@ -2,7 +2,6 @@ package ctl
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -147,23 +147,23 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		if err != nil {
 			return "", cli.Usage(fmt.Errorf("--new-user-password-file: %w", err))
 		}
-		return firstLine(bytes.NewReader(raw))
+		return firstLine(strings.NewReader(text.Password(raw)))
 	case p.interactive:
 		return askNewPassword(t, user)
 	case t.upstream():
 		var word string
-		_, _ = fmt.Fscanf(t.In, "%s", &word) // upstream also accepts an empty password
+		_, _ = fmt.Fscanf(io.LimitReader(t.In, maxInput), "%s", &word) // upstream also accepts an empty password
 		return word, nil
 	}
 	return firstLine(t.Input())
 }
 
 func firstLine(r io.Reader) (string, error) {
-	line, err := bufio.NewReader(r).ReadString('\n')
+	line, err := bufio.NewReader(cli.LimitInput(r, cli.MaxSecretFile)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read the new password: %w", err)
 	}
-	line = strings.TrimRight(line, "\r\n")
+	line = text.Password([]byte(line))
 	if line == "" {
 		return "", cli.Usagef("the new password is empty")
 	}

@@ -165,12 +165,18 @@ type input struct {
 	err  error
 }
 
+// maxWatchLine bounds a request of an interactive watch, in bytes.
+const maxWatchLine = 4 << 20
+
 func readLines(ctx context.Context, r io.Reader, to chan<- input) {
-	reader := bufio.NewReader(r)
+	reader := bufio.NewReaderSize(r, maxWatchLine)
 	for {
-		line, err := reader.ReadString('\n')
+		line, err := reader.ReadSlice('\n')
+		if errors.Is(err, bufio.ErrBufferFull) {
+			err = fmt.Errorf("a line has more than %d bytes", maxWatchLine)
+		}
 		select {
-		case to <- input{line, err}:
+		case to <- input{string(line), err}:
 		case <-ctx.Done():
 			return
 		}

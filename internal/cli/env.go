@@ -184,6 +184,7 @@ func (e *Env) openTTY() (Terminal, error) {
 func readLine(r io.Reader) (string, error) {
 	var line []byte
 	b := make([]byte, 1)
+	r = LimitInput(r, maxLine)
 	for {
 		n, err := r.Read(b)
 		if n == 1 {
@@ -197,3 +198,6 @@ func readLine(r io.Reader) (string, error) {
 		}
 	}
 }
+
+// maxLine bounds a password or an answer on standard input, in bytes.
+const maxLine = 64 << 10

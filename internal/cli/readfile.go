@@ -1,9 +1,13 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 )
 
 // MaxSecretFile bounds files that hold a password, a key or a certificate, in
@@ -19,10 +23,25 @@ func (e *Env) ReadFile(path string, limit int64) ([]byte, error) {
 			return nil, err
 		}
 		defer f.Close()
-		b, err := io.ReadAll(io.LimitReader(f, limit+1))
-		if err == nil && int64(len(b)) > limit {
-			return nil, fmt.Errorf("read %s: the file is larger than %d bytes; check the path", path, limit)
-		}
-		return b, err
+		return regular.ReadAtMost(f, limit)
 	})
+}
+
+// ErrInputTooLarge means that standard input has more bytes than a command accepts.
+var ErrInputTooLarge = errors.New("standard input is too large")
+
+// LimitInput returns a reader of standard input that fails with ErrInputTooLarge after limit bytes.
+func LimitInput(in io.Reader, limit int64) io.Reader { return &limitedInput{in: in, limit: limit} }
+
+type limitedInput struct {
+	in          io.Reader
+	read, limit int64
+}
+
+func (l *limitedInput) Read(p []byte) (int, error) {
+	n, err := l.in.Read(p)
+	if l.read += int64(n); l.read > l.limit {
+		return 0, Usage(text.Fault(fmt.Errorf("%w: the limit is %d bytes", ErrInputTooLarge, l.limit)))
+	}
+	return n, err
 }

@@ -220,7 +220,6 @@ func TestFillRefuses(t *testing.T) {
 		"a device that never ends":                   {[]string{"--config=/dev/zero"}, nil, "not a regular file", ""},
 		"a file of a film's size":                    {[]string{"--config=" + writeConfig(t, strings.Repeat("# a\n", 1<<19))}, nil, "the file is larger than 1048576 bytes", ""},
 		"a context that does not exist":              {[]string{"--context=x", "--config=" + writeConfig(t, file)}, nil, `context "x" is not in`, "lab"},
-		"a context in another case":                  {[]string{"--context=LAB", "--config=" + writeConfig(t, file)}, nil, `context "LAB" is not in`, "did you mean lab?"},
 		"a context without a file":                   {[]string{"--context=x"}, []string{"HOME=/nonexistent"}, "no configuration file", "--config"},
 		"an endpoint of one cluster and the certificate of another": {
 			[]string{"--config=" + writeConfig(t, file)},
@@ -261,12 +260,12 @@ func TestFillRefuses(t *testing.T) {
 // leads to another cluster.
 func TestTheFileIsReadStrictly(t *testing.T) {
 	for name, tc := range map[string]struct{ text, want, hint string }{
-		"not YAML":                            {"contexts:\n  a: [", "line 2: did not find expected node content", ""},
-		"a password that is an alias":         {"contexts: {a: {password: *hunter2}}", ": a value that begins with * names an unknown anchor", "quotes"},
+		"not YAML":                            {"contexts:\n  a: [", "line 2: not valid YAML: did not find expected node content", ""},
+		"a password that is an alias":         {"contexts: {a: {password: *hunter2}}", ": a value that begins with * names an unknown anchor; put the value in quotes", ""},
 		"not a mapping":                       {"- a", "line 1: the file: want a mapping of names to values, got a list", ""},
 		"an unknown key":                      {"\ncontex: a", `line 2: unknown key "contex"`, "did you mean context?"},
 		"a second document":                   {"context: a\n---\ncontext: b", "line 2: the file contains a second YAML document", ""},
-		"a key twice":                         {"context: a\ncontext: b", `line 2: mapping key "context" already defined at line 1`, ""},
+		"a key twice":                         {"context: a\ncontext: b", `line 2: duplicate key, already defined at line 1`, ""},
 		"a context that is a text":            {"contexts:\n  prod: https://10.0.0.1:2379", "line 2: context prod: want a mapping of names to values, got a single value", ""},
 		"contexts in a list":                  {"contexts:\n- a", "line 2: contexts: want a mapping of names to values, got a list", ""},
 		"a context of nothing":                {"contexts:\n  a:", "line 2: context a: want a mapping of names to values, got nothing", ""},
@@ -288,7 +287,7 @@ func TestTheFileIsReadStrictly(t *testing.T) {
 		"a repository in a text":              {"repositories: {main: 's3://b/'}", "line 1: repository main: want a mapping of names to values, got a single value", ""},
 		"a repository without url":            {"repositories:\n  main: {region: a}", "line 2: repository main has no url", ""},
 		"a repository with an unknown key":    {"repositories: {main: {url: 's3://b/', endpont: x}}", `repository main: unknown key "endpont"`, "did you mean endpoint?"},
-		"a repository's key in another case":  {"repositories: {main: {url: 's3://b/', keeplast: 3}}", `repository main: unknown key "keeplast"`, "did you mean keepLast?"},
+		"a repository's key in two cases":     {"repositories: {main: {url: 's3://b/', keepLast: 2, keeplast: 3}}", `repository main: "keepLast" and "keeplast" are the same key`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := fill(t, []string{"--config=" + writeConfig(t, tc.text)}, nil)

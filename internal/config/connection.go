@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -93,14 +94,14 @@ func (f *Flags) auth(env *cli.Env) (etcd.Auth, error) {
 		if err != nil {
 			return a, cli.Usage(fmt.Errorf("--password-file: read the password from standard input: %w", err))
 		}
-		a.Password = password
+		a.Password = text.Password([]byte(password))
 		return a, nil
 	case f.PasswordFile != "":
 		b, err := env.ReadFile(f.PasswordFile, cli.MaxSecretFile)
 		if err != nil {
 			return a, cli.Usage(fmt.Errorf("--password-file: %w", err))
 		}
-		a.Password = strings.TrimRight(string(b), "\r\n")
+		a.Password = text.Password(b)
 		return a, nil
 	case a.Password != "":
 		return a, nil

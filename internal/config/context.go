@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -89,13 +90,13 @@ func (f *File) Validate(env *cli.Env) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Contexts)) {
 		if err := f.CheckRepositoryOf(f.Contexts[name]); err != nil {
-			return fmt.Errorf("configuration file %s: context %s: %w", f.Path, name, err)
+			return text.Fault(fmt.Errorf("configuration file %s: context %s: %w", f.Path, name, err))
 		}
 		flags := contextFlags()
 		for _, key := range slices.Sorted(maps.Keys(f.Contexts[name])) {
 			value := f.Contexts[name][key]
 			if err := setFromFile(flags.Lookup(key), value, env); err != nil {
-				return fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.Path, value.Line, name, key, err)
+				return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.Path, value.Line, name, key, err))
 			}
 		}
 	}

@@ -1,17 +1,16 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -26,29 +25,29 @@ func (d strictDecoder) Decoder(string) (viper.Decoder, error) { return d, nil }
 // Decode fills in the file. It returns an error with the line for anything that it
 // does not understand.
 func (d strictDecoder) Decode(raw []byte, _ map[string]any) error {
-	decoder := yaml.NewDecoder(bytes.NewReader(raw))
-	var document yaml.Node
-	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
-		return nil // comments alone
-	} else if err != nil {
-		return yamlError(err)
+	document, err := text.ParseYAML(raw)
+	switch {
+	case err != nil:
+		return err
+	case document.Next > 0:
+		return withLine(document.Next, errors.New("the file contains a second YAML document; only one is allowed"))
+	case document.Root == nil: // comments alone
+		return nil
 	}
-	var second yaml.Node
-	if err := decoder.Decode(&second); err == nil {
-		return withLine(second.Line, errors.New("the file contains a second YAML document; only one is allowed"))
-	} else if !errors.Is(err, io.EOF) {
-		return yamlError(err)
+	if err := d.file.decode(document.Root); err != nil {
+		return err
 	}
-	return d.file.decode(&document)
+	d.file.Current = d.file.ContextName(d.file.Current)
+	return nil
 }
 
-func (f *File) decode(document *yaml.Node) error {
-	fields, err := mapping(document.Content[0], "the file")
+func (f *File) decode(root *yaml.Node) error {
+	fields, err := settingsIn(root, "the file")
 	if err != nil {
 		return err
 	}
 	for _, field := range fields {
-		switch field.name {
+		switch strings.ToLower(field.name) {
 		case "context":
 			f.Current, err = nonEmptyScalar(field.value, "context")
 		case "contexts":
@@ -79,13 +78,13 @@ func (f *File) decodeContexts(node *yaml.Node) error {
 		if strings.TrimSpace(c.name) == "" {
 			return withLine(c.line(), errors.New("a context has an empty name"))
 		}
-		settings, err := mapping(c.value, "context "+c.name)
+		settings, err := settingsIn(c.value, "context "+c.name)
 		if err != nil {
 			return err
 		}
 		context := Context{}
 		for _, s := range settings {
-			if context[s.name], err = setting(s.value, "context "+c.name+": "+s.name); err != nil {
+			if context[strings.ToLower(s.name)], err = setting(s.value, "context "+c.name+": "+s.name); err != nil {
 				return err
 			}
 		}
@@ -110,19 +109,20 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 	}
 	for _, r := range repositories {
 		name := "repository " + r.name
-		settings, err := mapping(r.value, name)
+		settings, err := settingsIn(r.value, name)
 		if err != nil {
 			return err
 		}
 		repository := Repository{Settings: map[string]FileSetting{}, Line: r.line()}
 		for _, s := range settings {
-			if s.name == "url" {
+			if strings.EqualFold(s.name, "url") {
 				if repository.URL, err = nonEmptyScalar(s.value, name+": url"); err != nil {
 					return err
 				}
 				continue
 			}
-			flag, ok := repositoryFlags()[s.name]
+			flags := repositoryFlags()
+			flag, ok := flags[nameIn(flags, s.name)]
 			if !ok {
 				return unknownRepositoryKey(name, s)
 			}
@@ -146,6 +146,19 @@ type field struct {
 
 func (f field) line() int { return f.value.Line }
 
+// settingsIn is mapping for keys whose letter case does not matter.
+func settingsIn(node *yaml.Node, what string) ([]field, error) {
+	fields, err := mapping(node, what)
+	seen := map[string]string{}
+	for _, f := range fields {
+		if other, ok := seen[strings.ToLower(f.name)]; ok {
+			return nil, withLine(f.line(), fmt.Errorf("%s: %q and %q are the same key", what, other, f.name))
+		}
+		seen[strings.ToLower(f.name)] = f.name
+	}
+	return fields, err
+}
+
 // mapping returns the entries of a mapping in the order of the file.
 func mapping(node *yaml.Node, what string) ([]field, error) {
 	if node.Kind == yaml.AliasNode {
@@ -155,7 +168,7 @@ func mapping(node *yaml.Node, what string) ([]field, error) {
 		return nil, withLine(node.Line, fmt.Errorf("%s: want a mapping of names to values, got %s", what, kindOf(node)))
 	}
 	entries := map[string]yaml.Node{}
-	if err := node.Decode(&entries); err != nil { // merges << and refuses duplicates
+	if err := node.Decode(&entries); err != nil { // merges <<
 		return nil, yamlError(err)
 	}
 	var fields []field
@@ -232,9 +245,6 @@ func withLine(line int, err error) error {
 func yamlError(err error) error {
 	if types, ok := errors.AsType[*yaml.TypeError](err); ok {
 		return errors.New(strings.Join(types.Errors, "; "))
-	}
-	if strings.Contains(err.Error(), "unknown anchor") { // the parser quotes the name, which may be a password
-		return hint.With(errors.New("a value that begins with * names an unknown anchor"), "put the value in quotes, or define the anchor before it")
 	}
 	return errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 }

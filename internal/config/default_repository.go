@@ -123,7 +123,7 @@ func (f *Flags) Typed(name string) bool { return f.sources[name] == sourceFlag }
 // isOfAnotherContext reports whether this run uses a context, and the file assigns location to another cluster.
 func (f *Flags) isOfAnotherContext(location string) bool {
 	if name, ok := strings.CutPrefix(location, "@"); ok {
-		location = f.File.Repositories[strings.TrimSuffix(name, "/")].URL
+		location = f.File.Repositories[f.File.RepositoryName(strings.TrimSuffix(name, "/"))].URL
 	}
 	settings := f.File.Contexts[f.ContextInUse()]
 	return settings != nil && f.File.otherClusterAt(location, settings) != ""

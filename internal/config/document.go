@@ -48,6 +48,7 @@ func (d *document) change(c change, path ...string) {
 	if len(root.Content) > 0 {
 		node = root.Content[0]
 	}
+	path = spelled(node, path)
 	for ; ; path = path[1:] {
 		i := indexOf(node, path[0])
 		if i < 0 {
@@ -179,6 +180,24 @@ func changeNode(c change, node *yaml.Node, path []string) {
 	default:
 		node.Content = slices.Delete(node.Content, i, i+2)
 	}
+}
+
+// spelled returns a path with its keys in the letter case of the file. The second element is a name, which stays.
+func spelled(node *yaml.Node, path []string) []string {
+	path = slices.Clone(path)
+	for depth := range path {
+		for i := 0; i < len(node.Content) && depth != 1; i += 2 {
+			if key := node.Content[i].Value; strings.EqualFold(key, path[depth]) {
+				path[depth] = key
+			}
+		}
+		i := indexOf(node, path[depth])
+		if i < 0 {
+			break
+		}
+		node = node.Content[i+1]
+	}
+	return path
 }
 
 // indexOf returns the place of a key in a mapping, or -1.

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -23,9 +24,9 @@ type Edit struct {
 func NewEdit(path string, content []byte) (*Edit, error) {
 	file, err := Parse(path, content)
 	if err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, err)
+		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
 	}
-	return &Edit{File: file, doc: newDocument(string(content))}, nil
+	return &Edit{File: file, doc: newDocument(string(text.Decode(content)))}, nil
 }
 
 // Use selects the context that commands use by default.

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -156,7 +157,7 @@ func read(path string, env *cli.Env) (*File, error) {
 		return nil, fmt.Errorf("configuration file: %w", pathErr)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("configuration file %s: %w", path, err)
+		return nil, text.Fault(fmt.Errorf("configuration file %s: %w", path, err))
 	}
 	if who := cli.WritableByOthers(path); who != "" {
 		file.Warnings = append(file.Warnings, fmt.Sprintf("configuration file %s: %s, who can redirect your commands to another cluster", path, who))
@@ -198,6 +199,21 @@ func (f *boundedFile) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// ContextName returns the name of a context as the file spells it, or name if there is none.
+func (f *File) ContextName(name string) string { return nameIn(f.Contexts, name) }
+
+// RepositoryName returns the name of a repository as the file spells it, or name if there is none.
+func (f *File) RepositoryName(name string) string { return nameIn(f.Repositories, name) }
+
+// nameIn returns the only key that differs from name at most in its letter case. Otherwise it returns name.
+func nameIn[T any](all map[string]T, name string) string {
+	found := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(key string) bool { return !strings.EqualFold(key, name) })
+	if len(found) != 1 {
+		return name
+	}
+	return found[0]
+}
+
 // context returns the settings of the context called name, otherwise of the current
 // context, otherwise nil.
 func (f *File) context(name string) (Context, error) {
@@ -233,7 +249,7 @@ func AddContext(name string) string {
 func Known(what string, names []string, wrong string) string {
 	for _, name := range names {
 		if strings.EqualFold(name, wrong) {
-			return "names are case-sensitive; did you mean " + name + "?"
+			return "names are case-sensitive here; did you mean " + name + "?"
 		}
 	}
 	if len(names) == 0 {

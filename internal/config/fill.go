@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -41,7 +42,7 @@ func (f *Flags) Fill(fs *pflag.FlagSet, env *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	f.File = file
+	f.File, f.Context = file, file.ContextName(f.Context)
 	if err := f.selectSeveral(file); err != nil || f.Several != nil {
 		return errors.Join(err, f.fillShared(fs, env))
 	}
@@ -125,7 +126,7 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 		return nil
 	}
 	if err := setFromFile(flag, value, env); err != nil {
-		return fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.File.Path, value.Line, choice.name, flag.Name, err)
+		return text.Fault(fmt.Errorf("configuration file %s: line %d: context %s: %s: %w", f.File.Path, value.Line, choice.name, flag.Name, err))
 	}
 	return nil
 }
@@ -157,7 +158,7 @@ func setFlag(flag *pflag.Flag, value FileSetting) error {
 	case value.List:
 		return errors.New("want one value, got a list")
 	}
-	err := flag.Value.Set(value.Values[0])
+	err := flag.Value.Set(inDecimal(flag.Value, value.Values[0]))
 	if err != nil {
 		err = fmt.Errorf("invalid value %q: %w", value.Values[0], explainValue(flag, err))
 	}

@@ -97,7 +97,14 @@ func (c Config) Client() (clientv3.Config, error) {
 	if c.Auth != (Auth{}) {
 		spec.Auth = &clientv3.AuthConfig{Username: c.Auth.User, Password: c.Auth.Password, Token: c.Auth.Token}
 	}
+	untidy := c.TLS.hasUntidyFiles()
+	if untidy {
+		spec.Secure = nil
+	}
 	cfg, err := clientv3.NewClientConfig(spec, log)
+	if err == nil && untidy {
+		cfg.TLS, err = c.TLS.tidyConfig()
+	}
 	if err != nil {
 		return clientv3.Config{}, err
 	}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -24,6 +26,8 @@ func (c Config) diagnose(ctx context.Context, err error) error {
 	switch {
 	case err == nil, isDiagnosed(err), ctx.Err() != nil && !errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return err
+	case Is(err, rpctypes.ErrAuthFailed) && text.SpaceIn(c.Auth.Password) != "":
+		return hint.With(err, "%s", text.SpaceIn(c.Auth.Password))
 	case hintFor(err) != "":
 		return hint.With(err, "%s", hintFor(err))
 	case strings.Contains(err.Error(), webAnswer):

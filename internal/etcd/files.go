@@ -1,12 +1,17 @@
 package etcd
 
 import (
+	"cmp"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -38,7 +43,7 @@ func (c Config) readable() error {
 		if !f.certificates {
 			continue
 		}
-		if err := checkCertificates(content); err != nil {
+		if err := checkCertificates(text.Trimmed(content)); err != nil {
 			return hint.With(fmt.Errorf("%s %s: %w", f.flag, f.path, err), "use a PEM file with certificates")
 		}
 	}
@@ -72,4 +77,50 @@ func checkCertificates(content []byte) error {
 		return errors.New("it contains no certificate")
 	}
 	return nil
+}
+
+// hasUntidyFiles reports whether a file has PEM blocks that the client library would skip,
+// for example behind a byte order mark.
+func (t TLS) hasUntidyFiles() bool {
+	count := func(content []byte) (n int) {
+		for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
+			n++
+		}
+		return n
+	}
+	return slices.ContainsFunc([]string{t.CACert, t.Cert, t.Key}, func(path string) bool {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be opened only once
+			return false
+		}
+		content, err := regular.ReadFile(path, maxCAFile)
+		return err == nil && count(text.Trimmed(content)) > count(content)
+	})
+}
+
+// tidyConfig returns what the client library would make of the files if they were tidy.
+func (t TLS) tidyConfig() (*tls.Config, error) {
+	read := func(path string) ([]byte, error) {
+		content, err := regular.ReadFile(path, maxCAFile)
+		return text.Trimmed(content), err
+	}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: t.ServerName, InsecureSkipVerify: t.InsecureSkipVerify}
+	if t.CACert != "" {
+		content, err := read(t.CACert)
+		if err != nil {
+			return nil, err
+		}
+		cfg.RootCAs = x509.NewCertPool()
+		cfg.RootCAs.AppendCertsFromPEM(content)
+	}
+	if t.Cert == "" && t.Key == "" {
+		return cfg, nil
+	}
+	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { // for each handshake, because certificates are renewed
+		cert, certErr := read(t.Cert)
+		key, keyErr := read(t.Key)
+		pair, err := tls.X509KeyPair(cert, key)
+		return &pair, cmp.Or(certErr, keyErr, err)
+	}
+	_, err := cfg.GetClientCertificate(nil)
+	return cfg, err
 }

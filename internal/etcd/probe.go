@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
@@ -151,12 +152,12 @@ func (c Config) explainTLS(err error) error {
 	case errors.As(err, &invalid):
 		return hint.With(fmt.Errorf("the server's certificate is not valid: %w", invalid), "if the certificate has expired, renew it on the server; otherwise check this machine's clock")
 	}
-	text := err.Error()
+	message := err.Error()
 	switch {
-	case strings.Contains(text, "certificate required"), strings.Contains(text, "bad certificate") && c.TLS.Cert == "":
+	case strings.Contains(message, "certificate required"), strings.Contains(message, "bad certificate") && c.TLS.Cert == "":
 		return hint.With(errors.New("the server requires a client certificate"), "set --cert and --key")
-	case strings.Contains(text, "bad certificate"), strings.Contains(text, "unknown certificate authority"),
-		strings.Contains(text, "expired certificate"), strings.Contains(text, "unknown certificate"), strings.Contains(text, "unsupported certificate"):
+	case strings.Contains(message, "bad certificate"), strings.Contains(message, "unknown certificate authority"),
+		strings.Contains(message, "expired certificate"), strings.Contains(message, "unknown certificate"), strings.Contains(message, "unsupported certificate"):
 		if pair, _ := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key); pair.Leaf != nil && !Permits(pair.Leaf, x509.ExtKeyUsageClientAuth) {
 			return hint.With(fmt.Errorf("the server rejected the client certificate: %s is only for servers, because its extended key usage lacks clientAuth", c.TLS.Cert),
 				"set --cert and --key to a client certificate of the same CA, such as that of the API server")
@@ -182,7 +183,7 @@ func (c Config) emptyCA() bool {
 		return false
 	}
 	b, err := regular.ReadFile(c.TLS.CACert, maxCAFile)
-	return err == nil && !x509.NewCertPool().AppendCertsFromPEM(b)
+	return err == nil && !x509.NewCertPool().AppendCertsFromPEM(text.Trimmed(b))
 }
 
 func (c Config) caHint() string {

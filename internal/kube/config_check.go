@@ -10,8 +10,6 @@ import (
 // checkResource returns an error for a resource name that the API server rejects.
 func checkResource(n *yaml.Node, name string, gr GroupResource) error {
 	switch {
-	case name == "":
-		return problem(n, "the resource has no name")
 	case name == "*":
 		return problem(n, `use "*.*" for all resources, or "*." for the resources of the core group`)
 	case name != strings.ToLower(name):
@@ -29,63 +27,48 @@ func checkResource(n *yaml.Node, name string, gr GroupResource) error {
 // checkOverlap returns an error if two resources of a rule select the same
 // objects.
 func checkOverlap(n *yaml.Node, resources []GroupResource) error {
-	all := GroupResource{Group: "*", Resource: "*"}
-	for i, a := range resources {
-		for _, b := range resources[:i] {
-			sameGroup := a.Group == b.Group
-			if a == b || a == all || b == all || sameGroup && (a.Resource == "*" || b.Resource == "*") {
-				return problem(n, "resources %s and %s overlap", shownKeyName(b.String()), shownKeyName(a.String()))
+	listed := make(map[GroupResource]int)
+	for _, gr := range resources {
+		listed[gr]++
+	}
+	for _, gr := range resources {
+		listed[gr]--
+		for _, other := range append(wildcardsFor(gr), gr) {
+			if listed[other] > 0 {
+				return problem(n, "resources %s and %s overlap", shownKeyName(other.String()), shownKeyName(gr.String()))
 			}
 		}
+		listed[gr]++
 	}
 	return nil
 }
 
-// check returns an error if a wildcard in an earlier rule hides a resource, or if
-// two plugins share a name.
+// wildcardsFor returns the wildcards that cover gr.
+func wildcardsFor(gr GroupResource) []GroupResource {
+	return []GroupResource{{Group: gr.Group, Resource: "*"}, {Group: "*", Resource: "*"}}
+}
+
+// check returns an error if a wildcard in an earlier rule hides a resource, or if a
+// v2 plugin has the name of an earlier one. The names of v1 plugins may repeat.
 func (c *EncryptionConfig) check() error {
-	wild := make(map[GroupResource]int)
+	earlier, plugins := make(map[GroupResource]bool), make(map[string]bool)
 	for _, rule := range c.Rules {
 		for _, gr := range rule.Resources {
-			if by, hidden := hides(wild, gr, rule.Line); hidden {
-				return &ConfigError{
-					Line:    rule.Line,
-					Problem: "resource " + shownKeyName(gr.String()) + " is hidden by the earlier rule for " + shownKeyName(by.String()),
+			for _, by := range wildcardsFor(gr) {
+				if earlier[by] {
+					return &ConfigError{Line: rule.Line, Problem: "resource " + shownKeyName(gr.String()) + " is hidden by the earlier rule for " + shownKeyName(by.String())}
 				}
 			}
-			if gr.Resource == "*" {
-				wild[gr] = rule.Line
-			}
+			earlier[gr] = true
 		}
-	}
-	return c.checkPlugins()
-}
-
-// hides returns the wildcard of an earlier rule that covers gr. wild maps each
-// wildcard to the line of its rule.
-func hides(wild map[GroupResource]int, gr GroupResource, line int) (by GroupResource, hidden bool) {
-	for _, by := range []GroupResource{{Group: gr.Group, Resource: "*"}, {Group: "*", Resource: "*"}} {
-		if earlier, ok := wild[by]; ok && earlier != line {
-			return by, true
-		}
-	}
-	return GroupResource{}, false
-}
-
-// checkPlugins returns an error if two different plugins have the same name. Like
-// the API server, it accepts repeated v1 plugins, because many files need them
-// for several rules.
-func (c *EncryptionConfig) checkPlugins() error {
-	names := make(map[string]*KMSConfig)
-	for _, rule := range c.Rules {
 		for _, p := range rule.Providers {
 			if p.KMS == nil {
 				continue
 			}
-			if other := names[p.KMS.Name]; other != nil && (p.KMS.APIVersion != "v1" || *other != *p.KMS) {
+			if plugins[p.KMS.Name] && p.KMS.APIVersion != "v1" {
 				return &ConfigError{Line: rule.Line, Problem: "two kms providers are named " + shownKeyName(p.KMS.Name)}
 			}
-			names[p.KMS.Name] = p.KMS
+			plugins[p.KMS.Name] = true
 		}
 	}
 	return nil

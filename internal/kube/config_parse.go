@@ -1,31 +1,35 @@
 package kube
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdkit/etcdkit/internal/files/text"
 )
 
 // defaultKMSTimeout is the API server's default timeout for a plugin.
 const defaultKMSTimeout = 3 * time.Second
 
-// ParseEncryptionConfig parses an EncryptionConfiguration in YAML or JSON. It
-// returns a [*ConfigError] for everything that the API server would reject or
-// interpret differently.
+// ParseEncryptionConfig parses an EncryptionConfiguration in YAML or JSON. It accepts what
+// an API server accepts: like older ones, it ignores unknown fields. Its error is a [*ConfigError].
 func ParseEncryptionConfig(data []byte) (*EncryptionConfig, error) {
-	root, err := parseYAML(data)
-	if err != nil {
-		return nil, err
+	doc, err := text.ParseYAML(data) // API servers ignore further documents, too
+	if syntax, ok := errors.AsType[*text.SyntaxError](err); ok {
+		return nil, &ConfigError{Line: syntax.Line, Problem: syntax.Problem}
+	}
+	root := doc.Root
+	if root == nil {
+		return nil, &ConfigError{Problem: "the file is empty"}
 	}
 	var c EncryptionConfig
 	var version, kind string
@@ -38,47 +42,17 @@ func ParseEncryptionConfig(data []byte) (*EncryptionConfig, error) {
 			return err
 		}),
 	})
+	// Talos writes the second form, which k8s.io/apiserver v0.37 registers in pkg/apis/apiserver/v1/register.go.
+	known := slices.Contains([]string{"apiserver.config.k8s.io/v1 EncryptionConfiguration", "v1 EncryptionConfig"}, version+" "+kind)
 	switch {
 	case err != nil:
 		return nil, err
-	case kind != "EncryptionConfiguration" || version != "apiserver.config.k8s.io/v1":
+	case !known:
 		return nil, problem(root, "not an EncryptionConfiguration of apiserver.config.k8s.io/v1")
 	case len(c.Rules) == 0:
-		return nil, problem(root, "resources is required")
+		return nil, missing(root, "resources is required", "apiVersion", "kind", "resources")
 	}
 	return &c, c.check()
-}
-
-// parseYAML returns the only document in data. Errors contain the line but not
-// the parser's message, which may quote a key.
-func parseYAML(data []byte) (*yaml.Node, error) {
-	dec := yaml.NewDecoder(bytes.NewReader(data))
-	var doc, more yaml.Node
-	switch err := dec.Decode(&doc); {
-	case errors.Is(err, io.EOF):
-		return nil, &ConfigError{Problem: "the file is empty"}
-	case err != nil:
-		return nil, &ConfigError{Line: lineOf(err), Problem: "not valid YAML"}
-	}
-	if err := dec.Decode(&more); !errors.Is(err, io.EOF) {
-		return nil, &ConfigError{Line: max(more.Line, lineOf(err)), Problem: "a second document begins here; only one is allowed"}
-	}
-	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 {
-		return nil, &ConfigError{Problem: "the file is empty"}
-	}
-	return doc.Content[0], nil
-}
-
-func lineOf(err error) int {
-	if err == nil {
-		return 0
-	}
-	m := regexp.MustCompile(`line (\d+)`).FindStringSubmatch(err.Error())
-	if m == nil {
-		return 0
-	}
-	line, _ := strconv.Atoi(m[1])
-	return line
 }
 
 func parseRule(n *yaml.Node) (Rule, error) {
@@ -103,40 +77,43 @@ func parseRule(n *yaml.Node) (Rule, error) {
 	case err != nil:
 		return rule, err
 	case len(rule.Resources) == 0:
-		return rule, problem(n, "resources is required in every entry")
+		return rule, missing(n, "resources is required in every entry", "resources", "providers")
 	case len(rule.Providers) == 0:
-		return rule, problem(n, "providers is required in every entry")
+		return rule, missing(n, "providers is required in every entry", "resources", "providers")
 	}
 	return rule, checkOverlap(n, rule.Resources)
 }
 
 func parseProvider(n *yaml.Node) (Provider, error) {
-	var p Provider
-	keys := func(kind string, sizes ...int) func(*yaml.Node) error {
-		return func(n *yaml.Node) (err error) {
-			p.Kind = kind
-			p.Keys, err = parseKeys(n, sizes)
+	var found []Provider
+	withKeys := func(kind string, sizes ...int) func(*yaml.Node) error {
+		return func(n *yaml.Node) error {
+			keys, err := parseKeys(n, sizes)
+			found = append(found, Provider{Kind: kind, Keys: keys})
 			return err
 		}
 	}
-	err := fields(n, "a provider", map[string]func(*yaml.Node) error{
-		AESCBC:    keys(AESCBC, 16, 24, 32),
-		AESGCM:    keys(AESGCM, 16, 24, 32),
-		Secretbox: keys(Secretbox, 32),
+	readers := map[string]func(*yaml.Node) error{
+		AESCBC:    withKeys(AESCBC, 16, 24, 32),
+		AESGCM:    withKeys(AESGCM, 16, 24, 32),
+		Secretbox: withKeys(Secretbox, 32),
 		Identity: func(n *yaml.Node) error {
-			p.Kind = Identity
+			found = append(found, Provider{Kind: Identity})
 			return fields(n, "identity", nil)
 		},
-		KMS: func(n *yaml.Node) (err error) {
-			p.Kind = KMS
-			p.KMS, err = parseKMS(n)
+		KMS: func(n *yaml.Node) error {
+			kms, err := parseKMS(n)
+			found = append(found, Provider{Kind: KMS, KMS: kms})
 			return err
 		},
-	})
-	if err == nil && len(resolve(n).Content) != 2 {
-		err = problem(n, "a provider must be exactly one of aescbc, aesgcm, secretbox, kms, identity")
 	}
-	return p, err
+	if err := fields(n, "a provider", readers); err != nil {
+		return Provider{}, err
+	}
+	if len(found) != 1 {
+		return Provider{}, missing(n, "a provider must be exactly one of aescbc, aesgcm, secretbox, kms, identity", slices.Collect(maps.Keys(readers))...)
+	}
+	return found[0], nil
 }
 
 func parseKeys(n *yaml.Node, sizes []int) ([]NamedKey, error) {
@@ -149,7 +126,7 @@ func parseKeys(n *yaml.Node, sizes []int) ([]NamedKey, error) {
 		}),
 	})
 	if err == nil && len(keys) == 0 {
-		err = problem(n, "the provider has no keys")
+		err = missing(n, "the provider has no keys", "keys")
 	}
 	return keys, err
 }
@@ -162,7 +139,7 @@ func parseKey(n *yaml.Node, sizes []int) (NamedKey, error) {
 		return key, err
 	}
 	if key.Name == "" || encoded == "" {
-		return key, problem(n, "a key needs a name and a secret")
+		return key, missing(n, "a key needs a name and a secret", "name", "secret")
 	}
 	decoded, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
@@ -176,7 +153,7 @@ func parseKey(n *yaml.Node, sizes []int) (NamedKey, error) {
 }
 
 func parseKMS(n *yaml.Node) (*KMSConfig, error) {
-	k := KMSConfig{APIVersion: "v1", Timeout: defaultKMSTimeout}
+	k := KMSConfig{Timeout: defaultKMSTimeout}
 	var timeout, cache string
 	err := fields(n, "kms", map[string]func(*yaml.Node) error{
 		"apiVersion": intoString(&k.APIVersion), "name": intoString(&k.Name), "endpoint": intoString(&k.Endpoint),
@@ -185,6 +162,7 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+	k.APIVersion = cmp.Or(k.APIVersion, "v1")
 	if timeout != "" {
 		if k.Timeout, err = time.ParseDuration(timeout); err != nil || k.Timeout <= 0 {
 			return nil, problem(n, "the timeout of a kms provider must be a positive duration such as 3s")
@@ -198,7 +176,7 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 		return nil, problem(n, "the apiVersion of a kms provider must be v1 or v2")
 	case k.APIVersion == "v2" && strings.Contains(k.Name, ":"): // API servers accept it for v1
 		return nil, problem(n, "the name of a kms v2 provider must not contain ':'")
-	case err != nil || u.Scheme != "unix" || u.Path == "":
+	case err != nil || u.Scheme != "unix":
 		return nil, problem(n, "the endpoint of a kms provider must be unix:///PATH")
 	case cache != "" && k.APIVersion != "v1":
 		return nil, problem(n, "cachesize is valid only for kms v1")
@@ -206,29 +184,54 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 	return &k, nil
 }
 
-// fields calls the reader of each field in the mapping n, and returns an error
-// for an unknown field. what names n in messages.
+// fields calls the reader of each field in the mapping n, and skips fields that
+// are unknown or null. what names n in messages.
 func fields(n *yaml.Node, what string, readers map[string]func(*yaml.Node) error) error {
-	n = resolve(n)
-	if n.Kind != yaml.MappingNode {
+	if n = resolve(n); n.Kind != yaml.MappingNode {
 		return problem(n, "%s must be a mapping", what)
 	}
 	seen := make(map[string]bool)
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		name, value := n.Content[i], n.Content[i+1]
-		read, ok := readers[name.Value]
-		switch {
-		case !ok:
-			return problem(name, "unknown field %s in %s", shownKeyName(name.Value), what)
-		case seen[name.Value]:
-			return problem(name, "duplicate field %s", shownKeyName(name.Value))
+	for entry := range slices.Chunk(entries(n), 2) {
+		name, value := entry[0].Value, resolve(entry[1])
+		if read := readers[name]; read != nil && !seen[name] && value.Tag != "!!null" {
+			if err := read(value); err != nil {
+				return err
+			}
 		}
-		seen[name.Value] = true
-		if err := read(value); err != nil {
-			return err
-		}
+		seen[name] = true
 	}
 	return nil
+}
+
+// entries returns the keys and values of a mapping in turn, followed by those that it merges with <<.
+func entries(n *yaml.Node) []*yaml.Node {
+	var own, merged []*yaml.Node
+	for entry := range slices.Chunk(n.Content, 2) {
+		if entry[0].Tag != "!!merge" {
+			own = append(own, entry...)
+			continue
+		}
+		sources := []*yaml.Node{entry[1]}
+		if entry[1].Kind == yaml.SequenceNode {
+			sources = entry[1].Content
+		}
+		for _, source := range sources {
+			if source = resolve(source); source.Kind == yaml.MappingNode {
+				merged = append(merged, entries(source)...)
+			}
+		}
+	}
+	return append(own, merged...)
+}
+
+// missing is the problem of a mapping that lacks a field. It names an unknown field, which may be the misspelled one.
+func missing(n *yaml.Node, lack string, known ...string) error {
+	for entry := range slices.Chunk(entries(resolve(n)), 2) {
+		if name := entry[0]; !slices.Contains(known, name.Value) {
+			return problem(name, "%s; found the unknown field %s", lack, shownKeyName(name.Value))
+		}
+	}
+	return problem(n, "%s", lack)
 }
 
 // forEachItem returns a reader that calls read for each item of a list.

@@ -3,6 +3,8 @@ package kube
 import (
 	"bytes"
 	"crypto/aes"
+	"slices"
+	"time"
 	"unicode"
 	"unicode/utf8"
 )
@@ -11,7 +13,7 @@ const (
 	gcmTag         = 16
 	secretboxNonce = 24
 	secretboxTag   = 16
-	// nameAhead is the number of bytes to search for a second colon. If there is
+	// nameAhead is the number of bytes to search for another colon. If there is
 	// one, the end of a key's name is unclear.
 	nameAhead = 64
 )
@@ -98,17 +100,49 @@ func (c *EncryptionConfig) cutKeyName(provider string, b []byte) (name string, r
 	if !ok {
 		return "", nil, false
 	}
-	second := bytes.IndexByte(rest[:min(len(rest), nameAhead)], ':')
-	if second < 1 || !isPlainText(rest[:second]) {
+	ends := nameEnds(b, len(name))
+	if len(ends) == 1 {
 		return name, rest, true
 	}
-	if longer := rest[second+1:]; provider == AESCBC && fitsProvider("aescbc:v1", rest) != fitsProvider("aescbc:v1", longer) {
-		if fitsProvider("aescbc:v1", rest) {
-			return name, rest, true
-		}
-		return name + ":" + string(rest[:second]), longer, true
+	if i := slices.IndexFunc(ends, func(end int) bool { return endsWithTime(b[:end]) }); i >= 0 {
+		ends = ends[i : i+1]
 	}
-	return "", rest, true
+	fits := slices.DeleteFunc(slices.Clone(ends), func(end int) bool { return !fitsProvider(provider+":v1", b[end+1:]) })
+	if provider == AESCBC && len(fits) > 0 { // its data fills whole blocks
+		ends = fits
+	}
+	if len(ends) > 1 {
+		return "", b[ends[0]+1:], true
+	}
+	return string(b[:ends[0]]), b[ends[0]+1:], true
+}
+
+// nameEnds returns the offsets of the colons that may end a name, beginning with the first one.
+func nameEnds(b []byte, first int) []int {
+	ends := []int{first}
+	for end := first; end < maxName; {
+		rest := b[end+1:]
+		next := bytes.IndexByte(rest[:min(len(rest), nameAhead)], ':')
+		if next < 1 || !isPlainText(rest[:next]) {
+			break
+		}
+		end += next + 1
+		ends = append(ends, end)
+	}
+	return ends
+}
+
+// endsWithTime reports whether a name ends with a time in RFC 3339, as k3s and RKE2 name the key of each rotation.
+func endsWithTime(name []byte) bool {
+	for _, example := range []string{"2006-01-02T15:04:05Z", "2006-01-02T15:04:05+07:00"} {
+		if len(name) < len(example) {
+			break
+		}
+		if _, err := time.Parse(time.RFC3339, string(name[len(name)-len(example):])); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // keyNames returns the names of a provider's keys in the configuration.

@@ -91,6 +91,9 @@ func TestClassifyChecksMoreThanTheMark(t *testing.T) {
 		"a name with an umlaut":           {"k8s:enc:secretbox:v1:schlüssel:" + sixteen + sixteen + sixteen, Storage{Format: Encrypted, Provider: Secretbox, Key: "schlüssel"}},
 		"a name with a colon":             {"k8s:enc:secretbox:v1:a:b:" + sixteen + sixteen + sixteen, Storage{Format: Encrypted, Provider: Secretbox}},
 		"a name with a colon, by length":  {"k8s:enc:aescbc:v1:a:b:" + sixteen + sixteen, Storage{Format: Encrypted, Provider: AESCBC, Key: "a:b"}},
+		"a name with two colons":          {"k8s:enc:aescbc:v1:a:b:c:" + sixteen + sixteen, Storage{Format: Encrypted, Provider: AESCBC, Key: "a:b:c"}},
+		"a rotated key of k3s":            {"k8s:enc:aescbc:v1:aescbckey-2026-03-09T09:46:54Z:" + sixteen + sixteen, Storage{Format: Encrypted, Provider: AESCBC, Key: "aescbckey-2026-03-09T09:46:54Z"}},
+		"the same with a zone":            {"k8s:enc:secretbox:v1:k-2026-03-09T09:46:54+01:00:b:" + sixteen + sixteen + sixteen, Storage{Format: Encrypted, Provider: Secretbox, Key: "k-2026-03-09T09:46:54+01:00"}},
 		"data that begins like a name":    {"k8s:enc:aescbc:v1:a:b:" + sixteen + sixteen[:14], Storage{Format: Encrypted, Provider: AESCBC, Key: "a"}},
 	} {
 		if got := Classify([]byte(tc.value)); got != tc.want {

@@ -2,6 +2,7 @@ package output
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,16 @@ func ID(id uint64) string { return fmt.Sprintf("%016x", id) }
 
 // Bytes formats a size for people, in powers of 1024.
 func Bytes(n int64) string { return humanize.IBytes(uint64(max(n, 0))) }
+
+// ParseBytes parses a size such as 100MiB, 1.5G or 1,048,576. A comma that does not separate
+// thousands is a decimal point: 1,5G is not 15G.
+func ParseBytes(s string) (uint64, error) {
+	s = strings.TrimSpace(s)
+	if !regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+([^,\d]|$)`).MatchString(s) {
+		s = strings.ReplaceAll(s, ",", ".")
+	}
+	return humanize.ParseBytes(s)
+}
 
 // SizeChange describes how the size of a file changed.
 func SizeChange(before, after int64) string {

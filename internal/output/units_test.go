@@ -53,3 +53,13 @@ func TestARoundedDurationHasTheRightUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestParseBytes(t *testing.T) {
+	for s, want := range map[string]uint64{
+		"50": 50, "014": 14, " 1.5G ": 1.5e9, "1,5G": 1.5e9, "1,25 GB": 1.25e9, "0,500G": 0.5e9, "1,500MB": 1.5e9, "1,048,576": 1 << 20, "1,5,3G": 0,
+	} {
+		if got, err := output.ParseBytes(s); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%q: got %d, %v; want %d", s, got, err, want)
+		}
+	}
+}

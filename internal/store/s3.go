@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
@@ -231,7 +232,7 @@ func readKey(name string) ([]byte, error) {
 	if len(raw) == 32 {
 		return raw, nil
 	}
-	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(raw)))
+	key, err := base64.StdEncoding.DecodeString(string(text.Trimmed(raw)))
 	if err != nil || len(key) != 32 {
 		return nil, hint.With(fmt.Errorf("%w: %s does not contain a 32-byte key", ErrConfig, name),
 			"create a key with: openssl rand -out %s 32", name)

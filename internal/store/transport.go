@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
@@ -121,7 +122,7 @@ func readCA(name string) (*x509.CertPool, error) {
 	if err != nil {
 		pool = x509.NewCertPool()
 	}
-	if !pool.AppendCertsFromPEM(pem) {
+	if !pool.AppendCertsFromPEM(text.Trimmed(pem)) {
 		return nil, fmt.Errorf("%w: %s contains no PEM certificate", ErrConfig, name)
 	}
 	return pool, nil

@@ -1,6 +1,7 @@
 package dbfile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type Candidate struct {
 	Locked   bool   // a running etcd uses the directory
 	Unread   bool   // the directory could not be read completely, so it may be usable
 	NoLog    bool   // the write-ahead log was not found; it may be outside the directory
+	IsFile   bool   // DataDir is a database file, which has no write-ahead log
+	HasHash  bool   // that file ends with a SHA-256, as a snapshot does
 	Report   *mvccdb.Report
 	Log      *LogState // nil if it cannot be read
 	LogError string
@@ -205,7 +208,7 @@ func oneCluster(all []*Candidate) error {
 func newer(a, b *Candidate) bool {
 	termA, indexA := a.LastEntry()
 	termB, indexB := b.LastEntry()
-	return compareEntries(termA, indexA, termB, indexB) > 0
+	return cmp.Or(compareEntries(termA, indexA, termB, indexB), cmp.Compare(a.Report.Revision, b.Report.Revision)) > 0
 }
 
 // candidateOf reads one data directory. It stores every problem in the candidate,
@@ -230,6 +233,10 @@ func candidateOf(ctx context.Context, p Place, wait time.Duration) (c *Candidate
 	}
 	if c.Report.DamageCount > 0 {
 		c.Problem = (&DamageError{First: c.Report.Damage[0], Count: c.Report.DamageCount}).Error()
+	}
+	if d.lock.DataDir == "" && p.WALDir == "" {
+		c.IsFile, c.HasHash = true, d.File.Size%mvccdb.TrailerUnit != 0
+		return c, nil
 	}
 	err = d.readLog(ctx, p.WALDir)
 	if ctx.Err() != nil {

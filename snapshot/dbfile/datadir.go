@@ -61,7 +61,7 @@ func openDatabaseOf(ctx context.Context, path string, wait time.Duration) (d *Da
 	}
 	d = &DataDir{Path: path, File: file, lock: file}
 	d.State, err = file.State(ctx)
-	if err == nil {
+	if err == nil && file.DataDir != "" {
 		err = d.findNewerDatabase(ctx)
 	}
 	if err != nil {

@@ -9,12 +9,13 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 )
 
 // ParseIdentities parses age identities.
 func ParseIdentities(raw []byte) ([]age.Identity, error) {
-	ids, err := age.ParseIdentities(bytes.NewReader(raw))
+	ids, err := age.ParseIdentities(bytes.NewReader(text.Trimmed(raw)))
 	if err != nil {
 		return nil, errors.New("the file contains no valid age identities") // the cause may quote a secret
 	}
@@ -23,7 +24,7 @@ func ParseIdentities(raw []byte) ([]age.Identity, error) {
 
 // ParseRecipients parses age recipients, one per line.
 func ParseRecipients(raw []byte) ([]age.Recipient, error) {
-	return age.ParseRecipients(bytes.NewReader(raw))
+	return age.ParseRecipients(bytes.NewReader(text.Trimmed(raw)))
 }
 
 // CreateIdentity stores a new age identity durably, and returns its recipient. It never overwrites a file.

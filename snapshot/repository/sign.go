@@ -15,6 +15,7 @@ import (
 	"aead.dev/minisign"
 
 	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -59,6 +60,7 @@ func (s Signing) TrustsItself() bool {
 // the key is encrypted. Errors contain neither the key nor the password.
 func ParseSigningKey(raw []byte, password string) (*minisign.PrivateKey, error) {
 	var key minisign.PrivateKey
+	raw = text.Trimmed(raw)
 	if !minisign.IsEncrypted(raw) {
 		if err := key.UnmarshalText(raw); err != nil {
 			return nil, errors.New("not a minisign secret key")
@@ -70,7 +72,7 @@ func ParseSigningKey(raw []byte, password string) (*minisign.PrivateKey, error) 
 	}
 	key, err := minisign.DecryptKey(password, raw)
 	if err != nil {
-		return nil, errors.New("cannot decrypt the key: wrong password or damaged file")
+		return nil, hint.With(errors.New("cannot decrypt the key: wrong password or damaged file"), "%s", text.SpaceIn(password))
 	}
 	return &key, nil
 }
@@ -78,9 +80,9 @@ func ParseSigningKey(raw []byte, password string) (*minisign.PrivateKey, error) 
 // ParseTrust parses public keys in the format of minisign, one per line, with or without
 // the comment lines of minisign.
 func ParseTrust(raw []byte) (keys []minisign.PublicKey, err error) {
-	for line := range strings.Lines(string(raw)) {
+	for line := range strings.Lines(string(text.Trimmed(raw))) {
 		line = strings.TrimSpace(line)
-		if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "untrusted comment:") {
+		if strings.HasPrefix(line, "#") || strings.HasPrefix(line, "untrusted comment:") {
 			continue
 		}
 		var key minisign.PublicKey

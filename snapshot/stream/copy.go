@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"syscall"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
@@ -61,7 +62,7 @@ func (s *Copy) create() error {
 type scratchWriter struct{ *Copy }
 
 func (w scratchWriter) Write(p []byte) (int, error) {
-	n, err := w.File.Write(p)
+	n, err := w.write(p)
 	w.Size += int64(n)
 	if err != nil {
 		w.Err = fmt.Errorf("create a temporary copy: %w", err)
@@ -71,6 +72,18 @@ func (w scratchWriter) Write(p []byte) (int, error) {
 		return n, w.Err
 	}
 	return n, nil
+}
+
+// write appends p. Zeros become a hole, because a small compressed file can contain very many.
+func (w scratchWriter) write(p []byte) (int, error) {
+	if len(p) == 0 || slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) {
+		return w.File.Write(p)
+	}
+	end, err := w.File.Seek(int64(len(p)), io.SeekCurrent)
+	if err != nil {
+		return 0, err
+	}
+	return len(p), w.File.Truncate(end)
 }
 
 // Remove closes the file, and deletes it if it is a temporary copy.

@@ -64,6 +64,7 @@ func newDBDuCmd(a *app.App) *cobra.Command {
 type usageView struct {
 	Total       useView   `json:"total"`
 	Kubernetes  []string  `json:"kubernetesPrefixes"`
+	FirstPrefix string    `json:"kubernetesPrefix"` // the first of kubernetesPrefixes, or ""
 	Prefixes    []useView `json:"prefixes"`
 	Resources   []useView `json:"resources"`
 	Namespaces  []useView `json:"namespaces"`
@@ -94,6 +95,9 @@ func usageOf(u *usage.Usage) usageView {
 		Largest: keyUses(u.Largest), MostRevised: keyUses(u.Revised), ReadRevisions: sources.ReadRevisions{u.First, u.Last},
 	}
 	v.Total.Name = "all"
+	if len(u.Kubernetes) > 0 {
+		v.FirstPrefix = u.Kubernetes[0]
+	}
 	return v
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"time"
 
@@ -25,6 +24,7 @@ which one to recover from: the undamaged directory whose write-ahead log ends
 with the highest raft term and index. A restore from it applies the whole WAL.
 The choice is left to you if the histories differ, as after --force-new-cluster,
 or if a damaged directory has committed writes that the others lack.
+A snapshot file counts as a directory whose log has no further entries.
 
 Exit codes: 0 a directory is usable; 2 wrong usage; 3 all directories are
 damaged; 4 a directory is unreadable or locked by a running etcd, or the choice
@@ -60,9 +60,6 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 	}
 	places := make([]dbfile.Place, len(dirs))
 	for i, dir := range dirs {
-		if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-			return nil, hint.With(fmt.Errorf("%s is a file, not a data directory", dir), "to compare the keys of two files:\n  etcdkit db diff A B")
-		}
 		places[i].DataDir = dir
 		if len(walDirs) > 0 {
 			places[i].WALDir = walDirs[i]
@@ -141,6 +138,9 @@ func comparisonOf(all []*dbfile.Candidate, best int) comparison {
 	if best >= 0 {
 		v.Best = all[best].DataDir
 		v.Restore = dbfile.RestoreCommand(v.Best, all[best].WALDir)
+		if all[best].IsFile && !all[best].HasHash {
+			v.Restore += " --skip-hash-check"
+		}
 	}
 	for _, c := range all {
 		d := candidateView{DataDir: c.DataDir, WALDir: c.WALDir, Usable: c.Usable(), Problem: c.Problem, LogProblem: c.LogError}

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/dustin/go-humanize"
-
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -25,7 +23,7 @@ func (b *Bytes) String() string {
 
 // Set implements pflag.Value.
 func (b *Bytes) Set(s string) error {
-	n, err := humanize.ParseBytes(s)
+	n, err := output.ParseBytes(s)
 	if err != nil || n > 1<<50 || n == 0 {
 		return errors.New("want a positive number with a unit, such as 22MiB")
 	}
@@ -41,7 +39,7 @@ func Mebibytes(n int64) string { return fmt.Sprintf("%dMiB", n>>20) }
 
 // ParseBytes parses a size such as 100MiB or 1073741824.
 func ParseBytes(text string) (int64, error) {
-	n, err := humanize.ParseBytes(text)
+	n, err := output.ParseBytes(text)
 	if err != nil || n > math.MaxInt64 {
 		return 0, fmt.Errorf("invalid size %q: want a number with a unit, such as 100MiB", text)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
@@ -80,8 +81,8 @@ func readDecodeInput(a *app.App, args []string) (name string, input []byte, err 
 		return args[0], input, err
 	}
 	a.NoteTyping("the value")
-	input, err = io.ReadAll(io.LimitReader(a.Input(), maxDecodeInput+1))
-	if err == nil && len(input) > maxDecodeInput {
+	input, fits, err := regular.ReadUpTo(a.Input(), maxDecodeInput)
+	if !fits {
 		err = fmt.Errorf("standard input is larger than %s", output.Bytes(maxDecodeInput))
 	}
 	return "standard input", input, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
@@ -45,13 +46,16 @@ func FoundEncryptionConfig(a *app.App, node fs.FS, found distro.Node) (*kube.Enc
 }
 
 func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionConfig, error) {
-	data, err := io.ReadAll(io.LimitReader(file, maxConfigSize))
+	data, err := io.ReadAll(io.LimitReader(file, maxConfigSize+1))
+	if len(data) > maxConfigSize {
+		err = &fs.PathError{Op: "read", Path: name, Err: fmt.Errorf("the file is larger than %d bytes", maxConfigSize)}
+	}
 	if err := errors.Join(err, file.Close()); err != nil {
 		return nil, fmt.Errorf("--encryption-config: %w", err)
 	}
 	c, err := kube.ParseEncryptionConfig(data)
 	if err != nil {
-		return nil, fmt.Errorf("--encryption-config %s: %w", name, err)
+		return nil, text.Fault(fmt.Errorf("--encryption-config %s: %w", name, err))
 	}
 	return c, nil
 }
@@ -118,4 +122,4 @@ func (p *Plugins) Close() error {
 }
 
 // maxConfigSize bounds an EncryptionConfiguration file.
-const maxConfigSize = 8 << 20
+const maxConfigSize = 1 << 20

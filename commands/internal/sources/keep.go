@@ -45,13 +45,43 @@ func (k *KeepFlags) Rules() retention.Policy {
 	return p
 }
 
-// keepDuration is how long something is kept. It refuses 6m, because restic reads this as six months.
-type keepDuration struct{ flagvalue.Duration }
+// keepDuration is how long something is kept. 6m means six months in restic and six minutes in Go.
+// It takes the longer meaning, because the shorter one may delete backups.
+type keepDuration struct {
+	flagvalue.Duration
+	guess string
+}
 
 func (d *keepDuration) Set(s string) error {
-	if found := regexp.MustCompile(`^(\d{1,4})m(\d+[dh])*$`).FindStringSubmatch(s); found != nil {
-		n, _ := strconv.Atoi(found[1]) // only digits
-		return fmt.Errorf("m can mean months or minutes: write %dd for months, or %dmin for minutes", 31*n, n)
+	d.guess = ""
+	found := regexp.MustCompile(`^(\d{1,4})m(\d{1,4}d)?(\d{1,4}h)?$`).FindStringSubmatch(s)
+	if found == nil {
+		return d.Duration.Set(strings.Replace(s, "min", "m", 1))
 	}
-	return d.Duration.Set(strings.Replace(s, "min", "m", 1))
+	const mostDays = 36500
+	months, _ := strconv.Atoi(found[1]) // only digits
+	days, _ := strconv.Atoi(strings.TrimSuffix(found[2], "d"))
+	hours, _ := strconv.Atoi(strings.TrimSuffix(found[3], "h"))
+	days = min(31*months+days, mostDays)
+	d.Duration = flagvalue.Duration(time.Duration(24*days+hours) * time.Hour)
+	if months > 0 {
+		d.guess = fmt.Sprintf("%s: m can mean months or minutes, and was read as months; write %dd for months, or %dmin for minutes", s, days, months)
+	}
+	return nil
 }
+
+// String returns a text that Set reads back without a guess.
+func (d *keepDuration) String() string {
+	switch length := time.Duration(d.Duration); {
+	case length == 0:
+		return ""
+	case length%time.Hour == 0:
+		return fmt.Sprintf("%dh", length/time.Hour)
+	case length%time.Minute == 0:
+		return fmt.Sprintf("%dmin", length/time.Minute)
+	}
+	return d.Duration.String()
+}
+
+// Guess says how an ambiguous value was read.
+func (d *keepDuration) Guess() string { return d.guess }

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -124,8 +125,8 @@ func CheckRepositories(file *config.File) error {
 }
 
 func badRepositorySetting(file *config.File, name, flag string, err error) error {
-	return cli.Usage(fmt.Errorf("configuration file %s: line %d: repository %s: %s: %w",
-		file.Path, file.Repositories[name].Settings[flag].Line, name, config.RepositoryKey(flag), err))
+	return cli.Usage(text.Fault(fmt.Errorf("configuration file %s: line %d: repository %s: %s: %w",
+		file.Path, file.Repositories[name].Settings[flag].Line, name, config.RepositoryKey(flag), err)))
 }
 
 // IsRepository reports whether a target names a repository instead of a file.
@@ -146,6 +147,7 @@ func (f *RepoFlags) Locate(a *app.App, location, prefix string) (string, error) 
 	}
 	f.named = true
 	name, below, _ := strings.Cut(rest, "/")
+	name = a.Global.File.RepositoryName(name)
 	repository, ok := a.Global.File.Repositories[name]
 	if !ok {
 		names := slices.Sorted(maps.Keys(a.Global.File.Repositories))
@@ -204,6 +206,9 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	}
 	opts.MetadataEndpoint = a.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
 	opts.MetadataDisabled = strings.EqualFold(a.Getenv("AWS_EC2_METADATA_DISABLED"), "true")
+	if err := checkCredentialFiles(a, location); err != nil {
+		return nil, err
+	}
 	signing, err := f.ReadSigning(a)
 	if err != nil {
 		return nil, err

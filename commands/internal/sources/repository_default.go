@@ -73,7 +73,7 @@ func LacksRepository(a *app.App, arg string) bool {
 		return false
 	}
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
-		_, configured := a.Global.File.Repositories[name]
+		_, configured := a.Global.File.Repositories[a.Global.File.RepositoryName(name)]
 		_, _, err := utl.SplitMoment("./"+arg, a.Now())
 		return !configured && (err == nil || errors.Is(err, app.ErrNoZone) || name == "0") // a refused moment has the better error
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -60,14 +61,14 @@ func (f *signFlags) ReadSigning(a *app.App) (s repository.Signing, err error) {
 func (f *signFlags) trusted(a *app.App) (all []minisign.PublicKey, err error) {
 	for _, value := range f.trust {
 		raw := []byte(value)
-		if !isPublicKey(value) {
+		if !isPublicKey(strings.TrimSpace(value)) {
 			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
 				return nil, cli.Usage(hint.With(fmt.Errorf("--trust: %w", err), "a public key begins with RW; any other value is the name of a file with public keys"))
 			}
 		}
 		keys, err := repository.ParseTrust(raw)
 		if err != nil {
-			return nil, cli.Usage(fmt.Errorf("--trust %s: %w", value, err))
+			return nil, cli.Usage(text.Fault(fmt.Errorf("--trust %s: %w", value, err)))
 		}
 		all = append(all, keys...)
 	}
@@ -94,8 +95,8 @@ func (f *signFlags) signingKey(a *app.App) (*minisign.PrivateKey, error) {
 			return nil, cli.Usage(fmt.Errorf("--sign-password-file: %w", err))
 		}
 	}
-	if f.key, err = repository.ParseSigningKey(raw, strings.TrimRight(string(password), "\r\n")); err != nil {
-		return nil, cli.Usage(fmt.Errorf("--sign-with %s: %w", f.signWith, err))
+	if f.key, err = repository.ParseSigningKey(raw, text.Password(password)); err != nil {
+		return nil, cli.Usage(text.Fault(fmt.Errorf("--sign-with %s: %w", f.signWith, err)))
 	}
 	return f.key, nil
 }

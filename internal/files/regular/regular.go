@@ -3,6 +3,7 @@
 package regular
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -40,9 +41,32 @@ func ReadFile(path string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err == nil && int64(len(b)) > limit {
-		err = fmt.Errorf("read %s: the file is larger than %d bytes", path, limit)
+	return ReadAtMost(f, limit)
+}
+
+// ReadAtMost reads an open file of any type, and returns an error if it has more than limit bytes.
+func ReadAtMost(f *os.File, limit int64) ([]byte, error) {
+	tooLarge := &fs.PathError{Op: "read", Path: f.Name(), Err: fmt.Errorf("the file is larger than %d bytes", limit)}
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Size() > limit {
+		return nil, tooLarge
+	}
+	b, fits, err := ReadUpTo(f, limit)
+	if err == nil && !fits {
+		return nil, tooLarge
 	}
 	return b, err
+}
+
+// ReadUpTo reads r to its end, unless it has more than limit bytes. It then needs no more memory than the limit.
+func ReadUpTo(r io.Reader, limit int64) (all []byte, fits bool, err error) {
+	var parts [][]byte
+	for left := limit; left >= 0; {
+		size := min(left+1, 1<<20)
+		part, err := io.ReadAll(io.LimitReader(r, size))
+		parts, left = append(parts, part), left-size
+		if err != nil || int64(len(part)) < size {
+			return bytes.Join(parts, nil), true, err
+		}
+	}
+	return nil, false, nil
 }
