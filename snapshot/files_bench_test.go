@@ -3,6 +3,7 @@
 package snapshot_test
 
 import (
+	"crypto/sha256"
 	"io"
 	"os"
 	"os/exec"
@@ -20,14 +21,8 @@ import (
 // etcdkit checks the SHA-256 and every revision each time.
 func BenchmarkFiles(b *testing.B) {
 	dir := b.TempDir()
-	db, scratch := filepath.Join(dir, "big.db"), filepath.Join(dir, "hashed.db")
-	if err := gendb.Write(b.Context(), db, gendb.Options{Keys: 1_000_000, ValueBytes: 1024, SecretEvery: 10}); err != nil {
-		b.Fatal(err)
-	}
-	kit := filepath.Join(dir, "etcdkit")
-	if out, err := exec.CommandContext(b.Context(), "go", "build", "-o", kit, "../cmd/etcdkit").CombinedOutput(); err != nil {
-		b.Fatalf("%v\n%s", err, out)
-	}
+	db, kit := largeSnapshot(b)
+	scratch := filepath.Join(dir, "hashed.db")
 	upstream, target := reference.Path(b, reference.Etcdutl), filepath.Join(dir, "data")
 	jobs := []struct {
 		name         string
@@ -53,6 +48,36 @@ func BenchmarkFiles(b *testing.B) {
 	}
 }
 
+// BenchmarkVerify compares snapshot verify of a 1.4 GB file with its SHA-256 alone. The goal for the ratio
+// x-sha256 is at most 1.7.
+func BenchmarkVerify(b *testing.B) {
+	db, kit := largeSnapshot(b)
+	var hashing, verifying []time.Duration
+	for b.Loop() {
+		start := time.Now()
+		copyFrom(b, db, sha256.New())
+		hashing = append(hashing, time.Since(start))
+		verifying = append(verifying, timed(b, "", kit, []string{"snapshot", "verify", db}))
+	}
+	b.ReportMetric(middleOf(hashing).Seconds(), "sha256-s")
+	b.ReportMetric(middleOf(verifying).Seconds(), "verify-s")
+	b.ReportMetric(middleOf(verifying).Seconds()/middleOf(hashing).Seconds(), "x-sha256")
+}
+
+// largeSnapshot writes a snapshot of 1.4 GB, and builds the program.
+func largeSnapshot(b *testing.B) (db, kit string) {
+	b.Helper()
+	dir := b.TempDir()
+	db, kit = filepath.Join(dir, "big.db"), filepath.Join(dir, "etcdkit")
+	if err := gendb.Write(b.Context(), db, gendb.Options{Keys: 1_000_000, ValueBytes: 1024, SecretEvery: 10}); err != nil {
+		b.Fatal(err)
+	}
+	if out, err := exec.CommandContext(b.Context(), "go", "build", "-o", kit, "../cmd/etcdkit").CombinedOutput(); err != nil {
+		b.Fatalf("%v\n%s", err, out)
+	}
+	return db, kit
+}
+
 // timed measures a program and removes the restored data.
 func timed(b *testing.B, target, program string, args []string) time.Duration {
 	b.Helper()
@@ -70,16 +95,21 @@ func timed(b *testing.B, target, program string, args []string) time.Duration {
 
 func copyTo(b *testing.B, from, to string) {
 	b.Helper()
-	src, err := os.Open(from)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer src.Close()
 	dst, err := os.Create(to)
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer dst.Close()
+	copyFrom(b, from, dst)
+}
+
+func copyFrom(b *testing.B, from string, dst io.Writer) {
+	b.Helper()
+	src, err := os.Open(from)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer src.Close()
 	if _, err := io.Copy(dst, src); err != nil {
 		b.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -198,7 +199,9 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	v.LeftAlone, v.WithoutQuorum = left, s.manifest != nil && !s.manifest.Quorum
 	from := &stream.Copy{Dir: opts.Scratch, Flag: "--scratch"}
 	defer from.Remove()
-	readable, err := v.checkBytes(ctx, s, opts, from)
+	exam := newExamination(ctx, from, opts.Progress)
+	defer exam.stop()
+	readable, err := v.checkBytes(ctx, s, opts, from, exam)
 	if err != nil || v.close().Result == repository.ResultBad {
 		return v.close(), err
 	}
@@ -209,7 +212,7 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 	if !readable || opts.Level == repository.LevelStored {
 		return v.close(), nil
 	}
-	if err := v.checkDatabase(ctx, s.manifest, opts, from, files); err != nil {
+	if err := v.checkDatabase(ctx, s.manifest, opts, exam, files); err != nil {
 		return nil, err
 	}
 	if opts.Level == repository.LevelRestored && v.close().OK {
@@ -239,15 +242,15 @@ func (s subject) scratchBytes(opts Options) (n int64) {
 // checkBytes reads the data once and checks the stored bytes and the SHA-256 at the end of
 // the snapshot. The decoded snapshot is then in to. It reports whether the database can be
 // examined.
-func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *stream.Copy) (readable bool, err error) {
+func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *stream.Copy, exam *examination) (readable bool, err error) {
 	start := opts.Now()
 	body, err := s.open(ctx)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, body.Close()) }()
-	stored := stream.NewCounted(stream.WithContext(ctx, body))
-	plain, decodeErr := s.decode(stored, opts, to)
+	stored := &storedData{Counted: stream.NewCounted(stream.WithContext(ctx, body))}
+	plain, decodeErr := s.decode(stored, opts, to, exam)
 	if decodeErr != nil && to.Err != nil {
 		return false, to.Err
 	}
@@ -277,7 +280,7 @@ func (v verifier) checkBytes(ctx context.Context, s subject, opts Options, to *s
 
 // decode reads the snapshot to its end. It copies it into to, unless the local file can be
 // examined itself or only the stored bytes are checked.
-func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*stream.Checked, error) {
+func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam *examination) (*stream.Checked, error) {
 	decoded, encoded, err := s.manifest.Decoder()(stored, opts.Identities)
 	if err != nil {
 		return nil, err
@@ -285,6 +288,11 @@ func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*strea
 	defer decoded.Close()
 	bound, size := s.manifest.Bound(decoded, encoded)
 	plain := stream.NewChecked(bound)
+	if m := s.manifest; m == nil {
+		stored.Hash = nil // there is nothing to compare it with
+	} else if !encoded && m.StoredBytes == m.SnapshotBytes {
+		stored.shareHash(plain)
+	}
 	switch {
 	case opts.Level == repository.LevelStored:
 		return plain, codec.Copy(io.Discard, plain)
@@ -292,6 +300,7 @@ func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*strea
 		if err := to.Use(s.file); err != nil {
 			return plain, err
 		}
+		exam.begin()
 		return plain, codec.Copy(io.Discard, plain)
 	}
 	if s.manifest == nil { // otherwise verify has checked the space
@@ -302,8 +311,30 @@ func (s subject) decode(stored io.Reader, opts Options, to *stream.Copy) (*strea
 	return plain, to.Fill(plain)
 }
 
+// storedData counts and hashes the bytes as they are stored.
+type storedData struct {
+	*stream.Counted
+	shared string // the SHA-256 from shareHash
+}
+
+// shareHash takes the SHA-256 from a reader that hashes the same bytes.
+func (s *storedData) shareHash(plain *stream.Checked) {
+	s.Hash = nil
+	plain.Check = func(h dbfile.Hashes) error {
+		s.shared = hex.EncodeToString(h.FileSHA256[:])
+		return stream.CheckTrailer(h)
+	}
+}
+
+func (s *storedData) Sum() string {
+	if s.Hash == nil {
+		return s.shared
+	}
+	return s.Counted.Sum()
+}
+
 // checkStored compares the stored bytes with the manifest.
-func (v verifier) checkStored(m *repository.Manifest, stored *stream.Counted, took time.Duration) {
+func (v verifier) checkStored(m *repository.Manifest, stored *storedData, took time.Duration) {
 	switch {
 	case m == nil:
 	case stored.N != m.StoredBytes:
@@ -351,21 +382,17 @@ func (v verifier) checkSnapshot(m *repository.Manifest, plain *stream.Checked, e
 
 // checkDatabase reads every page and revision of the decoded snapshot and compares the
 // result with the manifest.
-func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opts Options, in *stream.Copy, files []bundle.File) error {
+func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opts Options, exam *examination, files []bundle.File) error {
 	start := opts.Now()
-	db, err := mvccdb.Open(in.File, in.Size)
+	found, err := exam.result()
 	switch {
-	case isBackupFault(err):
+	case found.db == nil && isBackupFault(err):
 		v.add("decoded", repository.ResultBad, err.Error(), opts.Now().Sub(start))
 		return nil
 	case err != nil:
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
-	sealed := &sealedSecrets{byKey: map[string]sealedSecret{}}
-	report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Progress: opts.Progress, Collect: sealed.collect})
-	if err != nil {
-		return fmt.Errorf("read %s: %w", v.Name, err)
-	}
+	report := found.report
 	took := opts.Now().Sub(start)
 	if report.DamageCount > 0 {
 		v.add("decoded", repository.ResultBad, (&dbfile.DamageError{First: report.Damage[0], Count: report.DamageCount}).Error(), took)
@@ -376,7 +403,7 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 		v.add("decoded", repository.ResultBad, wrong, took)
 		return nil
 	}
-	if v.Secrets, err = sealed.judge(ctx, db, files, opts); err != nil {
+	if v.Secrets, err = found.sealed.judge(ctx, found.db, files, opts); err != nil {
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
 	v.Level = repository.LevelDecoded
