@@ -55,17 +55,18 @@ reference: ## build the upstream programs that tests compare with
 # Without debug information, the test programs are linked faster. make lint runs vet.
 TEST = $(GO) test -vet=off -ldflags=-w -p 3 -parallel 6
 
-# Tests whose names begin with TestLong are the second tier: repetitions and older versions of etcd.
+# Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
 LONG = ^TestLong
 WITH_LONG_TESTS = $(filter $(shell $(GO) list $(PKG)),$(patsubst ./%/,$(MODULE)/%,$(dir \
 	$(shell grep -rl --include='*_test.go' '^func TestLong' .))))
 
 .PHONY: test
-test: reference ## run the first tier of tests, which covers every command
+test: ## run the first tier of tests, which covers every command
+	@$(GO) run ./internal/testing/reference/build -newest >/dev/null
 	$(TEST) -timeout 30m -skip '$(LONG)' $(PKG)
 
 .PHONY: test-long
-test-long: reference ## run the second tier of tests: repetitions and older versions of etcd
+test-long: reference ## run the second tier of tests: repetitions, long waits and older versions of etcd
 	$(if $(WITH_LONG_TESTS),$(TEST) -timeout 30m -run '$(LONG)' $(sort $(WITH_LONG_TESTS)))
 
 .PHONY: test-full

@@ -318,8 +318,18 @@ resources:
 	}
 }
 
-func TestEverySupportedVersionIsScanned(t *testing.T) {
-	for _, program := range reference.Servers() {
+func TestTheNewestVersionIsScanned(t *testing.T) {
+	t.Parallel()
+	checkScanned(t, reference.Etcd37)
+}
+
+func TestLongOlderVersionsAreScanned(t *testing.T) {
+	t.Parallel()
+	checkScanned(t, reference.OlderServers()...)
+}
+
+func checkScanned(t *testing.T, programs ...reference.Program) {
+	for _, program := range programs {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program})

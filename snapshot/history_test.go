@@ -75,7 +75,16 @@ func restoreInPlace(t *testing.T, servers *etcdtest.Servers, image []byte) {
 // Backups of other histories have another.
 func TestALineageIsOneHistory(t *testing.T) {
 	t.Parallel()
-	for _, program := range []reference.Program{reference.Etcd35, reference.Etcd36, reference.Etcd37} {
+	checkLineages(t, reference.Etcd37)
+}
+
+func TestLongALineageIsOneHistoryInOlderVersions(t *testing.T) {
+	t.Parallel()
+	checkLineages(t, reference.OlderServers()...)
+}
+
+func checkLineages(t *testing.T, programs ...reference.Program) {
+	for _, program := range programs {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program})

@@ -65,9 +65,18 @@ func TestAnIdleClusterHasNoRequests(t *testing.T) {
 }
 
 // The metrics have had the same names since etcd 3.5.
-func TestEveryVersionIsMeasured(t *testing.T) {
+func TestTheNewestVersionIsMeasured(t *testing.T) {
 	t.Parallel()
-	for _, program := range []reference.Program{reference.Etcd35, reference.Etcd36, reference.Etcd37} {
+	checkMeasured(t, reference.Etcd37)
+}
+
+func TestLongOlderVersionsAreMeasured(t *testing.T) {
+	t.Parallel()
+	checkMeasured(t, reference.OlderServers()...)
+}
+
+func checkMeasured(t *testing.T, programs ...reference.Program) {
+	for _, program := range programs {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program})

@@ -38,8 +38,18 @@ func serverTools(t *testing.T, endpoints []string) maintain.Tools {
 
 // Checks every supported version, uses up its quota and recovers it. etcd 3.5 reports its quota only
 // in the metrics (etcd-io/etcd#17872).
-func TestEveryVersionIsJudgedAndRecovered(t *testing.T) {
-	for _, program := range []reference.Program{reference.Etcd35, reference.Etcd36, reference.Etcd37} {
+func TestTheNewestVersionIsJudgedAndRecovered(t *testing.T) {
+	t.Parallel()
+	checkJudgedAndRecovered(t, reference.Etcd37)
+}
+
+func TestLongOlderVersionsAreJudgedAndRecovered(t *testing.T) {
+	t.Parallel()
+	checkJudgedAndRecovered(t, reference.OlderServers()...)
+}
+
+func checkJudgedAndRecovered(t *testing.T, programs ...reference.Program) {
+	for _, program := range programs {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{

@@ -194,7 +194,7 @@ func (c Config) caHint() string {
 }
 
 // HungNext is the next step for a member that does not respond.
-const HungNext = "check its host and its etcd log; resume etcd if it is paused, or restart it"
+const HungNext = "check its host and etcd log; resume etcd if it is paused, or restart it"
 
 func hungServer() error {
 	return hint.With(errors.New("the port accepts connections but does not respond"), "check that this is etcd's client port; %s", HungNext)

@@ -23,8 +23,18 @@ func count(t *testing.T, c *clientv3.Client, prefix string) int64 {
 	return resp.Count
 }
 
-func TestEveryVersionServesAndKeepsItsDataOverAKill(t *testing.T) {
-	for _, program := range reference.Servers() {
+func TestAServerKeepsItsDataOverAKill(t *testing.T) {
+	t.Parallel()
+	checkKill(t, reference.Etcd37)
+}
+
+func TestLongOlderServersKeepTheirDataOverAKill(t *testing.T) {
+	t.Parallel()
+	checkKill(t, reference.OlderServers()...)
+}
+
+func checkKill(t *testing.T, programs ...reference.Program) {
+	for _, program := range programs {
 		t.Run(string(program), func(t *testing.T) {
 			t.Parallel()
 			servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: program})

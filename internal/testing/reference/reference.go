@@ -65,12 +65,16 @@ const (
 var mods embed.FS
 
 // All returns every program.
-func All() []Program {
-	return append(Servers(), Etcdctl, Etcdutl, Versitygw)
-}
+func All() []Program { return append(OlderServers(), Newest()...) }
+
+// Newest returns the programs that the first tier of tests needs.
+func Newest() []Program { return []Program{Etcd37, Etcdctl, Etcdutl, Versitygw} }
+
+// OlderServers returns the supported etcd servers before the newest. Only the second tier of tests uses them.
+func OlderServers() []Program { return []Program{Etcd35, Etcd36} }
 
 // Servers returns the etcd server of every supported version, oldest first.
-func Servers() []Program { return []Program{Etcd35, Etcd36, Etcd37} }
+func Servers() []Program { return append(OlderServers(), Etcd37) }
 
 // Name returns the program's file name, such as "etcdctl".
 func (p Program) Name() string {

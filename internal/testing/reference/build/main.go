@@ -2,11 +2,12 @@
 // program and its path a line: all of them, or those named. On standard error, it
 // shows what it does.
 //
-//	go run ./internal/testing/reference/build [PROGRAM...]
+//	go run ./internal/testing/reference/build [-newest] [PROGRAM...]
 package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
@@ -22,10 +23,15 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	newest := flag.Bool("newest", false, "leave out the older versions of etcd")
+	flag.Parse()
 	programs := reference.All()
-	if len(os.Args) > 1 {
+	if *newest {
+		programs = reference.Newest()
+	}
+	if flag.NArg() > 0 {
 		programs = nil
-		for _, arg := range os.Args[1:] {
+		for _, arg := range flag.Args() {
 			programs = append(programs, reference.Program(arg))
 		}
 	}
