@@ -53,7 +53,7 @@ reference: ## build the upstream programs that tests compare with
 
 # Most tests wait for servers, so more of them run at the same time than there are processors.
 # Without debug information, the test programs are linked faster. make lint runs vet.
-TEST = $(GO) test -vet=off -ldflags=-w -p 3 -parallel 6
+TEST = $(GO) test -vet=off -ldflags=-w -p 4 -parallel 6
 
 # Tests whose names begin with TestLong are the second tier: repetitions, long waits and older versions of etcd.
 LONG = ^TestLong
@@ -82,13 +82,10 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
 	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
 
-# These tests repeat the same steps thousands of times, or mostly run other processes. The race detector makes them slow, and
-# the other tests of their packages start the same goroutines. The check of unsafe pointers finds no races, but slows down bbolt.
-REPETITIVE = EveryBitFlip|^Test(DamageThatChangesWhatEtcdReadsIsFound|DecompressionStopsAtTheSizeInTheManifest|KilledRuns|MemoryForEachKey|ModelOfBrokenClusters|NothingStaysBehind|TheTokenDependsOnTheLog)
-
+# The check of unsafe pointers finds no races, but slows down bbolt.
 .PHONY: test-race-sharing
 test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)|$(REPETITIVE)"'
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)"'
 
 .PHONY: compat
 compat: ## check that programs and data of earlier releases still work

@@ -131,7 +131,7 @@ func TestTheWelcomeFits80Columns(t *testing.T) {
 // manyFlags is how many flags a help page may list without groups.
 const manyFlags = 15
 
-func TestLongHelpPagesGroupTheirFlags(t *testing.T) {
+func TestLargeHelpPagesGroupTheirFlags(t *testing.T) {
 	t.Parallel()
 	flag := regexp.MustCompile(`(?m)^(?:      |  -\w, )(--[\w-]+)`)
 	for _, leaf := range leaves(commands.Tree("etcdkit", &cli.Env{})) {

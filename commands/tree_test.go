@@ -93,7 +93,7 @@ type mute struct{ cli.Terminal }
 func (mute) Write(p []byte) (int, error) { return len(p), nil }
 
 // top can run for weeks.
-func TestACommandInTopLeavesNoMemoryBehind(t *testing.T) {
+func TestLongACommandInTopLeavesNoMemoryBehind(t *testing.T) {
 	t.Parallel()
 	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
 	list, err := etcdtest.Client(t, endpoint).MemberList(t.Context())

@@ -80,7 +80,7 @@ func bulk(o *disk.Options, p disk.Pattern) {
 	o.Require = disk.Requirements{{Metric: disk.WriteRate, Limit: 1}}
 }
 
-func TestNothingStaysBehind(t *testing.T) {
+func TestLongNothingStaysBehind(t *testing.T) {
 	for name, change := range map[string]func(*disk.Options){
 		"after a run":             func(*disk.Options) {},
 		"with several writers":    func(o *disk.Options) { o.Jobs = 3 },

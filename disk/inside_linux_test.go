@@ -155,7 +155,7 @@ func TestAnEtcdInAnotherPIDNamespaceIsFound(t *testing.T) {
 }
 
 // Another user cannot look into the processes of root, but sees their names, arguments and ports.
-func TestWhatReducesTheLoadForAnotherUser(t *testing.T) {
+func TestLongWhatReducesTheLoadForAnotherUser(t *testing.T) {
 	const user = "12346"
 	etcd := filepath.Join(openDir(t), "etcd")
 	startEtcd := func(flag string) string {

@@ -11,7 +11,7 @@ import (
 )
 
 // With timers on several nodes, each backup prunes the previous one of the same hour.
-func TestABackupIsVerifiedWhileAnotherNodePrunes(t *testing.T) {
+func TestLongABackupIsVerifiedWhileAnotherNodePrunes(t *testing.T) {
 	t.Parallel()
 	for moment, request := range map[string]string{"before the download": ".db", "before the record": "-ok-decoded.json"} {
 		t.Run(moment, func(t *testing.T) {

@@ -190,7 +190,7 @@ func TestJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 }
 
 // The patches for each distribution must keep the rules, too.
-func TestKustomizedJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
+func TestLongKustomizedJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 	t.Parallel()
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)
 	for _, name := range overlays() {

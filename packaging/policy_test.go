@@ -107,7 +107,7 @@ func TestThePolicyOfTheGuideIsSufficient(t *testing.T) {
 }
 
 // check-store must report each right that is missing.
-func TestThePolicyOfTheGuideGrantsOnlyWhatIsNecessary(t *testing.T) {
+func TestLongThePolicyOfTheGuideGrantsOnlyWhatIsNecessary(t *testing.T) {
 	t.Parallel()
 	r := newPolicyRig(t)
 	for _, s := range readPolicy(t).Statement {

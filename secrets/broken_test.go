@@ -223,7 +223,7 @@ func total(r *secrets.Report) int {
 }
 
 // A scan must succeed even if the member writes all the time.
-func TestARunningMemberIsScanned(t *testing.T) {
+func TestLongARunningMemberIsScanned(t *testing.T) {
 	c := newCluster(t)
 	c.put("/registry/secrets/ns/a", inClear)
 	ctx, cancel := context.WithCancel(t.Context())

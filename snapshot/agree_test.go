@@ -40,7 +40,7 @@ func rewrite(t *testing.T, repo *store.Folder, b *repository.Backup, change func
 
 // A small object can decompress to a huge one, so reading stops at the size in the
 // manifest.
-func TestDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
+func TestLongDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
 	t.Parallel()
 	repo, b := saved(t, snapshot.SaveOptions{Codec: snapshot.Codec{Compression: "zstd"}})
 	o, err := repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{})

@@ -41,7 +41,7 @@ func live(ctx context.Context, c *clientv3.Client, r *rand.Rand) error {
 
 // However busy a cluster is, and whichever member serves, all of its backups have one
 // lineage.
-func TestABusyClusterStaysOneHistory(t *testing.T) {
+func TestLongABusyClusterStaysOneHistory(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Start(t, embedded.Options{Members: 3})
 	repos := []store.Store{store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())}

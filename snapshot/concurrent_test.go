@@ -109,7 +109,7 @@ func (c *chosen) ActiveConnection() *grpc.ClientConn {
 
 // The database is larger than the network buffers, so a member that is killed at the first
 // bytes cannot have sent the last ones.
-func TestIfAMemberIsKilledTheNextOneIsUsed(t *testing.T) {
+func TestLongIfAMemberIsKilledTheNextOneIsUsed(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	etcdtest.Fill(t, etcdtest.Client(t, servers.Endpoints()...), "/key/", 5000, 12_000)

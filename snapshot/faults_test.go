@@ -79,9 +79,9 @@ func faults() []fault {
 	return all
 }
 
-// TestFaults prints a table of the results with -v. All faults take two minutes, so short
+// TestLongFaults prints a table of the results with -v. All faults take two minutes, so short
 // runs only include one fault of each kind.
-func TestFaults(t *testing.T) {
+func TestLongFaults(t *testing.T) {
 	t.Parallel()
 	members := bigCluster(t)
 	server := s3test.Start(t, s3test.Options{})

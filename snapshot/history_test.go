@@ -147,7 +147,7 @@ func checkLineages(t *testing.T, programs ...reference.Program) {
 
 // A copy that was restored with the same cluster ID has the keys of its original. Both
 // continue to run, and save to the same place.
-func TestARestoredCopyAndItsOriginalKeepTheirBackups(t *testing.T) {
+func TestLongARestoredCopyAndItsOriginalKeepTheirBackups(t *testing.T) {
 	t.Parallel()
 	const peer, token = "http://127.0.0.1:1", "copies"
 	flags := []string{"--initial-advertise-peer-urls=" + peer, "--initial-cluster=m1=" + peer, "--initial-cluster-token=" + token}

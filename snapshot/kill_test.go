@@ -174,10 +174,10 @@ func (w *world) killAtManifest(ctx context.Context, p *os.Process) {
 	}
 }
 
-// TestKilledRuns kills runs at named points. It checks that no backup is lost, that no
+// TestLongKilledRuns kills runs at named points. It checks that no backup is lost, that no
 // incomplete backup is listed, and that the next run removes all leftovers, including parts
 // of interrupted uploads (minio/minio-go#737, minio/minio#21456).
-func TestKilledRuns(t *testing.T) {
+func TestLongKilledRuns(t *testing.T) {
 	t.Parallel()
 	members := bigCluster(t)
 	server := s3test.Start(t, s3test.Options{})

@@ -78,7 +78,7 @@ func (l *logged) merge(repo store.Store) (removed int, err error) {
 }
 
 // An apparent gap can be a base that is unreadable for a moment, or an incomplete listing.
-func TestOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
+func TestLongOneWrongAnswerNeverPrunesAKeptLog(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(20)
@@ -187,7 +187,7 @@ func (s *slowMerge) Get(ctx context.Context, key string) (io.ReadCloser, int64, 
 	return s.Store.Get(ctx, key)
 }
 
-func TestALogIsReadWhileItIsMerged(t *testing.T) {
+func TestLongALogIsReadWhileItIsMerged(t *testing.T) {
 	t.Parallel()
 	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(250)

@@ -26,7 +26,7 @@ func (s afterUpload) Put(ctx context.Context, key string, src io.Reader, opts st
 }
 
 // The snapshot may be the last one.
-func TestACompleteSnapshotOutlivesItsMember(t *testing.T) {
+func TestLongACompleteSnapshotOutlivesItsMember(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	repo := store.NewFolder(t.TempDir())

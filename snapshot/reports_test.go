@@ -46,7 +46,7 @@ func TestAStalledSaveToAFileEndsAndLeavesNoFile(t *testing.T) {
 
 // siderolabs/talos#14212: a stream without data ends with the number of received bytes, and
 // the next member is tried.
-func TestAfterASilentStreamTheNextMemberIsTried(t *testing.T) {
+func TestLongAfterASilentStreamTheNextMemberIsTried(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, 1, 200)
 	done := make(chan struct{})
@@ -258,7 +258,7 @@ func TestAgeCountsUnchangedRecords(t *testing.T) {
 }
 
 // minio/minio-go#737, minio/minio#21456: parts of interrupted uploads cost money. After a
-// signal none remain. TestKilledRuns covers SIGKILL.
+// signal none remain. TestLongKilledRuns covers SIGKILL.
 func TestACancelledSaveLeavesNothing(t *testing.T) {
 	c := bigCluster(t)
 	server := s3test.Start(t, s3test.Options{})

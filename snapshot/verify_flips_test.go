@@ -29,7 +29,7 @@ func verifyBytes(t *testing.T, b []byte, level repository.Level) *repository.Ver
 }
 
 // internal/mvccdb tests bit flips that the SHA-256 does not reveal.
-func TestVerifyCatchesEveryBitFlip(t *testing.T) {
+func TestLongVerifyCatchesEveryBitFlip(t *testing.T) {
 	t.Parallel()
 	const flips = 1000
 	good := snapshottest.Kubernetes()

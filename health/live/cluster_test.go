@@ -24,7 +24,7 @@ import (
 )
 
 // An idle cluster has no requests, because the monitor does not count its own. If all members stop, they keep their names.
-func TestAnIdleClusterHasNoRequests(t *testing.T) {
+func TestLongAnIdleClusterHasNoRequests(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Options: health.Options{
@@ -118,7 +118,7 @@ func checkMeasured(t *testing.T, programs ...reference.Program) {
 }
 
 // The timeout is longer than the test, so a single request that waits for it fails the test.
-func TestMembersThatHangDelayNoMeasurement(t *testing.T) {
+func TestLongMembersThatHangDelayNoMeasurement(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
 	m := &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()[:1], Patience: 200 * time.Millisecond, Options: health.Options{
@@ -269,7 +269,7 @@ func TestMembersThatAllDieDuringAMeasurementStayKnown(t *testing.T) {
 }
 
 // A learner answers, but does not return the member list. The voter dies after it has returned the list.
-func TestVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
+func TestLongVotersStayKnownWhileOnlyALearnerAnswers(t *testing.T) {
 	t.Parallel()
 	for name, killing := range map[string]func(health.Client, func()) health.Client{
 		"before its reads": func(c health.Client, kill func()) health.Client { return killingClient{c, kill} },
@@ -305,7 +305,7 @@ func loseTheVoter(t *testing.T, killing func(health.Client, func()) health.Clien
 }
 
 // A repeated check must not end because of an endpoint that it has added itself. It stays with the first cluster.
-func TestAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
+func TestLongAMemberThatReturnsAsAnotherClusterIsAProblem(t *testing.T) {
 	t.Parallel()
 	servers, other := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	first := servers.Endpoints()[0]

@@ -21,7 +21,7 @@ import (
 )
 
 // A denied read does not return the revision.
-func TestAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
+func TestLongAUserWhoMayNotReadSeesThatDataWasLost(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	member, m := servers.Members[0], &live.Monitor{Doors: healthtest.Doors(), Endpoints: servers.Endpoints()}
@@ -60,7 +60,7 @@ func TestALossIsNoticedAfterAStartWithoutQuorum(t *testing.T) {
 }
 
 // Without a user, the members refuse their status. A learner also refuses reads, as expected.
-func TestALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
+func TestLongALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd36})
 	client, learner := etcdtest.Client(t, servers.Members[0].Endpoint), servers.Join(t)
@@ -82,7 +82,7 @@ func TestALearnerThatRefusesItsStatusHasNoProblem(t *testing.T) {
 }
 
 // A gRPC proxy returns a member list of its own.
-func TestAGRPCProxyIsNoMember(t *testing.T) {
+func TestLongAGRPCProxyIsNoMember(t *testing.T) {
 	t.Parallel()
 	servers, address, dir := etcdtest.StartServers(t, etcdtest.ServerOptions{}), etcdtest.ReservePort(t), t.TempDir()
 	proxy := process.Start(t, process.Command{Path: reference.Path(t, reference.Etcd36), Log: filepath.Join(dir, "log"), Args: []string{

@@ -20,7 +20,7 @@ import (
 
 // While alarm CORRUPT is armed, etcd refuses to write the lock and the note. The member can still
 // be replaced, even in several runs.
-func TestReplaceOfACorruptMember(t *testing.T) {
+func TestLongReplaceOfACorruptMember(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 3, nil)
 	endpoints := cluster.Endpoints()
@@ -69,7 +69,7 @@ func TestReplaceOfACorruptMember(t *testing.T) {
 // The quota is used up and a member cannot be recovered. The recovery says how to continue, and a
 // replacement works without writes.
 // Two refusals must never refer to each other.
-func TestReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
+func TestLongReplaceWhileTheQuotaIsUsedUp(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 3, nil)
 	endpoints := cluster.Endpoints()

@@ -26,10 +26,10 @@ import (
 // members that do not answer.
 const serversAtOnce = 8
 
-// TestModelOnServers is TestModelOfBrokenClusters on real servers: upstream's
+// TestLongModelOnServers is TestLongModelOfBrokenClusters on real servers: upstream's
 // etcd in all supported versions, killed, stopped and cut off. One cluster is
-// run again with -run 'TestModelOnServers/seed_7$'.
-func TestModelOnServers(t *testing.T) {
+// run again with -run 'TestLongModelOnServers/seed_7$'.
+func TestLongModelOnServers(t *testing.T) {
 	t.Parallel()
 	seeds := make(chan uint64)
 	var workers sync.WaitGroup

@@ -129,7 +129,7 @@ const (
 // Runs health, the guards and the commands on random clusters with random faults. No verdict may be
 // better than the real state, no accepted change may cost quorum, and no command may do harm or
 // refuse after its first change. The packages of raft decide the real state.
-func TestModelOfBrokenClusters(t *testing.T) {
+func TestLongModelOfBrokenClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		seen := map[string]int{}
 		for seed := range uint64(modelClusters) {

@@ -26,7 +26,7 @@ func (f *followed) Follow(endpoints []string) {
 
 // The only given endpoint belongs to the member that is replaced. The lock and the last steps must
 // use the other members, or the new one.
-func TestReplaceThroughTheMemberThatLeaves(t *testing.T) {
+func TestLongReplaceThroughTheMemberThatLeaves(t *testing.T) {
 	for name, tc := range map[string]struct {
 		members int
 		sameURL bool

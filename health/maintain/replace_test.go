@@ -109,6 +109,7 @@ func (tc replaceCase) check(t *testing.T) {
 }
 
 func TestReplace(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]replaceCase{
 		"a dead member is removed first": {
 			prepare: func(c *embedded.Cluster) { c.Members[0].Stop() },
@@ -171,7 +172,7 @@ func TestAFinishedReplacementDoesNotAffectAnother(t *testing.T) {
 }
 
 // The command is interrupted after each step, and then rerun.
-func TestReplaceResumesAfterAnInterruption(t *testing.T) {
+func TestLongReplaceResumesAfterAnInterruption(t *testing.T) {
 	t.Parallel()
 	cluster := healthtest.Start(t, 3, nil)
 	cluster.Members[0].Stop()

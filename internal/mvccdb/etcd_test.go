@@ -236,7 +236,7 @@ func etcdHash(h mvccdb.HashKV) mvcc.KeyValueHash {
 // The checks of pages are strict, because they expect exactly the layout that
 // bbolt writes. This test checks that they find no damage in trees with many
 // kinds of changes.
-func TestGoodDatabasesOfEveryShapeAreGood(t *testing.T) {
+func TestLongGoodDatabasesOfEveryShapeAreGood(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(6) {
 		path := filepath.Join(t.TempDir(), "db")

@@ -15,7 +15,7 @@ const flips = 1000
 // recordFlips is smaller than flips, because one function checks all records.
 const recordFlips = 150
 
-func TestEveryBitFlipInASnapshotIsFound(t *testing.T) {
+func TestLongEveryBitFlipInASnapshotIsFound(t *testing.T) {
 	t.Parallel()
 	good := kubernetes(t)
 	r := rand.New(rand.NewPCG(1, 1))
@@ -32,7 +32,7 @@ func TestEveryBitFlipInASnapshotIsFound(t *testing.T) {
 // If the SHA-256 was computed after the damage, only the checks of the
 // structure can find it. Damage in values and in free pages can then not be
 // found.
-func TestEveryBitFlipInTheStructureIsFoundWithoutTheHash(t *testing.T) {
+func TestLongEveryBitFlipInTheStructureIsFoundWithoutTheHash(t *testing.T) {
 	t.Parallel()
 	good := kubernetes(t)
 	structure := structureOf(t, good)

@@ -21,7 +21,7 @@ const (
 // If a changed bit changes what bbolt and etcd read, the check finds it.
 // Exceptions are values, the ID of a lease, names of keys that have no other
 // version, and numbers that refer to compacted versions.
-func TestDamageThatChangesWhatEtcdReadsIsFound(t *testing.T) {
+func TestLongDamageThatChangesWhatEtcdReadsIsFound(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "db")
 	s := openStore(t, path)
 	s.churn(t, rand.New(rand.NewPCG(8, 8)), 60, 200, compacted)

@@ -38,7 +38,7 @@ func places(t *testing.T, b []byte) (at, size []int) {
 
 // A changed bit in a tag or length can turn the key of a record into a field
 // that etcd ignores.
-func TestEveryBitFlipInTheFieldsOfARecordIsFound(t *testing.T) {
+func TestLongEveryBitFlipInTheFieldsOfARecordIsFound(t *testing.T) {
 	good := kubernetes(t)
 	at, size := places(t, good)
 	r := rand.New(rand.NewPCG(3, 3))

@@ -123,7 +123,7 @@ func (w *week) check(when string, repo store.Store, want int64) {
 }
 
 // The listing is longest just before an hour is merged.
-func TestASignedWeekNeedsFewRequests(t *testing.T) {
+func TestLongASignedWeekNeedsFewRequests(t *testing.T) {
 	t.Parallel()
 	w := newWeek(t)
 	w.addDays(7)

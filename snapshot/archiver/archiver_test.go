@@ -301,7 +301,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 }
 
 // A standby still waits after a compaction and a restart of its member.
-func TestAStandbySurvivesACompaction(t *testing.T) {
+func TestLongAStandbySurvivesACompaction(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	stop := start(t, r.Options)

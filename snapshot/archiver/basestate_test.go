@@ -71,7 +71,7 @@ func TestABaseOfACorruptClusterKeepsItsAlarm(t *testing.T) {
 }
 
 // The alarm CORRUPT makes the data of a member doubtful, and so a base from it.
-func TestACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
+func TestLongACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
 	start(t, r.Options)
@@ -95,7 +95,7 @@ func TestACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 
 // The tests have no etcd 3.4, so this one imitates the answer of a member that has such peers.
 // Members with etcd 3.4 crash on a request through raft that they do not know.
-func TestUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
+func TestLongUsersAreNotReadDuringAnUpgradeFrom34(t *testing.T) {
 	t.Parallel()
 	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	var upgraded atomic.Bool
@@ -172,7 +172,7 @@ func TestABacklogFromABaseShowsChangedUsers(t *testing.T) {
 
 // etcd before 3.5.16 removes a deletion if it compacts exactly that revision. The test does this by hand.
 // No watch may wait for such a change, and no comparison may require it.
-func TestACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
+func TestLongACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.Connect = nil // a lock would be a later change

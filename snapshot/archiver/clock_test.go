@@ -52,7 +52,7 @@ type sameClock struct {
 func (s *sameClock) Now(context.Context) (time.Time, error) { return s.clock.now(), nil }
 
 // A clock that was hours ahead does not spoil the times after it was set back.
-func TestTheLogFollowsACorrectedClock(t *testing.T) {
+func TestLongTheLogFollowsACorrectedClock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	clock := &wrongClock{}

@@ -16,7 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/archiver"
 )
 
-func TestAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
+func TestLongAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	t.Parallel()
 	r, other := newRig(t, 1), etcdtest.NewServers(t, etcdtest.ServerOptions{})
 	r.Source.Endpoints = append(r.Source.Endpoints, other.Endpoints()...)
@@ -38,7 +38,7 @@ func TestAnEndpointOfAnotherClusterIsSkipped(t *testing.T) {
 	}
 }
 
-func TestTheLockUsesOnlyMembersThatServe(t *testing.T) {
+func TestLongTheLockUsesOnlyMembersThatServe(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
 	var locking atomic.Pointer[clientv3.Client]
@@ -72,7 +72,7 @@ func (r *rig) join(add func(context.Context, []string) (*clientv3.MemberAddRespo
 	return m
 }
 
-func TestAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
+func TestLongAStandbyOutlivesAllMembersThatItKnew(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	first := r.servers.Members[0]

@@ -45,7 +45,7 @@ func newForkedRig(t *testing.T) (r *rig, lost *repository.Manifest) {
 }
 
 // A rollback keeps the oldest keys, so a common lineage does not prove that a backup and a change log are one history.
-func TestABackupAfterTheLogRequiresANewBase(t *testing.T) {
+func TestLongABackupAfterTheLogRequiresANewBase(t *testing.T) {
 	t.Parallel()
 	r, _ := newForkedRig(t)
 	r.once()
@@ -70,7 +70,7 @@ func TestABaseAfterTheLogCannotReplaceTheNextOne(t *testing.T) {
 	}
 }
 
-func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
+func TestLongARestoreComparesItsBaseWithTheLog(t *testing.T) {
 	t.Parallel()
 	r, lost := newForkedRig(t)
 	key := lost.ClusterID + "/" + lost.Name + repository.ManifestSuffix
@@ -97,7 +97,7 @@ func TestARestoreComparesItsBaseWithTheLog(t *testing.T) {
 }
 
 // The log has no time for the revisions that were written after the rollback, so the time selects the backup before it.
-func TestARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
+func TestLongARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
 	t.Parallel()
 	r, lost := newForkedRig(t)
 	at := time.Now()
@@ -115,7 +115,7 @@ func TestARestoreToATimeComparesItsBackupWithTheLog(t *testing.T) {
 	}
 }
 
-func TestABackupAtTheEndOfAnotherHistoryBeginsALineage(t *testing.T) {
+func TestLongABackupAtTheEndOfAnotherHistoryBeginsALineage(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.Connect = nil
@@ -146,7 +146,7 @@ func TestBackupsBetweenRunsKeepOneWindow(t *testing.T) {
 }
 
 // The changes after the gap cannot be restored yet. The next run finds the same gap.
-func TestAStopBetweenAGapAndItsBaseFails(t *testing.T) {
+func TestLongAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.once()
@@ -173,7 +173,7 @@ func TestAStopBetweenAGapAndItsBaseFails(t *testing.T) {
 	}
 }
 
-func TestTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
+func TestLongTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	stop := start(t, r.Options)
@@ -204,7 +204,7 @@ func TestTheQuietTimeBeforeAGapStaysRestorable(t *testing.T) {
 	}
 }
 
-func TestALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
+func TestLongALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	rollBack := r.copyDisk()
@@ -225,7 +225,7 @@ func TestALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 	}
 }
 
-func TestABaseKeepsTheLineageOfItsLog(t *testing.T) {
+func TestLongABaseKeepsTheLineageOfItsLog(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	r.write(3)
@@ -239,7 +239,7 @@ func TestABaseKeepsTheLineageOfItsLog(t *testing.T) {
 	r.checkComplete(all[0].Revision, end)
 }
 
-func TestManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
+func TestLongManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	var ahead atomic.Int64
@@ -259,7 +259,7 @@ func TestManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 	}
 }
 
-func TestManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
+func TestLongManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	for range 10 {
@@ -271,7 +271,7 @@ func TestManyOtherLineagesDoNotEndAStoppedLog(t *testing.T) {
 	r.checkComplete(r.bases()[0].Revision, end)
 }
 
-func TestOneFailedListingDoesNotHideTheBaseOfALog(t *testing.T) {
+func TestLongOneFailedListingDoesNotHideTheBaseOfALog(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	lineage := r.bases()[0].Lineage

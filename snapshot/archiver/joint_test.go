@@ -92,7 +92,7 @@ func TestARevisionAfterTheLogIsRestoredFromTheNextBackup(t *testing.T) {
 // Two transactions that each create a key have the same revisions and versions. Only their content differs.
 // Keys and values could be guessed from their hash, so the hash for an encrypted change log is encrypted with the random value of
 // the writer's lock.
-func TestARolledBackDiskIsFoundByItsKeys(t *testing.T) {
+func TestLongARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		encrypted, running bool
@@ -156,7 +156,7 @@ func (r *rig) create(prefix string, count int) {
 }
 
 // A deletion of all keys also deletes the lock, but not its lease. A standby then becomes active, too.
-func TestADeletedLockIsLost(t *testing.T) {
+func TestLongADeletedLockIsLost(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	start(t, r.Options)
@@ -191,7 +191,7 @@ func TestARunDoesNotWaitForItsOwnLock(t *testing.T) {
 
 // A run can be suspended directly after a takeover, before it has archived anything.
 // It goes on standby and does not exit, because the other run may fail next.
-func TestARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
+func TestLongARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	opts, connections := r.Options, new(atomic.Int32)
@@ -210,7 +210,7 @@ func TestARunThatLosesItsLockAtTheStartContinues(t *testing.T) {
 }
 
 // The changes after a gap cannot be restored until they have a base.
-func TestAFailedBaseIsSoonRetried(t *testing.T) {
+func TestLongAFailedBaseIsSoonRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.once()

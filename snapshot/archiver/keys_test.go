@@ -125,7 +125,7 @@ func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 	}
 }
 
-func TestARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
+func TestLongARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	plain := r.Repository

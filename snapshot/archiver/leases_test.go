@@ -67,7 +67,7 @@ func TestALeaseThatIsGrantedAgainGetsItsNewTimeToLive(t *testing.T) {
 // Each run reads the lease only after all steps.
 // An answer about a lease describes the present, and a client can grant its own ID again. A time to live therefore applies only
 // since the oldest key that still has the lease.
-func TestTheTimeToLiveOfAnotherGrantIsNeverRestored(t *testing.T) {
+func TestLongTheTimeToLiveOfAnotherGrantIsNeverRestored(t *testing.T) {
 	t.Parallel()
 	r, want := newRig(t, 1), map[int64]int64{}
 	r.Connect = nil // a lock would have a lease, too

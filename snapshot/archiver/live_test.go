@@ -32,7 +32,7 @@ func (r *rig) delete(key string) int64 {
 
 // With a full database, etcd refuses new leases, and with them the lock of the archive. The active run continues, and so
 // does one that replaces it.
-func TestArchivingContinuesWithoutSpace(t *testing.T) {
+func TestLongArchivingContinuesWithoutSpace(t *testing.T) {
 	t.Parallel()
 	r := newRigOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=16000000"}})
 	holder := r.startProcess()
@@ -90,7 +90,7 @@ func (r *rig) watchers() int {
 // While the spool is full, nothing is received, because the changes would use up the memory. The log then continues
 // as after any backlog.
 // Changes that were already received wait for room, because etcd may have compacted them since.
-func TestAFullSpoolEndsTheWatch(t *testing.T) {
+func TestLongAFullSpoolEndsTheWatch(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	repo := &unreliable{Store: r.Repository}
@@ -119,7 +119,7 @@ func TestAFullSpoolEndsTheWatch(t *testing.T) {
 }
 
 // A transaction is never torn, whatever its size.
-func TestAHugeTransactionIsOneSegment(t *testing.T) {
+func TestLongAHugeTransactionIsOneSegment(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	start(t, r.Options)

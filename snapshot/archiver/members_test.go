@@ -14,7 +14,7 @@ import (
 )
 
 // Clients keep writing while three members are restored. Between two restores, the archiver stores segments and a new base.
-func TestMembersRestoredBesideARunningArchiverFormOneCluster(t *testing.T) {
+func TestLongMembersRestoredBesideARunningArchiverFormOneCluster(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.BaseEvery, r.Connect = time.Nanosecond, nil // a restored lock would expire, which changes the hash

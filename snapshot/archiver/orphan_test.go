@@ -29,7 +29,7 @@ func (s *unlistedOnce) List(ctx context.Context, prefix string) ([]store.Object,
 }
 
 // Deleting a change log without backups requires its lineage, --force, a second listing and a newer backup.
-func TestALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
+func TestLongALogWithoutBackupsIsReportedUntilItIsPruned(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.loseTwoSegments()
@@ -87,7 +87,7 @@ type yearAhead struct{ store.Store }
 func (yearAhead) Now(context.Context) (time.Time, error) { return inAYear(), nil }
 
 // A doubt about the clock protects the change log, even if no backup would be deleted.
-func TestAClockThatHasJumpedDeletesNoLog(t *testing.T) {
+func TestLongAClockThatHasJumpedDeletesNoLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.once()

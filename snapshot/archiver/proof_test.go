@@ -24,7 +24,7 @@ import (
 // Two archivers share the work. The active one is killed at random moments, and once paused. Members are killed and
 // paused too, the repository fails and stalls, and the history is compacted. Every revision is still restored exactly as
 // Get returned it while it was live.
-func TestEveryRevisionSurvivesKills(t *testing.T) {
+func TestLongEveryRevisionSurvivesKills(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, proofMembers)
 	p := &pair{rig: r}
@@ -285,7 +285,7 @@ func (r *rig) checkComplete(after, upTo int64) (changes int) {
 
 // A run that was paused longer than its lock lasts, and then continues, does no harm.
 // A lock does not stop a paused writer, but each run has names of its own, so no segment is overwritten.
-func TestAPausedRunIsReplaced(t *testing.T) {
+func TestLongAPausedRunIsReplaced(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	p := r.startProcess()

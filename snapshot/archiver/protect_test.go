@@ -31,7 +31,7 @@ func protectFor(d time.Duration) func() store.Lock {
 }
 
 // Segments are useless without their base, so it is locked for as long as they are.
-func TestLockedSegmentsGetALockedBase(t *testing.T) {
+func TestLongLockedSegmentsGetALockedBase(t *testing.T) {
 	t.Parallel()
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))
@@ -55,7 +55,7 @@ func TestLockedSegmentsGetALockedBase(t *testing.T) {
 
 // Otherwise, a week would be 40,000 objects.
 // A pack is locked for as long as its segments before these are deleted, so merging never shortens a lock.
-func TestLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
+func TestLongLockedSegmentsAreMergedIntoALockedPack(t *testing.T) {
 	t.Parallel()
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))
@@ -144,7 +144,7 @@ func (r *refusingLocks) SetLock(ctx context.Context, key string, lock store.Lock
 	return r.Store.SetLock(ctx, key, lock)
 }
 
-func TestALockThatFailsIsSetLater(t *testing.T) {
+func TestLongALockThatFailsIsSetLater(t *testing.T) {
 	t.Parallel()
 	r, server := newRig(t, 1), s3test.Start(t, s3test.Options{Versioning: true})
 	r.useBucket(server, server.LockedBucket(t))

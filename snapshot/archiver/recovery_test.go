@@ -120,7 +120,7 @@ func TestARolledBackDiskBeginsANewLineage(t *testing.T) {
 }
 
 // The second rollback leads back into the first lineage, although the log now ends in another one.
-func TestADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
+func TestLongADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
 	t.Parallel()
 	for name, writes := range map[string]int{"before the end of the first log": 1, "beyond it": 60} {
 		t.Run(name, func(t *testing.T) {
@@ -168,7 +168,7 @@ func TestALogDoesNotContinueAForeignBackup(t *testing.T) {
 }
 
 // Changes after a lost object cannot be restored, so the archiver must notice it and take a base.
-func TestADamagedArchiveGetsANewBase(t *testing.T) {
+func TestLongADamagedArchiveGetsANewBase(t *testing.T) {
 	t.Parallel()
 	garble := func(path string) error { return os.WriteFile(path, []byte("x"), 0o600) }
 	for name, damage := range map[string]func(dir string, all []*archive.Manifest) error{
@@ -237,7 +237,7 @@ func TestSpooledChangesDoNotCountAsArchived(t *testing.T) {
 }
 
 // A restored cluster contains the lock of the archiver that took the backup, and those of its standbys.
-func TestOnceWaitsForAnAbandonedLock(t *testing.T) {
+func TestLongOnceWaitsForAnAbandonedLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	for _, ttl := range []int64{4, 5} {
@@ -250,7 +250,7 @@ func TestOnceWaitsForAnAbandonedLock(t *testing.T) {
 }
 
 // The key for whose deletion a standby waits does not exist in a cluster that was restored from an older backup.
-func TestAStandbyTakesOverARestoredCluster(t *testing.T) {
+func TestLongAStandbyTakesOverARestoredCluster(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	rollBack := r.copyDisk()

@@ -20,7 +20,7 @@ import (
 )
 
 // The watch of etcd's gRPC proxy continues silently after the cluster was restored, so the log would mix two histories.
-func TestAGRPCProxyIsRefused(t *testing.T) {
+func TestLongAGRPCProxyIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, program := range archivedVersions() {
 		r := newRigOf(t, etcdtest.ServerOptions{Program: program})
@@ -37,7 +37,7 @@ func TestAGRPCProxyIsRefused(t *testing.T) {
 }
 
 // etcd reports a denied watch only as text, and version 3.5 has its own text for a denied snapshot.
-func TestMissingRightsAreNamed(t *testing.T) {
+func TestLongMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	r := newRigOf(t, etcdtest.ServerOptions{Program: reference.Etcd35})
 	r.once()

@@ -58,7 +58,7 @@ func (r *rig) awaitReport(text string) {
 }
 
 // One network outage separates a run from both the repository and the cluster.
-func TestTheSpoolIsUsedAfterALostLock(t *testing.T) {
+func TestLongTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	repo, opts := &absent{unreliable: unreliable{Store: r.Repository}}, r.Options
@@ -188,7 +188,7 @@ func TestAVanishedBaseIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 }
 
 // The base may be the last copy of the data, so a lost lock does not cancel its upload.
-func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
+func TestLongTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	r.MaxBacklog = 10
@@ -209,7 +209,7 @@ func TestTheLastBaseOfALostClusterIsCompleted(t *testing.T) {
 }
 
 // A node that shuts down stops etcd and the archiver at about the same time.
-func TestAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
+func TestLongAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	r.MaxBacklog = 10
@@ -227,7 +227,7 @@ func TestAStoppedRunCompletesTheLastBaseOfALostCluster(t *testing.T) {
 }
 
 // Answers after a snapshot count only if the member still has its data.
-func TestTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
+func TestLongTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	toEmpty := r.copyDisk()
@@ -253,7 +253,7 @@ func TestTheLastBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	}
 }
 
-func TestALostMemberDoesNotContradictAFasterSave(t *testing.T) {
+func TestLongALostMemberDoesNotContradictAFasterSave(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.create("first", 3)
@@ -268,7 +268,7 @@ func TestALostMemberDoesNotContradictAFasterSave(t *testing.T) {
 }
 
 // The folder below a mount point can have an old copy of the base. The first loss may be found by the check after the start.
-func TestAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
+func TestLongAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	start(t, r.Options)
@@ -283,7 +283,7 @@ func TestAVanishedSegmentIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	}
 }
 
-func TestARepairingBaseOutlivesTheDataOfItsMember(t *testing.T) {
+func TestLongARepairingBaseOutlivesTheDataOfItsMember(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	toEmpty := r.copyDisk()

@@ -23,7 +23,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-func TestAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
+func TestLongAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
 	t.Parallel()
 	public, private, err := minisign.GenerateKey(nil)
 	fail(t, err)

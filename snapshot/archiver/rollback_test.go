@@ -51,7 +51,7 @@ func (r *rig) onceAfter(write func()) {
 }
 
 // The next run cannot decrypt the log. The last transactions of both histories have the same revisions and versions.
-func TestARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
+func TestLongARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		beforeLock, onlyBase, compact bool
@@ -140,7 +140,7 @@ func TestAnOverwrittenLockIsNotARollback(t *testing.T) {
 }
 
 // The run sees the rollback while the base is on its way. The changes of the new history must not follow that base.
-func TestARollbackDuringTheUploadOfABase(t *testing.T) {
+func TestLongARollbackDuringTheUploadOfABase(t *testing.T) {
 	t.Parallel()
 	for name, regular := range map[string]bool{"the first base": false, "a regular base": true} {
 		t.Run(name, func(t *testing.T) {

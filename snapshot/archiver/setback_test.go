@@ -67,7 +67,7 @@ func (r *rig) loseTwoSegments() {
 
 // A loss of data stays visible, whichever run saves next. A change log that had a higher revision before the latest backup began is
 // proof enough.
-func TestAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
+func TestLongAWriteOnlySaveNeitherHidesNorRevivesASetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.loseTwoSegments()
@@ -123,7 +123,7 @@ func TestAFallIntoAnEarlierLineageIsASetback(t *testing.T) {
 }
 
 // After the compaction, only the raft offset shows the rollback. The last base is a part of both histories.
-func TestALargeBacklogDoesNotHideARollback(t *testing.T) {
+func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 	t.Parallel()
 	for name, next := range map[string]func(*rig){"a base": (*rig).once, "a backup": func(r *rig) { r.saveBackup() }} {
 		t.Run(name, func(t *testing.T) {
@@ -148,7 +148,7 @@ func TestALargeBacklogDoesNotHideARollback(t *testing.T) {
 }
 
 // A backup and a change log can have different clocks. A backup is never newer than its arrival in the store.
-func TestAClockThatIsAheadIsNoSetback(t *testing.T) {
+func TestLongAClockThatIsAheadIsNoSetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	start(t, r.Options)

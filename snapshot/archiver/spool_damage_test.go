@@ -41,7 +41,7 @@ func newRigWithSpool(t *testing.T) *rig {
 	return r
 }
 
-func TestADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
+func TestLongADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(data, manifest string) error{
 		"truncated": func(data, _ string) error { return os.Truncate(data, 1) },
@@ -86,7 +86,7 @@ func TestADamagedEndOfTheSpoolIsReadFromTheClusterAgain(t *testing.T) {
 }
 
 // Another machine begins the new lineage, while the spool still has higher revisions of the old one.
-func TestTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
+func TestLongTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	rollBack, spool := r.copyDisk(), r.Spool
@@ -111,7 +111,7 @@ func TestTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 	r.checkEnd(end)
 }
 
-func TestALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
+func TestLongALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
 	t.Parallel()
 	r := newRigWithSpool(t)
 	r.spoolChanges(3)
@@ -151,7 +151,7 @@ func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
 }
 
 // Damage after the last base requires a new base, whichever step finds it.
-func TestDamageThatAMergeFindsCausesOneBase(t *testing.T) {
+func TestLongDamageThatAMergeFindsCausesOneBase(t *testing.T) {
 	t.Parallel()
 	r, now := newRig(t, 1), time.Now().Truncate(time.Hour).Add(-2*time.Hour)
 	behind := time.Since(now)

@@ -94,7 +94,7 @@ func TestTheLagGrowsWhileTheSpoolIsFull(t *testing.T) {
 }
 
 // A run remembers what it has spooled, so it notices a segment that is deleted or damaged.
-func TestAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
+func TestLongAFullSpoolThatLosesItsSegmentsIsAGapAndHasRoomAgain(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(string) error{"deleted": os.Remove, "damaged": func(path string) error { return os.Truncate(path, 1) }} {
 		t.Run(name, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestARunThatIsStoppedWithABacklogFails(t *testing.T) {
 	}
 }
 
-func TestArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
+func TestLongArchivingOnlyWorksAgainWithTheRepository(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	repo := &unreliable{Store: r.Repository}

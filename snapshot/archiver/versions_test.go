@@ -13,7 +13,7 @@ import (
 
 // Each version of etcd is archived. A member that was restored from a base and the log starts in the version that wrote
 // them and in all later ones, and has the hash of the live cluster.
-func TestEveryVersionIsArchived(t *testing.T) {
+func TestLongEveryVersionIsArchived(t *testing.T) {
 	t.Parallel()
 	for _, program := range archivedVersions() {
 		t.Run(string(program), func(t *testing.T) {

@@ -29,7 +29,7 @@ import (
 
 // A plan must be the same for the same file on every machine, because the members
 // of a cluster are restored separately.
-func TestAPlanDoesNotDependOnTheNumberOfCores(t *testing.T) {
+func TestLongAPlanDoesNotDependOnTheNumberOfCores(t *testing.T) {
 	for name, tc := range map[string]struct {
 		file []byte
 		bump bool

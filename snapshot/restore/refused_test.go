@@ -92,7 +92,7 @@ func TestADamagedSnapshotLeavesNothingBehind(t *testing.T) {
 
 // A restore to a revision reads the snapshot before it is checked, and drops most records. It must
 // still report the same damage as a restore of the newest state.
-func TestARestoreToARevisionHidesNoDamage(t *testing.T) {
+func TestLongARestoreToARevisionHidesNoDamage(t *testing.T) {
 	t.Parallel()
 	good, damaged := snapshottest.Kubernetes(), 0
 	errorOf := func(b []byte, revision int64) error {

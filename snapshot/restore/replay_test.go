@@ -169,7 +169,7 @@ func contentOf(t *testing.T, c *clientv3.Client) string {
 
 // Restores of equal directories get the same token, and those of different
 // directories get different tokens.
-func TestTheTokenDependsOnTheLog(t *testing.T) {
+func TestLongTheTokenDependsOnTheLog(t *testing.T) {
 	t.Parallel()
 	from := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: snapshottest.LazyBackend()})
 	m := from.Members[0]

@@ -221,7 +221,7 @@ func TestTheTokenDependsOnTheRevision(t *testing.T) {
 }
 
 // Free pages count toward the quota. A restore to the moment before a flood must not be as large as the flood.
-func TestARestoreBeforeAFloodIsSmall(t *testing.T) {
+func TestLongARestoreBeforeAFloodIsSmall(t *testing.T) {
 	t.Parallel()
 	c := etcdtest.Client(t, etcdtest.Start(t, embedded.Options{}).Endpoints()...)
 	etcdtest.Fill(t, c, "large/", 1, 1<<20)

@@ -67,7 +67,7 @@ func (b *bucket) remove(key string) {
 }
 
 // A restore refuses every segment that is not the one that was written, names it, and offers the last revision before it.
-func TestDamagedSegmentsAreRefusedByName(t *testing.T) {
+func TestLongDamagedSegmentsAreRefusedByName(t *testing.T) {
 	t.Parallel()
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)

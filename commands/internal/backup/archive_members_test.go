@@ -17,7 +17,7 @@ import (
 )
 
 // The unit file names one endpoint, and finds the other members with --cluster.
-func TestAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
+func TestLongAnArchiveOutlivesItsOnlyEndpoint(t *testing.T) {
 	t.Parallel()
 	servers, repo := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3}), t.TempDir()+"/"
 	args := []string{"etcdkit", "snapshot", "archive", repo, "--cluster", "--interval", "1s", "--endpoints", servers.Endpoints()[0]}

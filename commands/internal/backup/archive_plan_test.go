@@ -178,7 +178,7 @@ func TestAHistoryReadsTheLogAfterAChangeOfKeys(t *testing.T) {
 }
 
 // etcd 3.7 shows the revision of the users to everybody.
-func TestAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
+func TestLongAnArchiverWithoutTheRoleRootWarns(t *testing.T) {
 	t.Parallel()
 	do := lineChecker(t, t.TempDir(), etcdtest.StartServers(t, etcdtest.ServerOptions{Program: reference.Etcd35}).Endpoints()[0])
 	const once = "snapshot archive DIR/repo/ --once"

@@ -157,7 +157,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 }
 
 // A backup that was taken during maintenance contains the lock, and so does a cluster that is restored from it.
-func TestMaintenanceWaitsForAnAbandonedLock(t *testing.T) {
+func TestLongMaintenanceWaitsForAnAbandonedLock(t *testing.T) {
 	t.Parallel()
 	endpoints := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 1}).Endpoints()
 	client := etcdtest.Client(t, endpoints...)

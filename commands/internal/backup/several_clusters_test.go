@@ -13,7 +13,7 @@ import (
 
 // After a restore, a repository can contain two clusters. Each command then refuses to guess, and says how to name the
 // newest one. What it says works for this very command.
-func TestEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
+func TestLongEachCommandSaysHowToNameAClusterAfterARestore(t *testing.T) {
 	t.Parallel()
 	first := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	dir := t.TempDir() + "/"

@@ -40,7 +40,7 @@ func paste(t *testing.T, endpoints, dir, line string) (string, error) {
 
 // The advice of health works when it is printed: what it suggests is accepted by the cluster in
 // exactly this state, and can be copied from a terminal of 80 columns.
-func TestTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
+func TestLongTheAdviceOfHealthWorksWhenItIsPrinted(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--heartbeat-interval=500", "--election-timeout=5000"}})
 	endpoints := strings.Join(servers.Endpoints(), ",")

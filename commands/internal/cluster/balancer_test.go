@@ -128,7 +128,7 @@ func TestASaveOfTheClusterWorksThroughALoadBalancer(t *testing.T) {
 // The members advertise ports at which nothing listens. Upstream's client is the oracle for the quorum. etcd 3.5 reports
 // its quota only in its metrics, so the verdict needs them, too.
 // One silent connection says nothing about a load balancer, so a late request is repeated over new connections.
-func TestAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
+func TestLongAMemberThatHangsBehindALoadBalancerIsNoLossOfQuorum(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{
 		Program: reference.Etcd35, Members: 3, Advertise: []string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"},

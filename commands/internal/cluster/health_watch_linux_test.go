@@ -69,7 +69,7 @@ func TestHealthOfAHungMemberFitsTheScreen(t *testing.T) {
 	}
 }
 
-func TestAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
+func TestLongAdviceAvoidsAnEndpointThatHasDied(t *testing.T) {
 	t.Parallel()
 	cluster := etcdtest.Start(t, embedded.Options{Members: 3})
 	given := cluster.Endpoints()[0]

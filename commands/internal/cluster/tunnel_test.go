@@ -170,7 +170,7 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 }
 
 // What ends a lease's renewal is told as what it is.
-func TestKeepAliveTellsALostClusterFromALostLease(t *testing.T) {
+func TestLongKeepAliveTellsALostClusterFromALostLease(t *testing.T) {
 	t.Parallel()
 	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
 	s := &clitest.Session{T: t, Endpoint: servers.Endpoints()[0], Client: etcdtest.Client(t, servers.Endpoints()...)}

@@ -68,7 +68,7 @@ func hostileFolders(endpoint string) []hostileFolder {
 // Whoever owns a folder in which commands make and sweep things swaps links,
 // pipes and hard links into it at random: nothing outside of it is touched, and
 // no command hangs.
-func TestHostileFolders(t *testing.T) {
+func TestLongHostileFolders(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: needs root, to act as two other users")
 	}

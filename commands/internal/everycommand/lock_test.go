@@ -14,7 +14,7 @@ import (
 
 // What a session holds ends with its lease. A cluster that does not answer must
 // not keep the program until then.
-func TestASignalEndsALockOfAClusterThatIsStopped(t *testing.T) {
+func TestLongASignalEndsALockOfAClusterThatIsStopped(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		holder []string // has it already, so that args queue for it

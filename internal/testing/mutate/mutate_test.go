@@ -8,7 +8,7 @@ import (
 )
 
 // The tests of the sample miss one limit: what decides at exactly three days.
-func TestSurvivorsAreWhatNoTestNotices(t *testing.T) {
+func TestLongSurvivorsAreWhatNoTestNotices(t *testing.T) {
 	t.Parallel()
 	const survivors = "library.go:17: other answer when equal: late <= 3*day\n" +
 		"library.go:17: (3*day)*9/8 instead of 3*day\n"

@@ -34,7 +34,7 @@ func TestEtcdctlOneMember(t *testing.T) {
 	parity.Scenario{Members: 1, Lines: lines}.Run(t, programs(t), wanted())
 }
 
-func TestEtcdctlNoSpace(t *testing.T) {
+func TestLongEtcdctlNoSpace(t *testing.T) {
 	t.Parallel()
 	big := make([]byte, 1<<20)
 	for i := range big {

@@ -19,7 +19,7 @@ func globalValues() map[string]string {
 	}
 }
 
-func TestEtcdctlFlagsAndVariables(t *testing.T) {
+func TestLongEtcdctlFlagsAndVariables(t *testing.T) {
 	t.Parallel()
 	lines := parity.Lines("etcdctl put a 1")
 	with := func(line string, env ...string) {

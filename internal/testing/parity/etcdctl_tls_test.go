@@ -50,7 +50,7 @@ func TestEtcdctlCertificates(t *testing.T) {
 	parity.Scenario{Members: 1, CA: ca, Prepare: pems(ca, certs.NewCA(t)), Lines: lines}.Run(t, programs(t), wanted())
 }
 
-func TestEtcdctlRightAndWrongCertificates(t *testing.T) {
+func TestLongEtcdctlRightAndWrongCertificates(t *testing.T) {
 	t.Parallel()
 	var lines []parity.Line
 	for _, flags := range []string{

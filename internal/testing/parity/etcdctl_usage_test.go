@@ -36,7 +36,7 @@ func etcdctlTree(t *testing.T, p parity.Programs) parity.Command {
 	return tree
 }
 
-func TestEtcdctlHelpAndAbbreviations(t *testing.T) {
+func TestLongEtcdctlHelpAndAbbreviations(t *testing.T) {
 	t.Parallel()
 	p := programs(t)
 	var lines, others []parity.Line
@@ -57,7 +57,7 @@ func TestEtcdctlHelpAndAbbreviations(t *testing.T) {
 	parity.Scenario{Lines: lines}.Run(t, p, wanted())
 }
 
-func TestEtcdctlWrongUsage(t *testing.T) {
+func TestLongEtcdctlWrongUsage(t *testing.T) {
 	t.Parallel()
 	p := programs(t)
 	var lines []parity.Line

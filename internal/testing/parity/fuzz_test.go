@@ -17,10 +17,10 @@ import (
 // seedVariable names a variable with the seed of one session, to repeat it.
 const seedVariable = "ETCDKIT_PARITY_SEED"
 
-// TestRandomSessions runs command lines that chance makes through both sides,
+// TestLongRandomSessions runs command lines that chance makes through both sides,
 // each session on a cluster of its own, and compares what they print and what
 // they leave behind: keys, leases, users, members and files.
-func TestRandomSessions(t *testing.T) {
+func TestLongRandomSessions(t *testing.T) {
 	t.Parallel()
 	seeds, lines := []uint64{1}, 40
 	if wholeMatrix {

@@ -63,7 +63,7 @@ func link(t *testing.T, from, to string) {
 	}
 }
 
-func TestUpstreamDoesNotDifferFromItself(t *testing.T) {
+func TestLongUpstreamDoesNotDifferFromItself(t *testing.T) {
 	t.Parallel()
 	p := programs(t)
 	p.Ours = p.Upstream
