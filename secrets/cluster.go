@@ -261,5 +261,5 @@ func (s *clusterScan) finish() {
 	if s.wantsHistory() {
 		s.tally.addPlace(History, s.unjudged == "", 0, s.unjudged)
 	}
-	s.tally.finish(s.opts.Config)
+	s.tally.finish(s.opts.Options)
 }

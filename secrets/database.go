@@ -297,7 +297,7 @@ func (s *databaseScan) addPlaces(changed bool) {
 }
 
 func (s *databaseScan) finish() *Report {
-	s.tally.finish(s.opts.Config)
+	s.tally.finish(s.opts)
 	s.report.Next = stepsForFiles(s.report)
 	return s.report
 }

@@ -31,7 +31,7 @@ func TestLongMemoryForEachKey(t *testing.T) {
 		t.Errorf("%d keys take %d bytes each, want at most %d", keys, used/keys, perKey)
 	}
 	l.addLive()
-	tally.finish(nil)
+	tally.finish(Options{})
 	r := tally.report
 	if len(r.Findings) != 100 || r.NotNamed != keys-100 || len(r.Summary) != 1 || r.Summary[0].Count != keys {
 		t.Errorf("%d findings listed, %d omitted, counts %v", len(r.Findings), r.NotNamed, r.Summary)
@@ -67,7 +67,7 @@ func TestLatest(t *testing.T) {
 				l.add(l.keys.ID([]byte("/registry/secrets/ns/a")), v)
 			}
 			l.addLive()
-			tally.finish(nil)
+			tally.finish(Options{})
 			if got := brief(tally.report); got != tc.want {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}

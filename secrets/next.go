@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/kube"
 )
 
@@ -22,12 +23,19 @@ func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 // nextSteps returns the few steps that matter now, the most urgent first. While live objects are
 // in clear text, the steps end with another scan, and only that scan says how to delete the old
 // copies. So nothing is deleted before encryption works.
-func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
-	steps := slices.Concat(keySteps(r, config), readSteps(r))
+func nextSteps(r *Report, opts Options) []Step {
+	config, own := opts.Config, distro.AdviceOf(opts.Distribution)
+	steps := keySteps(r, config)
+	if len(steps) > 0 && own.Encrypt != nil {
+		steps = append(steps, Step{Why: "do not edit the configuration on the node: " + opts.Distribution + " owns it, so use its commands"})
+	}
+	steps = append(steps, readSteps(r)...)
 	plain := len(inState(r, Live, Plain, PlainAsConfigured)) > 0
 	switch {
 	case slices.ContainsFunc(r.Prefixes, kube.IsOpenShift):
-		steps = append(steps, openshiftSteps(r)...)
+		if plain { // its operator does the rest
+			steps = append(steps, stepsOf(distro.AdviceOf("openshift").Encrypt)...)
+		}
 	case config == nil && isPartlyEncrypted(r):
 		// A rewrite decrypts the other objects if identity is the first provider, and only the configuration shows that.
 		return append(steps, Step{
@@ -35,7 +43,7 @@ func nextSteps(r *Report, config *kube.EncryptionConfig) []Step {
 			Command: scanWithConfig,
 		})
 	default:
-		steps = slices.Concat(steps, encryptSteps(r, config), rewriteSteps(r))
+		steps = slices.Concat(steps, orOwn(encryptSteps(r, config), own.Encrypt), orOwn(rewriteSteps(r), own.Rewrite))
 	}
 	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
 		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
@@ -84,21 +92,19 @@ func readSteps(r *Report) []Step {
 	}}
 }
 
-// openshiftSteps turn on encryption in OpenShift. Its operator does the rest.
-func openshiftSteps(r *Report) []Step {
-	if len(inState(r, Live, Plain, PlainAsConfigured)) == 0 {
-		return nil
+// orOwn returns the steps of the distribution in place of the usual ones, if any are needed.
+func orOwn(usual []Step, own distro.Steps) []Step {
+	if len(usual) > 0 && len(own) > 0 {
+		return stepsOf(own)
 	}
-	return []Step{
-		{
-			Why:     "turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
-			Command: `oc patch apiserver cluster --type=merge -p '{"spec":{"encryption":{"type":"aescbc"}}}'`,
-		},
-		{
-			Why:     "wait until this command prints EncryptionCompleted",
-			Command: `oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
-		},
+	return usual
+}
+
+func stepsOf(advice distro.Steps) (steps []Step) {
+	for _, step := range advice {
+		steps = append(steps, Step{Why: step.Why, Command: step.Command})
 	}
+	return steps
 }
 
 // encryptSteps make the API servers encrypt new writes. Every API server must know a key before any of them uses it.

@@ -69,6 +69,9 @@ type Options struct {
 	// encrypted, and how. If it is nil, the scan checks only Secrets, and cannot
 	// tell whether their provider and key are current.
 	Config *kube.EncryptionConfig
+	// Distribution, such as "k3s", selects the commands of the next steps if that
+	// distribution owns the encryption configuration.
+	Distribution string
 	// Prefixes are the etcd prefixes of Kubernetes, such as "/registry". If it is
 	// nil, the scan detects them.
 	Prefixes []string

@@ -176,7 +176,7 @@ func (t *tally) addCounts() {
 }
 
 // finish completes and sorts the report.
-func (t *tally) finish(config *kube.EncryptionConfig) {
+func (t *tally) finish(opts Options) {
 	r := t.report
 	r.Prefixes = slices.Sorted(slices.Values(t.scope.prefixes))
 	for _, p := range Places() {
@@ -211,8 +211,8 @@ func (t *tally) finish(config *kube.EncryptionConfig) {
 	slices.SortStableFunc(r.Places, func(a, b Coverage) int {
 		return cmp.Compare(slices.Index(places, a.Place), slices.Index(places, b.Place))
 	})
-	r.Keys = keyUse(r.Summary, config)
-	r.Next = nextSteps(r, config)
+	r.Keys = keyUse(r.Summary, opts.Config)
+	r.Next = nextSteps(r, opts)
 }
 
 // keyUse returns every key that is configured or in use.

@@ -35,7 +35,7 @@ func TestAReportCountsAllAndListsSome(t *testing.T) {
 	findVersions(tally, Live, class{Resource: "configmaps", rules: "jwt,gitlab-token"}, "c", 3)
 	tally.addPlace(History, false, 9, "damaged")
 	tally.addPlace(Live, true, 8, "")
-	tally.finish(nil)
+	tally.finish(Options{})
 
 	r := tally.report
 	var summary []string
@@ -94,7 +94,7 @@ func TestTheFindingsOfAFileAreMerged(t *testing.T) {
 	file.report.addDamage("page 7")
 	whole.merge(Other, file, "db.bak")
 	whole.merge(Other, newTally(scope, Options{}), "")
-	whole.finish(nil)
+	whole.finish(Options{})
 
 	r := whole.report
 	if len(r.Summary) != 1 || r.Summary[0].Count != 4 || r.Summary[0].Place != Other || r.NotNamed != 1 {

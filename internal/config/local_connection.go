@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -136,6 +137,19 @@ func (f *Flags) directed() bool {
 		}
 	}
 	return false
+}
+
+// NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.
+func (f *Flags) NodeAt(dataDir string) distro.Node {
+	if f.Discover == discoverNone {
+		return distro.Node{}
+	}
+	found, err := distro.Discover(f.root(), "")
+	abs, absErr := filepath.Abs(dataDir)
+	if err != nil || absErr != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
+		return distro.Node{}
+	}
+	return found
 }
 
 func (f *Flags) root() fs.FS {

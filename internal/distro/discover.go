@@ -2,6 +2,7 @@ package distro
 
 import (
 	"cmp"
+	"embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -74,6 +75,16 @@ func Names() []string {
 		names = append(names, d.name)
 	}
 	return names
+}
+
+// AdviceOf returns the advice of a distribution with its default folders. It is empty for an unknown name.
+func AdviceOf(name string) Advice {
+	for _, d := range distributions() {
+		if d.name == name {
+			return d.describe(&host{root: embed.FS{}}).defaults.Advice // a node without files
+		}
+	}
+	return Advice{}
 }
 
 // Discover looks for an etcd in the files below root: that of the distribution called name, or of

@@ -176,7 +176,8 @@ func TestDiscover(t *testing.T) {
 			`kops https://127.0.0.1:4001
 			tls /etc/kubernetes/pki/kube-apiserver/etcd-ca.crt /etc/kubernetes/pki/kube-apiserver/etcd-client.crt
 			data /mnt/main/data/b
-			others https://127.0.0.1:4002`,
+			others https://127.0.0.1:4002
+			files /etc/kubernetes/pki/kube-apiserver`,
 		},
 		"OpenShift needs the newest revision of each static pod": {
 			[]string{

@@ -8,6 +8,7 @@ package distro
 import (
 	"net"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -50,9 +51,10 @@ type Advice struct {
 	Stop, Start string
 	// Renew renews the certificates of etcd.
 	Renew Steps
-	// Replace replaces a member, if the distribution adds members itself.
-	Replace Steps
-	// Restore restores the plain snapshot file SNAPSHOT, if the distribution writes the data directory itself.
+	// Replace replaces a member. With OwnsMembers, a member that somebody else adds cannot be started.
+	Replace     Steps
+	OwnsMembers bool
+	// Restore restores the plain snapshot file SNAPSHOT in FOLDER, if the distribution writes the data directory itself.
 	Restore Steps
 	// Encrypt turns on the encryption of Secrets, if the distribution owns the configuration.
 	Encrypt Steps
@@ -65,6 +67,16 @@ type Step struct{ Why, Command string }
 
 // Steps are instructions in the order in which to follow them.
 type Steps []Step
+
+// At returns the steps of a restore with the path of the snapshot in their commands.
+func (s Steps) At(snapshot string) Steps {
+	paths := strings.NewReplacer("SNAPSHOT", hint.ShellLine(snapshot), "FOLDER", hint.ShellLine(filepath.Dir(snapshot)))
+	s = slices.Clone(s)
+	for i := range s {
+		s[i].Command = paths.Replace(s[i].Command)
+	}
+	return s
+}
 
 // String returns the steps as a next step of package hint.
 func (s Steps) String() string {

@@ -14,7 +14,8 @@ func k0s(h *host) description {
 			Files: []string{home + "/pki", "/etc/k0s/k0s.yaml"},
 			Advice: Advice{
 				Stop: "k0s stop", Start: "k0s start",
-				Renew: Steps{{"restart one controller at a time; k0s issues its certificates when it starts", "k0s stop && k0s start"}},
+				Renew:       Steps{{"restart one controller at a time; k0s issues its certificates when it starts", "k0s stop && k0s start"}},
+				OwnsMembers: true,
 				Replace: Steps{
 					{"on another controller, remove the member", "k0s etcd leave --peer-address ADDRESS"},
 					{"on the controller to replace, delete the state of k0s, and reboot", "k0s stop && k0s reset"},

@@ -19,11 +19,13 @@ func kops(h *host) description {
 		defaults: Node{
 			LocalURL: "https://127.0.0.1:4001", Others: []string{"https://127.0.0.1:4002"},
 			EncryptionConfig: dir + "/encryptionconfig.yaml",
+			Files:            []string{dir},
 			Advice: Advice{
-				Stop:    "mv " + manifests + "/etcd*.manifest /etc/kubernetes/",
-				Start:   "mv /etc/kubernetes/etcd*.manifest " + manifests + "/",
-				Renew:   Steps{{"replace the control-plane nodes, which get new certificates when they start", roll}},
-				Replace: Steps{{"replace the instance; etcd-manager starts the member again from its volume", "kops delete instance INSTANCE --yes"}},
+				Stop:        "mkdir -p /root/manifests && mv " + manifests + "/etcd*.manifest /root/manifests/",
+				Start:       "mv /root/manifests/etcd*.manifest " + manifests + "/",
+				Renew:       Steps{{"replace the control-plane nodes, which get new certificates when they start", roll}},
+				OwnsMembers: true,
+				Replace:     Steps{{"replace the instance; etcd-manager starts the member again from its volume", "kops delete instance INSTANCE --yes"}},
 				Restore: Steps{
 					{"compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", "gzip < SNAPSHOT > etcd.backup.gz"},
 					{"order the restore; the cluster for events has its own store, backups/etcd/events", "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},

@@ -8,7 +8,7 @@ const (
 )
 
 // kubeadm runs etcd and the API server as static pods. Source: cmd/kubeadm/app/phases/etcd/local.go
-// and constants/constants.go in Kubernetes, as of 2026.
+// and constants/constants.go in Kubernetes, as of 2026. The commands were not checked in the source.
 func kubeadm(h *host) description {
 	certs := "/etc/kubernetes/pki"
 	member, _ := h.firstSettings([]string{manifests + "/etcd.yaml"}, programEtcd) // find reports the error
@@ -19,6 +19,11 @@ func kubeadm(h *host) description {
 	d.defaults.Advice.Renew = Steps{
 		{"on each control-plane node, renew the certificates", "kubeadm certs renew all"},
 		{"then restart the static pods of that node", ""},
+	}
+	d.defaults.Advice.Replace = Steps{
+		{"remove the old member, and reset its node if that still runs", "etcdkit member remove OLD"},
+		{"on a control-plane node, print a key for the certificates, and the command to join", "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
+		{"run that command on the new node, with --control-plane --certificate-key KEY", ""},
 	}
 	return d
 }
@@ -41,8 +46,8 @@ func staticPods(certs, dataDir string) description {
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: dataDir,
 			Files: []string{certs, manifests},
 			Advice: Advice{
-				Stop:  "mv " + manifests + "/etcd.yaml /etc/kubernetes/",
-				Start: "mv /etc/kubernetes/etcd.yaml " + manifests + "/",
+				Stop:  "mkdir -p /root/manifests && mv " + manifests + "/etcd.yaml /root/manifests/",
+				Start: "mv /root/manifests/etcd.yaml " + manifests + "/",
 			},
 		},
 	}
@@ -56,6 +61,10 @@ func kubespray(h *host) description {
 	d.otherEtcds = []string{"/etc/etcd-events.env"}
 	d.defaults.Files = append(d.defaults.Files, "/etc/etcd-events.env", "/etc/ssl/etcd/ssl", "/etc/kubernetes/ssl")
 	d.defaults.Advice.Renew = Steps{{"run kubespray again, which issues new certificates for etcd", "ansible-playbook -i INVENTORY cluster.yml"}}
+	d.defaults.Advice.Replace = Steps{{
+		"put the old node into the group broken_etcd, and the new one last into the group etcd",
+		"ansible-playbook -i INVENTORY recover-control-plane.yml --limit etcd,kube_control_plane",
+	}}
 	return d
 }
 

@@ -22,7 +22,7 @@ func openshift(h *host) description {
 		defaults: Node{
 			LocalURL: "https://localhost:2379", MetricsURLs: []string{"https://localhost:9978"}, DataDir: "/var/lib/etcd",
 			KeyPrefixes: []string{"/kubernetes.io", "/openshift.io"},
-			Advice:      OpenShift(),
+			Advice:      openshiftAdvice(),
 		},
 	}
 	for _, cert := range h.glob(certs + "/secrets/etcd-all-certs/etcd-peer-*.crt") {
@@ -44,20 +44,20 @@ func openshift(h *host) description {
 	return d
 }
 
-// OpenShift returns the advice for OpenShift, which can also be recognised by its keys.
-func OpenShift() Advice {
+func openshiftAdvice() Advice {
 	const redeploy = `oc patch etcd cluster --type=merge -p "{\"spec\":{\"forceRedeploymentReason\":\"$(date +%s)\"}}"`
 	return Advice{
-		Stop:  "/usr/local/bin/disable-etcd.sh",
-		Start: "mv /home/core/assets/manifests-stopped/etcd-pod.yaml " + manifests + "/",
-		Renew: Steps{{"the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
+		Stop:        "/usr/local/bin/disable-etcd.sh",
+		Start:       "mv /home/core/assets/manifests-stopped/etcd-pod.yaml " + manifests + "/",
+		Renew:       Steps{{"the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
+		OwnsMembers: true,
 		Replace: Steps{
 			{"follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", "oc get machines -n openshift-machine-api -o wide"},
 		},
 		Restore: Steps{
-			{"put the snapshot into a folder DIR, beside static_kuberesources_*.tar.gz of the same backup: without that file, the script stops halfway with etcd down", "cp SNAPSHOT DIR/snapshot_restore.db"},
+			{"check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", "ls FOLDER"},
 			{"on every control-plane node, stop etcd", "/usr/local/bin/disable-etcd.sh"},
-			{"on one node, restore", "/usr/local/bin/cluster-restore.sh DIR"},
+			{"on one node, restore", "/usr/local/bin/cluster-restore.sh FOLDER"},
 			{"follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", redeploy},
 		},
 		Encrypt: Steps{

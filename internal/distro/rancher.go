@@ -14,10 +14,10 @@ const BootstrapPrefix = "/bootstrap"
 // pkg/daemons/executor, and docs/cli/secrets-encrypt.md (March 2026).
 func k3s(h *host) description {
 	d := rancher(h, "k3s", "k3s", "systemctl stop k3s")
-	d.defaults.Advice.Encrypt = slices.Concat(Steps{
+	d.defaults.Advice.Encrypt = Steps{
 		{"never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
 		{"set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},
-	}, d.defaults.Advice.Rewrite)
+	}
 	return d
 }
 
@@ -26,10 +26,10 @@ func k3s(h *host) description {
 // docs/datastore/backup_restore.md (073b30da) in rke2-docs.
 func rke2(h *host) description {
 	d := rancher(h, "rke2", "rke2-server", "rke2-killall.sh")
-	d.defaults.Advice.Encrypt = slices.Concat(Steps{
+	d.defaults.Advice.Encrypt = Steps{
 		{"never edit the encryption configuration of RKE2: the server would not start again. On one server", "rke2 secrets-encrypt enable"},
 		{"restart the servers one at a time, this one first", "systemctl restart rke2-server"},
-	}, d.defaults.Advice.Rewrite)
+	}
 	return d
 }
 
@@ -54,7 +54,8 @@ func rancher(h *host, program, service, stop string) description {
 			Files:            []string{server + "/token", config, config + ".d"},
 			Advice: Advice{
 				Stop: stop, Start: start,
-				Renew: Steps{{"on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate && " + start}},
+				Renew:       Steps{{"on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate && " + start}},
+				OwnsMembers: true,
 				Replace: Steps{
 					{"on the server to replace, stop " + program, stop},
 					{"on another server, delete its node, which removes the member", "kubectl delete node NODE"},

@@ -16,7 +16,8 @@ func k8sSnap(*host) description {
 			Files: []string{pki, common + "/args"},
 			Advice: Advice{
 				Stop: "snap stop k8s", Start: "snap start k8s",
-				Renew: Steps{{"on each control-plane node", "k8s refresh-certs --expires-in 1y"}},
+				Renew:       Steps{{"on each control-plane node", "k8s refresh-certs --expires-in 1y"}},
+				OwnsMembers: true,
 				Replace: Steps{
 					{"on another node, remove the node and its member", "k8s remove-node NODE"},
 					{"create a join token there", "k8s get-join-token NEW"},

@@ -14,7 +14,8 @@ func talos(*host) description {
 			EncryptionConfig: "/system/secrets/kubernetes/kube-apiserver/encryptionconfig.yaml",
 			Files:            []string{"/system/state/config.yaml"},
 			Advice: Advice{
-				Renew: Steps{{"reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
+				Renew:       Steps{{"reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
+				OwnsMembers: true,
 				Replace: Steps{
 					{"through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
 					{"wipe the data of its node; it joins by itself", reset},

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,7 +138,8 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		report.Next[i].Command = f.commandOf(a, step)
 	}
 	if source == "" {
-		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:\n  etcdkit secrets scan /var/lib/etcd")
+		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:%s",
+			hint.Command("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd")))
 	}
 	return errors.Join(a.Print(secretsView(report, failOn, f.limit)), judgeSecrets(report, failOn), metricsErr)
 }
@@ -203,6 +205,9 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 		return opts, nil, err
 	}
 	opts.Known = found.KeyPrefixes
+	if found.Advice.Encrypt != nil {
+		opts.Distribution = found.Name
+	}
 	if opts.Config, err = f.encryptionConfig(a, node, found); err == nil && opts.Config == nil && f.decrypt {
 		err = errors.New("--decrypt-check requires --encryption-config")
 	}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -71,17 +70,7 @@ func NodeOf(a *app.App, source string) (root fs.FS, found distro.Node, err error
 		_, err := a.Settings()
 		return root, a.Global.Found, err
 	}
-	if a.Global.Discover == "none" {
-		return root, distro.Node{}, nil
-	}
-	found, err = distro.Discover(root, "")
-	if err != nil {
-		return root, distro.Node{}, nil // not a Kubernetes node, or its files are unreadable
-	}
-	if abs, err := filepath.Abs(source); err != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
-		return root, distro.Node{}, nil // some other directory
-	}
-	return root, found, nil
+	return root, a.Global.NodeAt(source), nil
 }
 
 // Plugins are connections to key management plugins. Only they know which key is
