@@ -32,14 +32,15 @@ type Describer struct {
 	// SkipEvents omits the Events, and saves reading them.
 	SkipEvents bool
 
-	now     time.Time
-	decoder *objects.Decoder
-	related map[subject][]relative
+	now       time.Time
+	decoder   *objects.Decoder
+	related   map[subject][]relative
+	leftovers map[subject][]leftover
 }
 
 // New returns a Describer whose ages end at now.
 func New(now time.Time) *Describer {
-	return &Describer{Unread: map[string]int{}, now: now, decoder: objects.NewDecoder(), related: map[subject][]relative{}}
+	return &Describer{Unread: map[string]int{}, now: now, decoder: objects.NewDecoder(), related: map[subject][]relative{}, leftovers: map[subject][]leftover{}}
 }
 
 // Describe returns the titles and values that describe an object. If the object cannot be decoded, it
@@ -59,6 +60,9 @@ func (d *Describer) Describe(i *objects.Item, r objects.Resource) (objects.Field
 		p.cells, err = cellsOf(columns.NewTable(r, true), i, meta, d.now)
 		p.addObject(r)
 		d.addRelated(p, i, r.Kind, meta, allocatable)
+		if i.GroupResource() == "namespaces" && !meta.Deleted.IsZero() {
+			d.addLeftovers(p, i)
+		}
 	}
 	p.add("In etcd", storedFields(i, meta))
 	if !d.SkipEvents {

@@ -79,6 +79,11 @@ func (d *Describer) ReadRelated(ctx context.Context, r *objects.Reader, selectio
 			continue
 		}
 		done[resource] = true
+		if resource == "namespaces" {
+			if err := d.readLeftovers(ctx, r, selections); err != nil {
+				return fmt.Errorf("read what is left in the namespace: %w", err)
+			}
+		}
 		for _, rel := range relationsOf(resource) {
 			table := columns.NewTable(builtIn(rel.resource), true)
 			keep := func(i *objects.Item) error { return d.keepRelative(i, rel, table, s.Resource, selections) }

@@ -23,6 +23,9 @@ func describedObjects() map[string]string {
 	const owned = `"kind":"ReplicaSet","metadata":{"ownerReferences":[{"kind":"Deployment","name":"web","uid":`
 	return map[string]string{
 		"namespaces/default":           `"kind":"Namespace","metadata":{"name":"default"}`,
+		"namespaces/stuck":             `"kind":"Namespace","metadata":{"name":"stuck","deletionTimestamp":"2020-01-01T00:00:00Z"}`,
+		"configmaps/stuck/plain":       `"kind":"ConfigMap"`,
+		"a.io/boxes/stuck/held":        `"kind":"Box","metadata":{"finalizers":["a.io/clean-up"]}`,
 		"secrets/default/s":            describedSecret,
 		"secrets/default/s-unrelated":  `"kind":"Secret"`,
 		"configmaps/default/misplaced": describedSecret,
@@ -68,6 +71,7 @@ func TestDescribeAndFieldSelectorsKeepSecrets(t *testing.T) {
 	flags := " --etcd-prefix /registry --command-timeout " + clitest.Patience + " --endpoints " + endpoint + " "
 	for line, want := range map[string]string{ // texts in their order
 		"describe pod p":               "Status: CrashLoopBackOff|Last State: Terminated\n Reason: OOMKilled\n Exit Code: 137|K=<key k of Secret s>|Host Network: true",
+		"describe namespace stuck":     "Remaining objects:|boxes.a.io held - a.io/clean-up\n configmaps plain - <none>\n",
 		"describe node n":              "Ready False - Down|default p-1 CrashLoopBackOff|cpu 1000m (50%)|memory 256Mi (25%)",
 		"describe deploy/web":          "ReplicaSets:|web-1",
 		"describe svc":                 "Name: new|10.0.0.1 - True|Name: old|10.0.0.2 80 False",
