@@ -7,10 +7,10 @@ import (
 	"io"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -54,7 +54,7 @@ func (e *Extracted) Discard() error { return e.folder.Discard() }
 
 // RestoresItself reports whether a backup is from a distribution that restores a plain snapshot with a program of its own.
 func RestoresItself(m *repository.Manifest) bool {
-	return m != nil && m.Files != nil && slices.Contains([]string{"k3s", "rke2", "openshift"}, m.Files.Distribution)
+	return m != nil && m.Files != nil && distro.AdviceOf(m.Files.Distribution).Restore != nil
 }
 
 // AddSnapshot writes the plain snapshot into the folder. For OpenShift, it adds the archive of static resources. Both have the

@@ -237,6 +237,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	for _, note := range src.notes {
 		t.Note("%s", note)
 	}
+	warnOwnRestore(t, t.Global.NodeAt(opts.DataDir))
 	if o.plan {
 		return errors.Join(showPlan(ctx, t, o, opts, src), src.close())
 	}
@@ -277,6 +278,7 @@ func restoreFrom(ctx context.Context, t *tree, o restoreOptions, opts restore.Op
 	v := restoredViewOf(r)
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
+	v.node = t.Global.NodeAt(opts.DataDir)
 	v.alone = o.isAloneByDefault(&r.Report.State)
 	v.Start, v.Files = v.start.Line(), files
 	v.backup, v.check = src.nextBackup(t, o), src.nextCheck(t, o, r)

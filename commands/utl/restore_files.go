@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -88,5 +89,9 @@ func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *resto
 			fmt.Fprintf(w, "resources %s\n", files.Resources)
 		}
 		output.Text(w, 0, "Each file is below this folder under its old path. No data directory was restored.")
+		if withSnapshot {
+			fmt.Fprintln(w)
+			printSteps(w, distro.AdviceOf(src.manifest.Files.Distribution).Restore.At(files.Snapshot))
+		}
 	}})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -82,7 +83,10 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			if remote && len(plan) > 1 {
 				script.WriteString("# each node needs the credentials of the store\n")
 			}
-			printPlan(&script, plan, files, opts.DataDir, output.IsScreen(w) && len(plan) > 1)
+			if !facts.Bump.Auto && facts.Bump.By == 0 {
+				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags())
+			}
+			printPlan(&script, plan, files, opts.DataDir, t.Global.NodeAt(opts.DataDir).Advice, output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
@@ -98,11 +102,19 @@ func (s *restoreSource) shown(screen bool, text string) string {
 
 // printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
 // and the peer URLs, which a restore takes from --initial-cluster.
-func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, brief bool) {
+func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, own distro.Advice, brief bool) {
+	if own.Restore != nil {
+		fmt.Fprint(w, "# follow the steps of the distribution, which the warning lists\n")
+		return
+	}
+	stop := ""
+	if own.Stop != "" {
+		stop = "#   " + own.Stop + "\n"
+	}
 	if len(plan) == 1 {
-		fmt.Fprint(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n\n")
+		fmt.Fprintf(w, "# first stop etcd; the restore keeps its old data as member.old-TIME\n%s\n", stop)
 	} else {
-		fmt.Fprint(w, "# first stop etcd on all nodes; each restore keeps old data as member.old-TIME\n\n")
+		fmt.Fprintf(w, "# first stop etcd on all nodes; each restore keeps old data as member.old-TIME\n%s\n", stop)
 		if len(files) > 0 {
 			fmt.Fprintf(w, "# then copy to the same path on each node:\n#   %s\n\n", strings.Join(files, "\n#   "))
 		}
@@ -120,10 +132,14 @@ func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, bri
 			s.restore = slices.DeleteFunc(slices.Clone(s.restore), func(part string) bool { return strings.HasPrefix(part, "--initial-advertise-peer-urls ") })
 		}
 		fmt.Fprintf(w, "# on %s\n%s\n", s.Member, strings.Join(s.restore, " \\\n  "))
-		if !brief {
+		if !brief && own.Start == "" {
 			fmt.Fprintf(w, "# then start etcd%s\n%s\n", s.start.Advice(), s.start)
 		}
 		fmt.Fprintln(w)
+	}
+	if own.Start != "" {
+		fmt.Fprintf(w, "# then start etcd on all nodes\n%s\n\n# finally, check the cluster\netcdkit health\n", own.Start)
+		return
 	}
 	if brief {
 		fmt.Fprint(w, "# then start etcd on all nodes; each restore prints the command for its member\n\n")

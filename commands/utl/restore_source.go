@@ -191,6 +191,9 @@ func openDataDir(ctx context.Context, t *tree, dir, walDir string) (*restoreSour
 		return nil, err
 	}
 	src := &restoreSource{Source: restore.FromDataDir(d), close: d.Close, pinned: dir}
+	if n := d.V2Keys(ctx); n > 0 {
+		src.warnings = append(src.warnings, fmt.Sprintf("the restore drops %s of the v2 API, which etcd keeps outside its database; if you need them, read them from the old member with etcd 3.5", output.Count(n, "key")))
+	}
 	if d.Log.Torn {
 		src.notes = append(src.notes, "dropped the last record of the write-ahead log, which is incomplete")
 	}

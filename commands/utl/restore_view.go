@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -62,6 +63,7 @@ type restoredView struct {
 	Files *snapshot.Extracted `json:"files,omitempty"`
 
 	replayed      *restore.Replayed
+	node          distro.Node // if the data directory is that of its etcd
 	start         etcd.Start
 	members       int      // of the new cluster
 	backup, check []string // see nextBackup and nextCheck
@@ -126,6 +128,7 @@ func (v restoredView) facts(w io.Writer) {
 		row("revision", "%d, bumped by %s from %d and compacted", v.Revision, humanize.Comma(int64(v.BumpedBy)), v.SourceRevision)
 	} else {
 		row("revision", "%d", v.Revision)
+		row("no bump", "%s %s", missedWrites, bumpFlags())
 	}
 	if v.NewestRevision > v.SourceRevision {
 		row("left out", "all changes after revision %d; the newest revision of the source is %d", v.SourceRevision, v.NewestRevision)
@@ -163,6 +166,10 @@ func (v restoredView) nextSteps(w io.Writer) {
 		n++
 		output.Lead(w, 3, output.Strong, fmt.Sprintf("%d. ", n), text)
 	}
+	if v.node.Advice.Restore != nil {
+		step("Follow the steps of " + v.node.Name + " in the warning above, and do not start etcd by hand.")
+		return
+	}
 	if v.members > 1 {
 		step("Restore the other members from the same snapshot.")
 	}
@@ -170,17 +177,25 @@ func (v restoredView) nextSteps(w io.Writer) {
 	if v.alone {
 		start = "If one member is what you want, start etcd "
 	}
-	step(strings.TrimSpace(start+strings.Join(v.BootsIn, " or ")) + v.start.Advice() + ":")
-	if output.IsScreen(w) {
+	start = strings.TrimSpace(start + strings.Join(v.BootsIn, " or "))
+	endpoints, tls := []string{"--endpoints", strings.Join(v.start.Endpoints(), ",")}, etcd.AddTLS(v.start.Endpoints())
+	switch {
+	case v.node.Advice.Start != "": // the node has the flags of etcd, and discovery finds the connection
+		step(start + ":")
+		output.Script(w, hint.Indent+v.node.Advice.Start)
+		endpoints, tls = nil, ""
+	case output.IsScreen(w):
+		step(start + v.start.Advice() + ":")
 		output.Script(w, hint.Indent+v.start.Line())
-	} else {
+	default:
+		step(start + v.start.Advice() + ":")
 		output.Commands(w, hint.Indent+strings.ReplaceAll(v.start.String(), "\n", "\n"+hint.Indent))
 	}
-	step("Check the cluster" + etcd.AddTLS(v.start.Endpoints()) + ":")
-	output.Script(w, hint.Indent+hint.ShellLine("etcdkit", "health", "--endpoints", strings.Join(v.start.Endpoints(), ",")))
+	step("Check the cluster" + tls + ":")
+	output.Script(w, hint.Indent+hint.ShellLine(append([]string{"etcdkit", "health"}, endpoints...)...))
 	if v.backup != nil {
 		step("Take a backup, with the same connection flags:")
-		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, []string{"--endpoints", strings.Join(v.start.Endpoints(), ",")})...))
+		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, endpoints)...))
 	}
 	if v.check != nil {
 		step("The cluster ID is new. Add it to the checks of this repository:")

@@ -21,7 +21,7 @@ type Request struct {
 }
 
 // V2Request is a request of etcd's v2 API. Members up to etcd 3.5 use it to publish themselves and the cluster version.
-type V2Request struct{ Path, Value string }
+type V2Request struct{ Method, Path, Value string }
 
 // Decode returns the content of an entry.
 func Decode(e *raftpb.Entry) (r Request, err error) {
@@ -52,10 +52,12 @@ func Decode(e *raftpb.Entry) (r Request, err error) {
 
 // decodeV2 returns nil if b is not a request of the v2 API.
 func decodeV2(b []byte) *V2Request {
-	const pathField, valueField = 3, 4
+	const methodField, pathField, valueField = 2, 3, 4
 	var r V2Request
 	ok := eachField(b, func(num protowire.Number, _ uint64, data []byte, _ int) {
 		switch num {
+		case methodField:
+			r.Method = string(data)
 		case pathField:
 			r.Path = string(data)
 		case valueField:
