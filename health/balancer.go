@@ -152,7 +152,9 @@ func (f Facts) HasBalancer() bool {
 }
 
 // Serves reports whether a client can read at the endpoint: it is that of a voter that is alive, or of a load balancer.
-func (m Member) Serves() bool { return !m.Learner && m.Life().Alive || m.Balancer && m.Reads.served() }
+func (m Member) Serves() bool {
+	return m.Reachable && !m.Learner && m.Life().Alive || m.Balancer && m.Reads.served()
+}
 
 // balancers reports the endpoints that lead to several members.
 func (j *judge) balancers() {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // Certificate is a certificate in use at a URL.
@@ -21,24 +24,29 @@ type Certificate struct {
 	Subject  string    `json:"subject"`
 	NotAfter time.Time `json:"notAfter"`
 	Issuer   string    `json:"issuer"`
+
+	wrongHost  string // the hosts that it names, if not that of the URL
+	lacksUsage string // that a peer needs
+	authority  string // identifies the key of the issuer; "" if it is self-signed
 }
 
-// certClient is the use of the caller's own certificate.
-const certClient = "client"
+// The uses of the caller's own certificate, and of one at a peer URL.
+const (
+	certClient = "client"
+	certPeer   = "peer"
+)
 
-// handshakes returns the certificates at the member's client and peer URLs, and an error for
-// each URL whose certificates it could not read.
-func (p *probe) handshakes(ctx context.Context, doors Doors, opts Options) (certs []Certificate, failures []error) {
-	urls := slices.DeleteFunc(slices.Concat([]string{p.Endpoint}, p.ClientURLs, p.PeerURLs), func(u string) bool {
+// handshakes returns the certificates at the member's client and peer URLs, whether its peer URLs
+// answer, and an error for each URL whose certificates it could not read.
+func (p *probe) handshakes(ctx context.Context, doors Doors, opts Options) (certs []Certificate, peers []Peer, failures []error) {
+	peerURLs := p.likelyPeerURLs(doors.Local)
+	urls := slices.DeleteFunc(slices.Concat([]string{p.Endpoint}, p.ClientURLs, p.PeerURLs, peerURLs), func(u string) bool {
 		return !strings.HasPrefix(u, "https://")
 	})
 	slices.Sort(urls)
 	urls = slices.Compact(urls)
-	if len(urls) == 0 {
-		return nil, nil // no URL uses TLS
-	}
-	if doors.Handshake == nil {
-		return nil, []error{errNotWanted}
+	if len(urls) > 0 && doors.Handshake == nil {
+		return nil, nil, []error{errNotWanted}
 	}
 	found := make([][]Certificate, len(urls))
 	errs := make([]error, len(urls))
@@ -51,31 +59,33 @@ func (p *probe) handshakes(ctx context.Context, doors Doors, opts Options) (cert
 		})
 	}
 	wg.Wait()
+	tried := map[string]error{}
 	for i, u := range urls {
-		if errs[i] != nil {
+		if tried[u] = errs[i]; errs[i] != nil {
 			failures = append(failures, errs[i])
 			continue
 		}
 		for _, c := range found[i] {
-			if slices.Contains(p.PeerURLs, u) && c.Use == "server" {
-				c.Use = "peer"
+			if (slices.Contains(p.PeerURLs, u) || slices.Contains(peerURLs, u)) && c.Use == "server" {
+				c.Use = certPeer
 			}
 			certs = append(certs, c)
 		}
 	}
-	return certs, failures
+	return certs, p.peers(ctx, doors, tried), failures
 }
 
-// unreachableCerts reads the certificates of a member that did not answer, because an expired
-// certificate can be the cause. Certificates that it cannot read are a gap only if they are
+// examineSilent reads the certificates of a member that did not answer, and tries its peer URLs,
+// because they can show the cause. Certificates that it cannot read are a gap only if they are
 // required: most members that do not answer are down.
-func (p *probe) unreachableCerts(ctx context.Context, doors Doors, opts Options) {
+func (p *probe) examineSilent(ctx context.Context, doors Doors, opts Options) {
 	if doors.Handshake == nil || p.Error == NotAsked {
 		return
 	}
 	opts.Timeout = min(opts.timeout(), unreachableTimeout)
 	var failures []error
-	p.Certs, failures = p.handshakes(ctx, doors, opts)
+	p.Certs, p.Peers, failures = p.handshakes(ctx, doors, opts)
+	p.Waiting = p.isWaiting(ctx, doors)
 	if !slices.Contains(opts.Require, KindCerts) {
 		return
 	}
@@ -118,7 +128,7 @@ func Handshaker(cfg *tls.Config, dial func(ctx context.Context, network, addr st
 		if len(chain) == 0 {
 			return nil, fmt.Errorf("read certificate of %s: %w", target, dialErr)
 		}
-		return append(serverCertificate(target, chain), clientCertificates(target, conf)...), nil
+		return append(serverCertificate(target, u.Hostname(), chain), clientCertificates(target, conf)...), nil
 	}
 }
 
@@ -136,8 +146,25 @@ func parseChain(raw [][]byte) ([]*x509.Certificate, error) {
 
 // serverCertificate returns the server's certificate, with the expiry of the certificate in the
 // chain that expires first.
-func serverCertificate(target string, chain []*x509.Certificate) []Certificate {
-	c := certificate(target, "server", chain[0])
+func serverCertificate(target, host string, chain []*x509.Certificate) []Certificate {
+	leaf := chain[0]
+	c := certificate(target, "server", leaf)
+	if leaf.VerifyHostname(host) != nil {
+		names := slices.Clone(leaf.DNSNames)
+		for _, ip := range leaf.IPAddresses {
+			names = append(names, ip.String())
+		}
+		c.wrongHost = "it names " + oneLine(cmp.Or(strings.Join(names, ", "), "no host"))
+	}
+	switch {
+	case !etcd.Permits(leaf, x509.ExtKeyUsageServerAuth):
+		c.lacksUsage = "serverAuth"
+	case !etcd.Permits(leaf, x509.ExtKeyUsageClientAuth):
+		c.lacksUsage = "clientAuth"
+	}
+	if leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+		c.authority = c.Issuer + string(leaf.AuthorityKeyId)
+	}
 	for _, issuer := range chain[1:] {
 		if issuer.NotAfter.Before(c.NotAfter) {
 			c.NotAfter, c.Subject = issuer.NotAfter.UTC(), issuer.Subject.String()

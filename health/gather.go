@@ -40,10 +40,27 @@ type Doors struct {
 	Explain func(ctx context.Context, endpoint string, err error) error
 	// Scrape reads the metrics page of the member at a client URL.
 	Scrape func(ctx context.Context, clientURL string) (Samples, error)
-	// Handshake returns the certificates in use at a URL, including the caller's own.
+	// Handshake returns the certificates in use at a URL, including the caller's own. With
+	// it, a check also tries the peer URLs.
 	Handshake func(ctx context.Context, url string) ([]Certificate, error)
+	// Knock returns nil if a server answers at a URL, even if it refuses the caller.
+	Knock func(ctx context.Context, url string) error
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
+	// Local is what the caller knows from the files of its own node.
+	Local Local
+}
+
+// Local describes the member on the node of the caller. Its fields are empty if they are unknown.
+type Local struct {
+	Endpoint string
+	PeerURLs []string // those that the member is configured to advertise
+	Renew    string   // the next step for a certificate that expires
+}
+
+// serves reports whether a member was asked at the local endpoint.
+func (l Local) serves(m Member) bool {
+	return l.Endpoint != "" && HasURL([]string{l.Endpoint}, m.Endpoint)
 }
 
 func (d Doors) now() time.Time {
@@ -113,7 +130,7 @@ func Gather(ctx context.Context, doors Doors, endpoints []string, opts Options) 
 
 // gatherAt is Gather for the final list of endpoints. It starts again, once, if it has taken a load balancer for a member.
 func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options) (Facts, error) {
-	facts := Facts{Time: doors.now().UTC(), Members: []Member{}, Gaps: []Gap{}}
+	facts := Facts{Time: doors.now().UTC(), Members: []Member{}, Gaps: []Gap{}, local: doors.Local}
 	answered := progress.Waiting(ctx, allMembers)
 	defer answered()
 	given := contact(ctx, doors, endpoints, opts)
@@ -150,7 +167,10 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 	}
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
+	} else {
+		askAboutLoopback(ctx, doors, probes, output.ID(list.Header.GetClusterId()), opts)
 	}
+	assumeQuota(probes)
 	facts.Members = membersOf(probes)
 	for _, p := range probes {
 		facts.Gaps = append(facts.Gaps, p.gaps...)
@@ -166,6 +186,24 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 		return facts, context.Cause(ctx) // members may be missing only because of the cancellation
 	}
 	return facts, nil
+}
+
+// assumeQuota gives the smallest quota of the cluster to the members that do not report theirs.
+// etcd 3.5 has it only in its metrics, which many distributions serve only on the member's own node.
+func assumeQuota(probes []*probe) {
+	var smallest *probe
+	for _, p := range probes {
+		reports := p.Listed && p.Status != nil && p.Status.QuotaBytes > 0
+		if reports && (smallest == nil || p.Status.QuotaBytes < smallest.Status.QuotaBytes) {
+			smallest = p
+		}
+	}
+	for _, p := range probes {
+		if smallest != nil && p.Listed && p.Status != nil && p.Status.QuotaBytes == 0 {
+			p.Status.QuotaBytes, p.Status.QuotaAssumed = smallest.Status.QuotaBytes, true
+			p.gap(KindSpace, "its quota is assumed to be that of %s", smallest.Label())
+		}
+	}
 }
 
 // hashAndRecheck compares the hashes if opts asks for it. That can take minutes, and members can fail.

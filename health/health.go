@@ -114,6 +114,7 @@ type Facts struct {
 
 	first  *firstCluster // nil until a check has read a member list
 	others []OtherAnswer // see withoutOtherClusters
+	local  Local
 }
 
 // Cluster is the state of the cluster as a whole.
@@ -149,6 +150,13 @@ type Member struct {
 	Balancer bool `json:"loadBalancer,omitempty"`
 	// OtherAnswers are answers of other members at this member's URLs.
 	OtherAnswers []OtherAnswer `json:"otherAnswers,omitempty"`
+	// LoopbackOnly marks a member that can only be asked on its own node. Link is the evidence about it, or nil.
+	LoopbackOnly bool  `json:"loopbackOnly,omitempty"`
+	Link         *Link `json:"link,omitempty"`
+	// Waiting marks a member that runs, but has not joined a quorum since its start.
+	Waiting bool `json:"waitsForPeers,omitempty"`
+	// Peers are the results at its peer URLs.
+	Peers []Peer `json:"peers,omitempty"`
 
 	Status  *Status       `json:"status"`            // nil without an answer
 	Reads   *Reads        `json:"reads,omitempty"`   // nil on learners
@@ -251,6 +259,9 @@ type Status struct {
 	QuotaBytes     int64    `json:"quotaBytes"` // 0 if unknown, negative if disabled
 	Alarms         []Alarm  `json:"alarms"`
 	Errors         []string `json:"errors"` // errors in the status that are not alarms
+
+	// QuotaAssumed means that QuotaBytes is that of another member, because this one does not report it.
+	QuotaAssumed bool `json:"quotaAssumed,omitempty"`
 
 	DowngradeTarget string `json:"downgradeTarget,omitempty"` // the version of an enabled downgrade
 

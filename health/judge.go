@@ -99,6 +99,7 @@ func Judge(facts Facts, opts Options) Report {
 	for _, m := range facts.Members {
 		j.member(m)
 	}
+	j.compaction()
 	j.hash()
 	j.tolerance()
 	j.downgrade()

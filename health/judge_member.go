@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 
 // member judges the facts about one member.
 func (j *judge) member(m Member) {
+	j.peerURLs(m)
+	j.peerCerts(m)
 	if !m.Reachable {
 		j.certs(m)
 		return
@@ -124,7 +127,7 @@ func (j *judge) certs(m Member) {
 			who, what = "", "your client certificate"
 		}
 		left := c.NotAfter.Sub(j.facts.Time)
-		next := "renew it, then restart the processes that use it. With kubeadm:\n  kubeadm certs renew all\nWith k3s:\n  k3s certificate rotate"
+		next := cmp.Or(j.facts.local.Renew, "renew it, then restart the processes that use it; on a control-plane node, this command names the way of its distribution")
 		switch {
 		case left <= 0:
 			j.find(Critical, who, KindCerts, next, "%s (%s) expired on %s", what, c.Subject, c.NotAfter.Format(time.DateOnly))

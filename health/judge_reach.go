@@ -41,6 +41,10 @@ func (j *judge) reach() {
 		}
 		switch {
 		case m.Error == NotAsked:
+		case m.LoopbackOnly:
+			j.loopbackOnly(m)
+		case m.Waiting:
+			j.waiting(m)
 		case m.Reachable:
 			for _, o := range m.OtherAnswers {
 				j.find(Info, m.Label(), KindReach, "no action is needed if members share this URL on purpose; etcdkit asks each member at its own URL",
@@ -190,7 +194,7 @@ func (j *judge) namesApart() {
 		if m.Listed && m.Name != "" {
 			names[m.Name] = append(names[m.Name], m)
 		}
-		if m.Listed && len(m.ClientURLs) == 1 {
+		if m.Listed && len(m.ClientURLs) == 1 && !m.LoopbackOnly {
 			urls[WithoutScheme(m.ClientURLs[0])] = append(urls[WithoutScheme(m.ClientURLs[0])], m)
 		}
 	}

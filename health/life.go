@@ -10,7 +10,7 @@ import (
 // Life is whether a member currently takes part in its cluster, with the evidence.
 type Life struct {
 	Alive    bool
-	Seen     bool // the member itself answered
+	Seen     bool // the member itself answered, or one that is connected to it
 	Evidence string
 }
 
@@ -19,9 +19,12 @@ type Life struct {
 // A voter is alive if it serves a linearizable read and has a leader. A member that is cut off
 // from the others can still answer, but it cannot serve such a read. A learner never serves
 // linearizable reads: it is alive if it follows a leader and has applied everything that the
-// cluster had committed before the check.
+// cluster had committed before the check. A member that advertises only loopback is alive if it
+// answers at its peer URL and is connected to a voter that is alive; it has no Status.
 func (m Member) Life() Life {
 	switch {
+	case m.Link != nil:
+		return m.Link.life()
 	case !m.Reachable && m.Error == "":
 		return Life{Evidence: "it was not asked"}
 	case !m.Reachable:
@@ -66,10 +69,10 @@ func ReadsServed(facts Facts) bool {
 // only if another member answers at its own URL. Otherwise a load balancer or a tunnel may hide
 // all members from this host.
 func MayLive(facts Facts, m Member) bool {
-	if life := m.Life(); life.Alive || life.Seen || len(m.ClientURLs) == 0 {
+	if life := m.Life(); life.Alive || life.Seen || m.Link != nil && !m.Link.Connected || len(m.ClientURLs) == 0 {
 		return life.Alive
 	}
-	if m.Reads != nil && m.Reads.byOther || facts.HasBalancer() {
+	if m.Reads != nil && m.Reads.byOther || m.LoopbackOnly || facts.HasBalancer() {
 		return true
 	}
 	return !slices.ContainsFunc(facts.Members, func(o Member) bool {

@@ -201,7 +201,7 @@ func parseAlarm(text string) (Alarm, bool) {
 // probe; their results are stored after all have ended.
 func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	if !p.Reachable {
-		p.unreachableCerts(ctx, doors, opts)
+		p.examineSilent(ctx, doors, opts)
 		return
 	}
 	var wg sync.WaitGroup
@@ -210,6 +210,7 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 		scrapeErr    error
 		reads        *Reads
 		certs        []Certificate
+		peers        []Peer
 		certFailures []error
 	)
 	// Before 3.6, etcd reports its quota only in the metrics.
@@ -224,12 +225,12 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	if !p.Learner {
 		wg.Go(func() { reads = p.read(ctx, opts) })
 	}
-	wg.Go(func() { certs, certFailures = p.handshakes(ctx, doors, opts) })
+	wg.Go(func() { certs, peers, certFailures = p.handshakes(ctx, doors, opts) })
 	wg.Wait()
 	if reads != nil && reads.byLearner && !p.Listed { // it has refused its status, which would have shown that
 		p.Learner, reads = true, nil
 	}
-	p.Metrics, p.Reads, p.Certs = metrics, reads, certs
+	p.Metrics, p.Reads, p.Certs, p.Peers = metrics, reads, certs, peers
 	if scrapeErr != nil {
 		p.gap(KindMetrics, "%v", scrapeErr)
 	}

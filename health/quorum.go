@@ -96,7 +96,7 @@ func AliveFirst(facts Facts) string {
 // cluster has quorum, or may have it: if a read succeeded, if not all voters were asked, or if
 // no voter answered.
 func LostQuorum(facts Facts) (why, next string) {
-	var silent []string
+	var silent, waiting []string
 	action := "start"
 	failed := false // a voter answered, but cannot serve
 	for _, m := range facts.Members {
@@ -106,6 +106,8 @@ func LostQuorum(facts Facts) (why, next string) {
 		case !m.Listed || m.Learner || life.Alive:
 		case life.Seen:
 			failed = failed || m.Reads != nil && m.Reads.Error != "" || m.Status != nil && m.Status.LeaderID == 0
+		case m.Waiting:
+			waiting = append(waiting, m.Label())
 		default:
 			silent = append(silent, m.Label())
 			if !m.refused { // the process may exist, but hang
@@ -114,7 +116,7 @@ func LostQuorum(facts Facts) (why, next string) {
 		}
 	}
 	v := VotingOf(facts.Members)
-	answering := v.Voters - len(silent)
+	answering := v.Voters - len(silent) - len(waiting)
 	verb := "answer"
 	if answering == 1 {
 		verb = "answers"
@@ -123,8 +125,11 @@ func LostQuorum(facts Facts) (why, next string) {
 	case !failed || ReadsServed(facts):
 		return "", ""
 	case answering < v.Quorum():
-		return fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum()),
-			action + " etcd on " + neededVoters(silent, v.Quorum()-answering) + restoreNext(facts)
+		why = fmt.Sprintf("quorum is lost: %d of %d voters %s, %d are needed", answering, v.Voters, verb, v.Quorum())
+		if missing := v.Quorum() - answering - len(waiting); missing > 0 {
+			return why, action + " etcd on " + neededVoters(silent, missing) + restoreNext(facts)
+		}
+		return why, "etcd runs on " + neededVoters(waiting, len(waiting)) + ", but cannot join: " + peersNext
 	case LeaderID(facts.Members) == 0:
 		next := "check the network between the members (peer URLs), and their etcd logs"
 		if len(silent) > 0 { // one more voter may be enough

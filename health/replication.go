@@ -34,7 +34,7 @@ func replicate(ctx context.Context, probes []*probe, opts Options) error {
 // commitIndex commits an entry through a voter that is alive, and returns that voter's raft
 // index afterwards.
 func commitIndex(ctx context.Context, probes []*probe, opts Options) (uint64, error) {
-	i := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && !p.Learner && p.Life().Alive })
+	i := slices.IndexFunc(probes, func(p *probe) bool { return p.Speaks() })
 	if i < 0 {
 		return 0, fmt.Errorf("no voter is alive to commit an entry")
 	}

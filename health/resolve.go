@@ -82,8 +82,8 @@ func (f Facts) Speaker(leaving uint64) (Member, bool) {
 	return *last, true
 }
 
-// Speaks reports whether the member is a voter that is alive, and can therefore run a change.
-func (m Member) Speaks() bool { return m.Listed && !m.Learner && m.Life().Alive }
+// Speaks reports whether the member is a voter that answers and is alive, and can therefore run a change.
+func (m Member) Speaks() bool { return m.Listed && m.Reachable && !m.Learner && m.Life().Alive }
 
 // CleanURLs returns the URLs without spaces and trailing slashes, which etcd refuses in peer
 // URLs.

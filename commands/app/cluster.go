@@ -2,6 +2,8 @@ package app
 
 import (
 	"context"
+	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
+	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -32,7 +35,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 	if err != nil {
 		return health.Doors{}, nil, etcd.Diagnose(ctx, conn, err)
 	}
-	transport := &http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true, DialContext: conn.DialContext}
+	node := a.Global.Found
 	return health.Doors{
 		Dial: func(ctx context.Context, endpoint string) (health.Client, error) {
 			return a.dialMember(ctx, conn, endpoint)
@@ -42,10 +45,40 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Explain: func(ctx context.Context, endpoint string, err error) error {
 			return etcd.Diagnose(ctx, conn.At(endpoint), err)
 		},
-		Scrape:    health.Scraper(&http.Client{Transport: transport}, metricsURLs),
+		Scrape:    scraper(httpClient(conn, cfg.TLS), metricsURLs, node),
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
+		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		Now:       a.Now,
+		Local:     health.Local{Endpoint: node.LocalURL, PeerURLs: node.PeerURLs, Renew: node.Advice.Renew.String()},
 	}, conn.Endpoints, nil
+}
+
+func httpClient(conn etcd.Config, cfg *tls.Config) *http.Client {
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true, DialContext: conn.DialContext}}
+}
+
+// GetJSON decodes a page of the HTTP API of a member into answer.
+func (a *App) GetJSON(ctx context.Context, endpoint, path string, answer any) error {
+	conn, err := a.Connection()
+	if err != nil {
+		return err
+	}
+	cfg, err := conn.Client()
+	if err != nil {
+		return err
+	}
+	scheme := "http://"
+	if strings.HasPrefix(endpoint, "https://") || cfg.TLS != nil && !strings.HasPrefix(endpoint, scheme) {
+		scheme = "https://"
+	}
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	body, err := metricsfile.Fetch(ctx, httpClient(conn, cfg.TLS), scheme+etcd.HostPort(endpoint)+path)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	return json.NewDecoder(body).Decode(answer)
 }
 
 // dialMember connects to one endpoint. A learner refuses logins, so it gets a token from the given endpoints.

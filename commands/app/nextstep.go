@@ -32,9 +32,9 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 	for _, m := range r.Members {
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
 		lost, reached, alive = lost || !m.Reachable, reached || given && m.Reachable, alive || given && m.Life().Alive
-		if !m.Learner && m.Life().Alive {
+		if !m.Learner && m.Reachable && m.Life().Alive {
 			serving = append(serving, m.Endpoint)
-		} else if !m.Learner && m.Life().Seen {
+		} else if !m.Learner && m.Reachable && m.Life().Seen {
 			answering = append(answering, m.Endpoint)
 		}
 	}

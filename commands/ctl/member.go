@@ -136,7 +136,7 @@ func (t *tree) facts(ctx context.Context) (health.Facts, error) {
 	if err != nil {
 		return health.Facts{}, err
 	}
-	doors.Scrape, doors.Handshake = nil, nil
+	doors.Handshake = nil
 	facts, err := health.Gather(ctx, doors, endpoints, health.Options{Timeout: t.Global.CommandTimeout, Reads: 1})
 	if err != nil || len(facts.Listed()) > 0 {
 		return facts, app.Judged(err)

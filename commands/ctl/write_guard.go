@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -46,6 +47,9 @@ func (t *tree) guard(ctx context.Context, client *clientv3.Client, stdinIsData b
 func (t *tree) touches(ctx context.Context, client *clientv3.Client, op clientv3.Op) (string, error) {
 	ctx, cancel := t.Timeout(ctx)
 	defer cancel()
+	if changesBootstrap(ctx, client, op) {
+		return "change " + distro.BootstrapPrefix + ", where k3s and RKE2 keep the certificates and encryption keys of the cluster?", nil
+	}
 	switch {
 	case op.IsPut():
 		prefix, err := kubePrefixAbove(ctx, client, t.Global.Found.KeyPrefixes, op.KeyBytes())
@@ -57,6 +61,26 @@ func (t *tree) touches(ctx context.Context, client *clientv3.Client, op clientv3
 		return "", nil
 	}
 	return deletes(ctx, client, t.Global.Found.KeyPrefixes, op)
+}
+
+// changesBootstrap reports whether op changes only keys near distro.BootstrapPrefix, in a cluster of
+// Kubernetes. A range that also covers its objects gets the question about those.
+func changesBootstrap(ctx context.Context, client *clientv3.Client, op clientv3.Op) bool {
+	const registry = "/registry"
+	from, end := op.KeyBytes(), op.RangeBytes()
+	inside := bytes.HasPrefix(from, []byte(distro.BootstrapPrefix+"/"))
+	if len(end) > 0 {
+		inside = overlaps(from, end, distro.BootstrapPrefix) && !overlaps(from, end, registry)
+	}
+	if !inside || !op.IsPut() && !op.IsDelete() {
+		return false
+	}
+	stored, err := client.Get(ctx, distro.BootstrapPrefix+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	if err != nil || stored.Count == 0 {
+		return false // the checks that follow report the error
+	}
+	is, _ := isKubePrefix(ctx, client, registry)
+	return is
 }
 
 // deletes returns the question to ask before a dangerous deletion, or "". known are

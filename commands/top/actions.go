@@ -264,7 +264,7 @@ func (d Data) memberActions(i int) (all []action) {
 	if m.Learner && m.Reachable {
 		all = append(all, action{"P", "promote", hint.Command("etcdkit", "member", "promote", m.IDHex)})
 	}
-	if !m.Learner && m.Life().Alive {
+	if m.Speaks() {
 		all = append(all, action{"D", "defragment", hint.Command("etcdkit", "defrag-all", "--members", m.IDHex)})
 		if m.Label() != d.Tick.Cluster.Leader {
 			all = append(all, action{"L", "make it leader", hint.Command("etcdkit", "move-leader", m.IDHex)})

@@ -144,7 +144,7 @@ func (d Data) leader(width int) line {
 	switch {
 	case name == "":
 		return line{styled("not elected", bad)}
-	case !d.Tick.HasBalancer() && slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable }):
+	case !d.Tick.HasBalancer() && slices.ContainsFunc(d.Tick.Members, func(m health.Member) bool { return m.Label() == name && !m.Reachable && !m.Life().Alive }):
 		return line{styled("does not answer", bad)}
 	}
 	return text(output.Abridge(d.shortened(name), width)) // names often differ only at their end

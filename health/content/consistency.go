@@ -135,6 +135,15 @@ func (c Consistency) err(facts health.Facts) error {
 		return nil
 	case !slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Reachable }):
 		return hint.With(fmt.Errorf("%w: no endpoint answered", ErrNotCompared), "%s", facts.Members[0].Next())
+	case slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.LoopbackOnly }):
+		var revision int64
+		for _, m := range facts.Members {
+			if m.Status != nil {
+				revision = m.Status.Revision
+			}
+		}
+		return hint.With(fmt.Errorf("%w: the other members advertise only loopback", ErrNotCompared),
+			"run this on each node before the next compaction, and compare the hashes:%s", hint.Command("etcdkit", "endpoint", "hashkv", fmt.Sprintf("--rev=%d", revision)))
 	case len(c.Gaps) > 0 && !slices.ContainsFunc(c.Members, func(m health.MemberHash) bool { return m.Error == "" }):
 		return hint.With(fmt.Errorf("%w: %s", ErrNotCompared, c.Gaps[0].Describe()),
 			"if authentication is enabled, a hash requires a user with the role root; find other causes:\n  etcdkit health")

@@ -119,6 +119,10 @@ func loadOf(cluster health.Cluster, m health.Member, h *history, own ownLimits) 
 
 func state(c health.Cluster, m health.Member) string {
 	switch {
+	case m.Waiting:
+		return "waiting"
+	case m.LoopbackOnly && m.Life().Seen:
+		return "connected"
 	case !m.Reachable:
 		return "no answer"
 	case m.Metrics != nil && m.Metrics.Defragmenting:

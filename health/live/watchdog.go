@@ -207,16 +207,26 @@ func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
 	}
 	if d.Handshake != nil {
 		d.Handshake = func(ctx context.Context, url string) ([]health.Certificate, error) {
-			handshake := func(ctx context.Context) ([]health.Certificate, error) { return w.doors.Handshake(ctx, url) }
-			for _, m := range known {
-				if m.Endpoint != "" && (m.Endpoint == url || health.HasURL(m.ClientURLs, url) || health.HasURL(m.PeerURLs, url)) {
-					return watched(ctx, w, m.Endpoint, false, handshake)
-				}
-			}
-			return handshake(ctx)
+			return watchedAt(ctx, w, known, url, func(ctx context.Context) ([]health.Certificate, error) { return w.doors.Handshake(ctx, url) })
+		}
+	}
+	if d.Knock != nil {
+		d.Knock = func(ctx context.Context, url string) error {
+			_, err := watchedAt(ctx, w, known, url, func(ctx context.Context) (struct{}, error) { return struct{}{}, w.doors.Knock(ctx, url) })
+			return err
 		}
 	}
 	return d
+}
+
+// watchedAt watches a request to any URL of a known member.
+func watchedAt[T any](ctx context.Context, w *watchdog, known []health.Member, url string, request func(context.Context) (T, error)) (T, error) {
+	for _, m := range known {
+		if m.Endpoint != "" && (m.Endpoint == url || health.HasURL(m.ClientURLs, url) || health.HasURL(m.PeerURLs, url)) {
+			return watched(ctx, w, m.Endpoint, false, request)
+		}
+	}
+	return request(ctx)
 }
 
 func (w *watchdog) dial(ctx context.Context, endpoint string) (health.Client, error) {

@@ -94,6 +94,7 @@ func (r *maintenance) execute(ctx context.Context) error {
 		facts, err = r.checkReady(ctx, facts)
 	}
 	r.showPlan(err)
+	r.reportOtherNodes(facts, "defrag-all")
 	if err == nil && !hasDefrag(r.out.Plan) && (r.dry || !r.opts.Compact) {
 		r.reportFull(facts, health.RoomNext)
 	}
@@ -121,6 +122,18 @@ func (r *maintenance) reportFull(facts health.Facts, next string) {
 			r.out.Problems = append(r.out.Problems, health.Problem{
 				Severity: health.Warning, Member: m.Label(), Check: health.KindQuota, Next: next,
 				Evidence: fmt.Sprintf("%.0f%% of the quota is used (%s of %s)", 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes)),
+			})
+		}
+	}
+}
+
+// reportOtherNodes adds a problem for each member that only its own node can work on.
+func (r *maintenance) reportOtherNodes(facts health.Facts, command ...string) {
+	for _, m := range facts.Members {
+		if m.LoopbackOnly && !m.Learner {
+			r.out.Problems = append(r.out.Problems, health.Problem{
+				Severity: health.Info, Member: m.Label(), Check: health.KindReach, Evidence: "left out: " + m.Error,
+				Next: "repeat this on the other nodes, one at a time:" + hint.Command(append([]string{"etcdkit"}, command...)...),
 			})
 		}
 	}

@@ -70,6 +70,8 @@ func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 	for _, was := range before.Members {
 		i := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == was.ID })
 		switch {
+		case was.LoopbackOnly && was.Life().Alive && i >= 0 && !now.Members[i].Life().Alive:
+			return fmt.Errorf("%s is not alive: %s", was.Label(), now.Members[i].Life().Evidence)
 		case was.Status == nil || !was.Listed:
 			continue
 		case i < 0 || !now.Members[i].Listed:

@@ -34,6 +34,14 @@ func Successors(facts health.Facts, leader uint64) []health.Member {
 	}
 	const near = 100 // a smaller difference in applied entries does not matter
 	slices.SortStableFunc(out, func(a, b health.Member) int {
+		switch { // nothing is known about the progress of a member that advertises only loopback
+		case a.LoopbackOnly && b.LoopbackOnly:
+			return 0
+		case a.LoopbackOnly:
+			return 1
+		case b.LoopbackOnly:
+			return -1
+		}
 		if d := cmp.Compare(b.Status.Applied/near, a.Status.Applied/near); d != 0 {
 			return d
 		}
@@ -80,7 +88,7 @@ func KeepLeader(ctx context.Context, tools Tools, endpoints []string, work func(
 	old, leader := health.LeaderID(before.Members), health.LeaderID(now.Members)
 	i := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == leader })
 	j := slices.IndexFunc(now.Members, func(m health.Member) bool { return m.ID == old && m.Speaks() })
-	if old == leader || i < 0 || j < 0 {
+	if old == leader || i < 0 || j < 0 || now.Members[i].LoopbackOnly {
 		return nil
 	}
 	client, err := operate(ctx, tools, now.Members[i], now.Cluster.ID)

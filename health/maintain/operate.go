@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // identifiedOperator is an Operator that accepts answers to reads only from one member. Right
@@ -75,6 +76,9 @@ func (o *identifiedOperator) Status(ctx context.Context, endpoint string) (*clie
 // operate opens a client for changes through a member. It first checks that this member answers
 // at the endpoint, because the answers to changes contain no member ID.
 func operate(ctx context.Context, tools Tools, m health.Member, cluster uint64) (Operator, error) {
+	if m.LoopbackOnly {
+		return nil, hint.With(fmt.Errorf("%w: %s advertises only loopback", ErrRefused, m.Named()), "run this command on its node")
+	}
 	client, err := tools.Operate(ctx, m.Endpoint)
 	if err != nil {
 		return nil, err

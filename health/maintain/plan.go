@@ -134,9 +134,34 @@ func PlanDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	}
 	if work > 0 && voting.Alive < voting.Voters && voting.CanLose() == 0 && !opts.Force {
 		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s: no member can be taken out of service", ErrRefused, voting),
-			"%s; --force overrides this check\nto find out why they are not alive:\n  etcdkit health\nto remove a member that cannot be recovered:\n  etcdkit member remove ID", health.AliveFirst(facts)))
+			"%s; --force overrides this check\nto find out why they are not alive:\n  etcdkit health%s", aliveFirst(facts), removeDead(facts)))
 	}
 	return plan, errors.Join(refusals...)
+}
+
+// isDead reports whether a member is not alive, and not only hidden from this host.
+func isDead(facts health.Facts, m health.Member) bool { return m.Listed && !health.MayLive(facts, m) }
+
+// hasDead reports whether any member is dead. If reads succeed although too few voters are seen,
+// some of the others are alive, and it is unknown which.
+func hasDead(facts health.Facts) bool {
+	return health.Hidden(facts) == "" && slices.ContainsFunc(facts.Members, func(m health.Member) bool { return isDead(facts, m) })
+}
+
+// aliveFirst returns the next step if too few voters are seen alive.
+func aliveFirst(facts health.Facts) string {
+	if health.Hidden(facts) != "" {
+		return health.ElsewhereNext
+	}
+	return health.AliveFirst(facts)
+}
+
+// removeDead returns more lines for a next step if a member is dead.
+func removeDead(facts health.Facts) string {
+	if !hasDead(facts) {
+		return ""
+	}
+	return "\nto remove a member that cannot be recovered:\n  etcdkit member remove ID"
 }
 
 // fitsAfterCompaction returns the refusal that would follow a compaction if it makes any
@@ -188,6 +213,8 @@ func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) 
 	switch {
 	case choice.members != nil && !choice.members[m.ID]:
 		a.Detail = "not selected"
+	case m.LoopbackOnly:
+		a.Detail = "on another node"
 	case m.Status == nil && m.Error != "":
 		a.Detail = "does not answer: " + m.Error
 	case m.Status == nil:

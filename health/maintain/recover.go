@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -102,21 +103,55 @@ func (r *recovery) execute(ctx context.Context) error {
 	if err := voterWithQuorum(facts); err != nil {
 		return err
 	}
-	armed := facts.Alarmed(health.AlarmNoSpace)
+	armed, elsewhere := splitAlarms(facts)
 	for _, m := range facts.Members {
 		if m.Listed && m.Status != nil {
 			r.result.QuotaUsed = max(r.result.QuotaUsed, m.Status.QuotaUsed())
 		}
 	}
-	if len(armed) == 0 && r.result.QuotaUsed < health.NearlyFull {
+	if len(armed)+len(elsewhere) == 0 && r.result.QuotaUsed < health.NearlyFull {
 		return nil
 	}
 	facts, err = r.prepare(ctx, facts, armed)
 	r.showPlan(err)
-	if err != nil || r.dry {
+	if err != nil {
 		return err
 	}
+	r.reportOtherNodes(facts, "alarm", "recover")
+	r.reportUncompacted(ctx, facts)
+	if r.dry {
+		return nil
+	}
 	return r.act(ctx, facts, armed)
+}
+
+// reportUncompacted names the cause if nobody compacts, because the quota would fill again.
+func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
+	for _, m := range facts.Members {
+		if !m.Speaks() || m.Status != nil && m.Status.QuotaAssumed { // its metrics are hidden
+			continue
+		}
+		page := r.scrape(ctx, m.Endpoint)
+		if p, ok := health.Uncompacted(page, facts.Time); ok {
+			r.out.Problems = append(r.out.Problems, p)
+		}
+		if page != nil {
+			return
+		}
+	}
+}
+
+// splitAlarms returns the members with alarm NOSPACE that this host can work on, and those that
+// only their own node can.
+func splitAlarms(facts health.Facts) (here, elsewhere []uint64) {
+	for _, id := range facts.Alarmed(health.AlarmNoSpace) {
+		if slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.ID == id && m.LoopbackOnly && !isDead(facts, m) }) {
+			elsewhere = append(elsewhere, id)
+		} else {
+			here = append(here, id)
+		}
+	}
+	return here, elsewhere
 }
 
 // prepare makes the plan. It returns the error that would stop one of its steps, because a
@@ -151,8 +186,13 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 		switch {
 		case !m.Listed || !slices.Contains(armed, m.ID) || r.room(m):
 		case m.Status == nil || m.Status.QuotaBytes == 0:
-			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()),
-				"start the member, or make its metrics readable with --metrics-urls (etcd 3.5 reports its quota there)\nif the member cannot be recovered, remove it, then rerun this command:%s", hint.Command("etcdkit", "member", "remove", m.IDHex))
+			next := "run this command on a host that can reach the member"
+			if m.Status != nil {
+				next = "make its metrics readable with --metrics-urls (etcd 3.5 reports its quota there)"
+			} else if isDead(facts, m) {
+				next = "start the member\nif it cannot be recovered, remove it, then rerun this command:" + hint.Command("etcdkit", "member", "remove", m.IDHex)
+			}
+			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
 		case m.Learner:
 			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on the learner %s, because its own quota is used up (%s of %s); etcd does not defragment learners, so this command cannot clear the alarm",
 				ErrRefused, m.Named(), output.Bytes(m.Status.SizeBytes), output.Bytes(m.Status.QuotaBytes)),
@@ -186,6 +226,10 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	if facts, err = r.disarmAll(ctx); err != nil {
 		return err
 	}
+	if _, elsewhere := splitAlarms(facts); len(elsewhere) > 0 {
+		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still armed on %s, so the cluster refuses writes", health.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
+			"a member that advertises only loopback must be defragmented on its own node; run there:\n  etcdkit alarm recover")
+	}
 	if err := r.runStep(actionProve, "", func() (string, error) { return r.prove(ctx, facts) }); err != nil {
 		return err
 	}
@@ -207,7 +251,7 @@ func (r *recovery) disarmAll(ctx context.Context) (health.Facts, error) {
 		if err != nil {
 			return facts, err
 		}
-		armed = facts.Alarmed(health.AlarmNoSpace)
+		armed, _ = splitAlarms(facts)
 		if len(armed) == 0 {
 			return facts, nil
 		}

@@ -41,6 +41,10 @@ func roomForMember(facts health.Facts) error {
 	}
 	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.Listed && !m.Learner && !m.Life().Alive })
 	down := facts.Members[i]
+	if health.MayLive(facts, down) {
+		return hint.With(fmt.Errorf("%w: etcd accepts no new member while a voter is down, and this host cannot see %s: %s", ErrRefused, down.Named(), down.Life().Evidence),
+			"run this command on a host that can reach the advertised URLs of the members; if the member runs, --force continues")
+	}
 	return hint.With(fmt.Errorf("%w: etcd accepts no new member while %s is down: %s (%s)", ErrRefused, down.Named(), down.Life().Evidence, voting),
 		"start it, or remove it first:%s\n--force continues, for servers that run with --strict-reconfig-check=false",
 		hint.Command("etcdkit", "member", "remove", down.IDHex))

@@ -33,12 +33,17 @@ func TestMembersThatAdvertiseOneURL(t *testing.T) {
 
 	cluster.Members[2].Stop()
 	var got health.Report
-	healthtest.Poll(t, "unhealthy, and the member that answered", func() (bool, any) { // the stopped one may have led
+	healthtest.Poll(t, "the stopped member, by the connections of the first", func() (bool, any) { // the stopped one may have led
 		var err error
 		got, err = health.Check(t.Context(), healthtest.Doors(), listen[:1], opts)
-		return errors.Is(err, health.ErrUnhealthy) && got.Cluster.Alive == 1 && got.Cluster.CanLose == 0 &&
-			strings.Contains(got.Problems[0].Evidence, "another member answers: m1"), got
+		return err == nil && got.Verdict == health.Degraded && got.Cluster.Alive == 2 && got.Cluster.CanLose == 0 &&
+			got.Problems[0].Member == "m3" && got.Problems[0].Evidence == "m1 has no connection to it", got
 	})
+	blind := healthtest.Doors()
+	blind.Scrape = nil
+	if got, _ := health.Check(t.Context(), blind, listen[:1], opts); got.Cluster.Alive > 1 || got.Verdict == health.Healthy {
+		t.Errorf("without metrics: %s, %d alive; want no member alive without evidence", got.Verdict, got.Cluster.Alive)
+	}
 	for _, p := range got.Problems {
 		if strings.Contains(p.Next, "snapshot restore") {
 			t.Errorf("the next step is a restore although reads succeed: %+v", p)

@@ -44,7 +44,19 @@ type Evidence struct {
 	Stored  *StoredMembers
 	Backup  *BackupAge
 	Skipped string // why the stored members were not checked
+	V2      V2Keys
 }
+
+// V2Keys is whether the cluster has keys of the v2 API, with which etcd 3.6 refuses to start.
+type V2Keys int
+
+// The keys can be checked only while a member serves that API.
+const (
+	V2NotAsked V2Keys = iota
+	V2Unknown
+	V2Absent
+	V2Present
+)
 
 // StoredMembers are the members in the database, read from a snapshot. etcd 3.6 uses them, while
 // etcd 3.5 still uses the members in its older store.
@@ -80,6 +92,7 @@ func Judge(report *health.Report, to string, evidence Evidence) error {
 	u.versions()
 	u.members()
 	u.stored(evidence)
+	u.v2(evidence.V2)
 	u.backup(evidence.Backup)
 	health.SortProblems(report.Problems)
 	ready := report.Verdict != health.Unhealthy && report.Verdict != health.Unknown && !u.blocked
@@ -204,6 +217,20 @@ func (u *judge) stored(evidence Evidence) {
 		if m.Listed && !slices.Contains(stored, m.ID) {
 			u.block(m.Label(), u.syncNext(), "%s does not contain the member: it would be missing after the upgrade to %s", s.Source, u.to)
 		}
+	}
+}
+
+// v2 requires that no keys of the v2 API are left.
+func (u *judge) v2(keys V2Keys) {
+	switch keys {
+	case V2Present:
+		u.block("", "move their clients to the v3 API, delete the keys, and restart the members without --enable-v2",
+			"the cluster has keys of the v2 API: etcd 3.6 refuses to start with them")
+	case V2Unknown:
+		u.report.Gaps = append(u.report.Gaps, health.Gap{
+			Check:  Kind,
+			Reason: "keys of the v2 API were not checked, because no member serves it; if the cluster ever did, run `etcdutl check v2store` of etcd 3.5 on a stopped member",
+		})
 	}
 }
 

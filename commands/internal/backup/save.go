@@ -297,6 +297,7 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 	if err := a.OneCluster(ctx, conn); err != nil {
 		return snapshot.Source{}, err
 	}
+	a.NoteOtherEtcds("snapshot", "save", "REPO")
 	doors, endpoints, err := a.Doors(ctx, f.metrics)
 	if err != nil {
 		return snapshot.Source{}, err

@@ -87,7 +87,7 @@ func runAlarmRecover(ctx context.Context, a *app.App, opts maintain.RecoverOptio
 	if err != nil {
 		return err
 	}
-	addLocalSpace(a, opts.Defrag.DiskFree)
+	addLocalSpace(ctx, a, tools.Doors, opts.Defrag.DiskFree)
 	report := newOutcomeReport(a)
 	report.dryRun = opts.DryRun
 	report.follow(&tools)

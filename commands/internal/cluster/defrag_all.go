@@ -106,7 +106,7 @@ func runDefragAll(ctx context.Context, a *app.App, opts defragOptions) error {
 	if err != nil {
 		return err
 	}
-	addLocalSpace(a, opts.DiskFree)
+	addLocalSpace(ctx, a, tools.Doors, opts.DiskFree)
 	report := newOutcomeReport(a)
 	report.dryRun, report.defrags = opts.dryRun, true
 	report.follow(&tools)

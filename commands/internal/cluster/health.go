@@ -163,6 +163,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if err != nil {
 		return err
 	}
+	a.NoteOtherEtcds("health")
 	if opts.watch > 0 {
 		return watchHealth(ctx, a, doors, endpoints, opts)
 	}

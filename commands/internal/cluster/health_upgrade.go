@@ -67,7 +67,28 @@ func (u *upgradeFlags) judge(ctx context.Context, a *app.App, report *health.Rep
 	if u.repository != "" {
 		e.Backup = u.newestBackup(ctx, a, report.Cluster.IDHex)
 	}
+	if slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
+		e.V2 = v2Keys(ctx, a, report.Members)
+	}
 	return upgrade.Judge(report, u.to, e)
+}
+
+// v2Keys lists the top folder of the v2 API, through the first member that serves it.
+func v2Keys(ctx context.Context, a *app.App, members []health.Member) upgrade.V2Keys {
+	for _, m := range members {
+		var top struct {
+			Action string
+			Node   struct{ Nodes []struct{} }
+		}
+		switch {
+		case !m.Reachable || a.GetJSON(ctx, m.Endpoint, "/v2/keys", &top) != nil || top.Action != "get":
+		case len(top.Node.Nodes) > 0:
+			return upgrade.V2Present
+		default:
+			return upgrade.V2Absent
+		}
+	}
+	return upgrade.V2Unknown
 }
 
 // storedMembers reads the members that a snapshot holds.

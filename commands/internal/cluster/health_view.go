@@ -152,9 +152,23 @@ func healthSummary(r health.Report) string {
 	case health.Hidden(r.Facts) != "":
 		return fmt.Sprintf("cluster %s %s", c.IDHex, health.Hidden(r.Facts))
 	case c.Voters > 0:
-		return fmt.Sprintf("cluster %s, %d of %d voters alive, quorum is %d, tolerates %s", c.IDHex, c.Alive, c.Voters, c.Quorum, output.Count(c.CanLose, "more failure"))
+		return fmt.Sprintf("cluster %s, %d of %d voters alive%s, quorum is %d, tolerates %s", c.IDHex, c.Alive, c.Voters, seenAsPeers(r), c.Quorum, output.Count(c.CanLose, "more failure"))
 	}
 	return "no member could be checked"
+}
+
+// seenAsPeers says how many voters count as alive although they could not be asked.
+func seenAsPeers(r health.Report) string {
+	n, via := 0, ""
+	for _, m := range r.Members {
+		if m.Link != nil && m.Life().Alive && !m.Learner {
+			n, via = n+1, m.Link.Via
+		}
+	}
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (%d seen only through %s)", n, via)
 }
 
 func hashWords(h health.Hashes) string {
@@ -168,7 +182,12 @@ func worstOf(r health.Report, m health.Member) string {
 	if m.Error == health.NotAsked {
 		return "not checked"
 	}
-	if !m.Reachable {
+	switch {
+	case m.Waiting:
+		return "waiting"
+	case m.LoopbackOnly && m.Life().Seen:
+		return "connected"
+	case !m.Reachable:
 		return "no answer"
 	}
 	for _, p := range r.Problems {
@@ -194,7 +213,9 @@ func version(m health.Member) string {
 
 func role(r health.Report, m health.Member) string {
 	switch {
-	case !m.Reachable && !m.Learner:
+	case m.LoopbackOnly && m.Life().Alive && !m.Learner && r.Cluster.Leader != m.Label():
+		return "follower"
+	case !m.Reachable && !m.Learner && !m.Life().Alive:
 		return "-"
 	case m.Balancer:
 		return "load balancer"

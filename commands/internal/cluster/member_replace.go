@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // NewMemberReplaceCmd returns the command "member replace".
@@ -29,6 +30,9 @@ it.
 
 If OLD is not alive, or if the new member takes over its peer URL, OLD is
 removed first. Otherwise OLD stays until the new member has a vote.
+
+On a node of a distribution that adds members itself, such as k3s, the command
+changes nothing and prints the steps of that distribution.
 
 All steps are checked before the first one starts. If the command is
 interrupted, run it again to resume, or cancel the replacement with --abort,
@@ -75,6 +79,16 @@ func abortReplace(ctx context.Context, a *app.App, args []string, opts maintain.
 }
 
 func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOptions) error {
+	if _, err := a.Settings(); err != nil {
+		return err
+	}
+	node := a.Global.Found
+	if node.Advice.OwnsMembers {
+		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name), "%s", node.Advice.Replace))
+	}
+	if node.Advice.Replace != nil {
+		a.Note("this command replaces only the member, and you must start it by hand; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
+	}
 	if opts.Name == "" || len(opts.PeerURLs) == 0 {
 		return cli.Usagef("--name and --peer-urls of the new member are required")
 	}

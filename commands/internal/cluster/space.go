@@ -1,14 +1,17 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // bindSpace defines the flags for the free disk space of members.
@@ -45,14 +48,25 @@ func freeSpace(diskFree, dataDirs []string) (map[string]int64, error) {
 	return free, nil
 }
 
-// addLocalSpace adds the free disk space of the member that discovery found on
-// this host.
-func addLocalSpace(a *app.App, free map[string]int64) {
-	found := a.Global.Found
-	if found.DataDir == "" {
+// addLocalSpace adds the free disk space of the member that discovery found on this host. It asks
+// the member for its ID, because several members can advertise its URL.
+func addLocalSpace(ctx context.Context, a *app.App, doors health.Doors, free map[string]int64) {
+	node := a.Global.Found
+	if node.DataDir == "" || node.LocalURL == "" {
 		return
 	}
-	if n, err := freespace.Of(found.DataDir); err == nil {
-		free[found.Endpoints[0]] = int64(n)
+	n, err := freespace.Of(node.DataDir)
+	if err != nil {
+		return
+	}
+	ctx, cancel := a.Timeout(ctx)
+	defer cancel()
+	client, err := doors.Dial(ctx, node.LocalURL)
+	if err != nil {
+		return // the plan reports the member, and its disk as not checked
+	}
+	defer client.Close()
+	if status, err := client.Status(ctx, node.LocalURL); err == nil {
+		free[output.ID(status.Header.GetMemberId())] = int64(n)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"testing"
@@ -46,6 +47,7 @@ func Open(ctx context.Context, endpoints ...string) (*clientv3.Client, error) {
 func Doors() health.Doors {
 	return health.Doors{
 		Dial:   func(ctx context.Context, endpoint string) (health.Client, error) { return Open(ctx, endpoint) },
+		Knock:  health.Knocker(nil, new(net.Dialer).DialContext),
 		Scrape: health.Scraper(http.DefaultClient, nil),
 	}
 }

@@ -1,0 +1,56 @@
+package health
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Names of the metrics about the history. The time of the last compaction exists since etcd 3.5,
+// and is 0 until the first one after a start.
+const (
+	metricRevision    = "etcd_debugging_mvcc_current_revision"
+	metricCompactedAt = "etcd_debugging_mvcc_compact_revision"
+	metricCompacted   = "etcd_debugging_mvcc_db_compaction_last"
+	metricKeys        = "etcd_debugging_mvcc_keys_total"
+	metricStart       = "process_start_time_seconds"
+)
+
+// Uncompacted returns a problem if the metrics of a member show that most of its revisions are
+// history, and that nobody compacts it. Kubernetes compacts every 5 minutes; etcd itself does not by default.
+func Uncompacted(page Samples, now time.Time) (Problem, bool) {
+	compactedAt := max(0, page.Value(metricCompactedAt))
+	kept := page.Value(metricRevision) - compactedAt
+	since := max(page.Value(metricCompacted), page.Value(metricStart))
+	idle := now.Sub(time.Unix(int64(since), 0))
+	var when string
+	switch {
+	case page[metricCompactedAt] == nil || page[metricKeys] == nil || kept <= 2*page.Value(metricKeys):
+		return Problem{}, false
+	case compactedAt == 0:
+		when = "has never been compacted"
+	case page[metricCompacted] != nil && page[metricStart] != nil && idle > day:
+		when = "has not been compacted for " + output.Count(int(idle/day), "day")
+	default:
+		return Problem{}, false
+	}
+	return Problem{
+		Severity: Warning, Check: KindSpace,
+		Evidence: fmt.Sprintf("the history %s (%s, %s), so it fills the database", when, output.Count(int(kept), "revision"), output.Count(int(page.Value(metricKeys)), "live key")),
+		Next:     "restart the members one at a time with --auto-compaction-retention, such as 1h; otherwise the quota fills again",
+	}, true
+}
+
+// compaction names the cause of a quota that is nearly used up, if nobody compacts.
+func (j *judge) compaction() {
+	for _, m := range j.facts.Members {
+		if m.Status == nil || m.Metrics == nil || j.opts.NoSpace || m.Status.QuotaUsed() < j.limits.QuotaWarning {
+			continue
+		}
+		if p, ok := Uncompacted(m.Metrics.Last, j.facts.Time); ok {
+			j.problems = append(j.problems, p)
+			return
+		}
+	}
+}

@@ -1,0 +1,257 @@
+package health
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// Peer is the result of a connection from this host to a peer URL of a member.
+type Peer struct {
+	URL     string `json:"url"`
+	Answers bool   `json:"answers"`
+	// MovedTo is where the member answers its peers instead, if that is known.
+	MovedTo string `json:"movedTo,omitempty"`
+
+	refused bool
+}
+
+// knockTimeout limits a connection that is not needed for the verdict: a firewall often hides peer ports.
+const knockTimeout = time.Second
+
+// knock returns nil if a server answers at a URL.
+func knock(ctx context.Context, doors Doors, target string) error {
+	ctx, cancel := context.WithTimeout(ctx, knockTimeout)
+	defer cancel()
+	return doors.Knock(ctx, target)
+}
+
+// Knocker returns a Doors.Knock that connects with dial and cfg.
+func Knocker(cfg *tls.Config, dial func(ctx context.Context, network, addr string) (net.Conn, error)) func(context.Context, string) error {
+	return func(ctx context.Context, target string) error {
+		if strings.HasPrefix(target, "https://") {
+			_, err := Handshaker(cfg, dial)(ctx, target)
+			return err
+		}
+		return answersHTTP(ctx, etcd.HostPort(target), dial)
+	}
+}
+
+// answersHTTP asks for the version, which etcd returns without its database and without quorum.
+func answersHTTP(ctx context.Context, host string, dial func(ctx context.Context, network, addr string) (net.Conn, error)) error {
+	conn, err := dial(ctx, "tcp", host)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
+	if _, err := io.WriteString(conn, "GET /version HTTP/1.0\r\n\r\n"); err != nil {
+		return err
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, 1<<16)), nil)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
+}
+
+// likelyPeerURLs returns the peer URLs of the member. Without a member list, they are the
+// configured ones of the local member, or etcd's default.
+func (p *probe) likelyPeerURLs(local Local) []string {
+	switch {
+	case p.Listed && len(p.ClientURLs) == 0: // it has never started
+		return nil
+	case p.Listed || p.Reachable:
+		return p.PeerURLs
+	case !strings.HasSuffix(p.hint, etcd.HungNext):
+		return nil
+	case local.serves(p.Member) && len(local.PeerURLs) > 0:
+		return local.PeerURLs
+	}
+	if host, ok := strings.CutSuffix(p.Endpoint, ":2379"); ok && strings.Contains(host, "://") && !isLocalURL(p.Endpoint) {
+		return []string{host + ":2380"}
+	}
+	return nil
+}
+
+// peers returns whether the peer URLs answer. The handshakes have already tried those with TLS.
+func (p *probe) peers(ctx context.Context, doors Doors, tried map[string]error) (all []Peer) {
+	if doors.Handshake == nil || doors.Knock == nil {
+		return nil
+	}
+	for _, u := range p.likelyPeerURLs(doors.Local) {
+		err, ok := tried[u]
+		if !ok && strings.HasPrefix(u, "http://") {
+			err, ok = knock(ctx, doors, u), true
+		}
+		if !ok { // a Unix socket
+			continue
+		}
+		peer := Peer{URL: u, Answers: err == nil, refused: errors.Is(err, syscall.ECONNREFUSED)}
+		if !peer.Answers && p.Reachable {
+			peer.MovedTo = p.newPeerURL(ctx, doors, u)
+		}
+		all = append(all, peer)
+	}
+	return all
+}
+
+// newPeerURL looks for the peer port of a member whose address has changed. A member publishes its
+// client URLs at every start, but its peer URLs stay until somebody updates them.
+func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string) string {
+	var candidates []string
+	if doors.Local.serves(p.Member) {
+		candidates = slices.Clone(doors.Local.PeerURLs)
+	}
+	for _, client := range p.ClientURLs {
+		peer, peerErr := url.Parse(old)
+		own, ownErr := url.Parse(client)
+		if peerErr == nil && ownErr == nil && !isLocalURL(client) {
+			peer.Host = net.JoinHostPort(own.Hostname(), peer.Port())
+			candidates = append(candidates, peer.String())
+		}
+	}
+	for _, u := range candidates {
+		if !HasURL(p.PeerURLs, u) && knock(ctx, doors, u) == nil {
+			return u
+		}
+	}
+	return ""
+}
+
+// isWaiting reports whether a silent member has not joined a quorum since its start. Until then,
+// etcd serves its peers, and only listens on its client port. A paused process serves neither, and
+// a busy one returns its version on both.
+func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
+	servesPeers := slices.ContainsFunc(p.Peers, func(peer Peer) bool { return peer.Answers })
+	isDirect := !p.Listed || HasURL(p.ClientURLs, p.Endpoint) || doors.Local.serves(p.Member)
+	if !servesPeers || !isDirect || !strings.HasSuffix(p.hint, etcd.HungNext) {
+		return false
+	}
+	target := p.Endpoint
+	if i := slices.IndexFunc(p.ClientURLs, func(u string) bool { return HasURL([]string{u}, target) }); i >= 0 {
+		target = p.ClientURLs[i] // with its scheme
+	}
+	err := knock(ctx, doors, target)
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// peersNext is the next step if members run, but do not reach each other.
+const peersNext = "check the peer URLs, the peer certificates and the network between the members, and their etcd logs"
+
+// waiting reports a member that waits for its peers since its start.
+func (j *judge) waiting(m Member) {
+	next := peersNext + "; a restart does not help"
+	switch {
+	case j.facts.Cluster.Voters == 0:
+		next = startingNext + "\nif they run, " + peersNext
+	case running(j.facts.Members) < j.facts.Cluster.Quorum:
+		next = startingNext
+	}
+	j.find(Warning, m.Label(), KindReach, next, "runs, but serves no clients: it waits for its peers since its start")
+}
+
+// running counts the voters whose process is known to run.
+func running(members []Member) (n int) {
+	for _, m := range members {
+		if m.Listed && !m.Learner && (m.Life().Seen || m.Waiting) {
+			n++
+		}
+	}
+	return n
+}
+
+// isCutOff reports whether the members with metrics all lack a connection to a member. Unlike a
+// connection from this host, that does not depend on a firewall around the cluster.
+func (j *judge) isCutOff(m Member) (cutOff bool) {
+	for _, other := range j.facts.Members {
+		if other.ID == m.ID || other.Metrics == nil {
+			continue
+		}
+		connected, known := other.Metrics.Last.connects(other.ID, m.ID)
+		if connected {
+			return false
+		}
+		cutOff = cutOff || known
+	}
+	return cutOff
+}
+
+// peerURLs judges the peer URLs of a member that answers its clients, but not there.
+func (j *judge) peerURLs(m Member) {
+	if !m.Listed || !m.Reachable || len(m.Peers) == 0 || slices.ContainsFunc(m.Peers, func(p Peer) bool { return p.Answers }) {
+		return
+	}
+	peer, isLocal := m.Peers[0], j.facts.local.serves(m)
+	to := peer.MovedTo
+	if to == "" {
+		to = "URL"
+	}
+	next := "if its address has changed, tell the cluster:" + hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", to) +
+		"\notherwise, check its --listen-peer-urls and the firewall between the members"
+	evidence := fmt.Sprintf("its peer URL %s does not answer", peer.URL)
+	if peer.MovedTo != "" {
+		evidence += ", but " + peer.MovedTo + " does"
+	}
+	// Through a tunnel or from outside a container, the peer URL means something else.
+	isDirect := isLocal || HasURL(m.ClientURLs, m.Endpoint) && peer.URL != "http://localhost:2380"
+	isDead := peer.MovedTo != "" || peer.refused && isDirect
+	switch {
+	case j.isCutOff(m):
+		j.find(Warning, m.Label(), KindMembers, next, "%s; the other members cannot connect to it", evidence)
+	case isDead && !m.Life().Alive, isLocal && peer.MovedTo != "":
+		j.find(Warning, m.Label(), KindMembers, next, "%s", evidence)
+	case isDead && len(j.facts.Listed()) == 1:
+		j.find(Info, m.Label(), KindMembers, next, "%s; no other member could join", evidence)
+	}
+}
+
+// peerCerts judges whether the other members can accept the peer certificate of a member. Flags
+// that this host cannot see may excuse each fault, so they are warnings only while replication fails.
+func (j *judge) peerCerts(m Member) {
+	const next = "give the member its own peer certificate (--peer-cert-file): for the host of its peer URL, from the CA of the other members, with the usages serverAuth and clientAuth"
+	fails := !m.Life().Alive || j.isCutOff(m)
+	for _, c := range m.Certs {
+		switch {
+		case c.Use != certPeer || c.authority == "": // --peer-auto-tls verifies nothing
+		case c.wrongHost != "" && fails:
+			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s is for another host: %s", c.URL, c.wrongHost)
+		case c.wrongHost != "":
+			j.find(Info, m.Label(), KindCerts, next, "the peer certificate at %s is for another host, so the next connection may fail: %s", c.URL, c.wrongHost)
+		case fails && c.lacksUsage != "":
+			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s lacks the usage %s", c.URL, c.lacksUsage)
+		case fails && j.hasOtherAuthority(m, c):
+			j.find(Warning, m.Label(), KindCerts, next, "the peer certificate at %s is from another CA (%s) than those of the other members", c.URL, c.Issuer)
+		}
+	}
+}
+
+// hasOtherAuthority reports whether peer certificates of other members are known, and none is from the CA of c.
+func (j *judge) hasOtherAuthority(m Member, c Certificate) (differs bool) {
+	for _, other := range j.facts.Members {
+		for _, o := range other.Certs {
+			if o.Use != certPeer || other.Label() == m.Label() {
+				continue
+			}
+			if o.authority == c.authority {
+				return false
+			}
+			differs = true
+		}
+	}
+	return differs
+}
