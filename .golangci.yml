@@ -121,6 +121,11 @@ linters:
             - { pkg: github.com/etcdkit/etcdkit/commands/internal/playground, desc: "families import what they share, never the reverse" }
             - { pkg: github.com/etcdkit/etcdkit/commands/internal/secrets, desc: "families import what they share, never the reverse" }
             - { pkg: github.com/etcdkit/etcdkit/commands/internal/top, desc: "families import what they share, never the reverse" }
+        timeline:
+          files: ["${base-path}/internal/timeline/**"]
+          deny:
+            - { pkg: github.com/etcdkit/etcdkit, desc: "timeline is pure: it gets facts, and has no store and no wording" }
+            - { pkg: context, desc: "timeline sends no request" }
         program:
           files: ["${base-path}/cmd/**", "${base-path}/commands/**", "${base-path}/completions/**", "!$test"]
           deny:

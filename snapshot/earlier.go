@@ -22,12 +22,12 @@ const maxHeads = 8
 // snapshot. So no backup in it, even of a concurrent run, can be newer than that revision.
 type earlier struct {
 	backups []*repository.Backup
-	err     error                           // why the backups could not be read
-	answers map[string]answer               // answers of the member, by name of the backup
-	logged  string                          // see loggedLineage
-	forked  []string                        // see forkedLineages
-	more    func() []*repository.Backup     // reads more backups, of other lineages
-	named   func(string) *repository.Backup // reads one backup; nil if it is not usable
+	err     error                                       // why the backups could not be read
+	answers map[string]answer                           // answers of the member, by name of the backup
+	logged  string                                      // see loggedLineage
+	forked  []string                                    // see forkedLineages
+	more    func() []*repository.Backup                 // reads more backups, of other lineages
+	history func(*repository.Manifest, string) []string // see otherHistory
 }
 
 // answer is the result of comparing a backup with a member, with the reason.
@@ -41,7 +41,7 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 	e := earlier{answers: map[string]answer{}}
 	e.backups, e.err = k.newest(ctx, m.ClusterID)
 	e.more = func() []*repository.Backup { return k.recentLineages(ctx, m.ClusterID) }
-	e.named = func(name string) *repository.Backup { return k.named(ctx, m.ClusterID, name) }
+	e.history = func(m *repository.Manifest, lineage string) []string { return k.otherHistory(ctx, m, lineage) }
 	first := heads(e.backups)
 	if len(first) == 0 {
 		return e
@@ -54,11 +54,6 @@ func (k *keeper) readEarlier(ctx context.Context, c *candidate, m *repository.Ma
 		e.logged = k.loggedLineage(ctx, c, m)
 	}
 	e.forked = k.forkedLineages(ctx, c, m)
-	if before := first[0].Unproven; before != "" {
-		if b := e.named(before); b != nil {
-			e.ask(ctx, c, k.repo, m, []*repository.Backup{b})
-		}
-	}
 	return e
 }
 
@@ -183,19 +178,25 @@ func (k *keeper) hiddenBase(ctx context.Context, cluster, lineage string) *repos
 	return all[len(all)-1]
 }
 
-// named reads one backup by its name. It returns nil if the backup is not good or cannot be
-// read.
-func (k *keeper) named(ctx context.Context, cluster, name string) *repository.Backup {
-	o, ok := repository.ParseKey(cluster + "/" + name + repository.ManifestSuffix)
-	if !ok {
+// otherHistory returns all lineages of the history that one of them belongs to. It returns nil if the new backup has this history,
+// or if that is unknown.
+func (k *keeper) otherHistory(ctx context.Context, m *repository.Manifest, lineage string) (lineages []string) {
+	if k.listing == nil {
 		return nil
 	}
-	l := repository.NewListing(k.repo, nil)
-	all, err := l.Read(ctx, []repository.Object{o})
-	if err != nil || len(all) != 1 || !namesItsCluster(all[0]) {
+	own := &repository.Backup{Manifest: *m}
+	v := k.listing.View(m.ClusterID, []*repository.Backup{own})
+	if v.LoadAll(ctx) != nil {
 		return nil
 	}
-	return all[0]
+	h := v.Timeline.HistoryOf(lineage)
+	if h == nil || h == v.Facts(own).History() {
+		return nil
+	}
+	for _, b := range h.Backups {
+		lineages = append(lineages, b.Lineage)
+	}
+	return lineages
 }
 
 // namesItsCluster reports whether the manifest names the cluster of the backup. It

@@ -92,9 +92,14 @@ func TestAgeUsesTheClockThatIsAhead(t *testing.T) {
 	t.Parallel()
 	repo, _ := saves(t, 1)
 	for ahead, want := range map[time.Duration]error{0: nil, time.Minute: nil, 20 * time.Hour: repository.ErrTooOld, -20 * time.Hour: nil} {
-		f, err := repository.Age(t.Context(), &bentStore{Folder: repo, ahead: ahead}, "", 10*time.Hour, 0, time.Now())
+		f, err := repository.Age(t.Context(), withClock{&bentStore{Folder: repo, ahead: ahead}}, "", 10*time.Hour, 0, time.Now())
 		if !errors.Is(err, want) || (len(f.Notes) > 0) != (want != nil) {
 			t.Errorf("the store is %s ahead: %+v, %v; want %v", ahead, f, err, want)
 		}
 	}
 }
+
+// withClock is a store that has a clock of its own, like a bucket.
+type withClock struct{ store.Store }
+
+func (withClock) URL() string { return "s3://bucket/" }

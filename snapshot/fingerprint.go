@@ -5,14 +5,10 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"github.com/google/uuid"
-
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
-
-const noMark = "-"
 
 // fingerprintOf describes the oldest keys of the snapshot. During a compaction the list
 // may be incomplete, so Below is 0.
@@ -22,7 +18,7 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 		f.Below = 0
 	}
 	for _, o := range found.Oldest {
-		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: noMark, UID: noMark}
+		p := repository.KeyPrint{Created: o.CreateRevision, Modified: o.ModRevision, Version: o.Version, Name: timeline.NoMark, UID: timeline.NoMark}
 		if !o.Shared {
 			p.Name = mark(cluster, fmt.Sprintf("key %d ", p.Created), o.Key)[:1]
 		}
@@ -34,94 +30,29 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 	return f
 }
 
-// suggestUUID says how the encrypted backups of a small cluster can prove their lineage.
-func (s *Saved) suggestUUID() {
-	m := s.Manifest
-	if m.Unproven == "" || !m.Encrypted() || m.Fingerprint == nil || len(m.Fingerprint.Keys) >= mvccdb.OldestKeys {
-		return
-	}
-	for _, p := range m.Fingerprint.Prints() {
-		if p.UID != noMark {
-			return
-		}
-	}
-	s.Warnings = append(s.Warnings, "to let pruning work for future backups, store a random ID in this cluster once:"+
-		hint.Command("etcdkit", "put", "etcdkit/id", uuid.NewString()))
-}
-
 // mark returns a hash that can only be compared within one cluster.
 func mark(cluster, kind string, of []byte) string {
 	sum := sha256.Sum256(append([]byte("etcdkit "+cluster+" "+kind), of...))
 	return hex.EncodeToString(sum[:])
 }
 
-// Minimum matches between fingerprints without UUIDs. A changed key matches if its mod
-// revision and version are equal. Keys that were written only once do not suffice: they are
-// the same in every cluster that one script has set up.
-const (
-	enoughChanged = 3
-	enoughNames   = 6
-)
-
-// sameKeys compares the fingerprints of two backups, the earlier one first. If a log leads from one to the other, changed
-// UUIDs do not count: only Kubernetes keeps them when it updates a key.
-func sameKeys(before, after *repository.Manifest, logged bool) (relation, string) {
-	old, current := before.Fingerprint.Prints(), after.Fingerprint.Prints()
-	if len(old) == 0 || len(current) == 0 {
-		return unproven, ""
+// sameKeys compares the fingerprints of two backups. logged means that a log leads from one to the other.
+func sameKeys(a, b *timeline.Backup, logged bool) (relation, string) {
+	c := timeline.CompareKeys(a, b, logged)
+	switch c.Difference {
+	case timeline.NewOldKey:
+		return another, fmt.Sprintf("it has a key with create revision %d, which the earlier backup lacks", c.Created)
+	case timeline.OtherKey:
+		return another, fmt.Sprintf("revision %d created a different key", c.Created)
+	case timeline.OtherChanges:
+		return another, fmt.Sprintf("the key with create revision %d has other changes", c.Created)
+	case timeline.OtherObject:
+		return another, fmt.Sprintf("the key with create revision %d has a different object", c.Created)
+	case timeline.OtherUIDs:
+		return another, "its oldest objects have different UIDs"
 	}
-	certain := before.Fingerprint.Below > 0 && after.Fingerprint.Below > 0
-	changed, names, uids, others := 0, 0, 0, 0
-	for created, now := range current {
-		then, known := old[created]
-		if certain && after.Revision > before.Revision && !known && created < before.Fingerprint.Below {
-			return another, fmt.Sprintf("it has a key with create revision %d, which the earlier backup lacks", created)
-		}
-		if !known || then.Name == noMark || now.Name == noMark {
-			if known && then == now && now.UID != noMark {
-				uids++
-			}
-			continue
-		}
-		if wrong := keyContradiction(then, now); wrong != "" {
-			if certain {
-				return another, wrong
-			}
-			continue
-		}
-		names++
-		if then == now && now.Version > 1 {
-			changed++
-		}
-		switch {
-		case now.UID == noMark || then.UID == noMark:
-		case then.UID == now.UID:
-			uids++
-		default:
-			others++
-		}
-	}
-	if uids == 0 && others >= enoughChanged && certain && !logged {
-		return another, fmt.Sprintf("%d objects have different UIDs", others)
-	}
-	if uids > 0 || changed >= enoughChanged && names >= enoughNames {
+	if c.Same {
 		return same, ""
 	}
 	return unproven, ""
-}
-
-// keyContradiction explains why a key cannot have changed from p to now within one history. It
-// returns "" if it can. Each change increases both the revision and the version.
-func keyContradiction(p, now repository.KeyPrint) string {
-	changes, revisions := now.Version-p.Version, now.Modified-p.Modified
-	switch {
-	case p.Name != now.Name:
-		return fmt.Sprintf("revision %d created a different key", p.Created)
-	case changes < 0 || revisions < changes || (changes == 0) != (revisions == 0):
-		return fmt.Sprintf("the key with create revision %d had version %d at revision %d, and has version %d at revision %d",
-			p.Created, p.Version, p.Modified, now.Version, now.Modified)
-	case changes == 0 && p.UID != now.UID:
-		return fmt.Sprintf("revision %d wrote a different object", now.Modified)
-	}
-	return ""
 }

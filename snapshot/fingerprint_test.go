@@ -8,11 +8,12 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-func fingerprinted(revision, below int64, keys ...string) *repository.Manifest {
-	return &repository.Manifest{Revision: revision, Fingerprint: &repository.Fingerprint{Below: below, Keys: keys}}
+func fingerprinted(revision, below int64, keys ...string) *timeline.Backup {
+	return (&repository.Backup{Manifest: repository.Manifest{Revision: revision, Fingerprint: &repository.Fingerprint{Below: below, Keys: keys}}}).Facts()
 }
 
 func TestSameKeys(t *testing.T) {
@@ -20,7 +21,7 @@ func TestSameKeys(t *testing.T) {
 	const uid, other = "0123456789abcdef", "fedcba9876543210"
 	before := fingerprinted(100, 101, "2 2 1 a "+uid, "3 50 7 b -", "9 9 1 - -")
 	for name, tc := range map[string]struct {
-		after *repository.Manifest
+		after *timeline.Backup
 		want  relation
 	}{
 		"an object with its UUID":            {fingerprinted(200, 201, "2 2 1 a "+uid), same},
@@ -38,7 +39,7 @@ func TestSameKeys(t *testing.T) {
 		"a number that cannot be read":       {fingerprinted(200, 201, "2 x 1 a "+uid), unproven},
 		"a conflict in an incomplete list":   {fingerprinted(200, 0, "2 2 1 c "+uid), unproven},
 		"the first key after the backup":     {fingerprinted(200, 201, "2 2 1 a "+uid, "101 101 1 c -"), same},
-		"no fingerprint":                     {&repository.Manifest{Revision: 200}, unproven},
+		"no fingerprint":                     {&timeline.Backup{Earliest: 200}, unproven},
 	} {
 		if got, why := sameKeys(before, tc.after, false); got != tc.want || (why != "") != (got == another) {
 			t.Errorf("%s: %d, %q; want %d", name, got, why, tc.want)

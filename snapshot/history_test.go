@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
-
-	"github.com/etcdkit/etcdkit/snapshot"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -207,31 +205,18 @@ func compact(t *testing.T, c *clientv3.Client) {
 	}
 }
 
-// If a manifest is unreadable when a backup is taken, the new lineage is unproven. The next
-// save joins the two.
-func TestALineageIsJoinedAgainWhenItCanBeRead(t *testing.T) {
+// If a manifest is unreadable when a backup is taken, it begins a lineage. It still has the history of the others.
+func TestABackupWithoutProofPrunesItsPredecessors(t *testing.T) {
 	t.Parallel()
 	repo, src := saves(t, 2)
-	later := func(seconds time.Duration) snapshot.SaveOptions { // names sort by the second
-		return snapshot.SaveOptions{Now: func() time.Time { return time.Now().Add(seconds * time.Second) }}
-	}
 	broken := &bentStore{Folder: repo, broken: ".json", err: errors.New("input/output error")}
-	alone, err := snapshot.Save(t.Context(), src, broken, later(2))
-	if err != nil || alone.Manifest.Unproven == "" || len(alone.Warnings) == 0 {
-		t.Fatalf("%+v, %v; want it unproven", alone, err)
+	alone, err := snapshot.Save(t.Context(), src, broken, snapshot.SaveOptions{})
+	if err != nil || alone.Manifest.Unproven == "" || len(alone.Warnings) > 0 {
+		t.Fatalf("%+v, %v; want it unproven, without a warning", alone, err)
 	}
-	last := retention.Policy{Last: 1}
-	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: last, Saved: alone.Manifest, Now: time.Now})
-	if manifests, _ := kept(t, repo); err != nil || manifests != 3 {
-		t.Errorf("%d are left, %+v, %v; want nothing older than the unproven one touched", manifests, pruned, err)
-	}
-	write(t, src.Endpoints[0], 1)
-	joined := saveAndPrune(t.Context(), t, src, repo, later(4), last)
-	if joined.Manifest.Unproven != "" || len(joined.Manifest.Joined) != 1 || !strings.Contains(strings.Join(joined.Notes, " "), "proven") {
-		t.Errorf("%+v, %q; want both joined", joined.Manifest, joined.Notes)
-	}
-	if manifests, _ := kept(t, repo); manifests != 1 {
-		t.Errorf("%d are left; want one of all that were joined", manifests)
+	pruned, err := retention.Prune(t.Context(), repo, retention.PruneOptions{Policy: retention.Policy{Last: 1}, Saved: alone.Manifest, Now: time.Now})
+	if manifests, _ := kept(t, repo); err != nil || manifests != 1 {
+		t.Errorf("%d are left, %+v, %v; want one", manifests, pruned, err)
 	}
 }
 
@@ -262,7 +247,7 @@ func TestALineageOutlivesItsData(t *testing.T) {
 				t.Fatal(err)
 			}
 			if same := after.Manifest.Lineage == before.Manifest.Lineage; same == tc.unproven ||
-				(after.Manifest.Unproven == before.Manifest.Name) != tc.unproven || (len(after.Warnings) > 0) != tc.unproven {
+				(after.Manifest.Unproven == before.Manifest.Name) != tc.unproven || len(after.Warnings) > 0 {
 				t.Errorf("the same lineage: %t, unproven %q, warnings %q; want it unproven: %t", same, after.Manifest.Unproven, after.Warnings, tc.unproven)
 			}
 		})

@@ -17,45 +17,6 @@ import (
 
 var errStore = errors.New("input/output error")
 
-// A lineage that began without proof is joined to the one before it as soon as there is one.
-func TestALineageIsJoinedToTheOneBefore(t *testing.T) {
-	t.Parallel()
-	for name, tc := range map[string]struct {
-		before   *repository.Backup
-		proven   bool
-		apart    bool
-		joined   []string
-		unproven string
-	}{
-		"proven":                     {&repository.Backup{Manifest: repository.Manifest{Name: "before", Lineage: "b", Unproven: "first", Revision: 5}}, true, false, []string{"b"}, "first"},
-		"not proven":                 {&repository.Backup{Manifest: repository.Manifest{Name: "before", Lineage: "b", Revision: 5}}, false, false, nil, "before"},
-		"known as another history":   {&repository.Backup{Manifest: repository.Manifest{Name: "before", Lineage: "b", Revision: 5}}, true, true, nil, "before"},
-		"the backup is gone by now":  {nil, true, false, nil, "before"},
-		"it has a higher revision":   {&repository.Backup{Manifest: repository.Manifest{Name: "before", Lineage: "b", Revision: 50}}, true, false, nil, "before"},
-		"it belongs to this lineage": {&repository.Backup{Manifest: repository.Manifest{Name: "before", Lineage: "l", Revision: 5}}, true, false, nil, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			last := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "last", Lineage: "l", Quorum: true, Revision: 10, Unproven: "before"}}
-			if tc.apart {
-				last.Apart = []string{"b"}
-			}
-			e := earlier{backups: []*repository.Backup{last}, answers: history("last"), named: func(string) *repository.Backup { return tc.before }}
-			if tc.proven {
-				e.answers = history("last", "before")
-			}
-			s := &Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}}
-			if err := s.setLineage(e); err != nil {
-				t.Fatal(err)
-			}
-			m := s.Manifest
-			if m.Lineage != "l" || !slices.Equal(m.Joined, tc.joined) || m.Unproven != tc.unproven || (len(s.Notes) > 0) != (tc.unproven != "before") {
-				t.Errorf("lineage %s, joined %v, unproven %q, notes %q; want %v and %q", m.Lineage, m.Joined, m.Unproven, s.Notes, tc.joined, tc.unproven)
-			}
-		})
-	}
-}
-
 // If the newest backup is of another cluster with the same ID, older ones are read.
 func TestALineageIsFoundBehindAnother(t *testing.T) {
 	t.Parallel()
@@ -78,13 +39,12 @@ func TestEarlierBackupsThatCannotBeRead(t *testing.T) {
 	if err := s.setLineage(earlier{err: errStore}); !errors.Is(err, errStore) {
 		t.Errorf("got %v, want the error of the store", err)
 	}
-	if err := s.setLineage(earlier{err: store.ErrDenied}); err != nil || s.Manifest.Lineage == "" || len(s.Warnings) != 1 {
-		t.Errorf("write-only access: lineage %q, %q, %v; want a new one and a warning", s.Manifest.Lineage, s.Warnings, err)
+	if err := s.setLineage(earlier{err: store.ErrDenied}); err != nil || s.Manifest.Lineage == "" || len(s.Warnings) > 0 {
+		t.Errorf("write-only access: lineage %q, %q, %v; want a new one without a warning", s.Manifest.Lineage, s.Warnings, err)
 	}
 }
 
-// A save compares its snapshot with the newest backup of each lineage that it reads, and with
-// the one that the newest lineage may continue.
+// A save compares its snapshot with the newest backup of each lineage that it reads.
 func TestWhichBackupsASaveComparesWith(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -92,7 +52,6 @@ func TestWhichBackupsASaveComparesWith(t *testing.T) {
 		want   string // ages
 	}{
 		"of each lineage":                {func([]*repository.Manifest) {}, "2h 1h"},
-		"and the one before":             {func(b []*repository.Manifest) { b[3].Unproven = b[0].Name }, "4h 2h 1h"},
 		"none if the bytes are the same": {func(b []*repository.Manifest) { b[3].SnapshotSHA256 = strings.Repeat("a", 64) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -119,9 +78,6 @@ func TestWhichBackupsASaveComparesWith(t *testing.T) {
 				if more := e.more(); len(more) != len(all) {
 					t.Errorf("%d backups of all lineages, want %d", len(more), len(all))
 				}
-				if b := e.named("x"); b != nil {
-					t.Errorf("an invalid name: %+v", b)
-				}
 			})
 		})
 	}
@@ -134,8 +90,7 @@ func TestALineageThatContinuesNeedsNoOtherBackups(t *testing.T) {
 	for name, all := range map[string][]*repository.Backup{"the first backup": nil, "a proven one": {last}} {
 		e := earlier{
 			backups: all, answers: history("last"),
-			more:  func() []*repository.Backup { t.Errorf("%s: more backups are read", name); return all },
-			named: func(string) *repository.Backup { t.Errorf("%s: the lineage before is read", name); return nil },
+			more: func() []*repository.Backup { t.Errorf("%s: more backups are read", name); return all },
 		}
 		if err := (&Saved{Manifest: &repository.Manifest{Quorum: true, Revision: 20}}).setLineage(e); err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -160,8 +115,7 @@ func TestTheListOfOtherHistoriesIsLimited(t *testing.T) {
 	}
 }
 
-// A save reads at most 32 more backups to find its lineage. A backup whose data is gone still
-// shows which history it had.
+// A save reads at most 32 more backups to find its lineage.
 func TestWhichEarlierBackupsCanBeCompared(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -173,15 +127,6 @@ func TestWhichEarlierBackupsCanBeCompared(t *testing.T) {
 		k := &keeper{repo: s}
 		if n := len(k.recentLineages(t.Context(), repositorytest.ClusterID)); n != 32 {
 			t.Errorf("%d backups are read, want 32", n)
-		}
-		delete(s.Objects, repositorytest.ClusterID+"/"+all[2].Data)
-		delete(s.Objects, repositorytest.ManifestKey(all[3]))
-		s.Errs["Get "+repositorytest.ManifestKey(all[4])] = errStore
-		s.Errs["Get "+repositorytest.ManifestKey(all[5])] = store.ErrUnreachable
-		for i, why := range []string{"", "without quorum", "", "deleted", "unreadable", "out of reach"} {
-			if b := k.named(t.Context(), repositorytest.ClusterID, all[i].Name); (b != nil) != (why == "") {
-				t.Errorf("a backup %s: got %v", why, b)
-			}
 		}
 		s.Errs["Get "+repositorytest.ManifestKey(all[39])] = store.ErrUnreachable
 		if more := k.recentLineages(t.Context(), repositorytest.ClusterID); more != nil {

@@ -22,6 +22,7 @@ type keeper struct {
 	opts     SaveOptions
 	run      *repository.Run
 	warnings []string
+	notes    []string
 	at       *candidate // member that served the snapshot, or was found unchanged
 	cleaned  []retention.Leftover
 	listing  *repository.Listing       // before the save, nil if the listing failed
@@ -46,6 +47,8 @@ func (k *keeper) clean(ctx context.Context) error {
 		return context.Cause(ctx)
 	case errors.Is(err, store.ErrUnreachable), errors.Is(err, store.ErrNoBucket):
 		return err
+	case errors.Is(err, store.ErrDenied) && len(k.cleaned) == 0: // the credentials may only permit writing
+		k.notes = append(k.notes, "leftovers of killed runs are not removed: "+err.Error())
 	case err != nil:
 		k.warn(err)
 	}
@@ -163,7 +166,7 @@ func (k *keeper) serves(b *repository.Backup) bool {
 		}
 	}
 	for _, lineage := range k.opts.Supersede {
-		if slices.Contains(b.Apart, lineage) && !slices.Contains(b.Supersedes, lineage) {
+		if !slices.Contains(b.Supersedes, lineage) {
 			return false
 		}
 	}
@@ -224,8 +227,8 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		}
 		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)
 		saved.apart = k.contradictingLogs(ctx, m)
-		err = saved.setLineage(k.earlier)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
+		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {
 		k.storeFiles(ctx, saved)
@@ -278,7 +281,7 @@ var ErrNotStored = errors.New("the store confirmed the backup but did not keep i
 func (k *keeper) confirmStored(ctx context.Context, m *repository.Manifest) error {
 	err := confirmStored(ctx, k.repo, objectsOf(k.repo, m), m.StoredBytes)
 	if errors.Is(err, store.ErrDenied) { // the credentials may only permit writing
-		k.warn(fmt.Errorf("cannot check whether the backup was stored: %w", err))
+		k.notes = append(k.notes, "cannot check whether the backup was stored: "+err.Error())
 		return nil
 	}
 	return err

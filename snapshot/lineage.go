@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -21,9 +21,8 @@ import (
 //  3. The fingerprints of both backups (sameKeys), which remain after every compaction.
 //  4. A log of changes that leads from the lineage to this cluster (loggedLineage).
 //
-// Without proof a new lineage begins, because pruning, also by earlier releases, never goes
-// beyond a lineage. Manifest.Unproven names the backup that the new lineage may continue,
-// and each later save tries again to join the two.
+// Without proof a new lineage begins, because a log is only applied to backups of its own lineage. Manifest.Unproven names the
+// backup that it may continue. That is no fault: readers put lineages into one history unless they contradict each other.
 
 // relation says whether two backups with the same cluster ID have the same history.
 type relation int
@@ -38,8 +37,8 @@ const (
 // same history, or a new one.
 func (s *Saved) setLineage(e earlier) error {
 	if errors.Is(e.err, store.ErrDenied) {
-		s.Warnings = append(s.Warnings, "cannot read earlier backups, so this backup begins a new lineage: "+e.err.Error())
-		s.Manifest.Lineage = newLineage()
+		s.Notes = append(s.Notes, "this backup was not compared with earlier ones, which cannot be read: "+e.err.Error())
+		s.Manifest.Lineage, s.Manifest.Apart, s.Manifest.Supersedes = newLineage(), s.supersede, s.supersede
 		return nil
 	}
 	if e.err != nil {
@@ -55,12 +54,9 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	if s.Manifest.Lineage == "" {
 		s.beginLineage(all, e.answers)
-		s.suggestUUID()
-	} else {
-		s.joinBefore(e)
 	}
 	s.addOtherHistories(heads(all), e.answers)
-	s.setSupersedes(s.candidates(all))
+	s.setSupersedes(s.candidates(all), e.history)
 	return nil
 }
 
@@ -104,7 +100,8 @@ func isRecorded(m *repository.Manifest, lineage string) bool {
 }
 
 // setSupersedes records the earlier histories that the operator has replaced on purpose, in this run or before the last backup.
-func (s *Saved) setSupersedes(heads []*repository.Backup) {
+// history is that of earlier, and can be nil.
+func (s *Saved) setSupersedes(heads []*repository.Backup, history func(*repository.Manifest, string) []string) {
 	m, accepted := s.Manifest, slices.Clone(s.supersede)
 	for i, b := range heads {
 		if i == 0 || b.Lineage == m.Lineage || slices.Contains(m.Joined, b.Lineage) {
@@ -113,6 +110,17 @@ func (s *Saved) setSupersedes(heads []*repository.Backup) {
 		if slices.Contains(s.supersede, b.Lineage) {
 			accepted = append(accepted, b.Joined...)
 		}
+	}
+	for _, lineage := range s.supersede {
+		isInherited := slices.Contains(m.Apart, lineage) && slices.Contains(accepted[len(s.supersede):], lineage)
+		if isInherited || history == nil {
+			continue
+		}
+		others := history(m, lineage)
+		if len(others) > 0 && !slices.Contains(m.Apart, lineage) {
+			m.Apart = append(m.Apart, lineage)
+		}
+		accepted = append(accepted, others...)
 	}
 	m.Supersedes = slices.DeleteFunc(slices.Clone(m.Apart), func(lineage string) bool { return !slices.Contains(accepted, lineage) })
 	for _, lineage := range s.supersede {
@@ -179,61 +187,28 @@ func joinLineage(m *repository.Manifest, b *repository.Backup) {
 	addApart(m, b.Apart)
 }
 
-// joinBefore tries again to prove that the lineage continues the one before it.
-func (s *Saved) joinBefore(e earlier) {
-	m := s.Manifest
-	if m.Unproven == "" || e.named == nil {
-		return
-	}
-	b := e.named(m.Unproven)
-	if b == nil {
-		return
-	}
-	if found, _ := s.relationTo(b, e.answers); found == same && !areApart(m, b) {
-		joinLineage(m, b)
-		m.Unproven = b.Unproven
-		s.Notes = append(s.Notes, fmt.Sprintf("this lineage is now proven to continue the lineage of backup %s", b.Name))
-	}
-}
-
-// beginLineage begins a new lineage. A backup without quorum gets none, so no rule deletes
-// it.
+// beginLineage begins a new lineage, and warns if the cluster contradicts the last backup. A backup without quorum gets none.
 func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer) {
 	m := s.Manifest
 	if !m.Quorum {
 		return
 	}
 	m.Lineage = newLineage()
-	before, wrong, cause := "LINEAGE", "", ""
-	for _, b := range slices.Backward(heads(all)) {
-		found, why := s.relationTo(b, answers)
-		if found == unproven {
-			m.Unproven, before, cause = b.Name, b.Lineage, ""
-			if b.Encrypted() {
-				cause = ", which is encrypted and has too few distinctive keys to compare"
-			}
-			continue
+	last := heads(all)
+	for i, b := range slices.Backward(last) {
+		switch found, why := s.relationTo(b, answers); {
+		case found == unproven:
+			m.Unproven = b.Name
+		case i == 0 && !slices.Contains(s.supersede, b.Lineage):
+			s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s (compared with backup %s). "+
+				"If the members have lost their data, restore that backup. "+
+				"If two clusters save here, give each its own folder or prefix. "+
+				"Pruning keeps the earlier backups. "+
+				"If you restored or reinstalled the cluster on purpose, add --supersede %s to one save", why, b.Name, b.Lineage))
 		}
-		if m.Unproven == "" {
-			before = b.Lineage
-		}
-		wrong = fmt.Sprintf("%s (compared with backup %s)", why, b.Name)
 	}
-	if before == "LINEAGE" && len(all) > 0 && all[len(all)-1].Unreadable {
+	if len(last) == 0 && len(all) > 0 && all[len(all)-1].Unreadable {
 		m.Unproven = all[len(all)-1].Name
-	}
-	switch {
-	case m.Unproven != "":
-		s.Warnings = append(s.Warnings, fmt.Sprintf("unproven lineage: this may not be the same cluster as in backup %s%s. "+
-			"This backup begins the new lineage %s, and pruning keeps all earlier backups. When you no longer need them, "+
-			"check what this command would delete, and then run it without --dry-run:%s", m.Unproven, cause, m.Lineage,
-			hint.Command("etcdkit", "snapshot", "prune", s.target, "--lineage", before, "--keep-last", "1", "--dry-run")))
-	case wrong != "" && !slices.Contains(s.supersede, before):
-		s.Warnings = append(s.Warnings, fmt.Sprintf("ANOTHER HISTORY with the same cluster ID: %s. "+
-			"If the members have lost their data, restore that backup. "+
-			"If two clusters save here, give each its own folder or prefix. "+
-			"This backup begins the new lineage %s; the old lineage %s is kept. "+
-			"If you restored or reinstalled the cluster on purpose, add --supersede %[3]s to one save", wrong, m.Lineage, before))
 	}
 }
 
@@ -241,13 +216,14 @@ func (s *Saved) beginLineage(all []*repository.Backup, answers map[string]answer
 // histories differ.
 func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (relation, string) {
 	m := s.Manifest
+	earlier, own := b.Facts(), (&repository.Backup{Manifest: *m}).Facts()
 	// A faster run may have stored a newer snapshot in the meantime. The revision of the
 	// cluster after this snapshot is therefore what counts. Only a member with quorum knows it.
 	reached := max(m.Revision, m.RevisionAfter)
 	switch {
 	case m.Quorum && reached < b.EarliestRevision() && (s.after.index > 0 || !s.arrivedMeanwhile(b)):
 		return another, fmt.Sprintf("the revision of the cluster decreased: it was at least %d, and is now at most %d", b.EarliestRevision(), reached)
-	case logIsShorter(m, b):
+	case timeline.RaftLogIsShorter(earlier, own):
 		return another, fmt.Sprintf("the raft log of the cluster is too short for its revision: entry %d created revision %d, but entry %d had created revision %d",
 			m.AppliedIndex, m.Revision, b.AppliedIndex, b.Revision)
 	case s.after.index > 0 && s.after.index < b.AppliedIndex:
@@ -264,12 +240,8 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 	if asked := answers[b.Name]; asked.relation != unproven {
 		return asked.relation, asked.why
 	}
-	older, newer := &b.Manifest, m
-	if m.Revision > 0 && m.Revision < b.Revision {
-		older, newer = newer, older
-	}
 	logged := s.logged != "" && s.logged == b.Lineage
-	found, why := sameKeys(older, newer, logged)
+	found, why := sameKeys(earlier, own, logged)
 	if found == unproven && logged {
 		return same, ""
 	}
@@ -279,21 +251,6 @@ func (s *Saved) relationTo(b *repository.Backup, answers map[string]answer) (rel
 // arrivedMeanwhile reports whether a backup was stored during this save.
 func (s *Saved) arrivedMeanwhile(b *repository.Backup) bool {
 	return s.before != nil && !slices.ContainsFunc(s.before.Manifests, func(o repository.Object) bool { return o.Base == b.Name })
-}
-
-// logIsShorter reports whether a higher revision than that of before was reached with fewer
-// log entries than one history needs. One entry creates at most one revision, so the index
-// minus the revision never decreases; a restore begins a new log. If the revision is not
-// higher, one snapshot may have overtaken the other, and the result is false.
-//
-// This also holds for a busy member. Its file contains the index of the entry that created
-// its last revision, or a later index. Between the last entry of the earlier snapshot and
-// that one, there are at least as many entries as revisions.
-func logIsShorter(m *repository.Manifest, before *repository.Backup) bool {
-	if m.AppliedIndex == 0 || before.AppliedIndex == 0 || before.Revision == 0 || m.Revision <= before.Revision {
-		return false
-	}
-	return int64(m.AppliedIndex)-m.Revision < int64(before.AppliedIndex)-before.Revision
 }
 
 // newLineage returns a random name. If two saves begin a lineage at the same moment, the

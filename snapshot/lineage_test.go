@@ -38,7 +38,7 @@ func TestALineageContinuesUntilTheRevisionDecreases(t *testing.T) {
 		"the first":                        {nil, 5, 5, true, false, false, false, false},
 		"the first, without quorum":        {nil, 5, 5, false, false, false, false, true},
 		"further on":                       {old(5, 5, true), 9, 9, true, true, true, false, false},
-		"further on, without proof":        {old(5, 5, true), 9, 9, true, false, false, true, false},
+		"further on, without proof":        {old(5, 5, true), 9, 9, true, false, false, false, false},
 		"the same":                         {old(5, 5, true), 5, 5, true, true, true, false, false},
 		"overlapping streams":              {old(5, 9, true), 4, 6, true, true, true, false, false},
 		"gone back":                        {old(5, 9, true), 4, 4, true, true, false, true, false},

@@ -158,7 +158,7 @@ func TestOfTwoHistoriesTheCloserOneGoesOn(t *testing.T) {
 	}
 }
 
-// What a new lineage says about those before it, for later saves to join them.
+// What a new lineage says about those before it.
 func TestWhatANewLineageRemembers(t *testing.T) {
 	t.Parallel()
 	backup := func(lineage string) *repository.Backup {
@@ -173,12 +173,12 @@ func TestWhatANewLineageRemembers(t *testing.T) {
 		warning  string
 	}{
 		"nothing was there":           {nil, nil, "", nil, ""},
-		"nothing proves the one":      {[]*repository.Backup{backup("a")}, nil, "a-1", nil, "--lineage a "},
-		"it is another history":       {[]*repository.Backup{backup("a")}, map[string]answer{"a-1": other}, "", []string{"a"}, "the old lineage a is kept"},
-		"both are other histories":    {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"a-1": other, "b-1": other}, "", []string{"a", "b"}, "the old lineage b is kept"},
-		"one may be, another is not":  {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"b-1": other}, "a-1", []string{"b"}, "--lineage a "},
-		"the last one cannot be read": {[]*repository.Backup{{Manifest: repository.Manifest{Name: "u"}, Unreadable: true}}, nil, "u", nil, "--lineage LINEAGE "},
-		"of two the newer may go on":  {[]*repository.Backup{backup("a"), backup("b")}, nil, "b-1", nil, "--lineage b "},
+		"nothing proves the one":      {[]*repository.Backup{backup("a")}, nil, "a-1", nil, ""},
+		"it is another history":       {[]*repository.Backup{backup("a")}, map[string]answer{"a-1": other}, "", []string{"a"}, "--supersede a "},
+		"both are other histories":    {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"a-1": other, "b-1": other}, "", []string{"a", "b"}, "--supersede b "},
+		"one may be, another is not":  {[]*repository.Backup{backup("a"), backup("b")}, map[string]answer{"b-1": other}, "a-1", []string{"b"}, "--supersede b "},
+		"the last one cannot be read": {[]*repository.Backup{{Manifest: repository.Manifest{Name: "u"}, Unreadable: true}}, nil, "u", nil, ""},
+		"of two the newer may go on":  {[]*repository.Backup{backup("a"), backup("b")}, nil, "b-1", nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -186,7 +186,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		}
 	}
 	saved.Cleaned = k.cleaned
-	defer func() { saved.Warnings = append(k.warnings, saved.Warnings...) }()
+	defer func() {
+		saved.Warnings, saved.Notes = append(k.warnings, saved.Warnings...), append(k.notes, saved.Notes...)
+	}()
 	switch {
 	case err != nil:
 	case saved.Unchanged:

@@ -18,23 +18,29 @@ import (
 type laterChanges struct {
 	summary string
 	last    int64  // revision
-	source  string // selects the end of the log
+	source  string // selects the newest state that can be restored; "" if that is the backup
+	upTo    int64  // if set, source is a backup, and the log is broken after this revision
 	bare    bool   // SOURCE does not name a backup, not even latest
 }
 
 // findLaterChanges returns nil unless source selects the latest backup, and a log continues it.
 func findLaterChanges(ctx context.Context, o *repository.Opened, source string) *laterChanges {
-	end, mark := o.LaterChanges(ctx)
-	if end == 0 {
+	omitted := o.Omitted(ctx)
+	if omitted == nil {
 		return nil
 	}
-	return &laterChanges{
-		summary: fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s",
-			o.Manifest.LatestRevision(), archive.Dated(end, mark)),
-		last:   end,
-		source: o.Repository(source) + o.Manifest.ClusterID + "/@end",
-		bare:   repository.ParsePlace(source).Name == "",
+	l := &laterChanges{last: omitted.Archived, bare: repository.ParsePlace(source).Name == ""}
+	own, cluster := o.Manifest.LatestRevision(), o.Repository(source)+o.Manifest.ClusterID
+	l.summary = fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s", own, archive.Dated(omitted.Revision, omitted.Mark))
+	switch {
+	case omitted.Revision == own:
+		l.summary = fmt.Sprintf("this backup ends at revision %d; the change log had reached revision %d, but cannot be restored", own, omitted.Archived)
+	case omitted.Base != "":
+		l.source, l.upTo = cluster+"/"+omitted.Base, omitted.Revision
+	default:
+		l.source = cluster + "/@end"
 	}
+	return l
 }
 
 // confirm warns before the restore. It asks a person who has named only the repository, and may therefore expect its
@@ -44,7 +50,8 @@ func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
 		return nil
 	}
 	t.Warn("%s", l.summary)
-	if !l.bare || !t.InTTY || !t.OneTTY || t.Confirm("restore the backup without the later changes?") == nil {
+	mayAsk := l.bare && l.source != "" && t.InTTY && t.OneTTY
+	if !mayAsk || t.Confirm("restore the backup without the later changes?") == nil {
 		return nil
 	}
 	return cli.Guard(hint.With(errors.New("nothing was restored, because the later changes would be missing"),
@@ -55,6 +62,8 @@ func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
 func (l *laterChanges) warn(t *tree, o restoreOptions) {
 	switch {
 	case l == nil:
+	case l.source == "":
+		t.Warn("this is NOT the newest state: %s; if the repository has a copy, restore from there", l.summary)
 	case o.plan:
 		t.Warn("this plan does NOT restore the newest state: %s; to include these changes, run:%s", l.summary, l.command(o))
 	default:
@@ -68,6 +77,9 @@ func (l *laterChanges) warn(t *tree, o restoreOptions) {
 // command returns the user's command for the end of the log, which has another derived token.
 func (l *laterChanges) command(o restoreOptions) string {
 	args := append([]string{"etcdkit", "snapshot", "restore", l.source}, o.given...)
+	if l.upTo > 0 {
+		args = append(args, fmt.Sprint("--to-revision=", l.upTo))
+	}
 	return hint.Command(slices.DeleteFunc(args, func(arg string) bool {
 		return strings.HasPrefix(arg, "--initial-cluster-token=") && restore.IsToken(o.token)
 	})...)

@@ -9,7 +9,75 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
+
+// Outline returns the log of each lineage as the names in a listing show it.
+func Outline(clusterID string, objects []store.Object) (logs []*timeline.Log) {
+	stored := make(map[string]time.Time, len(objects))
+	for _, o := range objects {
+		stored[o.Key] = o.Modified
+	}
+	byTag := make(map[string]*timeline.Log)
+	for _, s := range spansOf(clusterID, objects) {
+		if !s.listed {
+			continue
+		}
+		log := byTag[s.tag]
+		if log == nil {
+			log = &timeline.Log{Tag: s.tag}
+			byTag[s.tag], logs = log, append(logs, log)
+		}
+		log.Last = max(log.Last, s.last)
+		if !s.packed {
+			log.Stored = Later(log.Stored, stored[s.key()])
+			log.Touched = log.Stored
+		}
+		switch n := len(log.Spans) - 1; {
+		case s.bytes == 0: // its data is missing
+		case n >= 0 && s.first <= log.Spans[n].Last+1:
+			log.Spans[n].Last = max(log.Spans[n].Last, s.last)
+		default:
+			log.Spans = append(log.Spans, timeline.Span{First: s.first, Last: s.last})
+		}
+	}
+	if len(logs) > 0 {
+		newest := slices.MaxFunc(logs, func(a, b *timeline.Log) int { return a.Stored.Compare(b.Stored) })
+		newest.Touched = Later(newest.Stored, stored[Folder(clusterID)+idleName])
+	}
+	return logs
+}
+
+// Partition divides a listing into the segments and packs of a lineage, and the rest.
+func Partition(objects []store.Object, lineage string) (own, others []store.Object) {
+	tag := tagOf(lineage)
+	for _, o := range objects {
+		if s := parseName(path.Base(o.Key)); s != nil && s.tag == tag {
+			own = append(own, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return own, others
+}
+
+// ReadEnd returns the last moment at which the log was complete. objects is a listing of the log. unread means that the end may
+// be intact, but could not be read.
+func (l *Log) ReadEnd(ctx context.Context, objects []store.Object) (end *timeline.Mark, unread bool) {
+	own, _ := Partition(objects, l.Lineage)
+	last, errs := EndsBeyond(ctx, l.Repository, l.ClusterID, own, 0)
+	if len(errs) > 0 {
+		return nil, true
+	}
+	if len(last) == 0 || last[0].NewestMark() == nil {
+		return &timeline.Mark{}, false
+	}
+	mark := last[0].NewestMark()
+	if idle := readIdle(ctx, l.Repository, l.ClusterID).endOf(l.Lineage, last[0].Last); idle != nil && idle.Until.To.After(mark.To) {
+		mark = &idle.Until
+	}
+	return &timeline.Mark{Revision: mark.Revision, At: mark.To}, false
+}
 
 // EndsIn reports whether the newest segment in a listing belongs to a lineage. It trusts the names of the objects.
 func EndsIn(objects []store.Object, lineage string) bool {
@@ -108,10 +176,8 @@ type ListedEnds struct{ byTag map[string]int64 }
 // NewListedEnds returns the ends of the logs in a listing.
 func NewListedEnds(clusterID string, objects []store.Object) ListedEnds {
 	ends := ListedEnds{make(map[string]int64)}
-	for _, s := range spansOf(clusterID, objects) {
-		if s.listed {
-			ends.byTag[s.tag] = max(ends.byTag[s.tag], s.last)
-		}
+	for _, log := range Outline(clusterID, objects) {
+		ends.byTag[log.Tag] = log.Last
 	}
 	return ends
 }

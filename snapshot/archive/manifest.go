@@ -1,8 +1,6 @@
 package archive
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // Schema is the version of the format that this program writes. Segments with a higher
@@ -131,10 +130,7 @@ func nameOf(first, last int64, lineage, run string) string {
 }
 
 // tagOf returns what stands for a lineage in the names of its segments.
-func tagOf(lineage string) string {
-	sum := sha256.Sum256([]byte(lineage))
-	return hex.EncodeToString(sum[:4])
-}
+func tagOf(lineage string) string { return timeline.Tag(lineage) }
 
 // Key returns the key of the manifest in a repository.
 func (m *Manifest) Key() string { return Folder(m.ClusterID) + m.Name + manifestSuffix }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // MaxSkew is the difference between two clocks that is ignored.
-const MaxSkew = time.Minute
+const MaxSkew = timeline.LogSkew
 
 // ErrTime means that the log does not prove which revision belongs to a time.
 var ErrTime = errors.New("the log does not contain this time")

@@ -31,7 +31,7 @@ func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
 func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end int64) {
 	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
 	if err == nil && base.Lineage != lineage {
-		a.state.renew("the latest backup and the change log have different lineages")
+		a.state.renew("the latest backup is not proven to continue the change log")
 		return
 	}
 	if err == nil && !a.checkSignature(ctx, base) {

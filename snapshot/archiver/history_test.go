@@ -253,8 +253,12 @@ func TestLongManyOtherLineagesDoNotEndARunningLog(t *testing.T) {
 		r.saveWriteOnly()
 	}
 	ahead.Store(int64(archiver.DefaultBaseEvery))
-	etcdtest.Until(t, "the next base", func(context.Context) bool { return len(r.bases()) > 1+others })
-	if all := r.bases(); all[1+others].Lineage != all[0].Lineage {
+	var all []*repository.Backup // the first check of the archiver can add a base between the others
+	etcdtest.Until(t, "the next base", func(context.Context) bool {
+		all = r.bases()
+		return all[len(all)-1].IsFromArchiver()
+	})
+	if all[len(all)-1].Lineage != all[0].Lineage {
 		t.Error("the next base has another lineage than the log")
 	}
 }

@@ -282,7 +282,7 @@ func (r *rig) storeLogLast() {
 }
 
 // The save follows the loss so soon that a wrong clock could also explain its lower revision.
-func TestALogWithLaterRevisionsIsNeverIgnoredSilently(t *testing.T) {
+func TestABackupThatMayBeNewerThanTheLogIsNeverIgnoredSilently(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	r.loseTwoSegments()
@@ -291,8 +291,8 @@ func TestALogWithLaterRevisionsIsNeverIgnoredSilently(t *testing.T) {
 	o, err := repository.OpenBackup(t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
 	fail(t, err)
 	defer o.Close()
-	if !strings.Contains(strings.Join(o.Notes, " "), "ignoring the log up to revision") {
-		t.Errorf("no note names the log: %q", o.Notes)
+	if !strings.Contains(strings.Join(o.Notes, " "), "has a lower revision than the change log") {
+		t.Errorf("no note names the backup: %q", o.Notes)
 	}
 }
 

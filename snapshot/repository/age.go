@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -71,27 +72,28 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		batch = 1
 	}
 	all, err := l.Newest(ctx, batch, func(all []*Backup) bool {
-		newest, _ := NewestGood(all, false)
-		return newest != nil && slices.ContainsFunc(all, func(b *Backup) bool {
-			return b.Good() && b.Lineage == newest.Lineage && !InFuture(b.CreatedAt, now)
-		})
+		return slices.ContainsFunc(viewOf(all).Timeline.Current().Bases(false), func(b *timeline.Backup) bool { return !InFuture(b.Created, now) })
 	})
 	if err != nil {
 		return nil, err
 	}
-	newest, _ := NewestGood(all, false) // judgeAge reports that there is none
+	v := l.View(cmp.Or(append(l.Clusters(), "")...), all)
+	newest := v.Backup(v.Timeline.Current().Latest(false)) // judgeAge reports that there is none
 	newer := unusable(all, newest)
 	unread := unreadableBackups(newer)
 	var good, proven []dated
 	f := &Freshness{MaxSeconds: limit.Seconds(), VerifiedMaxSeconds: verifiedLimit.Seconds()}
 	var lost error
 	if newest != nil {
-		base, logEnd := f.readLogEnd(ctx, l, all, newest, useOutdated)
-		var unreadToo []*Backup
-		if good, proven, unreadToo, err = l.stampsOf(ctx, all, []string{newest.Lineage, base.Lineage}, verifiedLimit, now); err != nil {
+		if !v.Facts(newest).IsArchived() { // the base of the log may be far away
+			useOutdated()
+		}
+		logEnd := f.readLogEnd(ctx, v, newest)
+		lost = v.checkSetback(ctx, newest)
+		if good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now); err != nil {
 			return nil, err
 		}
-		good, unread, lost = append(good, logEnd...), append(unread, unreadToo...), l.CheckSetback(ctx, base)
+		good, unread = append(good, logEnd...), append(unread, unreadRecords(v.all)...)
 	}
 	f.Notes = append(f.Notes, clockNotes...)
 	f.noteUnusable(newer)
@@ -104,50 +106,49 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	return f, err
 }
 
-// stampsOf returns the good and the proven backups of some lineages, and those that could not be read.
-func (l *Listing) stampsOf(ctx context.Context, all []*Backup, lineages []string, verifiedLimit time.Duration, now time.Time) (good, proven []dated, unread []*Backup, err error) {
-	seen, err := l.lastSeen(ctx, now)
+// stampsOf returns the good and the proven backups of the history of a backup. A restore begins a new history or a new cluster.
+// Until its first verification, the last one before the restore counts, so the usual schedule is enough.
+func (v *View) stampsOf(ctx context.Context, newest *Backup, verifiedLimit time.Duration, now time.Time) (good, proven []dated, err error) {
+	seen, err := v.listing.lastSeen(ctx, now)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
-	good, proven = datedBackups(all, lineages, seen)
-	if len(proven) == 0 {
-		older, err := l.newestProven(ctx, all, lineages, now.Add(-verifiedLimit))
-		if err != nil {
-			return nil, nil, nil, err
-		}
-		_, proven = datedBackups(older, lineages, seen)
-		unread = append(unread, unreadRecords(older)...)
+	own := func() []*Backup {
+		return slices.DeleteFunc(slices.Clone(v.all), func(b *Backup) bool { return v.historyOf(b) != v.historyOf(newest) })
 	}
-	return good, proven, append(unread, unreadRecords(all)...), nil
+	good, _ = datedBackups(own(), seen)
+	if err := v.loadProven(ctx, own, now.Add(-verifiedLimit)); err != nil {
+		return nil, nil, err
+	}
+	if _, proven = datedBackups(own(), seen); len(proven) == 0 {
+		_, proven = datedBackups(v.all, seen)
+	}
+	if len(proven) == 0 && verifiedLimit > 0 {
+		proven = provenOfReplaced(ctx, v.listing.Repo, newest.ClusterID, now.Add(-verifiedLimit))
+	}
+	return good, proven, nil
 }
 
-// readLogEnd finds the end of the log that continues the newest backup, or the base that this backup hides. It returns that base,
-// and its time if it has a log. It calls useIndex before it reads more backups.
-func (f *Freshness) readLogEnd(ctx context.Context, l *Listing, all []*Backup, newest *Backup, useIndex func()) (base *Backup, end []dated) {
-	var w *archive.Window
-	var err error
-	if l.mayHideLog(newest) {
-		useIndex()
-		base, w, err = l.windowBehindStrays(ctx, all)
-	}
-	if base = cmp.Or(base, newest); w == nil && err == nil {
-		w, err = l.windowOf(ctx, newest, all)
-	}
+// readLogEnd finds the end of the log that continues the history of the newest backup. It returns its time, if there is such a log.
+func (f *Freshness) readLogEnd(ctx context.Context, v *View, newest *Backup) []dated {
+	end, w, err := v.readEnd(ctx, newest)
 	if err != nil {
 		f.Notes = append(f.Notes, "the end of the log could not be read: "+err.Error())
 	}
-	if w == nil {
-		return base, nil
+	if end.Tip == nil {
+		f.Notes = append(f.Notes, fmt.Sprintf("the change log up to revision %d cannot be restored, because its full backups are unusable", end.Archived))
 	}
-	f.LogRevision, f.LogEnd, f.LogMark = w.Last, w.To, w.End()
-	if f.broken = w.BrokenUpTo > 0; f.broken {
+	if w == nil {
+		return nil
+	}
+	f.LogRevision, f.LogEnd, f.LogMark, f.broken = w.Last, w.To, w.End(), w.BrokenUpTo > 0
+	if f.broken {
 		f.Notes = append(f.Notes, w.Break())
 	}
 	if w.EndInDoubt {
 		f.Notes = append(f.Notes, w.Doubt)
 	}
-	return base, []dated{{base.Name, w.To}}
+	return []dated{{end.Tip.Name, w.To}}
 }
 
 // ageAbove formats an age that is above a limit, so that rounding does not make them look equal.
@@ -202,19 +203,46 @@ func (f *Freshness) noteLostQuorum(all []*Backup) {
 // proven one.
 const provenTries = 3 * Readers
 
-// newestProven reads older backups that have a verification until one of them is proven. It
-// reads all backups that are newer than limit, and at least provenTries.
-func (l *Listing) newestProven(ctx context.Context, read []*Backup, lineages []string, limit time.Time) ([]*Backup, error) {
-	verified := l.without(read)
-	verified.Manifests = slices.DeleteFunc(verified.Manifests, func(o Object) bool { return len(l.Records[o.Base]) == 0 })
-	all, err := verified.Newest(ctx, FirstBatch, func(all []*Backup) bool {
-		_, proven := datedBackups(all, lineages, nil)
-		return len(proven) > 0 || len(all) >= provenTries && all[0].CreatedAt.Before(limit)
+// loadProven reads older backups that have a verification until one among some is proven. It
+// reads all of them that are newer than limit, and at least provenTries.
+func (v *View) loadProven(ctx context.Context, among func() []*Backup, limit time.Time) error {
+	verified := slices.DeleteFunc(slices.Clone(v.listing.Manifests), func(o Object) bool { return len(v.listing.Records[o.Base]) == 0 })
+	tried := 0
+	return v.Load(ctx, func() timeline.Need {
+		if _, proven := datedBackups(among(), nil); len(proven) > 0 {
+			return timeline.Need{}
+		}
+		var need timeline.Need
+		for len(verified) > 0 && len(need.Backups) < FirstBatch {
+			o := verified[len(verified)-1]
+			if tried >= provenTries && o.At.Before(limit) {
+				break
+			}
+			verified, tried = verified[:len(verified)-1], tried+1
+			need.Backups = append(need.Backups, v.Timeline.Unread(o.Base)...)
+		}
+		return need
 	})
-	if errors.Is(err, store.ErrDenied) { // the backups in read were readable
-		err = nil
+}
+
+// provenOfReplaced returns the newest proven backups of the clusters from which one was restored. It ignores failures, because
+// these backups can only excuse a missing verification.
+func provenOfReplaced(ctx context.Context, repo store.Store, cluster string, limit time.Time) (proven []dated) {
+	l, err := ReadListing(ctx, repo, "")
+	if err != nil {
+		return nil
 	}
-	return all, err
+	several, ok := errors.AsType[*AmbiguousError](l.oneCluster(ctx))
+	if !ok {
+		return nil
+	}
+	for _, replaced := range several.replacedBy(cluster, several.Clusters, nil) {
+		v := l.View(replaced, nil)
+		_ = v.loadProven(ctx, v.Backups, limit)
+		_, some := datedBackups(v.all, nil)
+		proven = append(proven, some...)
+	}
+	return proven
 }
 
 // unreadRecords returns the backups that have an unreadable verification record.
@@ -249,11 +277,10 @@ type dated struct {
 	at   time.Time
 }
 
-// datedBackups returns the good backups of some lineages with their times, and the proven ones among
-// them.
-func datedBackups(all []*Backup, lineages []string, seen *Seen) (good, proven []dated) {
+// datedBackups returns the good backups with their times, and the proven ones among them.
+func datedBackups(all []*Backup, seen *Seen) (good, proven []dated) {
 	for _, b := range all {
-		if !slices.Contains(lineages, b.Lineage) || !b.Good() || b.unreadRecord != nil { // the unread record may report damage
+		if !b.Good() || b.unreadRecord != nil { // the unread record may report damage
 			continue
 		}
 		mine := []dated{{b.Name, b.CreatedAt}}

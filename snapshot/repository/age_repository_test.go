@@ -54,7 +54,7 @@ func (tc ageCase) check(t *testing.T) {
 	if tc.change != nil {
 		tc.change(t, s, all)
 	}
-	f, err := repository.Age(t.Context(), s, "", tc.limit, tc.verified, time.Now())
+	f, err := repository.Age(t.Context(), withClock{s}, "", tc.limit, tc.verified, time.Now())
 	if !errors.Is(err, tc.err) {
 		t.Fatalf("got %v, want %v", err, tc.err)
 	}
@@ -126,11 +126,21 @@ func TestTheAgeOfTheNewestBackup(t *testing.T) {
 // The newest verified backup counts as well, however old it is.
 func TestTheAgeOfTheNewestVerifiedBackup(t *testing.T) {
 	checkAges(t, map[string]ageCase{
-		"one of another lineage was verified": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
+		"one without proof follows the verified one": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
 			b[11].Lineage = "new"
 			s.PutJSON(t, repositorytest.ManifestKey(b[11]), b[11])
 			addVerification(t, s, b[10], repository.ResultOK, repository.LevelDecoded)
-		}, day, 12 * day, 1, 0, repository.ErrTooOld, "no verified backup found", ""},
+		}, day, 3 * day, 1, 2, nil, "", ""},
+		"the last one before a restore was verified": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
+			b[11].Lineage, b[11].Apart = "new", []string{"l"}
+			s.PutJSON(t, repositorytest.ManifestKey(b[11]), b[11])
+			addVerification(t, s, b[4], repository.ResultOK, repository.LevelDecoded)
+		}, day, 8 * day, 1, 8, nil, "", ""},
+		"that was too long ago": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
+			b[11].Lineage, b[11].Apart = "new", []string{"l"}
+			s.PutJSON(t, repositorytest.ManifestKey(b[11]), b[11])
+			addVerification(t, s, b[3], repository.ResultOK, repository.LevelDecoded)
+		}, day, 8 * day, 1, 9, repository.ErrTooOld, "is 9 d old", ""},
 		"an old one was verified": {func(t *testing.T, s *repositorytest.Memory, b []*repository.Manifest) {
 			addVerification(t, s, b[0], repository.ResultOK, repository.LevelDecoded)
 		}, day, 12 * day, 1, 12, nil, "", ""},
@@ -219,3 +229,31 @@ func TestTheAgeDependsOnRecordsAndClocks(t *testing.T) {
 		}, day, 0, 1, 0, nil, "", ""},
 	})
 }
+
+// A restore gives the cluster a new ID. The weekly verification must not be overdue because of that.
+func TestTheVerificationBeforeARestoreCountsForTheNewCluster(t *testing.T) {
+	t.Parallel()
+	const restored = "00000000000000dd"
+	for keys, want := range map[string]error{"2 9 3 a -": nil, "5 9 3 a -": repository.ErrTooOld} {
+		synctest.Test(t, func(t *testing.T) {
+			s := repositorytest.New()
+			old := s.Add(t, 3*day, func(m *repository.Manifest) {
+				m.Endpoint, m.MemberName, m.Fingerprint = "a:1", "m1", &repository.Fingerprint{Below: 31, Keys: []string{"2 9 3 a -"}}
+				m.Revision, m.AppliedIndex = 30, 60
+			})
+			addVerification(t, s, old, repository.ResultOK, repository.LevelRestored)
+			s.Add(t, time.Hour, func(m *repository.Manifest) {
+				m.Endpoint, m.MemberName, m.Fingerprint = "a:1", "m1", &repository.Fingerprint{Below: 51, Keys: []string{keys}}
+				m.ClusterID, m.Revision, m.AppliedIndex = restored, 50, 8
+			})
+			if _, err := repository.Age(t.Context(), s, restored, day, 8*day, time.Now()); !errors.Is(err, want) {
+				t.Errorf("with the key %q: got %v, want %v", keys, err, want)
+			}
+		})
+	}
+}
+
+// withClock is a store that has a clock of its own, like a bucket.
+type withClock struct{ store.Store }
+
+func (withClock) URL() string { return "s3://bucket/" }

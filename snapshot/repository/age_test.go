@@ -49,7 +49,7 @@ func TestAge(t *testing.T) {
 				}
 				all = append(all, b)
 			}
-			good, proven := datedBackups(all, []string{""}, nil)
+			good, proven := datedBackups(all, nil)
 			f := &Freshness{}
 			err := f.judge(judgeAge("good backup", good, tc.limit, now), judgeAge("verified backup", proven, tc.verifiedLimit, now))
 			if !errors.Is(err, tc.err) || f.OK != (tc.err == nil) || f.Newest != tc.newest || f.Verified != tc.verified || len(f.Notes) != tc.notes {
@@ -66,7 +66,7 @@ func TestUnchangedRecordsCountForTheAge(t *testing.T) {
 	now := time.Date(2026, 3, 15, 12, 0, 0, 0, time.UTC)
 	all := []*Backup{{Manifest: Manifest{Name: "b", CreatedAt: now.Add(-50 * time.Hour), Quorum: true}}}
 	for ago, want := range map[time.Duration]error{time.Hour: nil, 30 * time.Hour: ErrTooOld, -30 * time.Hour: ErrClock} {
-		good, _ := datedBackups(all, []string{""}, &Seen{Backup: "b", At: now.Add(-ago)})
+		good, _ := datedBackups(all, &Seen{Backup: "b", At: now.Add(-ago)})
 		if j := judgeAge("good backup", good, 24*time.Hour, now); !errors.Is(j.err, want) {
 			t.Errorf("seen %s ago: %v, want %v", ago, j.err, want)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // Errors of the selection of a backup.
@@ -38,7 +39,9 @@ type Backup struct {
 	records     []string  // keys of its verification records
 	signatures  []string  // keys of the signatures of its manifest and its records
 	listedFiles bool      // the listing has its included files; only set if it is Assumed
-	cause       error     // why it could not be read
+	lacksData   bool
+	keys        *timeline.Keys // its fingerprint
+	cause       error          // why it could not be read
 	// unreadRecord is the error of a verification record that could not be read and may
 	// report damage.
 	unreadRecord error
@@ -46,9 +49,14 @@ type Backup struct {
 
 // Good reports whether the backup is reliable as far as is known: it was taken with quorum,
 // its data exists, and no current verification reports damage.
-func (b *Backup) Good() bool {
-	return b.Quorum && b.Problem == "" && (b.Verified == nil || b.Verified.Result != ResultBad)
+func (b *Backup) Good() bool { return b.Quorum && b.isIntact() }
+
+func (b *Backup) isIntact() bool {
+	return b.Problem == "" && (b.Verified == nil || b.Verified.Result != ResultBad)
 }
+
+// LacksData reports whether the store has said that the data object does not exist.
+func (b *Backup) LacksData() bool { return b.lacksData }
 
 // Proven reports whether the content of a good backup was examined, when it was taken or by
 // a verification.
@@ -115,34 +123,38 @@ func sortedKeys(set map[string]bool) []string {
 }
 
 // Lineages returns the lineages of backups, the newest first. Joined lineages count as one,
-// which has the name of the newest.
-func Lineages(all []*Backup) []string {
-	var names, joined []string
-	for _, b := range slices.Backward(all) {
-		if b.Lineage != "" && b.Quorum && !slices.Contains(names, b.Lineage) && !slices.Contains(joined, b.Lineage) {
-			names = append(names, b.Lineage)
-		}
-		if slices.Contains(names, b.Lineage) {
-			joined = append(joined, b.Joined...)
-		}
+// which has the name of the newest. Several lineages can have one history.
+func Lineages(all []*Backup) []string { return timeline.Lineages(factsOf(all)) }
+
+// HistoryNote returns a note if the latest of some backups of one cluster was chosen among several histories, else "".
+func HistoryNote(all []*Backup, latest *Backup) string {
+	v := viewOf(all)
+	switch {
+	case len(v.Timeline.Histories) < 2:
+		return ""
+	case v.historyOf(latest) != v.Timeline.Current():
+		return "this backup belongs to an earlier history of the cluster, because the current one has no usable backup"
 	}
-	return names
+	return "the repository also has backups of an earlier history of the cluster; this backup belongs to the current one"
 }
 
-// Latest returns the newest good backup of the newest lineage. The backups must be sorted
-// by age. Backups without quorum only count with anyQuorum. In a lineage, the backup with
+// Latest returns the newest good backup of the current history. The backups must be sorted
+// by age. Backups without quorum only count with anyQuorum. In a history, the backup with
 // the highest revision is the newest, whatever its time is. If a newer backup cannot be
-// used, Latest returns ErrYounger together with the backup.
+// used, Latest returns ErrYounger together with the newest usable backup.
 func Latest(all []*Backup, anyQuorum bool) (*Backup, error) {
 	latest, err := NewestGood(all, anyQuorum)
 	newer := unusable(all, latest)
+	if v := viewOf(all); err == nil && len(newer) == 0 && v.historyOf(latest) != v.Timeline.Current() {
+		newer = append(newer, v.Backup(v.Timeline.Current().Last()))
+	}
 	switch {
 	case errors.Is(err, ErrAmbiguous), len(newer) == 0:
 		return latest, err
 	case err != nil:
-		return nil, fmt.Errorf("%w: %s: %s", err, newer[0].Name, newer[0].Problem)
+		return nil, fmt.Errorf("%w: %s", err, newer[0].fault())
 	}
-	return latest, hint.With(fmt.Errorf("find the latest backup: %w: %s: %s", ErrYounger, newer[0].Name, newer[0].Problem),
+	return latest, hint.With(fmt.Errorf("find the latest backup: %w: %s", ErrYounger, newer[0].fault()),
 		"the newest usable backup is %s; specify its name, or restore it with --older-ok", latest.Name)
 }
 
@@ -166,25 +178,14 @@ func unusable(all []*Backup, latest *Backup) (newer []*Backup) {
 	return newer
 }
 
-// NewestGood is Latest, but ignores newer backups that cannot be used.
+// NewestGood is Latest, but ignores newer backups that cannot be used, also if they are all of the current history.
 func NewestGood(all []*Backup, anyQuorum bool) (*Backup, error) {
 	if err := OneCluster(all); err != nil {
 		return nil, err
 	}
-	lineages := Lineages(all)
-	var latest *Backup
-	for _, b := range slices.Backward(all) {
-		if len(lineages) > 0 && b.Lineage != lineages[0] {
-			continue
-		}
-		usable := *b
-		usable.Quorum = usable.Quorum || anyQuorum
-		if usable.Good() && (latest == nil || len(lineages) > 0 && b.EarliestRevision() > latest.EarliestRevision()) {
-			latest = b
-		}
-	}
-	if latest != nil {
-		return latest, nil
+	v := viewOf(all)
+	if latest := v.Timeline.Latest(anyQuorum); latest != nil {
+		return v.Backup(latest), nil
 	}
 	if len(all) == 0 {
 		return nil, fmt.Errorf("find the latest backup: %w: the repository has no backups", ErrNoBackup)
@@ -193,10 +194,7 @@ func NewestGood(all []*Backup, anyQuorum bool) (*Backup, error) {
 	if n := len(unreadableBackups(all)); n > 0 {
 		err = fmt.Errorf("find the latest backup: %d of %s cannot be read, and no other backup is good", n, output.Count(len(all), "backup"))
 	}
-	if anyQuorum {
-		return nil, err
-	}
-	if _, withoutQuorum := NewestGood(all, true); withoutQuorum == nil {
+	if v.Timeline.Latest(true) != nil {
 		return nil, hint.With(err, "to restore a backup that was taken without quorum and may be old, use --any-quorum")
 	}
 	return nil, err
@@ -244,16 +242,22 @@ func (l *Listing) Choose(ctx context.Context, c Choice) (*Backup, []*Backup, err
 	}
 	all, err := l.Newest(ctx, FirstBatch, func(all []*Backup) bool {
 		c.markDamaged(all)
-		latest, err := NewestGood(all, c.AnyQuorum)
-		return err == nil && (c.Revision == 0 || reaches(all, latest, c.Revision))
+		latest := viewOf(all).Timeline.Latest(c.AnyQuorum)
+		isBefore := func(b *timeline.Backup) bool { return b.Latest < c.Revision } // earlier backups then do not matter
+		return latest != nil && (c.Revision == 0 || slices.ContainsFunc(latest.History().Backups, isBefore))
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	b, err := Latest(all, c.AnyQuorum)
 	if c.Revision > 0 && b != nil {
-		if first, noneErr := firstAfter(all, b, c.Revision, c.AnyQuorum); noneErr == nil || err == nil {
-			return first, all, noneErr // a newer backup does not matter
+		v := viewOf(all)
+		if first := v.historyOf(b).FirstWith(c.Revision, c.AnyQuorum); first != nil {
+			return v.Backup(first), all, nil // a newer backup does not matter
+		}
+		if err == nil {
+			return nil, all, hint.With(fmt.Errorf("find a backup of revision %d: %w: the newest one, %s, ends at revision %d", c.Revision, ErrNoBackup, b.Name, b.LatestRevision()),
+				"choose an earlier revision")
 		}
 	}
 	err = nameWithoutQuorum(all, err)

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -16,20 +17,11 @@ import (
 var ErrUnsureTime = errors.New("nothing was deleted because the time is uncertain")
 
 // maxSkew is the largest accepted difference between the clocks of two machines.
-const maxSkew = 5 * time.Minute
+const maxSkew = timeline.HostSkew
 
 // InFuture reports whether a timestamp is later than now by more than maxSkew, so that one
 // of the clocks must be wrong.
 func InFuture(at, now time.Time) bool { return at.After(now.Add(maxSkew)) }
-
-// beganBy returns the time of a backup for a comparison with the log. The archiver follows the clock of the store, but a save does
-// not, so its own time can be later than its arrival.
-func (b *Backup) beganBy() time.Time {
-	if arrived := b.arrived.Add(time.Second); !b.arrived.IsZero() && arrived.Before(b.CreatedAt) { // a store may omit fractions
-		return arrived
-	}
-	return b.CreatedAt
-}
 
 // nowForAge returns the time from which ages are counted: the local time, or that of the bucket if the local clock is behind
 // it. Otherwise backups would look newer than they are. The times in a log follow the bucket more closely than those of backups.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // Fingerprint identifies a history, even after compactions. It describes the oldest keys by
@@ -59,4 +61,18 @@ func (f *Fingerprint) Prints() map[int64]KeyPrint {
 		}
 	}
 	return all
+}
+
+// keys returns the fingerprint for a timeline, or nil if f is nil.
+func (f *Fingerprint) keys() *timeline.Keys {
+	if f == nil {
+		return nil
+	}
+	oldest := make([]timeline.Key, 0, len(f.Keys))
+	for _, s := range f.Keys {
+		if p, ok := parsePrint(s); ok {
+			oldest = append(oldest, timeline.Key(p))
+		}
+	}
+	return timeline.NewKeys(f.Below, oldest)
 }

@@ -33,34 +33,37 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 
 // spareBase returns the best backup for the revision of a route except its base, or nil.
 func (f *routeFinder) spareBase(r *route) *Backup {
-	for _, b := range newestFirst(f.bases()) {
-		if b != r.base && b.LatestRevision() <= r.revision {
+	for _, b := range f.bases() {
+		if b != r.base && b.Lineage == r.base.Lineage && b.LatestRevision() <= r.revision {
 			return b
 		}
 	}
 	return nil
 }
 
-// newestFirst sorts backups by revision and then by time. A log that begins at a revision belongs to its last backup.
-func newestFirst(all []*Backup) []*Backup {
-	all = slices.Clone(all)
-	slices.SortStableFunc(all, func(a, b *Backup) int {
-		return cmp.Or(cmp.Compare(b.LatestRevision(), a.LatestRevision()), b.Order().Compare(a.Order()))
-	})
-	return all
-}
-
-// resolveEnd finds the last revision of the newest history. latest is the newest usable backup.
-func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) error {
-	base, err := f.baseOfNewestLog(ctx, r, latest)
-	if err != nil {
-		return err
+// resolveEnd finds the last revision of the newest history, or of the log after the named backup.
+func (f *routeFinder) resolveEnd(ctx context.Context, r *route) error {
+	end := f.history().End(f.choice.AnyQuorum)
+	if end == nil {
+		return f.refuse(ctx, errAllNewer)
 	}
-	f.lineage = base.Lineage
+	base := f.Backup(end.Tip)
+	if base == nil {
+		lost := fmt.Errorf("%w: the change log continues up to revision %d, but its full backups are unusable", ErrBase, end.Archived)
+		if !f.choice.OlderOK {
+			return f.refuse(ctx, lost)
+		}
+		base = f.Backup(end.Base)
+		r.noteDoubt("%v", lost)
+	}
+	if end.Doubt != nil {
+		r.noteDoubt("ignoring backup %s, which has a lower revision than the change log; if the cluster has lost data, this backup is newer", end.Doubt.Name)
+	}
+	f.anchor, f.resolved = base, true
 	log := f.logOf(base)
 	idle := log.LastIdle(ctx) // first, because the log grows
 	h, err := log.History(ctx, base.LatestRevision(), archive.End)
-	if err == nil && (h.Last < archive.LastListed(base.ClusterID, f.Logs[base.ClusterID]) || idle != nil && h.Last < idle.Revision) {
+	if err == nil && (h.Last < end.Archived || idle != nil && h.Last < idle.Revision) {
 		h, err = log.History(ctx, base.LatestRevision(), archive.End) // its listing may have been incomplete
 	}
 	if err != nil {
@@ -70,14 +73,7 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 		return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
 	}
 	r.leadToEnd(h, idle)
-	reached := archive.Window{Lineage: base.Lineage, Last: h.Last, To: r.at}
-	if idle != nil && idle.Revision == h.Last {
-		reached.To = archive.Later(reached.To, idle.To)
-	}
-	for _, b := range f.all {
-		if !b.isDamaged() || b.isOlder(base) || b.isIn(reached) {
-			continue
-		}
+	for _, b := range f.backupsOf(f.Timeline.DamagedAfter(end.Latest, h.Last, r.at)) {
 		if !f.choice.OlderOK {
 			return hint.With(fmt.Errorf("find the end of the log: %w: %s", ErrYounger, b.fault()),
 				"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", f.location+base.Name, h.Last)
@@ -87,51 +83,19 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route, latest *Backup) 
 	return nil
 }
 
-// baseOfNewestLog returns latest, unless the log of another lineage has continued after it. An encrypted backup begins a new
-// lineage if it finds no proof, even beside a running archiver. Clocks decide between both, so a note names what is ignored.
-func (f *routeFinder) baseOfNewestLog(ctx context.Context, r *route, latest *Backup) (_ *Backup, err error) {
-	if !isLatest(f.choice.Name) {
-		return latest, nil
-	}
-	log := f.Logs[latest.ClusterID]
-	end, err := archive.Beyond(ctx, f.Repo, latest.ClusterID, log, latest.LatestRevision())
-	if err := newerLogError(latest, err); err != nil && !archive.EndsIn(log, latest.Lineage) && archive.StoredSince(log, latest.beganBy()) {
-		return nil, hint.With(err, "to use this backup without the log, select %s", f.location+latest.Name)
-	}
-	if end == nil || end.Lineage == latest.Lineage || slices.Contains(latest.Apart, end.Lineage) {
-		return latest, nil
-	}
-	if end.NewestMark() != nil && f.logEndingWith(ctx, end).until.Before(latest.beganBy()) {
-		if !slices.Contains(latest.Supersedes, end.Lineage) {
-			last := archive.NewListedEnds(latest.ClusterID, log).Of(end.Lineage)
-			r.noteDoubt("ignoring the log up to revision %d: backup %s is newer, and has another lineage", last, latest.Name)
-		}
-		return latest, nil
-	}
-	r.noteDoubt("ignoring backup %s: the log is newer, and has another lineage", latest.Name)
-	if f.all, err = f.Backups(ctx); err != nil {
-		return nil, err
-	}
-	f.lineage = end.Lineage
-	if bases := newestFirst(f.bases()); len(bases) > 0 {
-		return bases[0], nil
-	}
-	return nil, f.refuse(ctx, fmt.Errorf("%w: segment %s is newer than backup %s, but its lineage has no usable backup", ErrBase, end.Name, latest.Name))
-}
-
 // noteUnconnected adds a note if the log does not lead from the base of a route to the latest backup.
 func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	latest := r.base
 	for _, b := range f.all {
-		if (f.usable(b) || b.isDamaged()) && !b.isOlder(latest) {
+		if (f.usable(b) || b.isDamaged()) && !f.Facts(b).IsOlder(f.Facts(latest)) {
 			latest = b
 		}
 	}
 	if latest == r.base {
 		return
 	}
-	windows, err := f.Windows(ctx, f.all)
-	first, last := slices.IndexFunc(windows, r.base.isIn), slices.IndexFunc(windows, latest.isIn)
+	windows, err := f.Windows(ctx)
+	first, last := f.indexOf(r.base, windows), f.indexOf(latest, windows)
 	switch known := err == nil && first >= 0 && first <= last; {
 	case known && first == last:
 	case known && !slices.ContainsFunc(windows[first+1:last+1], func(w archive.Window) bool { return !f.archiverResumed(w, r.base.Lineage) }):
@@ -146,31 +110,32 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 // of the log first, and begins a new lineage if they differ.
 func (f *routeFinder) archiverResumed(w archive.Window, lineage string) bool {
 	return w.Lineage == lineage && slices.ContainsFunc(f.all, func(b *Backup) bool {
-		return b.isIn(w) && b.LatestRevision() == w.First && b.Writer.Base == archive.LaterBase
+		return b.Lineage == lineage && b.LatestRevision() == w.First && b.Writer.Base == archive.LaterBase
 	})
 }
 
 // noteOtherHistory adds a note if an earlier history has the revision of a route, too.
 func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
-	if len(r.base.Apart) == 0 || !isLatest(f.choice.Name) {
+	if len(r.base.Apart) == 0 && len(f.Timeline.Histories) == 1 || !isLatest(f.choice.Name) {
 		return
 	}
-	all, _ := f.Backups(ctx) // the route does not need the earlier history
-	windows, _ := f.windowsUpToForks(ctx, all)
+	_ = f.LoadAll(ctx) // the route does not need the earlier history
+	windows, _ := f.listing.windowsUpToForks(ctx, f.all)
 	for _, w := range windows {
-		if slices.Contains(r.base.Apart, w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
+		if !f.history().Has(w.Lineage) && w.First <= r.revision && r.revision <= w.Last {
 			r.noteDoubt("an earlier history also has a revision %d; to select it, use a time, or this revision of the backup %s", r.revision, f.location+w.Bases[0])
 		}
 	}
 }
 
 // lostBase returns the last backup before the moment if it is damaged, and if the log does not replace it. Otherwise it returns nil.
-func (f *routeFinder) lostBase(all []*Backup, windows []archive.Window) (lost *Backup) {
-	for _, b := range all {
+func (f *routeFinder) lostBase(windows []archive.Window) (lost *Backup) {
+	for _, b := range f.all {
+		hasMoment := f.isBefore(b) || b.LatestRevision() == f.Revision && f.Time.IsZero()
 		switch {
-		case b.isDamaged() && (f.isBefore(b) || b.LatestRevision() == f.Revision && f.Time.IsZero()) && !slices.ContainsFunc(windows, b.isIn):
+		case b.isDamaged() && hasMoment && f.indexOf(b, windows) < 0:
 			lost = b
-		case f.usable(b) && f.isBefore(b) && (lost == nil || !b.isOlder(lost)):
+		case f.usable(b) && f.isBefore(b) && (lost == nil || !f.Facts(b).IsOlder(f.Facts(lost))):
 			lost = nil
 		}
 	}
@@ -200,7 +165,10 @@ func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) []*Backu
 
 // isLostBase reports whether a backup is damaged, and the log continues after it outside all windows.
 func (b *Backup) isLostBase(windows []archive.Window, log []store.Object) bool {
-	if !b.isDamaged() || slices.ContainsFunc(windows, b.isIn) {
+	if !b.isDamaged() || b.Schema != 0 && !archive.HasLineage(b.ClusterID, log, b.Lineage) {
+		return false
+	}
+	if slices.ContainsFunc(windows, func(w archive.Window) bool { return (b.Schema == 0 || b.Lineage == w.Lineage) && b.isWithin(w) }) {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool {
@@ -218,18 +186,10 @@ func (b *Backup) fault() string { return b.Name + ": " + b.Damage() }
 // Damage says why a damaged backup is unusable.
 func (b *Backup) Damage() string { return cmp.Or(b.Problem, "a verification has found damage") }
 
-// isOlder reports whether a backup is certainly older than another one. Without a manifest, only its second is known.
-func (b *Backup) isOlder(other *Backup) bool {
-	if b.Schema == 0 {
-		return b.CreatedAt.Unix() < other.CreatedAt.Unix()
-	}
-	return b.Order().Before(other.Order())
-}
-
-// isIn reports whether a window contains the state of a backup.
-func (b *Backup) isIn(w archive.Window) bool {
+// isWithin reports whether the revision of a backup, or else its time, is in a window of any history.
+func (b *Backup) isWithin(w archive.Window) bool {
 	if b.Schema == 0 {
 		return w.From.Unix() <= b.CreatedAt.Unix() && b.CreatedAt.Unix() < w.To.Unix()
 	}
-	return b.Lineage == w.Lineage && w.First <= b.LatestRevision() && b.LatestRevision() <= w.Last
+	return w.First <= b.LatestRevision() && b.LatestRevision() <= w.Last
 }

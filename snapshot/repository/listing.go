@@ -36,8 +36,7 @@ type Listing struct {
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
 	others          []store.Object            // not written by this program
-	// Brief leaves out the fingerprints, which are the largest part of a manifest. Commands
-	// that read all backups do not compare them.
+	// Brief leaves out the fingerprints, which are the largest part of a manifest. A smaller form remains for comparing them.
 	Brief bool
 }
 
@@ -197,8 +196,8 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 		if err != nil {
 			return nil, err
 		}
-		end, batch = start, Readers
 		all = append(part, all...)
+		end, batch = start, max(Readers, len(all)/4) // enough looks at all of them each time
 		unread := !slices.ContainsFunc(part, func(b *Backup) bool { return !b.Unreadable })
 		if allDenied(part) != nil && len(all) < mostAhead { // they belong to another user, but older ones may be readable
 			continue
@@ -226,8 +225,7 @@ func (l *Listing) batchStart(end, batch int) int {
 	return start
 }
 
-// SortByAge sorts backups, the newest last. It is the only function that decides which
-// backup is the newest.
+// SortByAge sorts backups, the newest last.
 func SortByAge(all []*Backup) {
 	slices.SortStableFunc(all, func(a, b *Backup) int {
 		return cmp.Or(a.Order().Compare(b.Order()), a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Name, b.Name))
@@ -336,7 +334,7 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 		b.Problem = err.Error()
 		return b, nil
 	}
-	b.Manifest = *m
+	b.Manifest, b.keys = *m, m.Fingerprint.keys()
 	if l.Brief {
 		b.Fingerprint = nil
 	}
@@ -365,7 +363,7 @@ func (l *Listing) checkData(ctx context.Context, b *Backup) error {
 	case errors.Is(err, store.ErrArchived):
 		b.Problem, b.Unreadable, b.cause = "its data is archived in storage class "+data.Class, true, err
 	case errors.Is(err, store.ErrNotExist):
-		b.Problem = MissingData
+		b.Problem, b.lacksData = MissingData, true
 	case err != nil && isFatal(ctx, err):
 		return err
 	case err != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -24,6 +26,8 @@ var (
 	ErrMoment = errors.New("the log does not contain this moment")
 	ErrBase   = errors.New("the base of the log cannot be used")
 )
+
+var errAllNewer = fmt.Errorf("%w: all backups are newer", ErrMoment)
 
 // Moment selects a state of a cluster in the past. The zero value selects the newest backup.
 type Moment struct {
@@ -43,6 +47,7 @@ const baseTries = 3
 
 // route leads to a moment: a backup, and the log after it.
 type route struct {
+	view     *View
 	base     *Backup
 	spare    *Backup          // to suggest if base is damaged or has another history than the log; it can be nil
 	location string           // of the repository, for hints
@@ -80,7 +85,7 @@ func (r *route) openBase(ctx context.Context, repo store.Store, opts OpenOptions
 		return nil, err
 	}
 	o.Revision, o.At, o.Auth, o.Notes = r.revision, r.at, r.auth, r.notes
-	o.After, o.Reached, o.Provisional = r.after, r.reached, r.provisional
+	o.After, o.Reached, o.Provisional, o.view = r.after, r.reached, r.provisional, r.view
 	if r.log != nil {
 		o.Changes, o.older = r.log, r.spare
 	}
@@ -113,14 +118,15 @@ func (r *route) describe() string {
 
 // routeFinder finds the route to a moment.
 type routeFinder struct {
-	*Listing
+	*View
 	Moment
 	location   string // for hints; ends with a slash
 	choice     Choice
 	identities []age.Identity
-	coarseOK   bool      // a time may be found in the manifests alone
-	all        []*Backup // that were read
-	lineage    string    // of the moment
+	coarseOK   bool // a time may be found in the manifests alone
+	// anchor is a backup with the history of the moment, or nil. If resolved is set, its log has said which revision is meant.
+	anchor   *Backup
+	resolved bool
 }
 
 // findRoute finds the newest backup from before a moment from which the log leads to it, so that it stays the same
@@ -142,14 +148,11 @@ func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*r
 	if opts.Typed.Cluster != "" {
 		location += opts.Typed.Cluster + "/"
 	}
-	f := &routeFinder{location: location, Listing: l.withUnlisted(ctx), choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
-	second := *f // find changes f
-	r, err := f.find(ctx, l, opts.LogOptional)
-	if isLatest(c.Name) && (errors.Is(err, archive.ErrGap) || errors.Is(err, archive.ErrTime) || errors.Is(err, ErrMoment)) {
-		if r := second.findWithoutStrays(ctx, l, opts.LogOptional); r != nil {
-			return r, nil
-		}
+	f := &routeFinder{location: location, choice: c, Moment: m, identities: opts.Identities, coarseOK: opts.withoutIdentity()}
+	if err := f.readBases(ctx, l.withUnlisted(ctx)); err != nil {
+		return nil, err
 	}
+	r, err := f.find(ctx, opts.LogOptional)
 	if err != nil && opts.LogOptional && m.RequiresLog() {
 		err = SuggestLatest(err, location)
 	}
@@ -162,18 +165,19 @@ func SuggestLatest(err error, repo string) error {
 }
 
 // find returns the route. If the log is optional and ends at the latest backup, it returns nil.
-func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional bool) (*route, error) {
-	m := f.Moment
-	if err := f.readBases(ctx); err != nil {
+func (f *routeFinder) find(ctx context.Context, logOptional bool) (*route, error) {
+	if err := f.Load(ctx, f.need); err != nil {
 		return nil, err
 	}
-	r := &route{revision: m.Revision, location: f.location}
+	m := f.Moment
+	r := &route{view: f.View, revision: m.Revision, location: f.location}
 	if m.RequiresLog() {
 		if err := f.resolve(ctx, r); err != nil {
 			return nil, err
 		}
-		maySkip := logOptional && !r.doubtful
-		if b, _ := NewestGood(f.all, f.choice.AnyQuorum); maySkip && b != nil && b.Lineage == f.lineage && b.LatestRevision() >= r.revision && !f.lockedOutOf(b) {
+		latest := f.Backup(f.Timeline.Latest(f.choice.AnyQuorum))
+		hasMoment := f.historyOf(latest) == f.history() && latest.LatestRevision() >= r.revision
+		if logOptional && !r.doubtful && hasMoment && !f.lockedOutOf(latest) {
 			return nil, nil
 		}
 	}
@@ -198,7 +202,7 @@ func (f *routeFinder) find(ctx context.Context, listed *Listing, logOptional boo
 		r.notes = slices.DeleteFunc(r.notes, func(note string) bool { return note == r.describe() })
 	}
 	cluster := r.base.ClusterID
-	logged := archive.LastListed(cluster, listed.Logs[cluster])
+	logged := archive.LastListed(cluster, f.listing.Logs[cluster])
 	r.reached = max(logged, highestRevision(f.all, cluster))
 	r.provisional = r.log == nil && logged < r.revision && slices.ContainsFunc(f.bases(), func(b *Backup) bool { return b.LatestRevision() < r.revision })
 	return r, nil
@@ -215,10 +219,23 @@ func highestRevision(all []*Backup, cluster string) (revision int64) {
 }
 
 // usable reports whether a log can be replayed after a backup.
-func (f *routeFinder) usable(b *Backup) bool {
-	candidate := *b
-	candidate.Quorum = b.Quorum || f.choice.AnyQuorum
-	return candidate.Good() && b.Schema != 0
+func (f *routeFinder) usable(b *Backup) bool { return b.isIntact() && (b.Quorum || f.choice.AnyQuorum) }
+
+// history returns the history of the moment, or nil.
+func (f *routeFinder) history() *timeline.History { return f.historyOf(f.anchor) }
+
+// need asks for the bases that backups without a log hide.
+func (f *routeFinder) need() timeline.Need {
+	switch anyQuorum := f.choice.AnyQuorum; {
+	case !isLatest(f.choice.Name):
+		return timeline.Need{}
+	case !f.Time.IsZero():
+		return f.Timeline.NeedForTime(f.Time, anyQuorum)
+	case f.Revision == archive.End:
+		return f.history().NeedForEnd(anyQuorum)
+	default:
+		return f.history().NeedForRevision(f.Revision, anyQuorum)
+	}
 }
 
 // isBefore reports whether a backup is from before the moment.
@@ -233,61 +250,43 @@ func (f *routeFinder) isBefore(b *Backup) bool {
 }
 
 // readBases reads the named backup, or the newest ones down to some from before the moment.
-func (f *routeFinder) readBases(ctx context.Context) (err error) {
+func (f *routeFinder) readBases(ctx context.Context, l *Listing) (err error) {
+	var all []*Backup
+	if isLatest(f.choice.Name) {
+		all, err = l.Newest(ctx, FirstBatch, func(all []*Backup) bool {
+			return len(slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return !f.usable(b) || !f.isBefore(b) })) >= baseTries
+		})
+	} else {
+		_, all, err = l.Choose(ctx, f.choice)
+	}
+	if err != nil {
+		return err
+	}
+	f.View = l.View(cmp.Or(slices.Concat(Clusters(all), slices.Sorted(maps.Keys(l.Logs)))...), all)
+	f.anchor = f.Backup(f.Timeline.Latest(f.choice.AnyQuorum))
 	if !isLatest(f.choice.Name) {
-		f.all, err = f.Read(ctx, slices.DeleteFunc(slices.Clone(f.Manifests), func(o Object) bool { return !isCalled(o.Base, f.choice.Name) }))
-		if err == nil && len(f.all) == 0 {
-			_, err = Find(nil, f.choice.Name, f.choice.AnyQuorum)
-		}
-		return f.SuggestList(err)
+		f.anchor = f.all[0]
 	}
-	f.all, err = f.Newest(ctx, FirstBatch, func(all []*Backup) bool {
-		n := 0
-		for _, b := range all {
-			if f.usable(b) && f.isBefore(b) {
-				n++
-			}
-		}
-		return n >= baseTries
-	})
-	return err
-}
-
-// newestBefore returns the newest usable backup from before the moment, and the first one after it in its lineage.
-// Either can be nil. One that was being taken at a time is neither: the log has later revisions from that time.
-func (f *routeFinder) newestBefore() (before, after *Backup) {
-	for _, b := range f.all {
-		if f.usable(b) && f.isBefore(b) && (before == nil || !b.Order().Before(before.Order())) {
-			before = b
-		}
-	}
-	for _, b := range f.all {
-		if !f.Time.IsZero() && !b.CreatedAt.After(f.Time) {
-			continue
-		}
-		if before != nil && b.Lineage == before.Lineage && f.usable(b) && b.LatestRevision() > before.LatestRevision() && (after == nil || b.LatestRevision() < after.LatestRevision()) {
-			after = b
-		}
-	}
-	return before, after
+	return nil
 }
 
 func (f *routeFinder) logOf(b *Backup) *archive.Log {
 	base := &archive.Mark{Revision: b.LatestRevision(), To: b.CompletedAt()}
-	return &archive.Log{Repository: f.Repo, ClusterID: b.ClusterID, Lineage: b.Lineage, Identities: f.identities, Base: base}
+	lineage := cmp.Or(b.Lineage, "none") // "" would select the logs of all lineages
+	return &archive.Log{Repository: f.listing.Repo, ClusterID: b.ClusterID, Lineage: lineage, Identities: f.identities, Base: base}
 }
 
 // resolve finds the revision of a moment, and adds a note about it.
 func (f *routeFinder) resolve(ctx context.Context, r *route) error {
-	before, after := f.newestBefore()
-	if before == nil {
-		return f.refuse(ctx, fmt.Errorf("%w: all backups are newer", ErrMoment))
-	}
 	if f.Time.IsZero() {
-		return f.resolveEnd(ctx, r, before)
+		return f.resolveEnd(ctx, r)
 	}
-	r.noteClockOfBucket(ctx, f.Repo)
-	return f.resolveTime(ctx, r, before, after)
+	before, after := f.Timeline.Around(f.Time, f.choice.AnyQuorum)
+	if before == nil {
+		return f.refuse(ctx, errAllNewer)
+	}
+	r.noteClockOfBucket(ctx, f.listing.Repo)
+	return f.resolveTime(ctx, r, f.Backup(before), f.Backup(after))
 }
 
 // chooseBase sets the backup from which the log leads to the revision. It prefers those that the identities can decrypt.
@@ -311,12 +310,11 @@ func (f *routeFinder) lockedOutOf(b *Backup) bool { return codec.LocksOut(b.Reci
 // another backup, and with it another cluster ID.
 func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup) error {
 	var broken error
-	tries := 0
-	for _, b := range newestFirst(bases) {
-		if b.LatestRevision() >= r.revision || tries == baseTries {
-			continue
-		}
-		tries++
+	leading, isBroken := f.leadingTo(bases, r.revision)
+	if isBroken && slices.ContainsFunc(bases, func(b *Backup) bool { return b.contains(r.revision) }) {
+		leading = nil // the manifests of the log would not show that data is missing
+	}
+	for _, b := range leading[:min(len(leading), baseTries)] {
 		h, err := f.logOf(b).History(ctx, b.LatestRevision(), r.revision)
 		if err == nil && h.Broken == nil {
 			if err = f.logOf(b).CheckJoint(ctx, b.LatestRevision()); archive.IsDamage(err) { // a later backup may contain the revision
@@ -347,10 +345,17 @@ func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup
 			return nil
 		}
 	}
-	if broken == nil {
-		broken = fmt.Errorf("%w: all backups are newer", ErrMoment)
+	return f.refuse(ctx, fmt.Errorf("revision %d: %w", r.revision, cmp.Or(broken, errAllNewer)))
+}
+
+// leadingTo is timeline.LeadingTo for backups.
+func (f *routeFinder) leadingTo(bases []*Backup, revision int64) (_ []*Backup, broken bool) {
+	facts := make([]*timeline.Backup, len(bases))
+	for i, b := range bases {
+		facts[i] = f.Facts(b)
 	}
-	return f.refuse(ctx, fmt.Errorf("revision %d: %w", r.revision, broken))
+	facts, broken = timeline.LeadingTo(facts, revision)
+	return f.backupsOf(facts), broken
 }
 
 // contains reports whether the backup certainly has the state at a revision. It has its history back to the last compaction.
@@ -358,16 +363,11 @@ func (b *Backup) contains(revision int64) bool {
 	return b.EarliestRevision() >= revision && (b.LatestRevision() == revision || b.CompactRevision != nil && *b.CompactRevision <= revision)
 }
 
-// bases returns the usable backups in the lineage of the moment, the highest revision first.
-func (f *routeFinder) bases() (bases []*Backup) {
-	if latest, _ := NewestGood(f.all, f.choice.AnyQuorum); f.lineage == "" && latest != nil {
-		f.lineage = latest.Lineage
+// bases returns the named backup, or the usable ones in the history of the moment, the highest revision first. A revision that
+// a log has selected is only restored from the lineage of that log.
+func (f *routeFinder) bases() []*Backup {
+	if !isLatest(f.choice.Name) {
+		return []*Backup{f.anchor}
 	}
-	for _, b := range f.all {
-		if b.Lineage == f.lineage && f.usable(b) || !isLatest(f.choice.Name) {
-			bases = append(bases, b)
-		}
-	}
-	slices.SortStableFunc(bases, func(a, b *Backup) int { return cmp.Compare(b.LatestRevision(), a.LatestRevision()) })
-	return bases
+	return slices.DeleteFunc(f.backupsOf(f.history().Bases(f.choice.AnyQuorum)), func(b *Backup) bool { return f.resolved && b.Lineage != f.anchor.Lineage })
 }

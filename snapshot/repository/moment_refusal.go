@@ -19,15 +19,14 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole log, run:%s",
 			f.location, hint.Command("etcdkit", "snapshot", "verify", f.location, "--chain"))
 	}
-	all, err := f.Backups(ctx)
+	if f.LoadAll(ctx) != nil {
+		return cause
+	}
+	windows, err := f.listing.windowsUpToForks(ctx, f.all)
 	if err != nil {
 		return cause
 	}
-	windows, err := f.windowsUpToForks(ctx, all)
-	if err != nil {
-		return cause
-	}
-	lost := f.lostBase(all, windows)
+	lost := f.lostBase(windows)
 	if lost != nil {
 		cause = fmt.Errorf("%w: %s", ErrBase, lost.fault())
 	} else if len(windows) > 0 && !f.Time.IsZero() {
@@ -48,23 +47,23 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		if w.Doubt != "" {
 			text += detail + "may contain two histories: check it with snapshot verify --chain"
 		}
-		if w.Lineage != windows[len(windows)-1].Lineage || lost != nil && lost.Schema != 0 && w.Lineage != lost.Lineage {
+		if !f.Timeline.Current().Has(w.Lineage) {
 			text += detail + "an earlier history: select a time, or the backup " + ShortID(w.Bases[0])
-		} else if f.lineage != "" && w.Lineage != f.lineage {
-			text += detail + "another lineage: select the backup " + ShortID(w.Bases[0])
 		}
 	}
-	if last := windows[len(windows)-1]; last.BrokenUpTo == 0 && !last.EndInDoubt && !errors.Is(cause, ErrBase) && (f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End) {
+	last := windows[len(windows)-1]
+	isTooLate := f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End
+	if isTooLate && f.newestMoment(windows, f.listing.CheckOrphans(ctx, f.all) != nil) == "end" {
 		text += "\nfor the newest state, use " + f.location + "@end"
 	}
-	return hint.With(cause, "%s", text+f.offerOtherLineage(all))
+	return hint.With(cause, "%s", text+f.offerOtherHistory())
 }
 
-// offerOtherLineage returns lines for a hint if a backup of another lineage contains the revision, else "".
-func (f *routeFinder) offerOtherLineage(all []*Backup) string {
-	for _, b := range slices.Backward(all) {
-		if !f.RequiresLog() && b.Lineage != f.lineage && f.usable(b) && b.contains(f.Revision) {
-			return fmt.Sprintf("\nbackup %s contains revision %d, but may have another history; to restore it:%s", ShortID(b.Name), f.Revision, f.planCommand(b, f.Revision))
+// offerOtherHistory returns lines for a hint if a backup of another history contains the revision, else "".
+func (f *routeFinder) offerOtherHistory() string {
+	for _, b := range slices.Backward(f.all) {
+		if !f.RequiresLog() && f.historyOf(b) != f.history() && f.usable(b) && b.contains(f.Revision) {
+			return fmt.Sprintf("\nbackup %s contains revision %d, but has another history; to restore it:%s", ShortID(b.Name), f.Revision, f.planCommand(b, f.Revision))
 		}
 	}
 	return ""
@@ -91,9 +90,9 @@ func outside(cause error, format string, args ...any) error {
 // explainRevision says where the revision is if it is before, between or after intact windows. Otherwise it returns nil.
 func (f *routeFinder) explainRevision(windows []archive.Window, cause error) error {
 	elsewhere := slices.ContainsFunc(windows, func(w archive.Window) bool {
-		return w.Lineage != f.lineage && w.First <= f.Revision && f.Revision <= w.Last
+		return !f.history().Has(w.Lineage) && w.First <= f.Revision && f.Revision <= w.Last
 	})
-	windows = slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool { return w.Lineage != f.lineage })
+	windows = slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool { return !f.history().Has(w.Lineage) })
 	if len(windows) == 0 || f.Revision == archive.End {
 		return nil
 	}
@@ -104,7 +103,7 @@ func (f *routeFinder) explainRevision(windows []archive.Window, cause error) err
 	}
 	switch first, last := windows[0], windows[len(windows)-1]; {
 	case f.Revision < first.First && elsewhere:
-		return outside(cause, "revision %d is only in the log of another lineage", f.Revision)
+		return outside(cause, "revision %d is only in the log of another history", f.Revision)
 	case f.Revision < first.First:
 		return outside(cause, "revision %d is too old: the log begins at revision %d", f.Revision, first.First)
 	case f.Revision > last.Last && last.BrokenUpTo == 0:

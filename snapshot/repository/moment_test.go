@@ -223,7 +223,11 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"it may be older":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionBefore = 0, 9 }},
 		"it may be newer":        {moment: atRevision(10), err: repository.ErrMoment, change: func(l *timeline) { l.backup(10).Revision, l.backup(10).RevisionAfter = 0, 11 }},
 		"after a gap":            {moment: atRevision(20), base: 20, change: func(l *timeline) { l.loseSegments(16) }},
-		"only in another lineage": {moment: atRevision(18), err: archive.ErrGap, says: "contains revision 18, but may have another history", change: func(l *timeline) {
+		"only in another history": {moment: atRevision(18), err: archive.ErrGap, says: "contains revision 18, but has another history", change: func(l *timeline) {
+			l.loseSegments(16)
+			l.backup(20).Lineage, l.backup(20).CompactRevision, l.backup(30).Apart = "other", new(int64), []string{"other"}
+		}},
+		"in a backup without proof": {moment: atRevision(18), base: 20, change: func(l *timeline) {
 			l.loseSegments(16)
 			l.backup(20).Lineage, l.backup(20).CompactRevision = "other", new(int64)
 		}},
@@ -290,7 +294,7 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 			l.backup(10).Quorum, l.backup(20).Quorum, l.backup(30).Quorum = false, false, false
 		}},
 		"in an earlier lineage": {moment: atRevision(25), err: repository.ErrMoment, says: "an earlier history", change: func(l *timeline) {
-			l.backup(50).Lineage = "new"
+			l.backup(50).Lineage, l.backup(50).Apart = "new", []string{"l"}
 			last := archive.Mark{Revision: 50, To: minute(55)}
 			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "new", Since: last, Until: last}.Store(l.t.Context(), l))
 		}},
@@ -345,7 +349,7 @@ func (l *timeline) loseData(n int64) {
 func TestAnOlderHistoryIsNeverSelectedSilently(t *testing.T) {
 	end := atRevision(archive.End)
 	checkMoments(t, map[string]momentCase{
-		"an unproven backup":        {moment: end, base: 30, revision: 40, says: "the log is newer", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
+		"an unproven backup":        {moment: end, base: 30, revision: 40, omits: "ignoring", change: func(l *timeline) { l.backup(35).Lineage = "new" }},
 		"a backup after a rollback": {moment: end, base: 35, revision: 35, change: func(l *timeline) { l.backup(35).Lineage, l.backup(35).Apart = "new", []string{"l"} }},
 		"a revision of both histories": {moment: atRevision(35), base: 50, says: "an earlier history also has", change: func(l *timeline) {
 			b := l.backup(50)
@@ -418,11 +422,11 @@ func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
 func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
 	stray := func(l *timeline) { l.backup(32).Lineage = "own" }
 	checkMoments(t, map[string]momentCase{
-		"a later revision":    {moment: atRevision(35), base: 30, says: "ignoring", change: stray},
+		"a later revision":    {moment: atRevision(35), base: 30, omits: "history", change: stray},
 		"an earlier revision": {moment: atRevision(25), base: 20, change: stray},
 		"a time":              {moment: during(35), base: 30, revision: 35, change: stray},
 		"another history":     {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
-		"newer than the log":  {moment: atRevision(35), err: repository.ErrMoment, says: "select the backup", change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+		"newer than the log":  {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
 		"an unreadable end":   {moment: atRevision(archive.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
 		"a damaged end":       {moment: atRevision(archive.End), err: archive.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(archive.ErrManifest) }},
 		"a quiet cluster":     {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},

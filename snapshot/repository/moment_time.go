@@ -14,7 +14,7 @@ import (
 
 // resolveTime finds the last revision that had certainly been written at the time. It lies between two backups; after can be nil.
 func (f *routeFinder) resolveTime(ctx context.Context, r *route, before, after *Backup) error {
-	f.lineage = before.Lineage
+	f.anchor, f.resolved = before, true
 	log := f.logOf(before)
 	found, next, err := f.findMark(ctx, log, before, after)
 	if err != nil {
@@ -32,14 +32,14 @@ func (f *routeFinder) resolveTime(ctx context.Context, r *route, before, after *
 		}
 		r.noteDoubt("ignoring the time of backup %s: by the log, its revision was written later, so a clock was wrong", before.Name)
 		if isLatest(f.choice.Name) { // the backups that were read may all have a wrong time
-			if f.all, err = f.Backups(ctx); err != nil {
+			if err := f.LoadAll(ctx); err != nil {
 				return err
 			}
 		}
 		before, found, next = older, logged, following
 	}
 	if found.To.After(f.Time) {
-		return f.refuse(ctx, fmt.Errorf("%w: all backups are newer", ErrMoment))
+		return f.refuse(ctx, errAllNewer)
 	}
 	if log.Coarse {
 		r.noteDoubt("the times inside a log segment are encrypted; with --identity, the plan may find a later revision for this time")
@@ -52,20 +52,20 @@ func (f *routeFinder) resolveTime(ctx context.Context, r *route, before, after *
 // routeWithoutLog finds a time in a repository that has only backups. They prove the revision if it is the same in the
 // backups before and after the time. Otherwise, the error names these backups.
 func (l *Listing) routeWithoutLog(ctx context.Context, c Choice, at time.Time, location string) (*route, error) {
-	f := &routeFinder{Listing: l, choice: c, Moment: Moment{Time: at}}
-	if err := f.readBases(ctx); err != nil {
+	f := &routeFinder{choice: c, Moment: Moment{Time: at}}
+	if err := f.readBases(ctx, l); err != nil {
 		return nil, err
 	}
-	before, _ := f.newestBefore()
+	before := f.Backup(f.Timeline.Before(at, c.AnyQuorum))
 	var after *Backup
 	for _, b := range f.all {
 		if f.usable(b) && b.CreatedAt.After(at) && (after == nil || b.Order().Before(after.Order())) {
 			after = b
 		}
 	}
-	if before != nil && after != nil && before.Lineage == after.Lineage && before.EarliestRevision() == after.LatestRevision() {
+	if before != nil && after != nil && f.historyOf(before) == f.historyOf(after) && before.EarliestRevision() == after.LatestRevision() {
 		note := fmt.Sprintf("using backup %s: no key has changed between it and the next backup", ShortID(before.Name))
-		return &route{base: before, revision: before.LatestRevision(), at: at, notes: []string{note}}, nil
+		return &route{view: f.View, base: before, revision: before.LatestRevision(), at: at, notes: []string{note}}, nil
 	}
 	text := ""
 	for i, b := range []*Backup{before, after} {

@@ -65,10 +65,11 @@ type Opened struct {
 	readFiles func(context.Context) ([]bundle.File, error) // nil without a manifest
 	checkBase func(context.Context, *mvccdb.DB) error      // see restore.Source
 
-	latest   store.Store // the repository if the source selects its latest backup, else nil
-	older    *Backup     // the newest good one before this backup, nil if it is not known
-	backup   *Backup     // nil for a file
-	location string      // of its repository, "" if it is part of the source
+	view     *View   // in which the backup was selected, nil for a file
+	latest   bool    // the source selects the latest backup
+	older    *Backup // the newest good one before this backup, nil if it is not known
+	backup   *Backup // nil for a file
+	location string  // of its repository, "" if it is part of the source
 }
 
 // Pinned returns a source that always refers to this snapshot, unlike latest.
@@ -97,20 +98,6 @@ func (o *Opened) Older(source string) string {
 		return ""
 	}
 	return o.Repository(source) + o.older.ClusterID + "/" + o.older.Name
-}
-
-// LaterChanges returns the last revision of the log after the latest backup, and its last mark, which can be nil. The
-// revision is 0 if there is no such log, or if the source selects another state.
-func (o *Opened) LaterChanges(ctx context.Context) (revision int64, last *archive.Mark) {
-	if o.latest == nil {
-		return 0, nil
-	}
-	newest, err := archive.Newest(ctx, o.latest, o.backup.ClusterID, o.backup.LatestRevision())
-	if err != nil || newest == nil || newest.Lineage != o.backup.Lineage || newest.Last <= o.backup.LatestRevision() {
-		return 0, nil
-	}
-	log := &archive.Log{Repository: o.latest, ClusterID: o.backup.ClusterID, Lineage: o.backup.Lineage}
-	return newest.Last, completeUntil(newest.NewestMark(), newest.Last, log.LastIdle(ctx))
 }
 
 // Taken returns when the data was current, at least.
@@ -232,7 +219,7 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 	if err != nil || !isLatest(name) {
 		return o, err
 	}
-	if err := o.checkSetback(ctx, l, opts); err != nil {
+	if err := o.checkSetback(ctx, opts); err != nil {
 		return nil, errors.Join(err, o.Close())
 	}
 	return o, nil
@@ -265,22 +252,23 @@ func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts O
 	if err != nil {
 		return nil, err
 	}
-	if o.Revision = opts.Revision; o.Revision > 0 {
+	o.view, o.Revision = l.View(b.ClusterID, all), opts.Revision
+	if o.Revision > 0 {
 		o.Reached = highestRevision(all, b.ClusterID)
 	}
 	if i := slices.Index(all, b); i >= 0 {
 		o.older, _ = NewestGood(all[:i], opts.AnyQuorum)
 	}
 	o.OlderOK = opts.OlderOK && isLatest(name) && !opts.IsSet() && o.older != nil
-	if lineages := Lineages(all); isLatest(name) && len(lineages) > 1 {
-		o.Notes = append(o.Notes, fmt.Sprintf("the repository has %d lineages; this backup belongs to the newest one, %s", len(lineages), b.Lineage))
+	if note := HistoryNote(all, b); isLatest(name) && note != "" {
+		o.Notes = append(o.Notes, note)
 	}
 	switch {
 	case isLatest(name) && opts.Revision > 0:
 		o.Notes = append(o.Notes, fmt.Sprintf("using %s, the first usable backup that has reached revision %d", ShortID(b.Name), opts.Revision))
 	case isLatest(name):
 		o.Notes = append(o.Notes, SkippedNotes(all, b)...)
-		o.latest = l.Repo
+		o.latest = true
 	}
 	return o.withQuorumNote(), nil
 }

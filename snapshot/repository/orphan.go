@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -14,8 +15,8 @@ import (
 // CheckOrphans returns ErrBase if a log is newer than the latest backup of its cluster, and has lost all backups of its
 // lineage. An earlier history then looks like the newest one. Any other error means that such a log could not be read.
 func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
-	for _, cluster := range Clusters(all) {
-		own := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.ClusterID != cluster })
+	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
+		own := ofCluster(all, cluster)
 		latest, _ := NewestGood(own, false)
 		if latest == nil {
 			continue
@@ -25,9 +26,9 @@ func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 			known = append(known, b.Lineage)
 		}
 		m, unread := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt)
-		if err = errors.Join(err, newerLogError(latest, unread...)); m != nil {
-			err = errors.Join(err, fmt.Errorf("%w: lineage %s has no usable backup, but its log is newer than backup %s, and ends at %s",
-				ErrBase, m.Lineage, ShortID(latest.Name), archive.Dated(m.Last, m.NewestMark())))
+		if err = errors.Join(err, newerLogError(latest, unread)); m != nil {
+			err = errors.Join(err, fmt.Errorf("%w: the change log up to %s is newer than backup %s, but its lineage %s has no usable backup",
+				ErrBase, archive.Dated(m.Last, m.NewestMark()), ShortID(latest.Name), m.Lineage))
 		}
 	}
 	return err
@@ -70,7 +71,7 @@ func FirstFailure(unread []error) error {
 }
 
 // newerLogError explains the FirstFailure to read a log that may be newer than a backup, if there is one.
-func newerLogError(b *Backup, unread ...error) error {
+func newerLogError(b *Backup, unread []error) error {
 	err := FirstFailure(unread)
 	if err == nil {
 		return nil
@@ -80,14 +81,13 @@ func newerLogError(b *Backup, unread ...error) error {
 
 // checkNewestHistory refuses a revision of an earlier history, unless a time, a name or --older-ok has selected it.
 func (f *routeFinder) checkNewestHistory(ctx context.Context, r *route) error {
-	if !f.Time.IsZero() || !isLatest(f.choice.Name) || f.CheckOrphans(ctx, f.all) == nil {
+	if !f.Time.IsZero() || !isLatest(f.choice.Name) || f.listing.CheckOrphans(ctx, f.all) == nil {
 		return nil
 	}
-	all, err := f.Backups(ctx) // the base may be older than those that were read
-	if err != nil {
+	if err := f.LoadAll(ctx); err != nil { // the base may be older than those that were read
 		return err
 	}
-	switch err := f.CheckOrphans(ctx, all); {
+	switch err := f.listing.CheckOrphans(ctx, f.all); {
 	case err == nil:
 	case f.choice.OlderOK:
 		r.noteDoubt("%v", err)

@@ -18,6 +18,7 @@ type clockStore struct {
 }
 
 func (s clockStore) Now(context.Context) (time.Time, error) { return s.now, s.err }
+func (clockStore) URL() string                              { return "s3://bucket/" }
 
 // Ages count by the storage's clock if the local one agrees with it within five
 // minutes. With --force the earlier clock counts, by which less is old enough to go.

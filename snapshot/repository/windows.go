@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -19,6 +20,7 @@ type Contents struct {
 	repo    store.Store
 	logs    map[string][]store.Object // by cluster
 	others  []store.Object            // see Foreign
+	views   map[string]*View          // by cluster
 	orphans error                     // see CheckOrphans
 }
 
@@ -43,7 +45,36 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		err = fmt.Errorf("find what the log can restore: %w", err)
 	}
-	return &Contents{Backups: all, Windows: windows, repo: l.Repo, others: l.others, logs: l.Logs, orphans: l.CheckOrphans(ctx, all)}, err
+	c := &Contents{Backups: all, Windows: windows, repo: l.Repo, others: l.others, logs: l.Logs, views: map[string]*View{}, orphans: l.CheckOrphans(ctx, all)}
+	for _, cluster := range Clusters(all) {
+		v := l.View(cluster, all)
+		c.views[cluster], err = v, cmp.Or(err, v.LoadAll(ctx))
+	}
+	return c, err
+}
+
+// view returns the view of a cluster. Contents that a caller has built have none with a log.
+func (c *Contents) view(cluster string) *View {
+	if v := c.views[cluster]; v != nil {
+		return v
+	}
+	return viewOf(ofCluster(c.Backups, cluster))
+}
+
+// OtherHistory returns "" if a lineage belongs to the current history of its cluster, or is unknown. Otherwise it returns the
+// lineage that stands for its history.
+func (c *Contents) OtherHistory(cluster, lineage string) string {
+	t := c.view(cluster).Timeline
+	if h := t.HistoryOf(lineage); h != nil && h != t.Current() {
+		return h.Last().Lineage
+	}
+	return ""
+}
+
+// NewestMoment returns the moment that selects the newest state of a cluster that can be restored: "end", or else a revision.
+// It returns "" if a backup must be named for it.
+func (c *Contents) NewestMoment(cluster string) string {
+	return c.view(cluster).newestMoment(c.Windows, c.orphans != nil)
 }
 
 // mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.
@@ -94,14 +125,13 @@ func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.O
 }
 
 // windowOf returns the window that has a backup among its bases, or nil.
-func (l *Listing) windowOf(ctx context.Context, base *Backup, all []*Backup) (*archive.Window, error) {
-	windows, err := l.Windows(ctx, all)
+func windowOf(base *Backup, windows []archive.Window) *archive.Window {
 	for _, w := range windows {
 		if w.Lineage == base.Lineage && slices.Contains(w.Bases, base.Name) {
-			return &w, nil
+			return &w
 		}
 	}
-	return nil, err
+	return nil
 }
 
 // BasesIn returns the bases of a window in its order. all must contain the backups from which the window was found.

@@ -3,119 +3,114 @@ package retention
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// decider decides which backups of one cluster to delete. It reads only the backups on
-// which a deletion depends: those that a rule counts, and those to be deleted. It knows the
-// others by name, and assumes that they are good and belong to the lineage.
+// ErrLoss means that nothing was deleted, because the plan would have lost something that the rules keep.
+var ErrLoss = errors.New("refusing to prune")
+
+// decider plans the prune of one cluster. It reads only the backups on which a deletion depends: those that a rule counts,
+// and those to be deleted. As long as these have one lineage, it knows the others by name, and assumes that they have it, too.
 type decider struct {
 	PruneOptions
 	*repository.Listing
-	now time.Time
+	cluster string
+	now     time.Time
 
-	known     map[string]*repository.Backup // by name; nil if the backup no longer exists
-	lineage   string
-	joined    []string // other lineages that are proven to have the same history
-	blocked   string   // why no backup of this cluster may be deleted
-	found     bool     // the lineage has at least one backup
+	view      *repository.View
+	blocked   string // why no backup of this cluster may be deleted
 	decisions []*Decision
+	windows   []timeline.Window
+	cuts      []timeline.Cut
 }
 
+// decide applies the rules, and then keeps what the log and the histories need.
 func (d *decider) decide(ctx context.Context) error {
-	d.known = map[string]*repository.Backup{}
-	if err := d.findLineage(ctx); err != nil {
-		return err
-	}
-	for {
-		d.split()
-		missing := d.needed()
-		if len(missing) == 0 {
-			return nil
-		}
-		all, err := d.ReadEach(ctx, missing)
-		if err != nil {
-			return err
-		}
-		for _, o := range missing {
-			d.known[o.Base] = nil
-		}
-		d.learn(all)
-	}
-}
-
-func (d *decider) learn(all []*repository.Backup) {
-	for _, b := range all {
-		d.known[b.Name] = b
-		d.found = d.found || d.covers(b)
-	}
-}
-
-// covers reports whether a backup belongs to the lineage to prune, or to one joined to it.
-func (d *decider) covers(b *repository.Backup) bool {
-	return b.Lineage == d.lineage || b.Lineage != "" && slices.Contains(d.joined, b.Lineage)
-}
-
-// findLineage selects the lineage to prune: the requested one, or the newest.
-func (d *decider) findLineage(ctx context.Context) error {
-	var latest *repository.Backup
-	all, err := d.Newest(ctx, repository.FirstBatch, func(all []*repository.Backup) (enough bool) {
-		latest, _ = repository.NewestGood(all, false) // nil if there is no good backup
-		return latest != nil
+	all, err := d.Newest(ctx, repository.FirstBatch, func(all []*repository.Backup) bool {
+		_, err := repository.NewestGood(all, false)
+		return err == nil
 	})
 	if err != nil {
 		return err
 	}
-	switch lineages := repository.Lineages(all); {
-	case d.Saved != nil:
-		d.lineage, d.joined = d.Saved.Lineage, d.Saved.Joined
-	case d.Lineage != "":
-		d.lineage = d.Lineage
-	default:
-		if len(lineages) > 0 {
-			d.lineage = lineages[0]
-		}
-		if latest != nil {
-			d.joined = latest.Joined
-		}
-		if newer := repository.NewerUnread(all, latest); len(newer) > 0 {
-			d.blocked = "the newer backup " + newer[0].Name + " cannot be read and may belong to a newer lineage"
-		}
+	d.view = d.View(d.cluster, all)
+	newer := repository.NewerUnread(all, d.view.Backup(d.view.Timeline.Latest(false)))
+	if len(newer) > 0 && d.Saved == nil && d.Lineage == "" {
+		d.blocked = "the newer backup " + newer[0].Name + " cannot be read and may belong to a newer history"
 	}
-	d.learn(all)
-	if d.Lineage == "" || d.found {
+	if err := d.view.Load(ctx, d.need); err != nil {
+		return err
+	}
+	if d.history() == nil {
 		return nil
 	}
-	if all, err = d.Read(ctx, d.Manifests); err == nil { // the lineage is not the newest one
-		d.learn(all)
+	if err := d.readWindows(ctx); err != nil {
+		return err
 	}
-	return err
+	return d.plan(ctx)
 }
 
-// split applies the policy to the known backups and to the assumed ones.
+// history returns the history to prune, or nil if it has no usable manifest.
+func (d *decider) history() *timeline.History {
+	switch t := d.view.Timeline; {
+	case d.Saved != nil:
+		return t.HistoryOf(d.Saved.Lineage)
+	case d.Lineage != "":
+		return t.HistoryOf(d.Lineage)
+	default:
+		return t.Current()
+	}
+}
+
+// only returns the lineage to which the prune is limited, or "". Earlier releases advised pruning each unproven lineage with
+// --keep-last 1. Such a command must not reach the rest of the current history.
+func (d *decider) only() string {
+	if d.Saved == nil && d.history() == d.view.Timeline.Current() {
+		return d.Lineage
+	}
+	return ""
+}
+
+// split applies the rules to the known backups and to the assumed ones.
 func (d *decider) split() {
+	known := make(map[string]*repository.Backup)
+	for _, b := range d.view.Backups() {
+		known[b.Name] = b
+	}
+	assumed := make(map[string]bool)
+	for _, name := range d.view.Timeline.NeedAll().Backups {
+		assumed[name] = true
+	}
+	h, only, lineage := d.history(), d.only(), ""
+	if h != nil && d.view.Timeline.IsProven() {
+		lineage = h.Last().Lineage
+	}
 	var inside []*repository.Backup
 	d.decisions = []*Decision{}
 	keep := func(b *repository.Backup, reason string) {
 		d.decisions = append(d.decisions, &Decision{Backup: b, Keep: true, Reasons: []string{reason}})
 	}
 	for _, o := range d.Manifests {
-		b, known := d.known[o.Base]
-		if !known {
-			b = d.Assume(o, d.lineage)
+		b := known[o.Base]
+		if assumed[o.Base] {
+			b = d.Assume(o, lineage)
 		}
 		switch {
-		case b == nil:
+		case b == nil: // it was deleted after the listing
 		case b.Schema == 0 || b.Unread() != "":
 			keep(b, "unreadable: "+cmp.Or(b.Unread(), b.Problem))
-		case b.Lineage == "" && d.lineage != "":
-			keep(b, "it belongs to no lineage; if you do not need it, use snapshot delete")
-		case !d.covers(b):
-			keep(b, fmt.Sprintf("it belongs to lineage %s, which is not being pruned", b.Lineage))
+		case !b.Assumed && d.view.Facts(b).History() != h:
+			keep(b, otherHistory(d.view.Facts(b).History()))
+		case !b.Assumed && only != "" && b.Lineage != only:
+			keep(b, "--lineage selects other backups")
 		case b.Keep:
 			keep(b, "marked with --keep when it was saved")
 		case d.blocked != "":
@@ -128,25 +123,119 @@ func (d *decider) split() {
 	d.decisions = append(d.decisions, d.Split(inside, d.now)...)
 }
 
-// needed returns the manifests that must be read before anything is deleted. It returns nil
-// if nothing would be deleted.
-func (d *decider) needed() (some []repository.Object) {
-	doomed := false
-	bases := map[string]bool{}
+// otherHistory returns the reason for keeping the backups of a history that is not being pruned.
+func otherHistory(h *timeline.History) string {
+	if lineage := h.Last().Lineage; lineage != "" {
+		return "it belongs to another history; to prune that, use --lineage " + lineage
+	}
+	return "it was taken without quorum, and has another history; if you do not need it, use snapshot delete"
+}
+
+// need applies the rules, and returns what must be read before anything is deleted.
+func (d *decider) need() timeline.Need {
+	d.split()
+	t, hasLog := d.view.Timeline, len(d.Logs) > 0
+	isDoomedBase := func(decision *Decision) bool { return !decision.Keep && decision.Backup.IsFromArchiver() }
+	switch {
+	case d.history() == nil:
+		return t.NeedAll()
+	case !hasLog && !dooms(d.decisions):
+		return timeline.Need{}
+	case !t.IsProven(), d.history() != t.Current(), hasLog && d.Log > 0, slices.ContainsFunc(d.decisions, isDoomedBase):
+		return t.NeedAll()
+	}
+	var need timeline.Need
+	deletes := dooms(d.decisions)
 	for _, decision := range d.decisions {
-		doomed = doomed || !decision.Keep
 		takesRoom := decision.counted || d.MaxSize > 0 // it may displace another backup
-		if decision.Backup.Assumed && (!decision.Keep || takesRoom) {
-			bases[decision.Backup.Name] = true
+		if decision.Backup.Assumed && (!decision.Keep || takesRoom) && deletes {
+			need.Backups = append(need.Backups, decision.Backup.Name)
 		}
 	}
-	if !doomed {
+	if need.IsEmpty() && hasLog {
+		need.Backups = d.oldestKept()
+	}
+	return need
+}
+
+// oldestKept returns the name of the kept backup with which the log begins, unless it has been read.
+func (d *decider) oldestKept() []string {
+	kept := slices.DeleteFunc(slices.Clone(d.decisions), func(decision *Decision) bool { return !decision.Keep })
+	slices.SortFunc(kept, func(a, b *Decision) int { return cmp.Compare(a.Backup.Name, b.Backup.Name) })
+	for _, decision := range kept {
+		switch b := decision.Backup; {
+		case b.Assumed:
+			return []string{b.Name}
+		case d.view.Facts(b).History() == d.history() && b.Ordered.IsZero(): // else a wrong clock may have moved its name before older ones
+			return nil
+		}
+	}
+	return nil
+}
+
+func dooms(decisions []*Decision) bool {
+	return slices.ContainsFunc(decisions, func(d *Decision) bool { return !d.Keep })
+}
+
+// readWindows reads the windows that a rule for the log needs.
+func (d *decider) readWindows(ctx context.Context) error {
+	if d.Log <= 0 {
 		return nil
 	}
-	for _, o := range d.Manifests {
-		if bases[o.Base] {
-			some = append(some, o)
+	windows, err := d.view.Windows(ctx)
+	for _, w := range windows {
+		found := timeline.Window{Last: w.Last, To: w.To}
+		for _, b := range repository.BasesIn(w, d.view.Backups()) {
+			found.Bases = append(found.Bases, d.view.Facts(b))
+		}
+		d.windows = append(d.windows, found)
+	}
+	return err
+}
+
+// plan keeps the doomed backups that something needs, finds the cuts of the log, and checks the result.
+func (d *decider) plan(ctx context.Context) error {
+	p := timeline.Pruning{
+		History: d.history(), Only: d.only(), Doomed: map[*timeline.Backup]bool{}, Now: d.now, KeepLog: d.Log, Windows: d.windows, Prober: newProber(ctx, d),
+	}
+	for _, decision := range d.decisions {
+		if !decision.Keep {
+			p.Doomed[d.view.Facts(decision.Backup)] = true
 		}
 	}
-	return some
+	plan := p.Plan()
+	if loss := p.Check(plan); loss != nil {
+		return hint.With(fmt.Errorf("%w: %s", ErrLoss, describeLoss(loss)), "nothing was deleted; this is a fault of etcdkit, so please report it with the output of snapshot list -o json")
+	}
+	for _, decision := range d.decisions {
+		for _, why := range plan.Kept[d.view.Facts(decision.Backup)] {
+			decision.spare(d.describe(why))
+		}
+	}
+	d.cuts = plan.Cuts
+	return context.Cause(ctx) // a cancelled probe looks like damage
+}
+
+// describe words the reason for keeping a backup.
+func (d *decider) describe(why timeline.Reason) string {
+	return map[timeline.Reason]string{
+		timeline.NeededByLog:  "needed by the log of the last " + output.Duration(d.Log),
+		timeline.LastBase:     "the last base of the log",
+		timeline.HasKeysOfLog: "the last base with the keys of the log",
+		timeline.Evidence:     "needed to tell the histories of the cluster apart",
+		timeline.KeysVanished: "kept for " + output.Duration(timeline.ReinstallGrace) + ", because all old keys have vanished, as after a reinstallation",
+		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the log is unreadable",
+	}[why]
+}
+
+func describeLoss(loss *timeline.Loss) string {
+	name := repository.ShortID(loss.Backup.Name)
+	switch loss.Kind {
+	case timeline.LostEvidence:
+		return "backup " + name + " would seem to belong to another history"
+	case timeline.LostRevision:
+		return fmt.Sprintf("revision %d could no longer be restored from backup %s", loss.Revision, name)
+	default:
+		return "backup " + name + " would be deleted, although it must stay"
+	}
 }

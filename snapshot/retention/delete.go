@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -100,13 +101,12 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 
 // losses describes what only the doomed backups can restore, and which of them pruning would always keep.
 func losses(ctx context.Context, l *repository.Listing, all, doomed []*repository.Backup) (lost []string, err error) {
-	for _, b := range doomed {
-		if reason := protection(all, b); reason != "" {
-			if !b.Good() {
-				reason = defectOf(b) + ", but " + reason
-			}
-			lost = append(lost, repository.ShortID(b.Name)+" is "+reason)
+	for _, cluster := range repository.Clusters(doomed) {
+		v := l.View(cluster, all)
+		if err := v.LoadAll(ctx); err != nil {
+			return nil, err
 		}
+		lost = append(lost, protections(v, doomed)...)
 	}
 	before, err := l.Windows(ctx, all)
 	if err != nil {
@@ -123,26 +123,39 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 	return lost, err
 }
 
-// protection returns why a backup is kept regardless of the rules, or "".
-func protection(all []*repository.Backup, b *repository.Backup) string {
-	if b.Keep {
-		return "marked with --keep"
-	}
-	var lineage []*Decision
-	for _, other := range all {
-		if other.ClusterID == b.ClusterID && other.Lineage == b.Lineage {
-			lineage = append(lineage, &Decision{Backup: other})
+// protections describes the doomed backups of one cluster that are kept regardless of the rules.
+func protections(v *repository.View, doomed []*repository.Backup) (lines []string) {
+	reasons := make(map[*repository.Backup]string)
+	for _, h := range v.Timeline.Histories {
+		var decisions []*Decision
+		for _, b := range h.Backups {
+			decisions = append(decisions, &Decision{Backup: v.Backup(b)})
+		}
+		Policy{}.protectNewest(decisions)
+		for _, d := range decisions {
+			switch b := d.Backup; {
+			case b.Keep:
+				reasons[b] = "marked with --keep"
+			case d.Keep && b.Good():
+				reasons[b] = "the " + d.Reasons[0]
+			case d.Keep:
+				reasons[b] = "newer than any good backup"
+			}
 		}
 	}
-	Policy{}.protectNewest(lineage)
-	for _, d := range lineage {
-		switch {
-		case d.Backup != b || !d.Keep:
+	deleted := make(map[*timeline.Backup]bool)
+	for _, b := range doomed {
+		deleted[v.Facts(b)] = true
+		switch name := repository.ShortID(b.Name); {
+		case reasons[b] == "":
 		case b.Good():
-			return "the " + d.Reasons[0]
+			lines = append(lines, name+" is "+reasons[b])
 		default:
-			return "newer than any good backup"
+			lines = append(lines, name+" is "+defectOf(b)+", but "+reasons[b])
 		}
 	}
-	return ""
+	for _, b := range v.Timeline.Misplaced(deleted) {
+		lines = append(lines, "backup "+repository.ShortID(b.Name)+" would then seem to belong to a later history, and be pruned with it")
+	}
+	return lines
 }

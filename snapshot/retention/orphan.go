@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -16,16 +17,17 @@ import (
 // ErrWholeLog means that a log without backups was not deleted.
 var ErrWholeLog = errors.New("refusing to delete the whole log")
 
-// afterOrphanedLog returns the first revision after the log of the selected lineage, which has no backup, or 0 if it has no log.
+// cutOrphanedLog plans to delete the log of the selected lineage, which has no backup, if there is such a log.
 // A copy of a base would make this log usable again, so deleting it requires Force and a newer backup.
-func (d *decider) afterOrphanedLog(ctx context.Context, cluster string) (int64, error) {
+func (d *decider) cutOrphanedLog(ctx context.Context) error {
+	cluster := d.cluster
 	last := archive.NewListedEnds(cluster, d.Logs[cluster]).Of(d.Lineage)
 	if last == 0 {
-		return 0, nil
+		return nil
 	}
 	all, err := repository.List(ctx, d.Repo, cluster) // the first listing may have lacked the base
 	if err != nil {
-		return 0, err
+		return err
 	}
 	refuse := func(reason string) error {
 		return fmt.Errorf("%w of lineage %s: %s", ErrWholeLog, d.Lineage, reason)
@@ -36,17 +38,18 @@ func (d *decider) afterOrphanedLog(ctx context.Context, cluster string) (int64, 
 	}
 	switch latest, _ := repository.NewestGood(all, false); {
 	case repository.MayHaveLineage(all, d.Lineage):
-		return 0, hint.With(refuse("a backup may still need it"), "look for damaged backups with snapshot list")
+		return hint.With(refuse("a backup may still need it"), "look for damaged backups with snapshot list")
 	case d.hasDataOutside(all, cluster):
-		return 0, hint.With(refuse("a backup without a manifest may be its base"), "put the manifest back, or wait until a prune without --lineage has removed this leftover")
+		return hint.With(refuse("a backup without a manifest may be its base"), "put the manifest back, or wait until a prune without --lineage has removed this leftover")
 	case d.Log > 0 && isNewerThan(d.now.Add(-d.Log)):
-		return 0, hint.With(refuse("--keep-log keeps it"), "set a shorter --keep-log")
+		return hint.With(refuse("--keep-log keeps it"), "set a shorter --keep-log")
 	case latest == nil || isNewerThan(latest.CreatedAt):
-		return 0, hint.With(refuse("it is newer than all good backups"), "save a backup first")
+		return hint.With(refuse("it is newer than all good backups"), "save a backup first")
 	case !d.Force && !d.DryRun:
-		return 0, hint.With(refuse("this requires --force"), "the log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
+		return hint.With(refuse("this requires --force"), "the log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
 	}
-	return last + 1, nil
+	d.cuts = []timeline.Cut{{Lineage: d.Lineage, Before: last + 1}}
+	return nil
 }
 
 // hasDataOutside reports whether a cluster has the data of a backup that is not among some.

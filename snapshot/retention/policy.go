@@ -11,7 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// Policy is the retention policy of one lineage: the rules that keep backups. Backups that no
+// Policy is the retention policy of one history: the rules that keep backups. Backups that no
 // rule keeps are deleted.
 type Policy struct {
 	Last, Hourly, Daily, Weekly, Monthly, Yearly int
@@ -60,12 +60,22 @@ func (d *Decision) keep(reason string) {
 	d.Reasons = append(d.Reasons, reason)
 }
 
+// spare keeps a backup for another reason than a rule.
+func (d *Decision) spare(reason string) {
+	if !d.Keep {
+		d.Reasons = nil
+	}
+	if !slices.Contains(d.Reasons, reason) {
+		d.keep(reason)
+	}
+}
+
 func (d *Decision) drop(reason string) {
 	d.Keep = false
 	d.Reasons = []string{reason}
 }
 
-// Split decides about the backups of one lineage. They are given and returned oldest first.
+// Split decides about the backups of one history. They are given and returned oldest first.
 // The newest good backup is always kept. So are backups with a time in the future, because
 // their age is unknown; no rule counts them.
 func (p Policy) Split(all []*repository.Backup, now time.Time) []*Decision {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -19,8 +18,8 @@ import (
 type PruneOptions struct {
 	Policy
 	Cluster    string               // "" means all clusters of the repository
-	Lineage    string               // "" means the newest lineage of each cluster and those joined to it
-	Saved      *repository.Manifest // if set, prune the lineage of this backup, which this run has just saved or found unchanged
+	Lineage    string               // "" means the current history of each cluster. A lineage of an earlier history selects all of that history
+	Saved      *repository.Manifest // if set, prune the history of this backup, which this run has just saved or found unchanged
 	Own        string               // backup made by this run, whose time does not confirm the clock
 	DryRun     bool
 	Force      bool // delete even if the time is uncertain
@@ -51,8 +50,8 @@ func (p *Pruned) Backups() []*repository.Backup {
 	return all
 }
 
-// Prune deletes the backups that the policy does not keep, in one lineage of each cluster,
-// and the leftovers of interrupted runs.
+// Prune deletes the backups that the policy does not keep, in one history of each cluster, the log and the records that
+// nothing needs, and the leftovers of interrupted runs. It plans all of this and checks the plan before it deletes anything.
 func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, error) {
 	if err := opts.Validate(); err != nil {
 		return nil, err
@@ -66,29 +65,23 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	plans, silent, err := p.decide(ctx, l, opts, now)
+	clusters, silent, err := p.decide(ctx, l, opts, now)
 	if err != nil {
 		return nil, err
 	}
 	if unsure == nil && !opts.Force {
 		unsure = p.spareSilent(silent)
 	}
-	if err := p.respectLocks(ctx, repo, now); err != nil {
+	if err := p.confirm(ctx, repo, clusters, now, unsure == nil); err != nil {
 		return p, err
 	}
 	if err := p.carryOut(ctx, l, opts, unsure); err != nil {
 		return p, err
 	}
-	p.spareLogs(plans, silent, unsure)
-	if unsure == nil {
-		if err := p.trimLogs(ctx, plans, opts); err != nil {
+	p.spareLogs(clusters, silent, unsure)
+	for _, d := range clusters {
+		if err := p.finish(ctx, d, unsure == nil); err != nil {
 			return p, err
-		}
-	}
-	for _, plan := range plans {
-		hasChanged := len(p.Logs) > 0 || slices.ContainsFunc(plan.decisions, func(d *Decision) bool { return d.Deleted })
-		if hasChanged && !opts.DryRun && len(plan.Logs[plan.cluster]) > 0 {
-			repository.RefreshIndex(ctx, repo, plan.cluster)
 		}
 	}
 	left, _, err := Clean(ctx, l, CleanOptions{Runs: opts.Runs, StaleAfter: opts.StaleAfter, Now: opts.Now, DryRun: opts.DryRun, Force: opts.Force, own: opts.Own})
@@ -97,45 +90,92 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 }
 
 // decide adds the decisions about the backups of each cluster.
-func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOptions, now time.Time) (plans []logPlan, silent silences, err error) {
+func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOptions, now time.Time) (clusters []*decider, silent silences, err error) {
 	found := false
 	silent = silences{}
 	for _, cluster := range l.Of(opts.Cluster).Clusters() {
-		d := &decider{PruneOptions: opts, Listing: l.Of(cluster), now: now}
-		if err := d.decide(ctx); err != nil {
-			return nil, nil, err
+		d := &decider{PruneOptions: opts, Listing: l.Of(cluster), cluster: cluster, now: now}
+		err := d.decide(ctx)
+		if err == nil && opts.Lineage != "" && d.history() == nil {
+			err = d.cutOrphanedLog(ctx)
 		}
-		if err := d.keepBaseOfJoinedLog(ctx, cluster); err != nil {
-			return nil, nil, err
-		}
-		if err := d.keepBaseWithKeysOfLog(ctx, cluster); err != nil {
-			return nil, nil, err
-		}
-		upTo, err := d.keepLogBases(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
-		if opts.Lineage != "" && !d.found {
-			if upTo, err = d.afterOrphanedLog(ctx, cluster); err != nil {
-				return nil, nil, err
-			}
-		}
-		found = found || d.found || upTo > 0
+		found = found || d.history() != nil || len(d.cuts) > 0
 		p.Decisions = append(p.Decisions, d.decisions...)
 		p.Notes = append(p.Notes, opts.sizeNotes(d.decisions)...)
-		plans = append(plans, logPlan{d, cluster, upTo})
-		silent[cluster] = checkSilence(cluster, d.Times(opts.Own), now, shortSilence)
+		clusters = append(clusters, d)
+		silent[cluster] = checkSilence(cluster, d.runTimes(), now, shortSilence)
 	}
 	if opts.Lineage != "" && !found {
 		err = fmt.Errorf("prune: %w in lineage %s", repository.ErrNoBackup, opts.Lineage)
 	}
-	return plans, silent, err
+	return clusters, silent, err
+}
+
+// confirm asks the store about the doomed backups. If one of them has to stay, its cluster gets a new plan, because its log stays, too.
+func (p *Pruned) confirm(ctx context.Context, repo store.Store, clusters []*decider, now time.Time, mayDelete bool) error {
+	doomed := make([]int, len(clusters))
+	for i, d := range clusters {
+		doomed[i] = d.countDoomed()
+	}
+	if err := p.respectLocks(ctx, repo, now); err != nil {
+		return err
+	}
+	if mayDelete && !p.DryRun {
+		p.confirmBroken(ctx, repo)
+	}
+	for i, d := range clusters {
+		if d.countDoomed() == doomed[i] {
+			continue
+		}
+		if err := d.plan(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *decider) countDoomed() (n int) {
+	for _, decision := range d.decisions {
+		if !decision.Keep {
+			n++
+		}
+	}
+	return n
+}
+
+// finish deletes the outdated records of a cluster and the beginning of its log, and updates its index.
+func (p *Pruned) finish(ctx context.Context, d *decider, isTimeSure bool) error {
+	logs := len(p.Logs)
+	if isTimeSure {
+		if err := p.trimLog(ctx, d); err != nil {
+			return err
+		}
+	}
+	if d.DryRun {
+		return nil
+	}
+	deleted := make(map[string]bool)
+	for _, decision := range d.decisions {
+		if decision.Deleted {
+			deleted[decision.Backup.Name] = true
+		}
+	}
+	if _, err := store.DeleteAll(ctx, d.Repo, d.OutdatedRecords(ctx, d.Now(), deleted)); err != nil {
+		return err
+	}
+	if hasChanged := len(p.Logs) > logs || len(deleted) > 0; hasChanged && len(d.Logs) > 0 {
+		repository.RefreshIndex(ctx, d.Repo, d.cluster)
+	}
+	return nil
 }
 
 // carryOut deletes the backups that the policy does not keep. It refuses if the time is
 // uncertain.
 func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts PruneOptions, unsure error) error {
-	doomed := p.deletesAny()
+	doomed := dooms(p.Decisions)
 	for _, cluster := range p.spared {
 		p.Notes = append(p.Notes, fmt.Sprintf("the backups of cluster %s are kept because it has not been saved for a long time; if the cluster no longer exists, prune them:%s", cluster, opts.forcedCommand(l.Repo, cluster)))
 	}
@@ -149,16 +189,7 @@ func (p *Pruned) carryOut(ctx context.Context, l *repository.Listing, opts Prune
 		first := cmp.Or(hint.Of(unsure), "check that the time is correct")
 		return hint.Replace(unsure, "%s\nif the time is correct, delete the backups:%s", first, opts.forcedCommand(l.Repo, opts.Cluster))
 	}
-	p.confirmBroken(ctx, l.Repo)
-	if err := p.delete(ctx, l.Repo, opts.Runs); err != nil {
-		return err
-	}
-	return dropSeen(ctx, l, opts.Now())
-}
-
-// deletesAny reports whether any backup is to be deleted.
-func (p *Pruned) deletesAny() bool {
-	return slices.ContainsFunc(p.Decisions, func(d *Decision) bool { return !d.Keep })
+	return p.delete(ctx, l.Repo, opts.Runs)
 }
 
 // forcedCommand returns the line of a hint that repeats this run with --force.
@@ -221,30 +252,9 @@ func (p *Pruned) confirmBroken(ctx context.Context, repo store.Store) {
 		switch {
 		case !asked, d.Keep, errors.Is(err, store.ErrNotExist):
 		case err != nil:
-			d.Reasons = nil
-			d.keep("cannot check whether its data exists: " + err.Error())
-		case d.Backup.Problem == repository.MissingData:
-			d.Reasons = nil
-			d.keep("its data was missing, but exists now")
+			d.spare("cannot check whether its data exists: " + err.Error())
+		case d.Backup.LacksData():
+			d.spare("its data was missing, but exists now")
 		}
 	}
-}
-
-// dropSeen deletes "unchanged" records that are older than the newest backup of their
-// cluster. Backups with a time in the future are ignored.
-func dropSeen(ctx context.Context, l *repository.Listing, now time.Time) error {
-	newest := map[string]time.Time{}
-	for _, o := range l.Manifests {
-		if !repository.InFuture(o.At, now) {
-			newest[o.Cluster] = o.At
-		}
-	}
-	var records [][]string
-	for _, o := range l.Seen {
-		if o.At.Before(newest[o.Cluster]) {
-			records = append(records, append([]string{o.Cluster + "/" + o.Base + repository.SeenSuffix}, l.SignaturesOf(o)...))
-		}
-	}
-	_, err := store.DeleteAll(ctx, l.Repo, records)
-	return err
 }

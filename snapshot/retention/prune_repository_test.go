@@ -88,6 +88,7 @@ func TestWhatPruningDeletes(t *testing.T) {
 		"by size, as the listing shows it":      {Policy{MaxSize: 300}, nil, "6h 5h 4h", nil, "exceeds --max-size"},
 		"by size, without reading them":         {Policy{MaxSize: 400}, nil, "6h 5h", nil, "exceeds --max-size"},
 		"nothing by a size that lacks its unit": {Policy{MaxSize: 50}, nil, "", nil, "add the missing unit"},
+		"no marked backup":                      {Policy{Last: 2}, func(_ *repositorytest.Memory, b []*repository.Manifest, _ *PruneOptions) { b[0].Keep = true }, "5h 4h 3h", nil, "marked with --keep"},
 		"nothing in a dry run":                  {Policy{Last: 2}, func(_ *repositorytest.Memory, _ []*repository.Manifest, o *PruneOptions) { o.DryRun = true }, "", nil, "not kept by any rule"},
 		"a backup is the newest although its clock was behind": {Policy{Last: 2}, func(_ *repositorytest.Memory, b []*repository.Manifest, _ *PruneOptions) {
 			b[0].Ordered = time.Now()
@@ -235,9 +236,9 @@ func deletedAges(s *repositorytest.Memory, all []*repository.Manifest) string {
 	return strings.Join(ages, " ")
 }
 
-// Pruning is about one lineage: the one that was asked for, that of the run's own backup, or
-// the newest. Joined lineages belong to it.
-func TestWhichLineageIsPruned(t *testing.T) {
+// Pruning is about one history: the one that was asked for, that of the run's own backup, or
+// the current one.
+func TestWhichHistoryIsPruned(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		change func(s *repositorytest.Memory, b []*repository.Manifest)
@@ -245,13 +246,13 @@ func TestWhichLineageIsPruned(t *testing.T) {
 		want   string
 		err    error
 	}{
-		"the newest":                      {nil, PruneOptions{}, "4h 3h 2h", nil},
-		"the one that was asked for":      {nil, PruneOptions{Lineage: "a"}, "6h", nil},
-		"an old one of which all stay":    {nil, PruneOptions{Lineage: "a", Policy: Policy{Last: 2}}, "", nil},
-		"an unknown one":                  {nil, PruneOptions{Lineage: "x"}, "", repository.ErrNoBackup},
-		"that of the run's backup":        {nil, PruneOptions{Saved: &repository.Manifest{Lineage: "a"}}, "6h", nil},
-		"with those joined to the backup": {nil, PruneOptions{Saved: &repository.Manifest{Lineage: "b", Joined: []string{"a"}}}, "6h 5h 4h 3h 2h", nil},
-		"with those joined to the newest": {func(_ *repositorytest.Memory, b []*repository.Manifest) { b[5].Joined = []string{"a"} }, PruneOptions{}, "6h 5h 4h 3h 2h", nil},
+		"the newest":                             {nil, PruneOptions{}, "4h 3h 2h", nil},
+		"the one that was asked for":             {nil, PruneOptions{Lineage: "a"}, "6h", nil},
+		"an old one of which all stay":           {nil, PruneOptions{Lineage: "a", Policy: Policy{Last: 2}}, "", nil},
+		"an unknown one":                         {nil, PruneOptions{Lineage: "x"}, "", repository.ErrNoBackup},
+		"that of the run's backup":               {nil, PruneOptions{Saved: &repository.Manifest{Lineage: "a"}}, "6h", nil},
+		"all, without a contradiction":           {func(_ *repositorytest.Memory, b []*repository.Manifest) { b[5].Apart = nil }, PruneOptions{}, "6h 5h 4h 3h 2h", nil},
+		"only the named part of the current one": {func(_ *repositorytest.Memory, b []*repository.Manifest) { b[5].Apart = nil }, PruneOptions{Lineage: "a"}, "6h", nil},
 		"none, if a newer backup cannot be read": {func(s *repositorytest.Memory, b []*repository.Manifest) {
 			s.Errs["Get "+repositorytest.ManifestKey(b[5])] = errStore
 		}, PruneOptions{}, "", nil},
@@ -267,10 +268,11 @@ func TestWhichLineageIsPruned(t *testing.T) {
 				for i, lineage := range []string{"a", "a", "b", "b", "b", "b"} {
 					all = append(all, s.Add(t, time.Duration(6-i)*time.Hour, func(m *repository.Manifest) { m.Lineage = lineage }))
 				}
+				all[5].Apart = []string{"a"}
 				if tc.change != nil {
 					tc.change(s, all)
-					s.PutJSON(t, repositorytest.ManifestKey(all[5]), all[5])
 				}
+				s.PutJSON(t, repositorytest.ManifestKey(all[5]), all[5])
 				tc.opts.Last, tc.opts.Now = max(1, tc.opts.Last), time.Now
 				if _, err := Prune(t.Context(), s, tc.opts); !errors.Is(err, tc.err) {
 					t.Errorf("got %v, want %v", err, tc.err)
@@ -305,10 +307,19 @@ func TestABackupWhoseDataMayExistIsKept(t *testing.T) {
 				s := repositorytest.New()
 				m := s.Add(t, time.Hour, nil)
 				key := repositorytest.ClusterID + "/" + m.Data
-				if s.Errs["Stat "+key] = tc.err; !tc.stored {
+				if tc.problem == repository.MissingData {
 					delete(s.Objects, key)
+				} else if tc.problem != "" {
+					s.Objects[key] = []byte("short")
 				}
-				d := &Decision{Backup: &repository.Backup{Manifest: *m, Problem: tc.problem}, Reasons: []string{"not kept by any rule"}}
+				all, err := repository.List(t.Context(), s, "")
+				if err != nil || all[0].Problem != tc.problem {
+					t.Fatal(all, err)
+				}
+				if s.Errs["Stat "+key] = tc.err; tc.stored {
+					s.Objects[key] = []byte("short")
+				}
+				d := &Decision{Backup: all[0], Reasons: []string{"not kept by any rule"}}
 				(&Pruned{Decisions: []*Decision{d}}).confirmBroken(t.Context(), s)
 				if d.Keep != tc.kept || len(d.Reasons) != 1 {
 					t.Errorf("kept %t, %q; want %t", d.Keep, d.Reasons, tc.kept)

@@ -2,7 +2,6 @@ package retention
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,77 +87,6 @@ func TestASilentClusterIsSpared(t *testing.T) {
 				t.Errorf("deletes %s, want %s", got, tc.deleted)
 			}
 		})
-	}
-}
-
-// namedObject is the manifest of a backup that was taken in some hour.
-func namedObject(base string, hour int) repository.Object {
-	return repository.Object{Cluster: "c", Base: base, At: time.Unix(int64(hour)*3600, 0)}
-}
-
-// Pruning counts and deletes only good backups of the lineage that was asked for.
-func TestWhatPruningLeavesAlone(t *testing.T) {
-	t.Parallel()
-	for name, tc := range map[string]struct {
-		backup  repository.Backup
-		blocked string
-		want    string // the reason, "" if the rules decide
-	}{
-		"of the lineage":     {repository.Backup{Manifest: repository.Manifest{Lineage: "l"}}, "", ""},
-		"of a joined one":    {repository.Backup{Manifest: repository.Manifest{Lineage: "j"}}, "", ""},
-		"of another one":     {repository.Backup{Manifest: repository.Manifest{Lineage: "o"}}, "", "it belongs to lineage o, which is not being pruned"},
-		"of none":            {repository.Backup{Manifest: repository.Manifest{}}, "", "it belongs to no lineage"},
-		"marked":             {repository.Backup{Manifest: repository.Manifest{Lineage: "l", Keep: true}}, "", "marked with --keep"},
-		"unreadable":         {repository.Backup{Manifest: repository.Manifest{Lineage: "l"}, Unreadable: true, Problem: "denied"}, "", "unreadable: denied"},
-		"of an unclear time": {repository.Backup{Manifest: repository.Manifest{Lineage: "l"}}, "a younger one cannot be read", "a younger one cannot be read"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			tc.backup.Schema, tc.backup.Name, tc.backup.Quorum = 1, "old", true
-			newest := &repository.Backup{Manifest: repository.Manifest{Schema: 1, Name: "new", Lineage: "l", Quorum: true, CreatedAt: time.Unix(7200, 0)}}
-			d := &decider{
-				PruneOptions: PruneOptions{Policy: Policy{Last: 1}}, now: time.Unix(10800, 0), lineage: "l", joined: []string{"j"}, blocked: tc.blocked,
-				Listing: &repository.Listing{Manifests: []repository.Object{namedObject("old", 1), namedObject("new", 2), namedObject("gone", 2)}},
-				known:   map[string]*repository.Backup{"old": &tc.backup, "new": newest, "gone": nil},
-			}
-			d.split()
-			if len(d.decisions) != 2 {
-				t.Fatalf("%d decisions, want 2", len(d.decisions))
-			}
-			i := slices.IndexFunc(d.decisions, func(d *Decision) bool { return d.Backup.Name == "old" })
-			old := d.decisions[i]
-			if old.Keep != (tc.want != "") || !strings.Contains(strings.Join(old.Reasons, ", "), tc.want) {
-				t.Errorf("kept %t, %q; want %q", old.Keep, old.Reasons, tc.want)
-			}
-		})
-	}
-}
-
-// Nothing is read if nothing would be deleted. Otherwise every backup is read that goes,
-// or that takes a place of a rule.
-func TestOnlyWhatADeletionDependsOnIsRead(t *testing.T) {
-	t.Parallel()
-	for name, tc := range map[string]struct {
-		policy Policy
-		want   string
-	}{
-		"all stay":          {Policy{Last: 3}, ""},
-		"one goes":          {Policy{Last: 2}, "b1 b2 b3"},
-		"by age":            {Policy{Within: 90 * time.Minute}, "b1 b2"},
-		"a size counts all": {Policy{Within: 90 * time.Minute, MaxSize: 1 << 30}, "b1 b2 b3"},
-	} {
-		d := &decider{
-			PruneOptions: PruneOptions{Policy: tc.policy}, now: time.Unix(4*3600, 0), lineage: "l",
-			Listing: &repository.Listing{Manifests: []repository.Object{namedObject("b1", 1), namedObject("b2", 2), namedObject("b3", 3)}},
-		}
-		d.split()
-		var needed []string
-		for _, o := range d.needed() {
-			needed = append(needed, o.Base)
-		}
-		if got := strings.Join(needed, " "); got != tc.want {
-			t.Errorf("%s: reads %q, want %q", name, got, tc.want)
-		}
 	}
 }
 

@@ -43,8 +43,7 @@ func (p *Pruned) respectLocks(ctx context.Context, repo store.Store, now time.Ti
 				return fmt.Errorf("prune: %w", err)
 			}
 			if reason != "" {
-				d.Reasons = nil
-				d.keep(reason)
+				d.spare(reason)
 				break
 			}
 		}
@@ -99,8 +98,7 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 				incomplete = cause
 			}
 		case errors.Is(cause, store.ErrProtected):
-			d.Reasons = nil
-			d.keep(protectedReason(cause))
+			d.spare(protectedReason(cause))
 		}
 	}
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -83,8 +82,7 @@ func (p *Pruned) spareSilent(silent silences) error {
 	}
 	for _, d := range p.Decisions {
 		if !d.Keep && slices.Contains(p.spared, d.Backup.ClusterID) {
-			d.Reasons = nil
-			d.keep("its cluster has not been saved for a long time")
+			d.spare("its cluster has not been saved for a long time")
 		}
 	}
 	return nil
@@ -92,15 +90,29 @@ func (p *Pruned) spareSilent(silent silences) error {
 
 // spareLogs keeps the logs that may only seem old because of a wrong clock. spareSilent misses them if no backup is to be
 // deleted. unsure is the doubt about the time for all clusters, or nil.
-func (p *Pruned) spareLogs(plans []logPlan, silent silences, unsure error) {
-	for _, plan := range plans {
-		doubt := cmp.Or(unsure, silent[plan.cluster])
-		if doubt == nil || plan.Force || slices.Contains(p.spared, plan.cluster) || !archive.HasPartUpTo(plan.cluster, plan.Logs[plan.cluster], plan.upTo) {
+func (p *Pruned) spareLogs(clusters []*decider, silent silences, unsure error) {
+	for _, d := range clusters {
+		doubt := cmp.Or(unsure, silent[d.cluster])
+		cutsByAge := d.Log > 0 && d.cutsLog()
+		if doubt == nil || d.Force || !cutsByAge || slices.Contains(p.spared, d.cluster) {
 			continue
 		}
-		p.spared = append(p.spared, plan.cluster)
-		p.Notes = append(p.Notes, fmt.Sprintf("the log of cluster %s is kept: %v; if the time is correct, prune it:%s", plan.cluster, doubt, plan.forcedCommand(plan.Repo, plan.cluster)))
+		p.spared = append(p.spared, d.cluster)
+		p.Notes = append(p.Notes, fmt.Sprintf("the log of cluster %s is kept: %v; if the time is correct, prune it:%s", d.cluster, doubt, d.forcedCommand(d.Repo, d.cluster)))
 	}
+}
+
+// runTimes returns when the cluster was saved or found unchanged, except by this run.
+func (d *decider) runTimes() []time.Time {
+	times, seen := d.Times(d.Own), d.Seen
+	if d.Saved != nil && d.Own == "" && len(seen) > 0 { // this run has written the last record
+		seen = seen[:len(seen)-1]
+	}
+	for _, o := range seen {
+		times = append(times, o.At)
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	return times
 }
 
 // usualInterval returns the median time between the newest backups, and false if there are

@@ -121,9 +121,13 @@ func swapContent(file, content string) string {
 	return string(previous)
 }
 
-// requireBackups returns an error for a location that is missing or has no backups.
+// requireBackups returns an error for a location that is missing or has no backups. Credentials that only permit writing cannot
+// show that, and must not prevent the backup.
 func requireBackups(ctx context.Context, repo store.Store, location string) error {
-	if exists, err := repository.HasClusters(ctx, repo); err != nil || exists {
+	switch exists, err := repository.HasClusters(ctx, repo); {
+	case exists, errors.Is(err, store.ErrDenied):
+		return nil
+	case err != nil:
 		return err
 	}
 	return hint.With(fmt.Errorf("no repository at %s", location), "check the path, and that its disk is mounted; for the first backup, omit --no-create")

@@ -108,7 +108,7 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 		list[i] = listed(b)
 	}
 	after := func(w io.Writer) {
-		writeWindows(w, found.Windows, location, now)
+		writeWindows(w, found, location, now)
 		writeForeign(w, foreign, location, true)
 	}
 	return output.Result{
@@ -308,7 +308,6 @@ func manifestTable(m *repository.Manifest) ([]string, [][]string) {
 		{"name", m.Name},
 		{"created", output.Time(m.CreatedAt)},
 		{"cluster", m.ClusterID},
-		{"lineage", m.Lineage},
 		{"member", strings.TrimSpace(m.MemberName + " " + m.MemberID)},
 		{"endpoint", m.Endpoint},
 		{"quorum", fmt.Sprint(m.Quorum)},
@@ -320,9 +319,6 @@ func manifestTable(m *repository.Manifest) ([]string, [][]string) {
 	}
 	if f := m.Files; f != nil {
 		rows = append(rows, []string{"files", fmt.Sprintf("%s, SHA-256 %s", output.Bytes(f.StoredBytes), f.StoredSHA256)})
-	}
-	if m.Unproven != "" {
-		rows = append(rows, []string{"unproven", "may continue the lineage of backup " + m.Unproven})
 	}
 	if m.Keys != nil {
 		rows = append(rows, []string{"keys", fmt.Sprint(*m.Keys)})

@@ -16,43 +16,55 @@ import (
 // maxUntimedLines is the number of periods without times that get a line each. With --once, each run adds such a period.
 const maxUntimedLines = 3
 
-// writeWindows describes what can be restored from the logs, and how. It writes a table for each lineage, because
+// writeWindows describes what can be restored from the logs, and how. It writes a table for each history, because
 // a revision can be in several.
-func writeWindows(w io.Writer, windows []archive.Window, location string, now time.Time) {
+func writeWindows(w io.Writer, found *repository.Contents, location string, now time.Time) {
+	windows := found.Windows
 	if len(windows) == 0 {
 		return
 	}
-	for i, first := range windows {
-		same := func(other archive.Window) bool { return other.Lineage == first.Lineage }
-		if slices.IndexFunc(windows, same) < i {
+	titles := make([]string, len(windows))
+	for i, window := range windows {
+		titles[i] = "log of changes"
+		if len(repository.Clusters(found.Backups)) > 1 {
+			titles[i] += " of cluster " + window.ClusterID
+		}
+		if other := found.OtherHistory(window.ClusterID, window.Lineage); other != "" {
+			titles[i] += " in another history (lineage " + other + ")"
+		}
+	}
+	for i, title := range titles {
+		if slices.Index(titles, title) < i {
 			continue
 		}
-		own := slices.DeleteFunc(slices.Clone(windows), func(other archive.Window) bool { return !same(other) })
-		title := "log of changes"
-		if len(own) < len(windows) {
-			title += fmt.Sprintf(" of cluster %s, lineage %s", first.ClusterID, first.Lineage)
+		var own []archive.Window
+		for j, window := range windows {
+			if titles[j] == title {
+				own = append(own, window)
+			}
 		}
 		fmt.Fprintln(w)
 		output.Text(w, 2, title)
-		writeLineage(w, own, now)
+		writeHistory(w, own, now)
 	}
-	end := sources.EndOfLogIn(location)
-	if last := windows[len(windows)-1]; last.BrokenUpTo > 0 {
-		end = fmt.Sprint(strings.TrimSuffix(end, "end"), last.Last)
+	at := strings.TrimSuffix(sources.EndOfLogIn(location), "end")
+	if newest := found.NewestMoment(windows[len(windows)-1].ClusterID); newest != "" {
+		at += newest + ", or @"
 	}
-	output.Text(w, 2, "to read or restore a moment, use "+end+", or @REVISION or @TIME")
+	output.Text(w, 2, "to read or restore a moment, use "+at+"REVISION or @TIME")
 }
 
-// writeLineage writes the windows of one lineage, the gaps between them, and their totals.
-func writeLineage(w io.Writer, windows []archive.Window, now time.Time) {
+// writeHistory writes the windows of one history, the gaps between them, and their totals.
+func writeHistory(w io.Writer, windows []archive.Window, now time.Time) {
 	zone, offset := now.Local().Zone()
 	t := periodTable{zone: time.FixedZone(zone, offset)}
 	bases, stored := 0, int64(0)
 	for i, window := range windows {
 		switch {
+		case i > 0 && window.First <= windows[i-1].Last: // a new log has begun without a gap
 		case i > 0:
 			t.addGap(windows[i-1].To, windows[i-1].Last, window)
-		case window.GapSeconds > 0: // after the log of another lineage
+		case window.GapSeconds > 0: // after the log of another history
 			t.addGap(window.From.Add(-time.Duration(window.GapSeconds*float64(time.Second))), window.First-window.MissingBefore-1, window)
 		case window.MissingBefore > 0:
 			t.addGap(time.Time{}, window.First-window.MissingBefore-1, window)

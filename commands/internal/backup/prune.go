@@ -36,12 +36,12 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 		Short: "Delete the backups that no --keep-* rule keeps",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason
 for each backup. The rules count only good backups, and the newest good backup
-is always kept. Locked and unreadable backups are kept, too. Only the newest
-lineage is pruned, unless --lineage selects another; a lineage is a series of
-backups that are proven to come from the same cluster. The log of changes is
-pruned up to the oldest kept backup, or to the age that --keep-log sets. Of
-several clusters in REPO, only the one that --cluster-id, the context or the
-endpoints select is pruned. Without such a setting, all clusters are pruned.
+is always kept. Locked and unreadable backups are kept, too. So are those of
+an earlier history, from before the cluster was rolled back or reinstalled; the
+reason shows the flag that prunes them. The log of changes is pruned up to the
+oldest kept backup, or to the age that --keep-log sets. Of several clusters in
+REPO, only the one that --cluster-id, the context or the endpoints select is
+pruned. Without such a setting, all clusters are pruned.
 
 Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
@@ -68,7 +68,7 @@ another cluster, a whole log would be deleted, or not confirmed.`,
 	fs.BoolVar(&opts.Force, "force", false, "delete even if a clock may be wrong; with --lineage, also delete a log that has no backup")
 	fs.BoolVar(&opts.DryRun, "dry-run", false, "show what would be deleted, and why, without deleting it")
 	bindCluster(fs, &opts.Cluster, "prune only backups of this cluster")
-	fs.StringVar(&opts.Lineage, "lineage", "", "ID of the lineage to prune (default the newest lineage)")
+	fs.StringVar(&opts.Lineage, "lineage", "", "ID of an earlier history to prune instead of the current one, as a dry run prints it")
 	fs.Var(&stale, "stale-after", "age at which leftovers of runs on other machines are removed (default 24h)")
 	return cmd
 }
@@ -113,7 +113,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err == nil {
 		err = unreadBackups(pruned.Backups())
 	}
-	if errors.Is(err, repository.ErrUnsureTime) || errors.Is(err, retention.ErrWholeLog) {
+	if errors.Is(err, repository.ErrUnsureTime) || errors.Is(err, retention.ErrWholeLog) || errors.Is(err, retention.ErrLoss) {
 		return cli.Guard(err)
 	}
 	return sources.StoreKind(err)

@@ -98,7 +98,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	fs.StringVar(&f.Compression, "compress", "", "compression: none, zstd, or zstd:1 to zstd:22 (default none)")
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
-	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier lineage that the cluster replaces on purpose, so that age and verify report no data loss")
+	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history that the cluster replaces on purpose, as age and verify print it when they report lost data")
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")
 	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
@@ -159,10 +159,13 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 		return errors.Join(err, f.printSaved(a, done))
 	}
 	if policy := f.Retention.Rules(); sources.IsRepository(target) && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
-		if done.pruned, err = f.prune(ctx, a, target, policy, done.saved); done.pruned != nil {
+		done.pruned, err = f.prune(ctx, a, target, policy, done.saved)
+		if done.pruned != nil {
 			for _, note := range done.pruned.Notes {
 				a.Warn("%s", note)
 			}
+		} else if errors.Is(err, store.ErrDenied) {
+			err = hint.With(err, "if these credentials may only write, remove the --keep-* rules from this job, and run snapshot prune with other credentials")
 		}
 		if err != nil {
 			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)

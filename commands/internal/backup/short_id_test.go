@@ -61,21 +61,18 @@ func TestTheFirstBackupOfAnotherClusterWarns(t *testing.T) {
 	}
 }
 
-func TestTheSuggestedIDLetsEncryptedBackupsBePruned(t *testing.T) {
+func TestEncryptedBackupsWithoutProofArePrunedQuietly(t *testing.T) {
 	t.Parallel()
 	do := lineChecker(t, t.TempDir(), etcdtest.Start(t, embedded.Options{}).Endpoints()[0])
-	save := func(want string) {
+	for range 3 {
 		do(0, "put a 1", "")
-		do(0, "snapshot save DIR/ --keep-last 1 --quiet --encrypt-to age19lz59kx45qm78hl8pugtf34kht5saujs2m4j6vcnkadazf328fuqhqkjed", want)
+		do(0, "snapshot save DIR/ --keep-last 1 --quiet --encrypt-to age19lz59kx45qm78hl8pugtf34kht5saujs2m4j6vcnkadazf328fuqhqkjed", "^$")
 	}
-	save("^$")
-	save(`put etcdkit/id \w{8}-\w{4}-4`)
-	do(0, "put etcdkit/id 3f2b8c1e-7d4a-4e6b-9a0c-5d1e2f3a4b5c", "OK")
-	save(`unproven lineage.*--keep-last 1 --dry-run\n$`) // without another ID
-	save("")
-	save("")
-	if names := strings.Fields(do(0, "snapshot list DIR/ -o name", "")); len(names) != 3 {
-		t.Errorf("got %q, want two backups without the ID and one with it", names)
+	if names := strings.Fields(do(0, "snapshot list DIR/ -o name", "")); len(names) != 1 {
+		t.Errorf("got %q, want one backup", names)
+	}
+	if shown := do(0, "snapshot show DIR/", ""); strings.Contains(shown, "lineage") {
+		t.Errorf("show prints:\n%s", shown)
 	}
 }
 

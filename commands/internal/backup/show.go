@@ -55,15 +55,15 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 		if err != nil {
 			return sources.StoreKind(err)
 		}
-		noteLineages(a, all)
+		noteHistories(a, all, b)
 		return a.Print(showResult(b))
 	})
 }
 
-// noteLineages prints a note if latest had several lineages to choose from.
-func noteLineages(a *app.App, all []*repository.Backup) {
-	if lineages := repository.Lineages(all); len(lineages) > 1 {
-		a.Note("the repository has %d lineages; latest is the newest backup of the newest lineage, %s", len(lineages), lineages[0])
+// noteHistories prints a note if latest had several histories to choose from.
+func noteHistories(a *app.App, all []*repository.Backup, latest *repository.Backup) {
+	if note := repository.HistoryNote(all, latest); note != "" {
+		a.Note("%s", note)
 	}
 }
 

@@ -317,7 +317,7 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 		for _, skipped := range repository.SkippedNotes(all, b) {
 			a.Warn("%s", skipped)
 		}
-		noteLineages(a, all)
+		noteHistories(a, all, b)
 	}
 	return []*repository.Backup{b}, nil
 }

@@ -32,7 +32,7 @@ func (r *Reader) readBackups(ctx context.Context, place repository.Place) error 
 	if err := repository.OneCluster(all); err != nil {
 		return cli.Usage(repository.AdviseCluster(err, r.From))
 	}
-	usable := r.usable(all)
+	usable := r.usable(found)
 	backups := withoutLogged(slices.Clone(usable), found.Windows)
 	if len(backups) == 0 {
 		return cli.CannotTell(fmt.Errorf("%s has no usable backups", place.Repository))
@@ -59,29 +59,13 @@ func (r *Reader) readBackups(ctx context.Context, place repository.Place) error 
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
 }
 
-// otherHistories returns the lineages that are known to have another history than the newest backup. Only the younger of two
-// lineages records that, and a cluster can return to the older one.
-func otherHistories(all []*repository.Backup) (apart []string) {
-	var own []string
-	for _, b := range slices.Backward(all) {
-		switch {
-		case slices.Contains(apart, b.Lineage):
-		case !slices.Contains(own, b.Lineage) && slices.ContainsFunc(b.Apart, func(lineage string) bool { return slices.Contains(own, lineage) }):
-			apart = append(apart, b.Lineage)
-		default:
-			own, apart = append(own, b.Lineage), append(apart, b.Apart...)
-		}
-	}
-	return apart
-}
-
 // usable returns the readable backups, except those that are known to have another history
 // than the newest one, as after a restore.
-func (r *Reader) usable(all []*repository.Backup) (backups []*repository.Backup) {
-	apart, others := otherHistories(all), 0
-	for _, b := range slices.Backward(all) {
+func (r *Reader) usable(found *repository.Contents) (backups []*repository.Backup) {
+	others := 0
+	for _, b := range slices.Backward(found.Backups) {
 		switch {
-		case slices.Contains(apart, b.Lineage):
+		case found.OtherHistory(b.ClusterID, b.Lineage) != "":
 			others++
 		case b.Problem != "":
 			r.App.Warn("%s: %s", b.Name, b.Problem)
@@ -93,9 +77,6 @@ func (r *Reader) usable(all []*repository.Backup) (backups []*repository.Backup)
 	slices.Reverse(backups)
 	if others > 0 {
 		r.App.Note("ignored %s with a different history", output.Count(others, "backup"))
-	}
-	if len(repository.Lineages(backups)) > 1 {
-		r.App.Note("some backups may have a different history: etcdkit cannot prove that each one continues the previous one")
 	}
 	return backups
 }

@@ -119,9 +119,8 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 // windowsOf returns the windows that have the history of the newest backup. The same revision means another change
 // in the others. A broken log is reported and counted.
 func (r *Reader) windowsOf(found *repository.Contents) (windows []archive.Window) {
-	apart := otherHistories(found.Backups)
 	for _, w := range found.Windows {
-		if slices.Contains(apart, w.Lineage) {
+		if found.OtherHistory(w.ClusterID, w.Lineage) != "" {
 			r.App.Note("ignored the change log from %s to %s, which has a different history; to read it, use REPO/@TIME", output.Time(w.FirstSecond()), output.Time(w.To))
 			continue
 		}

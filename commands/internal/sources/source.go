@@ -150,8 +150,8 @@ func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source string, bac
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
-	if end, _ := backup.LaterChanges(ctx); end > 0 {
-		f.warnLaterChanges(a, source, backup.Manifest.LatestRevision(), end)
+	if omitted := backup.Omitted(ctx); omitted != nil {
+		f.warnLaterChanges(a, source, backup, omitted)
 	}
 	if backup.Manifest != nil {
 		taken = backup.Manifest.CreatedAt

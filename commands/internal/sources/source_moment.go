@@ -104,9 +104,14 @@ func EndOfLogIn(source string) string {
 }
 
 // warnLaterChanges says that a command reads the latest backup, although the log is newer.
-func (f *Flags) warnLaterChanges(a *app.App, source string, backup, end int64) {
+func (f *Flags) warnLaterChanges(a *app.App, source string, o *repository.Opened, omitted *repository.Omitted) {
+	backup, end := o.Manifest.LatestRevision(), omitted.Archived
 	if !app.AcceptsMoments(f.cmd) {
 		a.Note("scanning the latest backup (revision %d); the change log, which continues to revision %d, is not scanned", backup, end)
+		return
+	}
+	if omitted.Revision == backup || omitted.Base != "" {
+		a.Remind("reading the latest backup (revision %d); the log continues to revision %d, but its end cannot be read: see snapshot list", backup, end)
 		return
 	}
 	next := "use " + EndOfLogIn(source)

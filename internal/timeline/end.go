@@ -1,0 +1,261 @@
+package timeline
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Latest returns the latest usable backup of the current history. If that has none, it returns that of the next history
+// that has one, or nil.
+func (t *Timeline) Latest(anyQuorum bool) *Backup {
+	for _, h := range t.Histories {
+		if b := h.Latest(anyQuorum); b != nil {
+			return b
+		}
+	}
+	return nil
+}
+
+// Latest returns the usable backup with the highest revision, whatever its time is, or nil. h can be nil.
+func (h *History) Latest(anyQuorum bool) (latest *Backup) {
+	if h == nil {
+		return nil
+	}
+	hasQuorum := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Quorum }) // else the members may have different histories
+	for _, b := range h.Backups {
+		if b.IsUsable(anyQuorum) && (latest == nil || !hasQuorum || b.Earliest >= latest.Earliest) {
+			latest = b
+		}
+	}
+	return latest
+}
+
+// Last returns the backup with quorum that was saved last, whatever its state is. If there is none, it returns the last one without.
+func (h *History) Last() *Backup {
+	return h.t.lineages[slices.IndexFunc(h.t.lineages, func(l *lineage) bool { return l.history == h })].last
+}
+
+// Reach returns the last revision to which the log leads from a backup. A log is only applied to its own lineage.
+func (b *Backup) Reach() int64 { return b.log().reach(b.Latest) }
+
+// log returns the log of the lineage of a backup, or nil.
+func (b *Backup) log() *Log {
+	if h := b.History(); h != nil {
+		return h.t.logs[b.Lineage]
+	}
+	return nil
+}
+
+// IsArchived reports whether the lineage of a backup has a log, or is about to get one.
+func (b *Backup) IsArchived() bool { return b.FromArchiver || b.log() != nil }
+
+// End is the newest state of a history.
+type End struct {
+	Latest *Backup
+	// Revision is the last one that can be restored, from Base.
+	Revision int64
+	Base     *Backup
+	// Archived is the last revision that was stored. If it is higher than Revision, the log is broken. Tip is the backup that
+	// this log continues; it is nil if no such backup is usable.
+	Archived int64
+	Tip      *Backup
+	// Orphaned is the last revision of a log that goes further, but has no backup that shows its history. Otherwise it is 0.
+	Orphaned int64
+	// Doubt is a backup with a lower revision than Archived that may be newer than the log, or nil.
+	Doubt *Backup
+}
+
+// End returns the newest state, or nil if no backup is usable. h can be nil.
+func (h *History) End(anyQuorum bool) *End {
+	latest := h.Latest(anyQuorum)
+	if latest == nil {
+		return nil
+	}
+	e := &End{Latest: latest, Revision: latest.Reach(), Base: latest, Archived: latest.Latest, Tip: latest}
+	if own := latest.log(); own != nil {
+		e.Archived = max(e.Archived, own.Last)
+	}
+	for _, name := range h.logged() {
+		log, base := h.t.logs[name], h.lastBase(name, anyQuorum)
+		reach := int64(0)
+		if base != nil {
+			reach = base.Reach()
+		}
+		// The log of a quiet cluster ends with the revision of a backup, but says that it is still current.
+		isQuiet := reach == e.Archived && e.Tip != nil && e.Tip.log() == nil
+		if log.Last > e.Archived || isQuiet {
+			e.Archived, e.Tip = max(e.Archived, log.Last), base
+		}
+		if reach > e.Revision {
+			e.Revision, e.Base = reach, base
+		}
+	}
+	for _, log := range h.unknownLogs(e.Archived + 1) {
+		e.Orphaned = max(e.Orphaned, log.Last)
+	}
+	for _, s := range h.t.suspects() {
+		leadsToEnd := e.Tip != nil && s.log == e.Tip.log()
+		if leadsToEnd && s.log.End != nil && s.pause() > 0 {
+			e.Doubt = s.backup
+		}
+	}
+	return e
+}
+
+// logged returns the lineages of the history that have a log.
+func (h *History) logged() []string {
+	return slices.DeleteFunc(h.t.logged(), func(name string) bool { return !h.Has(name) })
+}
+
+// lastBase returns the usable backup of a lineage with the highest revision, or nil.
+func (h *History) lastBase(lineage string, anyQuorum bool) (last *Backup) {
+	for _, b := range h.Backups {
+		if b.Lineage == lineage && b.IsUsable(anyQuorum) && (last == nil || b.Latest >= last.Latest) {
+			last = b
+		}
+	}
+	return last
+}
+
+// unknownLogs returns the logs that reach a revision, and whose lineages no backup mentions.
+func (h *History) unknownLogs(revision int64) []*Log {
+	known := make(map[*Log]bool)
+	for _, log := range h.t.logs {
+		known[log] = true
+	}
+	return slices.DeleteFunc(slices.Clone(h.t.facts.Logs), func(log *Log) bool { return log.Last < revision || known[log] || h.callsApart(log.Tag) })
+}
+
+// DamagedAfter returns the damaged backups that may have a newer state than a usable one and the log after it. The log is
+// complete up to a revision and a time.
+func (t *Timeline) DamagedAfter(latest *Backup, revision int64, until time.Time) (newer []*Backup) {
+	for _, b := range t.Backups {
+		isCovered := b.Known && b.History() == latest.History() && b.Latest <= revision || !b.Known && b.Created.Unix() < until.Unix()
+		if b.IsDamaged() && !b.IsOlder(latest) && !isCovered {
+			newer = append(newer, b)
+		}
+	}
+	return newer
+}
+
+// Bases returns the usable backups, the highest revision first. A log that begins at a revision belongs to its last backup.
+// h can be nil.
+func (h *History) Bases(anyQuorum bool) []*Backup {
+	if h == nil {
+		return nil
+	}
+	bases := slices.DeleteFunc(slices.Clone(h.Backups), func(b *Backup) bool { return !b.IsUsable(anyQuorum) })
+	slices.Reverse(bases)
+	slices.SortStableFunc(bases, func(a, b *Backup) int { return cmp.Compare(b.Latest, a.Latest) })
+	return bases
+}
+
+// FirstWith returns the first usable backup that has reached a revision, or nil. A backup contains its history back to the last
+// compaction, so no other one reaches further back from there.
+func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
+	for _, b := range h.Backups {
+		if b.IsUsable(anyQuorum) && b.Earliest >= revision && (first == nil || b.Earliest < first.Earliest) {
+			first = b
+		}
+	}
+	return first
+}
+
+// LeadingTo returns the bases from before a revision whose logs lead to it, in the same order. If there is none, it returns those
+// whose logs are broken before it, or else all from before the revision. Reading their logs then shows the cause.
+func LeadingTo(bases []*Backup, revision int64) (leading []*Backup, broken bool) {
+	before := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return b.Latest >= revision })
+	logged := slices.DeleteFunc(slices.Clone(before), func(b *Backup) bool { return b.log() == nil || b.log().Last < revision })
+	switch leading = slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.Reach() < revision }); {
+	case len(leading) > 0:
+		return leading, false
+	case len(logged) > 0:
+		return logged, true
+	}
+	return before, false // their logs may have grown since the listing
+}
+
+// Before returns the last usable backup that was complete at a time, in any history, or nil.
+func (t *Timeline) Before(at time.Time, anyQuorum bool) *Backup {
+	return t.lastBefore(at, func(b *Backup) bool { return b.IsUsable(anyQuorum) })
+}
+
+func (t *Timeline) lastBefore(at time.Time, fits func(*Backup) bool) *Backup {
+	for _, b := range slices.Backward(t.Backups) {
+		if !b.Completed.After(at) && fits(b) {
+			return b
+		}
+	}
+	return nil
+}
+
+// Around returns the backups between which the log says what was written at a time. Either can be nil. Backups without a log
+// do not hide one that they do not contradict. One that was being taken at the time is neither: the log has later revisions.
+func (t *Timeline) Around(at time.Time, anyQuorum bool) (before, after *Backup) {
+	last := t.Before(at, anyQuorum)
+	if last == nil {
+		return nil, nil
+	}
+	before = t.lastBefore(at, func(b *Backup) bool { return b.IsUsable(anyQuorum) && b.IsArchived() })
+	if before == nil || last.lineage.isApartFrom(before.Lineage) {
+		before = last
+	}
+	for _, b := range t.Backups {
+		isLater := b.Lineage == before.Lineage && b.Created.After(at) && b.Latest > before.Latest
+		if isLater && b.IsUsable(anyQuorum) && (after == nil || b.Latest < after.Latest) {
+			after = b
+		}
+	}
+	return before, after
+}
+
+// Setback is another history that went further than the newest one. Members that lose their disks start empty with the same
+// cluster ID, and the next backup makes this state the latest.
+type Setback struct {
+	Own, Earlier *End     // of several earlier histories, the one that went furthest
+	Lineages     []string // one of each history that went further
+}
+
+// Setback returns nil unless another history went further, and no operator has replaced it on purpose. h can be nil.
+func (h *History) Setback(anyQuorum bool) *Setback {
+	s := &Setback{Own: h.End(anyQuorum)}
+	if s.Own == nil {
+		return nil
+	}
+	for _, other := range h.t.Histories {
+		end := other.End(false)
+		if other == h || end == nil || end.Archived <= s.Own.Revision || other.supersededBy(h) != nil {
+			continue
+		}
+		s.Lineages = append(s.Lineages, end.Latest.Lineage)
+		if s.Earlier == nil || end.Archived > s.Earlier.Archived {
+			s.Earlier = end
+		}
+	}
+	if s.Earlier == nil {
+		return nil
+	}
+	return s
+}
+
+// lockRevisions is the revision up to which an archived cluster counts as empty. Each run of the archiver writes and deletes its
+// lock, and the manifests do not say which keys were written.
+const lockRevisions = 10
+
+// IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
+func (s *Setback) IsEmptied() bool {
+	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
+	return s.Own.Revision == 1 || s.Own.Revision <= lockRevisions && hasLog && s.Own.Latest.Keys.mayBeLocks()
+}
+
+// supersededBy returns the backups that say that an operator has replaced the history: later ones, and those of its successor.
+func (h *History) supersededBy(successor *History) (marked []*Backup) {
+	last := h.Last()
+	for _, b := range h.t.Backups {
+		if (b.History() == successor || last.IsOlder(b)) && slices.ContainsFunc(b.Supersedes, h.Has) {
+			marked = append(marked, b)
+		}
+	}
+	return marked
+}

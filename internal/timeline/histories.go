@@ -1,0 +1,341 @@
+package timeline
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Timeline is the meaning of some Facts.
+//
+// Only a contradiction separates histories. A lineage therefore belongs to the history of the backup that follows its last
+// one, unless it contradicts a part of that history.
+type Timeline struct {
+	Backups   []*Backup  // oldest first
+	Histories []*History // the current one first: it has the last backup with quorum
+
+	facts    Facts
+	lineages []*lineage // by their last backup with quorum, the newest first
+	byName   map[string]*lineage
+	logs     map[string]*Log // by lineage
+}
+
+// History is a series of backups without a contradiction.
+type History struct {
+	Backups []*Backup // oldest first
+
+	t *Timeline
+}
+
+// lineage is a series of backups that are proven to have one history.
+type lineage struct {
+	last      *Backup // the last one with quorum, else the last one
+	next      *Backup // with whose history it was compared; nil if there is none
+	apart     []mention
+	conflicts []conflict
+	history   *History
+	// doubtful means that an unreadable backup lies between the lineage and the end of its history. It may contradict both.
+	doubtful bool
+}
+
+// mention is the newest backup of a lineage that calls another lineage apart.
+type mention struct {
+	lineage string
+	by      *Backup
+}
+
+// conflict is a contradiction between two lineages, with the backups that show it.
+type conflict struct {
+	older, newer *Backup
+	recorded     bool // by the manifest of newer
+}
+
+// other returns the lineage on the other side.
+func (c conflict) other(own *lineage) *lineage {
+	if c.older.lineage == own {
+		return c.newer.lineage
+	}
+	return c.older.lineage
+}
+
+// New finds the histories. The backups then belong to the result.
+func New(facts Facts) *Timeline {
+	t := newLineages(facts)
+	t.findRecordedConflicts()
+	t.findConflictsOfNeighbors()
+	t.findConflictsWithLogs()
+	t.joinLineages()
+	return t
+}
+
+// Lineages returns the names of the lineages with quorum, the newest first. Joined ones have the name of the newest.
+func Lineages(backups []*Backup) (names []string) {
+	for _, l := range newLineages(Facts{Backups: backups}).lineages {
+		if l.last.Quorum && l.last.Lineage != "" {
+			names = append(names, l.last.Lineage)
+		}
+	}
+	return names
+}
+
+// newLineages returns a timeline without histories.
+func newLineages(facts Facts) *Timeline {
+	t := &Timeline{Backups: slices.Clone(facts.Backups), facts: facts, byName: map[string]*lineage{}, logs: map[string]*Log{}}
+	slices.SortStableFunc(t.Backups, func(a, b *Backup) int {
+		return cmp.Or(a.Order.Compare(b.Order), a.Created.Compare(b.Created))
+	})
+	for _, quorum := range []bool{true, false} { // a backup without quorum may come from a member that has left its cluster
+		for _, b := range slices.Backward(t.Backups) {
+			if b.Known && b.Quorum == quorum {
+				t.addToLineage(b)
+			}
+		}
+	}
+	if len(facts.Logs) == 0 {
+		return t
+	}
+	for name := range t.byName {
+		if log := t.listedLog(name); log != nil {
+			t.logs[name] = log
+		}
+	}
+	return t
+}
+
+// listedLog returns the log of a lineage, or nil.
+func (t *Timeline) listedLog(lineage string) *Log {
+	tag := Tag(lineage)
+	if i := slices.IndexFunc(t.facts.Logs, func(log *Log) bool { return log.Tag == tag }); i >= 0 {
+		return t.facts.Logs[i]
+	}
+	return nil
+}
+
+// addToLineage must be called for newer backups first, because their word counts.
+func (t *Timeline) addToLineage(b *Backup) {
+	l := t.byName[b.Lineage]
+	if l == nil {
+		l = &lineage{last: b}
+		t.lineages = append(t.lineages, l)
+	}
+	b.lineage = l
+	if b.Lineage != "" {
+		t.byName[b.Lineage] = l
+	}
+	for _, name := range b.Apart {
+		if !l.isApartFrom(name) {
+			l.apart = append(l.apart, mention{name, b})
+		}
+	}
+	for _, name := range b.Joined {
+		if t.byName[name] == nil && !l.isApartFrom(name) {
+			t.byName[name] = l
+		}
+	}
+}
+
+func (l *lineage) isApartFrom(name string) bool {
+	return slices.ContainsFunc(l.apart, func(m mention) bool { return m.lineage == name })
+}
+
+func (c conflict) add() {
+	c.older.lineage.conflicts = append(c.older.lineage.conflicts, c)
+	c.newer.lineage.conflicts = append(c.newer.lineage.conflicts, c)
+}
+
+// findRecordedConflicts adds the contradictions that writers have found.
+func (t *Timeline) findRecordedConflicts() {
+	for _, l := range t.lineages {
+		for _, m := range l.apart {
+			if other := t.byName[m.lineage]; other != nil && other != l {
+				conflict{other.last, m.by, true}.add()
+			}
+		}
+	}
+}
+
+// maxNeighbors limits the comparisons of a backup with those whose order is uncertain.
+const maxNeighbors = 32
+
+// findConflictsOfNeighbors compares each backup with the next ones, up to one with quorum that is certainly newer.
+func (t *Timeline) findConflictsOfNeighbors() {
+	for i, b := range t.Backups {
+		if !b.Known {
+			continue
+		}
+		compared := 0
+		for _, next := range t.Backups[i+1:] {
+			if !next.Known || !next.Quorum && !b.Quorum {
+				continue
+			}
+			if next.lineage != b.lineage && contradict(b, next) {
+				conflict{b, next, false}.add()
+			}
+			if next.Quorum {
+				compared++
+			}
+			if next.Quorum && b.precedes(next) || compared == maxNeighbors {
+				break
+			}
+		}
+	}
+}
+
+// contradict reports whether two backups cannot have one history. They can be in any order.
+func contradict(a, b *Backup) bool {
+	return a.wentBackTo(b) || b.wentBackTo(a) || RaftLogIsShorter(a, b) || RaftLogIsShorter(b, a) ||
+		CompareKeys(a, b, false).Difference != NoDifference
+}
+
+// wentBackTo reports whether the revision or the raft index has decreased. A member without quorum may just be behind.
+func (b *Backup) wentBackTo(next *Backup) bool {
+	if !next.Quorum || !b.precedes(next) {
+		return false
+	}
+	return next.isBelow(b.Earliest) || 0 < next.RaftIndex && next.RaftIndex < b.RaftIndex
+}
+
+// isBelow reports whether the cluster had certainly not reached a revision when the backup was complete.
+func (b *Backup) isBelow(revision int64) bool {
+	return b.Quorum && 0 < b.Reached && b.Reached < revision
+}
+
+// RaftLogIsShorter reports whether a backup has reached a higher revision than another one with fewer raft entries than one
+// history needs. One entry creates at most one revision, so the index minus the revision never decreases; a restore begins a
+// new raft log. This also holds for a busy member: its file has the index of the entry that created its last revision, or a later one.
+func RaftLogIsShorter(before, after *Backup) bool {
+	if before.RaftIndex == 0 || after.RaftIndex == 0 || after.Earliest <= before.Earliest {
+		return false
+	}
+	return int64(after.RaftIndex)-after.Earliest < int64(before.RaftIndex)-before.Earliest
+}
+
+// findConflictsWithLogs adds the backups that were saved after a log had reached a higher revision.
+func (t *Timeline) findConflictsWithLogs() {
+	for _, s := range t.suspects() {
+		if s.log.End == nil || !s.backup.isBelow(s.log.End.Revision) {
+			continue
+		}
+		// The order of the objects must confirm a short pause. A copy or a spool changes this order.
+		if pause := s.pause(); pause > LogSkew || pause > 0 && !s.log.Stored.After(s.backup.Arrived) {
+			conflict{s.lineage.last, s.backup, false}.add()
+		}
+	}
+}
+
+// suspect is a backup that follows the backups of another lineage, and has a lower revision than their log. Only the time
+// at the end of this log shows whether the revision has decreased.
+type suspect struct {
+	backup  *Backup
+	log     *Log
+	lineage *lineage // of the log
+}
+
+// pause returns the time between the end of the log and the backup.
+func (s suspect) pause() time.Duration { return s.backup.clipped(s.backup.Created).Sub(s.log.End.At) }
+
+// suspects returns the suspects of each log, oldest first.
+func (t *Timeline) suspects() (all []suspect) {
+	for _, name := range t.logged() {
+		log, own, passed := t.logs[name], t.byName[name], false
+		for _, b := range t.Backups {
+			passed = passed || b.Lineage == name
+			isUnrelated := b.Known && b.lineage != own && !b.lineage.isApartFrom(name)
+			if passed && isUnrelated && b.isBelow(log.Last) {
+				all = append(all, suspect{b, log, own})
+			}
+		}
+	}
+	return all
+}
+
+// logged returns the known lineages that have a log, sorted.
+func (t *Timeline) logged() []string { return slices.Sorted(maps.Keys(t.logs)) }
+
+// joinLineages finds the history of each lineage.
+func (t *Timeline) joinLineages() {
+	var next *Backup // with quorum
+	afterUnread := map[*lineage]bool{}
+	unread := false
+	for _, b := range slices.Backward(t.Backups) {
+		if !b.Known {
+			unread = unread || b.Unread
+			continue
+		}
+		if l := b.lineage; l.last == b {
+			l.next, afterUnread[l] = next, unread
+		}
+		if b.Quorum {
+			next, unread = b, false
+		}
+	}
+	for i, l := range t.lineages {
+		if l.next == nil && i > 0 { // it has no quorum
+			l.next = t.lineages[0].last
+		}
+		if l.next != nil && l.conflictWith(l.next.lineage.history) == nil {
+			l.history, l.doubtful = l.next.lineage.history, afterUnread[l] || l.next.lineage.doubtful
+			continue
+		}
+		l.history = &History{t: t}
+		t.Histories = append(t.Histories, l.history)
+	}
+	for _, b := range t.Backups {
+		if h := b.History(); h != nil {
+			h.Backups = append(h.Backups, b)
+		}
+	}
+}
+
+// conflictWith returns a contradiction between a lineage and a history, a recorded one if there is any, or nil.
+func (l *lineage) conflictWith(h *History) *conflict {
+	if i := slices.IndexFunc(l.conflicts, func(c conflict) bool { return c.other(l).history == h }); i >= 0 {
+		return &l.conflicts[i]
+	}
+	return nil
+}
+
+// History returns the history of a backup, or nil if its manifest is unusable.
+func (b *Backup) History() *History {
+	if b.lineage == nil {
+		return nil
+	}
+	return b.lineage.history
+}
+
+// Current returns the history of the last backup with quorum. It is nil if no manifest is usable.
+func (t *Timeline) Current() *History {
+	if len(t.Histories) == 0 {
+		return nil
+	}
+	return t.Histories[0]
+}
+
+// HistoryOf returns the history that a lineage belongs to, or nil if the lineage is unknown.
+func (t *Timeline) HistoryOf(lineage string) *History {
+	if l := t.byName[lineage]; l != nil {
+		return l.history
+	}
+	return nil
+}
+
+// Has reports whether a lineage belongs to the history. h can be nil.
+func (h *History) Has(lineage string) bool { return h != nil && h.t.HistoryOf(lineage) == h }
+
+// callsApart reports whether a backup of the history calls a lineage apart. It needs no backup of that lineage.
+func (h *History) callsApart(tag string) bool {
+	return slices.ContainsFunc(h.apart(), func(name string) bool { return Tag(name) == tag })
+}
+
+// apart returns the lineages that the backups of the history call apart.
+func (h *History) apart() (names []string) {
+	for _, l := range h.t.lineages {
+		for _, m := range l.apart {
+			if l.history == h && !slices.Contains(names, m.lineage) {
+				names = append(names, m.lineage)
+			}
+		}
+	}
+	return names
+}

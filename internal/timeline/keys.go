@@ -1,0 +1,151 @@
+package timeline
+
+import (
+	"cmp"
+	"slices"
+	"unique"
+)
+
+// NoMark replaces a mark of a Key that is unknown.
+const NoMark = "-"
+
+// Key is one of the oldest keys of a backup. Name and UID are hashes.
+type Key struct {
+	Created, Modified, Version int64
+	Name, UID                  string
+}
+
+// Keys is the fingerprint of a backup. Most keys are the same in many backups, so each is in memory once.
+type Keys struct {
+	below  int64 // the revision up to which oldest is complete, 0 if that is unknown
+	oldest []unique.Handle[Key]
+}
+
+// NewKeys returns the fingerprint with some keys, which is complete up to a revision.
+func NewKeys(below int64, oldest []Key) *Keys {
+	k := &Keys{below: below, oldest: make([]unique.Handle[Key], len(oldest))}
+	for i, key := range oldest {
+		k.oldest[i] = unique.Make(key)
+	}
+	slices.SortFunc(k.oldest, func(a, b unique.Handle[Key]) int { return cmp.Compare(a.Value().Created, b.Value().Created) })
+	return k
+}
+
+// find returns the key with a create revision.
+func (k *Keys) find(created int64) (Key, bool) {
+	i, found := slices.BinarySearchFunc(k.oldest, created, func(h unique.Handle[Key], created int64) int { return cmp.Compare(h.Value().Created, created) })
+	if !found {
+		return Key{}, false
+	}
+	return k.oldest[i].Value(), true
+}
+
+// sharedWith returns the keys that another fingerprint has, too.
+func (k *Keys) sharedWith(other *Keys) *Keys {
+	shared := &Keys{}
+	for _, h := range k.oldest {
+		key := h.Value()
+		if there, found := other.find(key.Created); found && there.Name == key.Name {
+			shared.oldest = append(shared.oldest, h)
+		}
+	}
+	return shared
+}
+
+// mayBeLocks reports whether each known key was written once, and in a transaction of its own. k can be nil.
+func (k *Keys) mayBeLocks() bool {
+	return k == nil || !slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool { return h.Value().Version > 1 || h.Value().Name == NoMark })
+}
+
+// Difference is a reason why two fingerprints cannot belong to one history.
+type Difference int
+
+// The differences.
+const (
+	NoDifference Difference = iota
+	NewOldKey               // the later backup has a key that the earlier one must have had
+	OtherKey                // one revision has created different keys
+	OtherChanges            // the versions and revisions of a key do not fit
+	OtherObject             // one revision has written different UIDs
+	OtherUIDs               // all UIDs have changed
+)
+
+// Comparison is the result of comparing two fingerprints. The zero value means that they prove nothing.
+type Comparison struct {
+	Same bool // they prove one history
+	Difference
+	Created int64 // the create revision of the key that differs
+}
+
+// Minimum matches between fingerprints without UIDs. A changed key matches if its mod revision and version are equal.
+// Keys that were written only once do not suffice: they are the same in every cluster that one script has set up.
+const (
+	enoughChanged = 3
+	enoughNames   = 6
+)
+
+// CompareKeys compares the fingerprints of two backups. If a log leads from one to the other, changed UIDs do not count:
+// only Kubernetes keeps them when it updates a key.
+func CompareKeys(before, after *Backup, logged bool) Comparison {
+	if after.Earliest < before.Earliest {
+		before, after = after, before
+	}
+	old, current := before.Keys, after.Keys
+	if old == nil || current == nil || len(old.oldest) == 0 {
+		return Comparison{}
+	}
+	certain := old.below > 0 && current.below > 0
+	changed, names, sameUIDs, otherUIDs := 0, 0, 0, 0
+	for _, h := range current.oldest {
+		now := h.Value()
+		then, known := old.find(now.Created)
+		if !known {
+			if certain && after.Earliest > before.Earliest && now.Created < old.below {
+				return Comparison{Difference: NewOldKey, Created: now.Created}
+			}
+			continue
+		}
+		if then.Name == NoMark || now.Name == NoMark {
+			if then == now && now.UID != NoMark {
+				sameUIDs++
+			}
+			continue
+		}
+		if d := then.differenceTo(now); d != NoDifference {
+			if certain {
+				return Comparison{Difference: d, Created: now.Created}
+			}
+			continue
+		}
+		names++
+		if then == now && now.Version > 1 {
+			changed++
+		}
+		switch {
+		case now.UID == NoMark || then.UID == NoMark:
+		case then.UID == now.UID:
+			sameUIDs++
+		default:
+			otherUIDs++
+		}
+	}
+	allUIDsChanged := sameUIDs == 0 && otherUIDs >= enoughChanged
+	if allUIDsChanged && certain && !logged {
+		return Comparison{Difference: OtherUIDs}
+	}
+	return Comparison{Same: sameUIDs > 0 || changed >= enoughChanged && names >= enoughNames}
+}
+
+// differenceTo says why a key cannot have become another one. Each change increases both the revision and the version.
+func (k Key) differenceTo(now Key) Difference {
+	changes, revisions := now.Version-k.Version, now.Modified-k.Modified
+	switch {
+	case k.Name != now.Name:
+		return OtherKey
+	case changes < 0, revisions < changes, changes == 0 && revisions > 0:
+		return OtherChanges
+	case changes == 0 && k.UID != now.UID:
+		return OtherObject
+	}
+	return NoDifference
+}

@@ -1,0 +1,181 @@
+package timeline
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Need names facts that are missing for an answer. The caller reads them, and asks again until the Need is empty.
+type Need struct {
+	Backups []string // names
+	Ends    []string // lineages of logs
+	// Optional means that an answer is possible without them, so a failure to read them is no error.
+	Optional bool
+}
+
+// IsEmpty reports whether nothing is missing.
+func (n Need) IsEmpty() bool { return len(n.Backups)+len(n.Ends) == 0 }
+
+// or returns n, or another Need if n is empty.
+func (n Need) or(other func() Need) Need {
+	if n.IsEmpty() {
+		return other()
+	}
+	return n
+}
+
+// Unread returns those of some names whose backups have not been read.
+func (t *Timeline) Unread(names ...string) []string {
+	known := make(map[string]bool, len(t.Backups))
+	for _, b := range t.Backups {
+		known[b.Name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return known[name] })
+}
+
+// NeedAll asks for everything.
+func (t *Timeline) NeedAll() Need {
+	return Need{Backups: t.Unread(t.facts.Listed...)}.or(t.needEnds)
+}
+
+// NeedOlder asks for the next backups. Their number grows, so that a long search has few steps.
+func (t *Timeline) NeedOlder() Need {
+	unread := t.Unread(t.facts.Listed...)
+	return Need{Backups: unread[max(0, len(unread)-max(2, len(t.Backups)/2)):]}
+}
+
+// needEnds asks for the ends of the logs that a backup may contradict.
+func (t *Timeline) needEnds() (n Need) {
+	for _, name := range t.logged() {
+		log := t.logs[name]
+		if log.End == nil && !log.Unread && slices.ContainsFunc(t.suspects(), func(s suspect) bool { return s.log == log }) {
+			n.Ends = append(n.Ends, name)
+		}
+	}
+	return n
+}
+
+// NeedForEnd asks for the base of each log that may continue a history. h can be nil.
+func (h *History) NeedForEnd(anyQuorum bool) Need {
+	latest := h.Latest(anyQuorum)
+	if latest == nil {
+		return Need{}
+	}
+	beyond := latest.Latest
+	if own := latest.log(); own != nil {
+		beyond = max(beyond, own.Last) + 1
+	}
+	return h.needBases(beyond, math.MaxInt64, anyQuorum)
+}
+
+// NeedForRevision asks for a base from before a revision, for each log that may lead to it. h can be nil.
+func (h *History) NeedForRevision(revision int64, anyQuorum bool) Need {
+	if h == nil {
+		return Need{}
+	}
+	return h.needBases(revision, revision, anyQuorum)
+}
+
+// needBases asks for older backups until each log that reaches a revision has a base below another one, or has another history.
+func (h *History) needBases(reached, below int64, anyQuorum bool) Need {
+	lacksBase := func(name string) bool {
+		isBase := func(b *Backup) bool { return b.Lineage == name && b.IsUsable(anyQuorum) && b.Latest < below }
+		return h.t.logs[name].Last >= reached && !slices.ContainsFunc(h.Backups, isBase)
+	}
+	if len(h.unknownLogs(reached)) > 0 || slices.ContainsFunc(h.logged(), lacksBase) {
+		return h.t.NeedOlder().or(h.t.needEnds)
+	}
+	return h.t.needEnds()
+}
+
+// NeedForTime asks for the last base of a log from before a time.
+func (t *Timeline) NeedForTime(at time.Time, anyQuorum bool) Need {
+	if before, _ := t.Around(at, anyQuorum); before == nil || before.IsArchived() || len(before.Apart) > 0 {
+		return Need{}
+	}
+	return t.NeedOlder()
+}
+
+// samples is the number of older backups that are compared if no proof connects the newest and the oldest one.
+const samples = 6
+
+// NeedForSetback asks for the end of each earlier history. It looks at a few backups, and searches only between two that have
+// different histories. A setback itself is only reported after all backups were read. h can be nil.
+func (h *History) NeedForSetback(anyQuorum bool) Need {
+	latest := h.Latest(anyQuorum)
+	if latest == nil || len(h.t.facts.Listed) == 0 {
+		return Need{}
+	}
+	t, rivals := h.t, h.missingRivals()
+	if n := h.NeedForEnd(anyQuorum); !n.IsEmpty() {
+		return n
+	}
+	if h.Setback(anyQuorum) != nil {
+		return t.NeedAll()
+	}
+	if len(t.Histories) == 1 && !rivals {
+		if latest.IsArchived() { // an archiver compares each base, and the log shows the rest
+			return Need{}
+		}
+		if oldest := t.Unread(t.facts.Listed[0]); len(oldest) > 0 || len(t.lineages) == 1 {
+			return Need{Backups: oldest, Optional: true}
+		}
+	}
+	n := t.needSamples().or(t.needBoundary)
+	if n.IsEmpty() && rivals {
+		return t.NeedOlder()
+	}
+	return n
+}
+
+// missingRivals reports whether the history mentions another one that is not superseded, and of which no good backup was read.
+func (h *History) missingRivals() bool {
+	return slices.ContainsFunc(h.apart(), func(name string) bool {
+		superseded := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return slices.Contains(b.Supersedes, name) })
+		return !superseded && h.t.HistoryOf(name).Latest(false) == nil
+	})
+}
+
+// needSamples asks for backups at growing distances from the newest one. The last is the oldest.
+func (t *Timeline) needSamples() Need {
+	listed := t.facts.Listed
+	var names []string
+	for i := 1; i <= samples; i++ {
+		distance := int(math.Round(math.Pow(float64(len(listed)), float64(i)/samples)))
+		names = append(names, listed[len(listed)-distance])
+	}
+	return Need{Backups: t.Unread(slices.Compact(names)...), Optional: true}
+}
+
+// needBoundary asks for the backup in the middle between each two that have different histories.
+func (t *Timeline) needBoundary() (n Need) {
+	read := make(map[string]*Backup, len(t.Backups))
+	for _, b := range t.Backups {
+		read[b.Name] = b
+	}
+	var before *History
+	var between []string
+	for _, name := range t.facts.Listed {
+		switch b := read[name]; {
+		case b == nil:
+			between = append(between, name)
+		case b.isGood():
+			if before != nil && before != b.History() && len(between) > 0 {
+				n.Backups = append(n.Backups, between[len(between)/2])
+			}
+			before, between = b.History(), nil
+		}
+	}
+	return n
+}
+
+// IsProven reports whether all that was read belongs to one lineage, except what its manifests call apart. The other backups
+// and logs can then be judged by their names.
+func (t *Timeline) IsProven() bool {
+	if len(t.lineages) == 0 {
+		return false
+	}
+	own := t.lineages[0]
+	return len(own.history.unknownLogs(0)) == 0 && !slices.ContainsFunc(t.lineages[1:], func(l *lineage) bool { return !own.isApartFrom(l.last.Lineage) })
+}

@@ -1,0 +1,418 @@
+package timeline
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// Pruning describes one prune of a history, after its rules have selected backups.
+type Pruning struct {
+	History *History
+	Only    string // if set, only the log of this lineage is pruned
+	Doomed  map[*Backup]bool
+	Now     time.Time
+	// KeepLog is how long each moment must stay restorable. If it is 0, the log after the oldest kept backup stays.
+	KeepLog time.Duration
+	Windows []Window // only needed with KeepLog
+	Prober
+}
+
+// Window is a span of the log of a lineage that has no gap.
+type Window struct {
+	Bases []*Backup // the lowest revision first
+	Last  int64
+	To    time.Time
+}
+
+// Prober finds the facts that cost a download. Each answer is false in doubt.
+type Prober interface {
+	// IsIntact reports whether the data of a backup matches its manifest.
+	IsIntact(b *Backup) bool
+	// HaveSameKeys reports whether two backups are encrypted and signed with the same keys.
+	HaveSameKeys(a, b *Backup) bool
+	// HaveSameUsers reports whether no user or role has changed between two backups.
+	HaveSameUsers(earlier, later *Backup) bool
+	// WasWrittenBy reports whether the log agrees that the revision of a backup had been written at a time.
+	WasWrittenBy(b *Backup, at time.Time) bool
+	// Connects reports whether the log leads from one revision to another for a reader who trusts a base.
+	Connects(trusted *Backup, from, to int64) bool
+}
+
+// Reason says why a backup stays, even if no rule keeps it.
+type Reason int
+
+// The reasons.
+const (
+	NeededByLog  Reason = iota // within KeepLog
+	LastBase                   // no later backup can be continued with the log
+	HasKeysOfLog               // no later backup has the keys of the log
+	Evidence                   // without it, two histories would look like one, or a replaced one would look lost
+	KeysVanished               // the cluster may have been reinstalled, see ReinstallGrace
+	InDoubt                    // something that cannot be read may show that it has another history
+)
+
+// Plan says what a prune does.
+type Plan struct {
+	Doomed map[*Backup]bool
+	Kept   map[*Backup][]Reason
+	Cuts   []Cut
+}
+
+// Cut selects the segments of a lineage that end before a revision.
+type Cut struct {
+	Lineage string
+	Before  int64
+}
+
+const (
+	// ReinstallGrace is how long the last backup stays after the keys that it had for a while have all vanished.
+	ReinstallGrace = 30 * 24 * time.Hour
+	// abandonedAfter is the time without a new object after which a log is no longer expected to continue.
+	abandonedAfter = 48 * time.Hour
+)
+
+type planner struct {
+	Pruning
+	plan  *Plan
+	since time.Time // when KeepLog begins
+}
+
+// Plan returns what is deleted: the doomed backups that nothing else needs, and the log that no kept backup needs.
+func (p Pruning) Plan() *Plan {
+	n := &planner{p, &Plan{Doomed: maps.Clone(p.Doomed), Kept: map[*Backup][]Reason{}}, p.Now.Add(-p.KeepLog)}
+	n.keepDoubtful()
+	if p.KeepLog > 0 {
+		n.keepNewBases()
+	} else {
+		n.keepBaseOfRunningLog()
+	}
+	beginnings := n.keepBasesOfWindows()
+	oldest := n.oldestKept(func(*Backup) bool { return true })
+	for _, name := range p.History.logged() {
+		switch first := beginnings[name]; {
+		case !n.covers(name):
+		case first > 0:
+			n.plan.Cuts = append(n.plan.Cuts, Cut{name, n.keepBeforeGap(name, first)})
+		default:
+			n.plan.Cuts = append(n.plan.Cuts, Cut{name, n.cutLog(name, oldest)})
+		}
+	}
+	// These backups come last, so that they keep no log.
+	n.keepAroundVanishedKeys()
+	n.keepEvidence()
+	return n.plan
+}
+
+// covers reports whether the log of a lineage is pruned.
+func (p Pruning) covers(lineage string) bool {
+	return p.History.Has(lineage) && (p.Only == "" || p.Only == lineage)
+}
+
+// keep keeps a backup, and names the reason even if a rule keeps it.
+func (n *planner) keep(why Reason, b *Backup) {
+	delete(n.plan.Doomed, b)
+	if !slices.Contains(n.plan.Kept[b], why) {
+		n.plan.Kept[b] = append(n.plan.Kept[b], why)
+	}
+}
+
+// spare keeps those of some backups that are doomed.
+func (n *planner) spare(why Reason, backups ...*Backup) {
+	for _, b := range backups {
+		if n.plan.Doomed[b] {
+			n.keep(why, b)
+		}
+	}
+}
+
+// keepDoubtful keeps the backups that an unreadable object may separate from the history, and those that would show this.
+func (n *planner) keepDoubtful() {
+	t := n.History.t
+	var before *Backup
+	unread := false
+	for _, b := range t.Backups {
+		if !b.Known {
+			unread = unread || b.Unread
+			continue
+		}
+		if b.lineage.doubtful || unread && (before == nil || before.lineage != b.lineage) {
+			n.spare(InDoubt, b)
+		}
+		before, unread = b, false
+	}
+	for _, s := range t.suspects() {
+		if s.log.Unread {
+			n.spare(InDoubt, s.backup)
+		}
+	}
+}
+
+// keepNewBases keeps the bases within KeepLog that are in no window. Their log may be on its way.
+func (n *planner) keepNewBases() {
+	for _, b := range n.History.Backups {
+		isNew := b.FromArchiver && b.isGood() && b.Completed.After(n.since)
+		if isNew && !slices.ContainsFunc(n.Windows, func(w Window) bool { return slices.Contains(w.Bases, b) }) {
+			n.spare(NeededByLog, b)
+		}
+	}
+}
+
+// keepBaseOfRunningLog keeps the last base of a running archiver, unless a later backup of its lineage with the same keys stays.
+// Whoever can decrypt the log, or trusts its signature, could not restore it from any other backup.
+func (n *planner) keepBaseOfRunningLog() {
+	var later []*Backup
+	for _, b := range slices.Backward(n.History.Backups) {
+		if !b.isGood() {
+			continue
+		}
+		if !b.FromArchiver {
+			later = append(later, b)
+			continue
+		}
+		recently := n.Now.Add(-abandonedAfter)
+		later = slices.DeleteFunc(later, func(k *Backup) bool { return n.plan.Doomed[k] || k.Lineage != b.Lineage })
+		isRunning := slices.ContainsFunc(n.History.t.facts.Logs, func(log *Log) bool { return log.Touched.After(recently) })
+		switch {
+		case !n.plan.Doomed[b]:
+		case len(later) == 0 && (isRunning || b.Completed.After(recently)):
+			n.keep(LastBase, b)
+		case isRunning && !slices.ContainsFunc(later, func(k *Backup) bool { return n.HaveSameKeys(k, b) }):
+			n.keep(HasKeysOfLog, b)
+		}
+		return
+	}
+}
+
+// oldestKept returns the lowest revision of some kept backups of the history. It is 0 if there is none, or if an unusable
+// manifest may hide an older one.
+func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
+	found := false
+	for _, b := range n.History.t.Backups {
+		switch {
+		case !found && (!b.Known || b.Unread):
+			return 0
+		case b.History() != n.History, n.plan.Doomed[b], !counts(b):
+		case !found || b.Earliest < revision:
+			revision, found = b.Earliest, true
+		}
+	}
+	return revision
+}
+
+// cutLog returns the revision before which a log without a window in KeepLog is deleted, and keeps a base for the rest. oldest is
+// the revision of the oldest kept backup.
+func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
+	own := func(b *Backup) bool { return b.Lineage == lineage }
+	if n.isExpired(lineage, oldest) {
+		return max(n.History.t.logs[lineage].Last+1, n.oldestKept(own))
+	}
+	n.spare(LastBase, n.History.lastBase(lineage, false))
+	return n.oldestKept(own)
+}
+
+// isExpired reports whether nothing needs the log of a lineage: it is older than KeepLog and a later backup exists, or without
+// that rule, it ends before the oldest kept backup.
+func (n *planner) isExpired(lineage string, oldest int64) bool {
+	t := n.History.t
+	log, latest := t.logs[lineage], n.History.Latest(false)
+	switch {
+	case latest == nil, t.byName[lineage].doubtful, log.Unread: // it may end another history
+		return false
+	case n.KeepLog > 0:
+		return log.Last < latest.Earliest && log.Touched.Unix() < n.since.Unix()
+	}
+	return log.Last < oldest
+}
+
+// isOld reports whether a backup was complete before KeepLog. The log must agree: a backup from a clock that is behind would make
+// the newest part of the log look old.
+func (n *planner) isOld(b *Backup) bool {
+	return !b.Completed.After(n.since) && n.WasWrittenBy(b, n.since)
+}
+
+// keepBasesOfWindows keeps the bases that KeepLog needs. For each lineage with a window that is new enough, it returns the lowest
+// revision with which such a window then begins.
+func (n *planner) keepBasesOfWindows() map[string]int64 {
+	first := make(map[string]int64)
+	for _, w := range n.Windows {
+		lineage := w.Bases[0].Lineage
+		if w.To.Before(n.since) || !n.covers(lineage) {
+			continue
+		}
+		bases := n.basesOf(w)
+		beginning := bases.beginning()
+		if first[lineage] == 0 || beginning.Earliest < first[lineage] {
+			first[lineage] = beginning.Earliest
+		}
+		n.keep(NeededByLog, beginning)
+		bases.keepLaterBeginnings()
+		bases.keepIrreplaceable(beginning)
+	}
+	return first
+}
+
+// keepBeforeGap keeps the log before a revision, and its base, if the kept windows begin with a backup that is not old. The gap
+// before them may not exist: a base may be unreadable at the moment, or the listing may lack an object. It returns the new cut.
+func (n *planner) keepBeforeGap(lineage string, first int64) int64 {
+	var base *Backup
+	for _, b := range n.History.Backups {
+		if b.Lineage == lineage && b.isGood() && (base == nil || n.isOld(b)) {
+			base = b
+		}
+	}
+	switch log := n.History.t.logs[lineage]; {
+	case !n.isOld(base) && log.hasAny(1, first):
+		n.keep(NeededByLog, base)
+		return 1 // no segment ends with the first revision
+	case log.hasAny(base.Earliest, first):
+		n.keep(NeededByLog, base)
+		return base.Earliest
+	}
+	return first
+}
+
+// windowBases decides which backups of a window can replace others, together with the log. The window itself only shows that
+// the names of the segments continue each other.
+type windowBases struct {
+	*planner
+	byRevision, byAge []*Backup
+	last              int64 // revision of the window
+	lastOwn           int   // index in byAge of the newest backup that an archiver has saved, else 0
+}
+
+func (n *planner) basesOf(w Window) *windowBases {
+	bases := &windowBases{planner: n, byRevision: w.Bases, last: w.Last}
+	for _, b := range n.History.Backups {
+		if !slices.Contains(w.Bases, b) {
+			continue
+		}
+		if b.FromArchiver {
+			bases.lastOwn = len(bases.byAge)
+		}
+		bases.byAge = append(bases.byAge, b)
+	}
+	return bases
+}
+
+// canBeginLog reports whether the log before a backup in byAge may be deleted one day. An ordinary backup can have other keys than
+// the log. It can also belong to a history that was rolled back, but then the archiver has saved a later base.
+func (w *windowBases) canBeginLog(i int) bool {
+	return w.byAge[i].FromArchiver || i >= w.lastOwn && w.HaveSameKeys(w.byAge[i], w.byAge[w.lastOwn])
+}
+
+// beginning returns the newest old backup with which the log can begin, or else the first one.
+func (w *windowBases) beginning() *Backup {
+	for i, b := range slices.Backward(w.byAge) {
+		if w.isOld(b) && w.canBeginLog(i) && (b == w.byRevision[0] || w.IsIntact(b)) {
+			return b
+		}
+	}
+	return w.byRevision[0]
+}
+
+// keepLaterBeginnings keeps the first backup of each day within KeepLog with which the log can begin. Without them, the log would
+// keep its present beginning, and grow forever. The newest base of the archiver is among them, because canBeginLog depends on it.
+func (w *windowBases) keepLaterBeginnings() {
+	var last time.Time
+	for i, b := range w.byAge {
+		period := b.Completed.Truncate(min(w.KeepLog, 24*time.Hour))
+		if i != w.lastOwn && (!period.After(last) || !w.canBeginLog(i)) {
+			continue
+		}
+		last = period
+		if b.Completed.After(w.since) {
+			w.keep(NeededByLog, b)
+		}
+	}
+}
+
+// keepIrreplaceable keeps the backups after the beginning that no earlier kept backup and the log can replace.
+func (w *windowBases) keepIrreplaceable(beginning *Backup) {
+	kept := []*Backup{beginning}
+	proven := beginning.Earliest // the log leads from kept to here, so each part is checked once
+	for _, b := range w.byRevision[slices.Index(w.byRevision, beginning)+1:] {
+		beginsAnew := b.FromArchiver || b.Required
+		if w.plan.Doomed[b] {
+			if b.Required || !w.Connects(w.byAge[w.lastOwn], proven, min(b.Latest+1, w.last)) { // with the link at b
+				beginsAnew = true
+			} else {
+				proven = max(proven, b.Latest)
+				if w.hasSubstitute(kept, b) {
+					continue
+				}
+			}
+			w.keep(NeededByLog, b)
+		}
+		if beginsAnew {
+			kept, proven = nil, b.Earliest
+		}
+		kept = append(kept, b)
+	}
+}
+
+// hasSubstitute reports whether a restore still works without b, and gives the same users. It would take the newest kept backup
+// with the same keys.
+func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
+	for _, k := range slices.Backward(kept) {
+		if w.HaveSameKeys(k, b) {
+			return (k.FromArchiver || !b.FromArchiver) && w.HaveSameUsers(k, b) && w.IsIntact(k)
+		}
+	}
+	return false
+}
+
+// keepAroundVanishedKeys keeps the last backup before one that has none of the oldest keys that its two predecessors share. A
+// reinstalled cluster can look like this without a contradiction. The other two backups stay so that the next prune sees it, too.
+func (n *planner) keepAroundVanishedKeys() {
+	all := slices.DeleteFunc(slices.Clone(n.History.Backups), func(b *Backup) bool { return !b.isGood() || b.Keys == nil })
+	for i := 2; i < len(all); i++ {
+		first, last, b := all[i-2], all[i-1], all[i]
+		if last.lineage == b.lineage || n.Now.Sub(b.Order) > ReinstallGrace {
+			continue
+		}
+		if lasting := last.Keys.sharedWith(first.Keys); len(lasting.oldest) > 0 && len(lasting.sharedWith(b.Keys).oldest) == 0 {
+			n.spare(KeysVanished, first, last, b)
+		}
+	}
+}
+
+// keepEvidence keeps the backups that tell histories apart, and those that say that one was replaced on purpose.
+func (n *planner) keepEvidence() {
+	t := n.History.t
+	for _, l := range t.lineages {
+		if c := l.separation(); c != nil && !n.isRecorded(l, l.next.History()) {
+			n.spare(Evidence, c.older, c.newer)
+		}
+	}
+	for _, h := range t.Histories {
+		if marked := h.supersededBy(t.Current()); len(marked) > 0 && !slices.ContainsFunc(marked, n.stays) {
+			n.spare(Evidence, marked[len(marked)-1])
+		}
+	}
+	// If histories alternate, a lineage can get another successor. It then needs its present one.
+	for before := -1; before != len(n.plan.Doomed); {
+		before = len(n.plan.Doomed)
+		for _, b := range t.without(n.plan.Doomed, nil).misplaced() {
+			n.spare(Evidence, b.lineage.last, b.lineage.next)
+			if c := b.lineage.separation(); c != nil {
+				n.spare(Evidence, c.older, c.newer)
+			}
+		}
+	}
+}
+
+func (n *planner) stays(b *Backup) bool { return !n.plan.Doomed[b] }
+
+// separation returns the contradiction because of which a lineage does not belong to the history of its successor, or nil.
+func (l *lineage) separation() *conflict {
+	if l.next == nil || l.next.History() == l.history {
+		return nil
+	}
+	return l.conflictWith(l.next.History())
+}
+
+// isRecorded reports whether a kept manifest of a history calls a lineage apart.
+func (n *planner) isRecorded(l *lineage, h *History) bool {
+	return slices.ContainsFunc(h.Backups, func(b *Backup) bool { return n.stays(b) && slices.Contains(b.Apart, l.last.Lineage) })
+}

@@ -1,0 +1,393 @@
+package snapshot
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+var seeds = flag.Int("seeds", 200, "number of repositories that TestModel generates")
+
+// TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
+// one repository again, run TestModel/SEED with enough -seeds.
+func TestModel(t *testing.T) {
+	t.Parallel()
+	for seed := range *seeds {
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSimulation(t, uint64(seed))
+				for range 4 + s.IntN(20) {
+					s.step()
+				}
+				s.checkReaders()
+				s.prune()
+			})
+		})
+	}
+}
+
+var atEnd = repository.Moment{Revision: archive.End}
+
+// restored is the result of a restore.
+type restored struct {
+	*state  // nil after an error
+	err     error
+	said    string // notes and warnings, or the error and its hint
+	omitted *repository.Omitted
+}
+
+func (r restored) String() string {
+	if r.err != nil {
+		return r.said
+	}
+	return fmt.Sprintf("revision %d, state %d: %s", r.revision, r.id, r.said)
+}
+
+// restore applies the log to a backup like a restore. It fails unless that gives a true state, or is refused.
+func (s *simulation) restore(name string, opts repository.OpenOptions) restored {
+	s.Helper()
+	o, err := repository.OpenBackup(s.Context(), s.repo, "", name, opts)
+	if err != nil {
+		return restored{err: err, said: err.Error() + "\n" + hint.Of(err)}
+	}
+	defer o.Close()
+	r := restored{state: s.backups[o.Name], said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
+	if log, ok := o.Changes.(*archive.Log); ok {
+		err = log.Each(s.Context(), r.revision, o.Revision, func(change *mvccdb.Record) error {
+			id, err := strconv.Atoi(string(change.Value))
+			if err == nil && s.states[id].parent != r.state {
+				err = errNeverExisted
+			}
+			r.state = s.states[id]
+			return err
+		}, func(int64, int64) error { return nil })
+	}
+	switch {
+	case errors.Is(err, errNeverExisted) && !s.hurt && !s.skewed:
+		s.fail("%s with %+v: %v", name, opts.Moment, err)
+	case err != nil: // a restore compares the base with the log, which needs a real snapshot
+		return restored{err: err, said: err.Error()}
+	case o.Revision > 0:
+		r.state = r.back(o.Revision)
+	}
+	isTooNew := !opts.Time.IsZero() && !s.skewed && r.state != nil && r.at.After(opts.Time)
+	if r.state == nil || isTooNew || opts.Revision > 0 && !opts.RequiresLog() && r.revision != opts.Revision {
+		s.fail("%s with %+v gives %+v", name, opts.Moment, r.state)
+	}
+	if s.ordinary && strings.Contains(r.said, "lineage") {
+		s.fail("an ordinary restore says: %s", r.said)
+	}
+	return r
+}
+
+var errNeverExisted = errors.New("the restored state has never existed")
+
+func (s *simulation) restoreLatest(m repository.Moment) restored {
+	s.Helper()
+	return s.restore("latest", repository.OpenOptions{Moment: m})
+}
+
+// report is what list and age say.
+type report struct {
+	*repository.Contents
+	listErr, ageErr error
+	age             *repository.Freshness
+}
+
+func (s *simulation) report() (r report) {
+	r.Contents, r.listErr = repository.ReadContents(s.Context(), s.repo, "")
+	r.age, r.ageErr = repository.Age(s.Context(), s.repo, "", 0, 0, time.Now())
+	return r
+}
+
+func (r report) String() string {
+	raw, err := json.Marshal([]any{r.Backups, r.Windows, r.age})
+	return fmt.Sprint(string(raw), err, r.listErr, r.ageErr, r.LostBases(), r.SetbackWarnings(""), r.NewestMoment(modelCluster))
+}
+
+// checkReaders checks all commands that only read.
+func (s *simulation) checkReaders() {
+	r := s.report()
+	if r.Contents == nil {
+		s.fail("list: %v", r.listErr)
+	}
+	latest, end := s.restoreLatest(repository.Moment{}), s.restoreLatest(atEnd)
+	said := []string{latest.said, end.said, strings.Join(r.SetbackWarnings(s.repo.url), "\n")}
+	for range 2 {
+		some := s.states[s.IntN(len(s.states))]
+		said = append(said, s.restoreLatest(repository.Moment{Revision: some.revision}).said, s.restoreLatest(repository.Moment{Time: some.at.Add(time.Second)}).said)
+	}
+	if s.repo.unreadable != "" { // any command may fail now
+		return
+	}
+	s.checkListed(r)
+	s.checkEnd(r, latest, end)
+	for _, text := range said {
+		s.checkAdvice(text)
+	}
+	s.checkIndex(r)
+	if s.ordinary {
+		s.checkQuiet(r, latest)
+	}
+}
+
+// checkListed checks that all that is listed can be restored.
+func (s *simulation) checkListed(r report) {
+	good := slices.DeleteFunc(slices.Clone(r.Backups), func(b *repository.Backup) bool { return !b.Good() })
+	if len(good) > 0 {
+		if got := s.restore(good[s.IntN(len(good))].Name, repository.OpenOptions{}); got.err != nil {
+			s.fail("a good backup: %v", got)
+		}
+		if got := s.restore("latest", repository.OpenOptions{OlderOK: true}); got.err != nil && !errors.Is(got.err, repository.ErrEmptied) {
+			s.fail("list shows %d good backups, but latest --older-ok says: %v", len(good), got)
+		}
+	}
+	for _, w := range r.Windows {
+		for _, revision := range []int64{w.First + s.Int64N(w.Last-w.First+1), w.Last} {
+			name := "latest"
+			for _, base := range w.Bases {
+				needsName := r.OtherHistory(modelCluster, w.Lineage) != "" || len(r.LostBases()) > 0
+				if needsName && s.backups[base].revision <= revision {
+					name = base
+				}
+			}
+			if got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}}); got.err != nil && !errors.Is(got.err, errNeverExisted) {
+				s.fail("list shows revision %d, but %s says: %v", revision, name, got)
+			}
+		}
+	}
+}
+
+// checkEnd checks that list, age, verify and restore agree on the end, and that a restore behind it warns.
+func (s *simulation) checkEnd(r report, latest, end restored) {
+	switch moment := r.NewestMoment(modelCluster); {
+	case len(r.Windows) == 0, moment == "", errors.Is(end.err, errNeverExisted):
+	case moment == "end" && end.err != nil:
+		s.fail("list recommends @end, which says: %v", end)
+	case moment != "end":
+		revision, err := strconv.ParseInt(moment, 10, 64)
+		if got := s.restoreLatest(repository.Moment{Revision: revision}); err != nil || got.err != nil {
+			s.fail("list recommends @%s, which says: %v", moment, got)
+		}
+	}
+	_, ageSeesLoss := errors.AsType[*repository.SetbackError](r.ageErr)
+	if listSeesLoss := len(r.SetbackWarnings("")) > 0; ageSeesLoss != listSeesLoss && !s.skewed {
+		s.fail("list warns %q, but age says: %v", r.SetbackWarnings(""), r.ageErr)
+	}
+	if latest.err != nil {
+		return
+	}
+	s.checkOmitted(latest, end)
+	if end.err != nil {
+		return
+	}
+	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	s.must(err)
+	verified, err := l.Windows(s.Context(), r.Backups) // as in verify --chain
+	s.must(err)
+	lastIn := func(windows []archive.Window) (last int64) {
+		for _, w := range windows {
+			if r.OtherHistory(modelCluster, w.Lineage) == "" {
+				last = max(last, w.Last)
+			}
+		}
+		return last
+	}
+	for command, last := range map[string]int64{"list": lastIn(r.Windows), "verify": lastIn(verified), "age": r.age.LogRevision} {
+		if max(last, latest.revision) != end.revision {
+			s.fail("for %s, the log ends at revision %d; latest is %v, and @end is %v", command, last, latest, end)
+		}
+	}
+}
+
+// checkOmitted checks what a restore of the latest backup says about the log.
+func (s *simulation) checkOmitted(latest, end restored) {
+	o := latest.omitted
+	if end.err == nil && end.revision > latest.revision && (o == nil || o.Revision != end.revision) {
+		s.fail("latest is %v, and leaves out %+v, but @end is %v", latest, o, end)
+	}
+	if o == nil || o.Revision == latest.revision {
+		return
+	}
+	advised := end
+	if o.Base != "" {
+		advised = s.restore(o.Base, repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}})
+	}
+	if !errors.Is(advised.err, errNeverExisted) && (advised.err != nil || advised.revision != o.Revision) {
+		s.fail("a restore recommends %+v, which says: %v", o, advised)
+	}
+}
+
+var (
+	restoreCommand = regexp.MustCompile(`snapshot restore \S*/(\S+)(?: --plan)?(?: --to-revision (\d+))?`)
+	namedBackup    = regexp.MustCompile(`(?:usable backup is|name it:) (?:\S*/)?([^\s;]+)`)
+)
+
+// checkAdvice runs each restore that a text recommends.
+func (s *simulation) checkAdvice(text string) {
+	check := func(name string, opts repository.OpenOptions) {
+		got := s.restore(name, opts)
+		if got.err != nil && !errors.Is(got.err, errNeverExisted) && (!opts.OlderOK || !errors.Is(got.err, repository.ErrEmptied)) {
+			s.fail("the advice in\n%s\nfails: %v", text, got)
+		}
+	}
+	for _, match := range restoreCommand.FindAllStringSubmatch(text, -1) {
+		revision, _ := strconv.ParseInt(match[2], 10, 64) // 0 without the flag
+		check(match[1], repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+	}
+	for _, match := range namedBackup.FindAllStringSubmatch(text, -1) {
+		check(match[1], repository.OpenOptions{})
+	}
+	if strings.Contains(text, "/@end") {
+		check("latest", repository.OpenOptions{Moment: atEnd})
+	}
+	if strings.Contains(text, "its name, or restore it with --older-ok") {
+		check("latest", repository.OpenOptions{OlderOK: true})
+	}
+}
+
+// checkIndex checks that an index changes no answer.
+func (s *simulation) checkIndex(before report) {
+	if !store.TraitsOf(s.repo).Remote {
+		return
+	}
+	_, err := repository.UpdateIndex(s.Context(), s.repo, modelCluster)
+	s.must(err)
+	with := s.report()
+	s.must(s.repo.Delete(s.Context(), archive.Folder(modelCluster)+"index.zst"))
+	if without := s.report(); with.String() != without.String() || before.String() != without.String() {
+		s.fail("the index changes the answers from\n%v\nto\n%v\nor\n%v", without, with, before)
+	}
+}
+
+// checkQuiet checks that an ordinary cluster causes no warning.
+func (s *simulation) checkQuiet(r report, latest restored) {
+	said := slices.Concat(s.warnings, r.LostBases(), r.SetbackWarnings(""), r.age.Notes)
+	if len(r.Backups) > 0 && (len(said) > 0 || r.ageErr != nil || latest.err != nil || latest.said != "") {
+		s.fail("an ordinary cluster causes %q, %v and %v", said, r.ageErr, latest)
+	}
+}
+
+// promise is a moment that the rules keep.
+type promise struct {
+	repository.OpenOptions
+	*state
+}
+
+// promises returns the end and some moments within the rule for the log, if they can be restored.
+func (s *simulation) promises() (all []promise) {
+	moments := []repository.OpenOptions{{}, {Moment: atEnd, LogOptional: true}}
+	recent := slices.IndexFunc(s.states, func(some *state) bool { return time.Since(some.at) < s.policy.Log-time.Minute })
+	if recent >= 0 && !s.skewed {
+		for _, some := range []*state{s.states[recent], s.states[recent+s.IntN(len(s.states)-recent)]} {
+			moments = append(moments, repository.OpenOptions{Moment: repository.Moment{Time: some.at}})
+		}
+	}
+	for _, opts := range moments {
+		if got := s.restore("latest", opts); got.err == nil {
+			all = append(all, promise{opts, got.state})
+		}
+	}
+	return all
+}
+
+// prune prunes twice, and checks what remains.
+func (s *simulation) prune() {
+	run := func() (deleted []string) {
+		p, err := retention.Prune(s.Context(), s.repo, retention.PruneOptions{Policy: s.policy, Force: true, Now: time.Now})
+		if err != nil && (s.repo.unreadable == "" || !errors.Is(err, errStore)) || s.ordinary && len(p.Notes) > 0 {
+			s.fail("prune: %+v, %v", p, err)
+		}
+		if p == nil {
+			return nil
+		}
+		for _, d := range p.Decisions {
+			if d.Deleted {
+				deleted = append(deleted, repository.ShortID(d.Backup.Name))
+			}
+		}
+		for _, log := range p.Logs {
+			deleted = append(deleted, fmt.Sprint("the log up to ", log.UpTo))
+		}
+		return deleted
+	}
+	unreadable := s.repo.unreadable
+	s.repo.unreadable = "" // what cannot be read at the moment is promised, too
+	promised, before := s.promises(), s.report()
+	s.repo.unreadable = unreadable
+	s.note("pruned %q", run())
+	if again := run(); len(again) > 0 && !s.hurt {
+		s.fail("a second prune deletes %q", again)
+	}
+	s.repo.unreadable = ""
+	for _, p := range promised {
+		if got := s.restore("latest", p.OpenOptions); got.state != p.state {
+			s.fail("before the prune, %+v was state %d; now it is %v", p.Moment, p.id, got)
+		}
+	}
+	after := s.report()
+	s.checkKept(before, after)
+	s.repo.unreadable = unreadable
+	if s.ordinary {
+		s.checkBounded(after)
+	}
+}
+
+// checkKept checks that a prune has hidden no loss of data, and that the last backup before a visible one stays.
+func (s *simulation) checkKept(before, after report) {
+	if lost := len(before.SetbackWarnings("")); lost != len(after.SetbackWarnings("")) {
+		s.fail("before the prune, list warned %q; now it warns %q", before.SetbackWarnings(""), after.SetbackWarnings(""))
+	}
+	good := slices.DeleteFunc(slices.Clone(before.Backups), func(b *repository.Backup) bool { return !b.Good() })
+	for i := 1; i < len(good) && !s.skewed; i++ {
+		last, next := s.backups[good[i-1].Name], s.backups[good[i].Name]
+		isReinstalled := s.kubernetes && last.install != next.install && last.revision > 1 && next.revision > 1
+		isGone := !slices.ContainsFunc(after.Backups, func(b *repository.Backup) bool { return s.backups[b.Name].continues(last) })
+		if isGone && (next.revision < last.revision || isReinstalled) {
+			s.fail("the last backup before a loss of data is gone: %s", good[i-1].Name)
+		}
+	}
+}
+
+// checkBounded checks that nothing old remains of an ordinary cluster, except what the rules keep and a few bases.
+func (s *simulation) checkBounded(r report) {
+	var old []string
+	oldest := s.now.revision
+	for _, b := range r.Backups {
+		if time.Since(b.CreatedAt) > max(s.policy.Within, s.policy.Log) {
+			old = append(old, repository.ShortID(b.Name))
+		}
+		oldest = min(oldest, b.Revision)
+	}
+	const verified, bases = 1, 3
+	if len(old) > max(1, s.policy.Last)+s.policy.Daily+verified+bases {
+		s.fail("too many old backups remain: %q", old)
+	}
+	for _, key := range s.repo.keys {
+		if last := archive.LastIn(key); last > 0 && last < oldest && time.Since(s.repo.objects[key].Modified) > s.policy.Log {
+			s.fail("%s is older than all backups", key)
+		}
+	}
+	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	s.must(err)
+	for name, records := range l.Records {
+		if len(records) > 2 {
+			s.fail("%s has %d records", name, len(records))
+		}
+	}
+}
