@@ -1,0 +1,469 @@
+package snapshot
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/codec"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/retention"
+)
+
+// This file simulates a cluster and its jobs for TestModel. The cluster is simulated, and so are its snapshots and its answers.
+// The lineage of a backup, the segments, and all that reads, prunes, merges or copies the repository are the real code.
+
+const modelCluster = "000000000000000c"
+
+// bucket is a repository in memory whose objects have times and checksums.
+type bucket struct {
+	store.Store // for the methods that nothing calls
+
+	url        string
+	mu         sync.Mutex
+	objects    map[string]bucketObject
+	keys       []string // sorted
+	unreadable string   // the key of an object
+}
+
+type bucketObject struct {
+	store.Object
+	content []byte
+}
+
+func newBucket(url string) *bucket { return &bucket{url: url, objects: map[string]bucketObject{}} }
+
+func (b *bucket) URL() string                                             { return b.url }
+func (b *bucket) Now(context.Context) (time.Time, error)                  { return time.Now(), nil }
+func (b *bucket) Uploads(context.Context, string) ([]store.Upload, error) { return nil, nil }
+func (b *bucket) Locked(context.Context, string) (store.Lock, error)      { return store.Lock{}, nil }
+
+func (b *bucket) Put(_ context.Context, key string, src io.Reader, _ store.PutOptions) (int64, error) {
+	content, err := io.ReadAll(src)
+	if err != nil {
+		return 0, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i, exists := slices.BinarySearch(b.keys, key); !exists {
+		b.keys = slices.Insert(b.keys, i, key)
+	}
+	b.objects[key] = bucketObject{store.Object{Key: key, Size: int64(len(content)), Modified: time.Now(), ETag: fmt.Sprintf("%x", md5.Sum(content))}, content}
+	return int64(len(content)), nil
+}
+
+func (b *bucket) find(key string) (bucketObject, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if o, exists := b.objects[key]; exists {
+		return o, nil
+	}
+	return bucketObject{}, store.ErrNotExist
+}
+
+func (b *bucket) Get(_ context.Context, key string) (io.ReadCloser, int64, error) {
+	o, err := b.find(key)
+	if err == nil && key == b.unreadable {
+		err = errStore
+	}
+	return io.NopCloser(bytes.NewReader(o.content)), o.Size, err
+}
+
+func (b *bucket) Stat(_ context.Context, key string) (store.Object, error) {
+	o, err := b.find(key)
+	return o.Object, err
+}
+
+func (b *bucket) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	return b.ListAfter(ctx, prefix, "")
+}
+
+func (b *bucket) ListAfter(_ context.Context, prefix, after string) (all []store.Object, _ error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, key := range b.keys {
+		if strings.HasPrefix(key, prefix) && key > after {
+			all = append(all, b.objects[key].Object)
+		}
+	}
+	return all, nil
+}
+
+func (b *bucket) Delete(_ context.Context, key string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.objects, key)
+	b.keys = slices.DeleteFunc(b.keys, func(k string) bool { return k == key })
+	return nil
+}
+
+// putOnly is a repository for credentials that only permit writing.
+type putOnly struct{ store.Store }
+
+func (putOnly) Get(context.Context, string) (io.ReadCloser, int64, error) {
+	return nil, 0, store.ErrDenied
+}
+func (putOnly) Stat(context.Context, string) (store.Object, error) {
+	return store.Object{}, store.ErrDenied
+}
+func (putOnly) List(context.Context, string) ([]store.Object, error) { return nil, store.ErrDenied }
+
+// state is a revision of the true history. Rollbacks and new installations make it a forest.
+type state struct {
+	id, install int
+	revision    int64
+	extra       uint64 // the raft index minus the revision
+	at          time.Time
+	parent      *state
+}
+
+// back returns the state that a history had at a revision, or nil.
+func (s *state) back(revision int64) *state {
+	for s != nil && s.revision > revision {
+		s = s.parent
+	}
+	if s == nil || s.revision != revision {
+		return nil
+	}
+	return s
+}
+
+func (s *state) continues(earlier *state) bool { return s.back(earlier.revision) == earlier }
+
+// logEnd is where the archiver has stopped.
+type logEnd struct {
+	*state
+	lineage, previous string
+}
+
+// simulation is a cluster, its jobs and its repository, with the truth about each backup.
+type simulation struct {
+	*testing.T
+	*rand.Rand
+	repo *bucket
+
+	// ordinary means that nothing goes wrong, and that no operator does anything wrong.
+	ordinary   bool
+	kubernetes bool // its objects have UIDs
+	encrypted  bool // a save cannot compare the content of backups
+	policy     retention.Policy
+
+	now      *state
+	states   []*state
+	backups  map[string]*state // by name
+	lastOf   map[string]*state // the last archived one, by lineage
+	log      *logEnd           // nil before the first base
+	skew     time.Duration     // of the clock of the next save
+	skewed   bool              // a clock has been wrong
+	hurt     bool              // an object was lost, or has been unreadable
+	runs     int
+	steps    []string
+	warnings []string
+}
+
+func newSimulation(t *testing.T, seed uint64) *simulation {
+	s := &simulation{T: t, Rand: rand.New(rand.NewPCG(seed, 52)), backups: map[string]*state{}, lastOf: map[string]*state{}}
+	s.ordinary, s.kubernetes, s.encrypted = s.oneIn(3), s.oneIn(2), s.oneIn(2)
+	s.repo = newBucket([]string{"s3://bucket/", "memory/", "memory/", "memory/"}[s.IntN(4)])
+	s.policy = []retention.Policy{{Last: 1}, {Last: 2}, {Last: 1, Daily: 2}, {Within: 12 * time.Hour}}[s.IntN(4)]
+	s.policy.Log = []time.Duration{0, 0, 6 * time.Hour, 48 * time.Hour}[s.IntN(4)]
+	s.install()
+	s.write()
+	s.note("ordinary %t, Kubernetes %t, encrypted %t, %s, %+v", s.ordinary, s.kubernetes, s.encrypted, s.repo.url, s.policy)
+	return s
+}
+
+func (s *simulation) oneIn(n int) bool { return s.IntN(n) == 0 }
+
+func (s *simulation) note(format string, args ...any) {
+	s.steps = append(s.steps, time.Now().UTC().Format("02 15:04:05 ")+fmt.Sprintf(format, args...))
+}
+
+// fail ends the seed, and shows how its repository came about.
+func (s *simulation) fail(format string, args ...any) {
+	s.Helper()
+	s.Fatalf("%s\n%s", fmt.Sprintf(format, args...), strings.Join(s.steps, "\n"))
+}
+
+func (s *simulation) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.fail("%v", err)
+	}
+}
+
+func (s *simulation) add(next *state) {
+	next.id, next.at = len(s.states), time.Now()
+	s.now, s.states = next, append(s.states, next)
+}
+
+func (s *simulation) install() { s.add(&state{install: len(s.states), revision: 1, extra: 3}) }
+
+func (s *simulation) write() {
+	for range 1 + s.IntN(4) {
+		time.Sleep(20 * time.Second)
+		s.add(&state{install: s.now.install, revision: s.now.revision + 1, extra: s.now.extra + uint64(s.IntN(2)), parent: s.now})
+	}
+}
+
+func (s *simulation) reinstall() {
+	s.install()
+	s.note("reinstalled")
+	for range s.IntN(6) {
+		s.write()
+	}
+}
+
+func (s *simulation) rollBack() {
+	s.now = s.now.back(max(1, s.now.revision-1-s.Int64N(8)))
+	s.note("rolled back to revision %d", s.now.revision)
+}
+
+// fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
+func (s *simulation) fingerprint() *repository.Fingerprint {
+	f := &repository.Fingerprint{Below: s.now.revision + 1}
+	switch {
+	case s.now.revision == 1:
+	case s.kubernetes:
+		f.Keys = []string{fmt.Sprintf("2 2 1 a %016x", s.now.back(2).id)}
+	default:
+		f.Keys = []string{fmt.Sprintf("2 %d %d a -", s.now.revision, s.now.revision-1)}
+	}
+	return f
+}
+
+// member has the lock of an archiver if it continues its log. The key of the lock is the lineage.
+type member struct {
+	Client
+	s *simulation
+}
+
+func (m member) Get(_ context.Context, lineage string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	if last := m.s.lastOf[lineage]; last != nil && m.s.now.continues(last) {
+		return &clientv3.GetResponse{Count: 1}, nil
+	}
+	return &clientv3.GetResponse{}, nil
+}
+
+func (s *simulation) newRun() string {
+	s.runs++
+	return fmt.Sprintf("%08x", s.runs)
+}
+
+// save is Save after the snapshot has been received.
+func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repository.Manifest {
+	time.Sleep(2 * time.Second)
+	ctx, skew, run := s.Context(), s.skew, s.newRun()
+	opts.Now = func() time.Time { return time.Now().Add(skew) }
+	k := &keeper{repo: repo, opts: opts}
+	if s.must(k.clean(ctx)); k.listing != nil {
+		k.logs = k.listing.Logs
+	}
+	sum, revision := fmt.Sprintf("%x", sha256.Sum256([]byte(run))), s.now.revision
+	m := &repository.Manifest{
+		Schema: repository.Schema, Name: repository.BaseName(opts.Now(), 1, run), CreatedAt: opts.Now().UTC(), ClusterID: modelCluster, Quorum: quorum,
+		Examined: true, Revision: revision, RevisionBefore: revision, RevisionAfter: revision, CompactRevision: &revision,
+		AppliedIndex: uint64(revision) + s.now.extra, Fingerprint: s.fingerprint(), Recipients: []string{"age1"}, // keeps askMember from reading the data
+		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Run: run, Base: opts.Base},
+	}
+	m.Data = m.Name + repository.DataSuffix
+	_, err := repo.Put(ctx, modelCluster+"/"+m.Data, strings.NewReader(run), store.PutOptions{})
+	s.must(err)
+	k.earlier = k.readEarlier(ctx, &candidate{client: member{s: s}}, m)
+	s.answer(&k.earlier, quorum)
+	saved := &Saved{Manifest: m, before: k.listing}
+	if quorum {
+		saved.after.index = m.AppliedIndex
+	}
+	s.must(k.finish(ctx, saved))
+	s.backups[m.Name], s.skew = s.now, 0
+	s.warnings = slices.Concat(s.warnings, k.warnings, saved.Warnings)
+	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s", run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew)
+	time.Sleep(2 * time.Second)
+	return m
+}
+
+// answer adds what the member would say about earlier backups and logs.
+func (s *simulation) answer(e *earlier, quorum bool) {
+	if e.err != nil {
+		return
+	}
+	canCompare := !s.encrypted && !s.oneIn(3) // else the keys were rewritten and compacted
+	for name := range e.answers {
+		switch earlier := s.backups[name]; {
+		case !canCompare, earlier.revision > s.now.revision:
+		case s.now.continues(earlier):
+			e.answers[name] = answer{relation: same}
+		default:
+			e.answers[name] = answer{another, "its content differs"}
+		}
+	}
+	for _, lineage := range slices.Sorted(maps.Keys(s.lastOf)) {
+		if quorum && !s.now.continues(s.lastOf[lineage]) {
+			e.forked = append(e.forked, lineage)
+		}
+	}
+}
+
+// archive is one run of the archiver. It saves a base if one is due, or if the log cannot continue.
+func (s *simulation) archive() {
+	opts := SaveOptions{Base: archive.LaterBase, Continues: func(string) string { return "" }}
+	continues := s.log != nil && s.now.continues(s.log.state) && s.hasArchive(s.log.lineage) && !s.oneIn(8) // else the cluster has compacted
+	switch {
+	case s.log == nil:
+		opts.Base = archive.FirstBase
+	case continues:
+		opts.Continues = func(string) string { return s.log.lineage }
+	case !s.now.continues(s.log.state):
+		opts.Apart = func() string { return s.log.lineage }
+	}
+	if !continues || s.oneIn(3) {
+		s.skew = 0 // the archiver follows the clock of the store
+		if base := s.save(s.repo, opts, true); !continues || base.Lineage != s.log.lineage {
+			s.log = &logEnd{state: s.now, lineage: base.Lineage}
+			s.write()
+		}
+	}
+	for s.log.revision < s.now.revision {
+		s.storeSegment(min(s.now.revision, s.log.revision+1+s.Int64N(5)))
+	}
+	s.lastOf[s.log.lineage] = s.now
+	time.Sleep(2 * time.Second)
+	since, until := archive.Mark{Revision: s.now.revision, From: s.now.at, To: s.now.at}, archive.Mark{Revision: s.now.revision, From: time.Now(), To: time.Now()}
+	s.must(archive.Idle{ClusterID: modelCluster, Lineage: s.log.lineage, Since: since, Until: until, Lock: s.log.lineage}.Store(s.Context(), s.repo))
+	s.note("archived lineage %.4s up to revision %d", s.log.lineage, s.now.revision)
+}
+
+// hasArchive reports whether a lineage still has a backup and a log.
+func (s *simulation) hasArchive(lineage string) bool {
+	log, _ := s.repo.List(s.Context(), archive.Folder(modelCluster))
+	return archive.HasLineage(modelCluster, log, lineage) && slices.ContainsFunc(s.repo.keys, func(key string) bool {
+		o, ok := repository.ParseKey(key)
+		return ok && o.Kind == repository.KindManifest && bytes.Contains(s.repo.objects[key].content, []byte(`"lineage": "`+lineage))
+	})
+}
+
+// storeSegment archives the revisions up to one. The value of each change is the ID of its state.
+func (s *simulation) storeSegment(last int64) {
+	var data bytes.Buffer
+	at := archive.Origin{ClusterID: modelCluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
+	w, err := archive.NewSegment(&data, at, archive.Writer{Run: s.newRun()}, codec.Codec{})
+	s.must(err)
+	for n := at.First; n <= last; n++ {
+		next := s.now.back(n)
+		value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), Value: []byte(strconv.Itoa(next.id)), CreateRevision: n, ModRevision: n, Version: 1})
+		s.must(err)
+		r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: mvcc.RevToBytes(mvcc.Revision{Main: n}, mvcc.NewRevBytes()), RawValue: value})
+		s.must(errors.Join(err, w.Event(&r), w.Mark(archive.Mark{Revision: n, From: next.at, To: next.at})))
+	}
+	m, err := w.Seal()
+	s.must(err)
+	m.Lock = s.log.lineage
+	s.must(m.Store(s.Context(), s.repo, &data))
+	s.log.state, s.log.previous = s.now.back(last), m.StoredSHA256
+}
+
+func (s *simulation) merge() {
+	if s.log != nil {
+		removed, err := (&archive.Log{Repository: s.repo, ClusterID: modelCluster, Lineage: s.log.lineage}).Merge(s.Context(), time.Now(), s.newRun())
+		s.note("merged %d segments: %v", removed, err)
+	}
+}
+
+// verify records a verification of the newest backup.
+func (s *simulation) verify(result repository.Result) {
+	b, _, err := repository.Choose(s.Context(), s.repo, repository.Choice{Name: "latest"})
+	if err != nil {
+		return
+	}
+	time.Sleep(time.Second)
+	v := repository.Verification{Name: b.Name, At: time.Now().UTC(), Result: result, OK: result == repository.ResultOK, Level: repository.LevelDecoded}
+	s.must(repository.WriteRecord(s.Context(), s.repo, b.Key(v.RecordName()), v))
+	s.note("verified %s: %s", repository.ShortID(b.Name), result)
+}
+
+// pick returns the key of any object. Newer ones are more likely.
+func (s *simulation) pick() string {
+	keys := slices.Clone(s.repo.keys)
+	slices.SortStableFunc(keys, func(a, b string) int { return s.repo.objects[b].Modified.Compare(s.repo.objects[a].Modified) })
+	s.hurt = true
+	return append(keys, "nothing")[s.IntN(1+s.IntN(1+len(keys)))]
+}
+
+func (s *simulation) lose() {
+	key := s.pick()
+	s.must(s.repo.Delete(s.Context(), key))
+	s.note("lost %s", key)
+}
+
+// copy continues with a copy of the repository, whose objects have other times and another order.
+func (s *simulation) copy() {
+	to := newBucket(s.repo.url)
+	_, backupsErr := CopyBackups(s.Context(), s.repo, to, CopyOptions{})
+	time.Sleep(2 * time.Second)
+	_, logErr := CopyLogs(s.Context(), s.repo, to, "", time.Now())
+	s.note("copied: %v, %v", backupsErr, logErr)
+	if s.hurt {
+		s.repo = to
+		return
+	}
+	s.must(errors.Join(backupsErr, logErr))
+	before := s.restore("latest", repository.OpenOptions{Moment: atEnd, LogOptional: true})
+	if s.repo = to; before.state != s.restore("latest", repository.OpenOptions{Moment: atEnd, LogOptional: true}).state && !s.skewed && s.isLinear() {
+		s.fail("the copy ends with another state")
+	}
+}
+
+// isLinear reports whether the cluster has never lost data.
+func (s *simulation) isLinear() bool { return int(s.now.revision) == len(s.states) }
+
+// step lets one thing happen.
+func (s *simulation) step() {
+	time.Sleep([]time.Duration{10 * time.Second, 10 * time.Minute, time.Hour, 5 * time.Hour, 20 * time.Hour}[s.IntN(5)])
+	if !s.oneIn(4) {
+		s.write()
+	}
+	save, writeOnly := func() { s.save(s.repo, SaveOptions{}, true) }, func() { s.save(putOnly{s.repo}, SaveOptions{}, true) }
+	steps := []func(){
+		save, save, save, writeOnly, writeOnly, writeOnly, s.archive, s.archive, s.archive, s.archive, s.prune, s.prune, s.merge,
+		func() { s.verify(repository.ResultOK) },
+	}
+	if s.oneIn(40) {
+		s.copy()
+	}
+	if !s.ordinary {
+		steps = append(steps, s.rollBack, s.reinstall, s.lose, s.lose,
+			func() { s.verify(repository.ResultBad) },
+			func() { s.save(s.repo, SaveOptions{}, false) },
+			func() { s.repo.unreadable = s.pick(); s.note("%s is unreadable", s.repo.unreadable) },
+			func() {
+				s.skew, s.skewed = []time.Duration{-2 * time.Hour, -50 * time.Second, 50 * time.Second, 2 * time.Hour}[s.IntN(4)], true
+			},
+		)
+	}
+	if s.repo.unreadable != "" && s.oneIn(2) {
+		s.repo.unreadable = ""
+		s.note("all is readable")
+	}
+	steps[s.IntN(len(steps))]()
+}
