@@ -123,6 +123,7 @@ type putOnly struct{ store.Store }
 func (putOnly) Get(context.Context, string) (io.ReadCloser, int64, error) {
 	return nil, 0, store.ErrDenied
 }
+
 func (putOnly) Stat(context.Context, string) (store.Object, error) {
 	return store.Object{}, store.ErrDenied
 }
