@@ -4,6 +4,7 @@ package raftlog
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -109,4 +110,23 @@ func (e *Entry) Request() (Request, error) {
 // checksum continues the checksum of all earlier records.
 func checksum(before uint32, data []byte) uint32 {
 	return crc32.Update(before, crc32.MakeTable(crc32.Castagnoli), data)
+}
+
+// EachWrite calls visit with the writes of all entries that were not replaced.
+func (l *Log) EachWrite(ctx context.Context, visit func(*Entry, Write)) error {
+	for i := range l.Entries {
+		e := &l.Entries[i]
+		if e.Replaced {
+			continue
+		}
+		loaded, err := e.Load()
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		request, _ := Decode(loaded) // such an entry writes nothing
+		for _, w := range request.Writes() {
+			visit(e, w)
+		}
+	}
+	return nil
 }

@@ -1,0 +1,247 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+)
+
+// base is a state from which the history can be applied.
+type base struct {
+	name    string     // for people
+	file    *file      // nil for the empty database
+	tree    *mvccdb.DB // likewise
+	isSpare bool       // not the tree that etcd would use, so its faults are no damage
+
+	state       *mvccdb.State
+	index, term uint64 // of its last entry; term is 0 if unknown
+	revision    int64
+	isProven    bool   // checksums cover all of it
+	doubt       string // why it may not be a true state, "" if nothing speaks against it
+	fit
+
+	steps       []step // that can be applied
+	reach       uint64 // index after them
+	members     []mvccdb.Member
+	hasMajority bool // see follow
+	unseen      []mvccdb.Member
+}
+
+// findBases returns the bases of all sources that pass the checks which need no copy.
+func (r *rescue) findBases(ctx context.Context) (all []*base, err error) {
+	for _, s := range r.sources {
+		for _, f := range s.files {
+			bases, err := r.basesOf(ctx, f)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", f.path, err)
+			}
+			all = append(all, bases...)
+		}
+	}
+	for _, l := range r.history.logs {
+		if l.Founded {
+			all = append(all, &base{name: "an empty database", state: new(mvccdb.State), revision: 1, isProven: true})
+			break
+		}
+	}
+	for _, b := range all {
+		if err := r.follow(b); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// basesOf returns at most two usable trees of a file, the newer one first.
+func (r *rescue) basesOf(ctx context.Context, f *file) (bases []*base, err error) {
+	r.step("checking %s", f.path)
+	for i, tree := range f.Trees {
+		b := &base{name: f.path, file: f, tree: tree, isSpare: i > 0}
+		if b.isSpare {
+			b.name = "the previous commit of " + f.path
+		}
+		if bases, err = r.addIfUsable(ctx, bases, b); err != nil {
+			return nil, err
+		}
+	}
+	if len(bases) > 0 || len(f.Trees) == 2 || !f.source.isMember {
+		return r.checkOrder(bases), nil
+	}
+	// Older trees than the last two have lost pages to later commits, and what is left can look whole.
+	found, err := f.searchTrees(ctx)
+	for _, tree := range found[:min(len(found), 2-len(f.Trees))] {
+		if err == nil {
+			b := &base{name: fmt.Sprintf("the commit at page %d of %s", tree.Root(), f.path), file: f, tree: tree, isSpare: true}
+			bases, err = r.addIfUsable(ctx, bases, b)
+		}
+	}
+	// Only the WAL can show that such a tree is not a mix of several commits.
+	return slices.DeleteFunc(bases, func(b *base) bool { return !b.isConfirmed }), err
+}
+
+// checkOrder handles a newer tree that contains less than the older one: the first has a stale page, or the second
+// a reused one. If the WAL has confirmed the newer tree, the outcomes of both are compared later.
+func (r *rescue) checkOrder(bases []*base) []*base {
+	if len(bases) < 2 || bases[0].isConfirmed || bases[0].revision >= bases[1].revision && bases[0].index >= bases[1].index {
+		return bases
+	}
+	const what = "the last commit contains less than the previous one: a page is stale"
+	r.reject(bases[0], what)
+	if !bases[1].isConfirmed {
+		bases[1].doubt = bases[0].name + ": " + what + ", and no WAL shows which one"
+	}
+	return bases[1:]
+}
+
+func (r *rescue) addIfUsable(ctx context.Context, bases []*base, b *base) ([]*base, error) {
+	faults, err := r.examine(ctx, b)
+	if len(faults) == 0 && err == nil {
+		return append(bases, b), nil
+	}
+	r.reject(b, faults...)
+	return bases, err
+}
+
+// reject reports why a base cannot be used.
+func (r *rescue) reject(b *base, faults ...string) {
+	switch {
+	case b.isSpare || len(faults) == 0:
+	case b.file == nil:
+		r.Unused = append(r.Unused, Finding{"the beginning of the WAL", faults[0]})
+	case b.file.source.isMember:
+		for _, what := range faults {
+			r.damage(b.file.path, what)
+		}
+	default:
+		r.Unused = append(r.Unused, Finding{b.file.path, faults[0]})
+	}
+}
+
+// examine checks a tree and compares it with the history. It fills in b, and returns its faults.
+func (r *rescue) examine(ctx context.Context, b *base) (faults []string, err error) {
+	const mostFaults = 10
+	if b.state, err = b.tree.State(ctx); err == nil {
+		b.index, b.term = b.state.ConsistentIndex, b.state.Term
+		if version := b.state.ClusterVersion; version == "" || strings.HasPrefix(version, "3.4.") {
+			b.term = 0 // etcd 3.4 does not update the one that a restore has written
+		}
+	}
+	var w *window
+	var content *content
+	if err == nil {
+		w, err = r.history.windowOf(ctx, b)
+	}
+	if err == nil {
+		content, err = newContent(ctx, b.tree, w.ids, len(w.entries))
+	}
+	if errors.Is(err, mvccdb.ErrDamaged) {
+		return []string{err.Error()}, nil
+	} else if err != nil {
+		return nil, err
+	}
+	opts := mvccdb.CheckOptions{SkipTrailer: !b.tree.HasTrailer(), MaxDamage: mostFaults, Collect: content.collect}
+	report, err := b.tree.Check(ctx, opts)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range slices.Concat(report.Damage, report.Warnings, content.lostPages()) {
+		faults = append(faults, d.Error())
+	}
+	if more := report.DamageCount - len(report.Damage); more > 0 {
+		faults = append(faults, fmt.Sprintf("%d more faults", more))
+	}
+	if len(faults) > 0 {
+		return faults, nil
+	}
+	b.revision, b.isProven = report.Revision, report.Trailer == mvccdb.TrailerGood
+	if report.Trailer == mvccdb.TrailerBad {
+		const what = "the SHA-256 at the end does not match, so any value may have changed"
+		r.damage(b.file.path, what)
+		b.doubt = b.file.path + ": " + what
+	}
+	fault, err := w.check(ctx, b, content)
+	if fault == "" && err == nil && !b.file.source.isMember {
+		fault, err = r.checkBelonging(ctx, b, w, content)
+	}
+	if fault != "" {
+		return []string{fault}, nil
+	}
+	return nil, err
+}
+
+// checkBelonging says why a backup, or the database of a member without a WAL, is not known to have the history of
+// the first source, or returns "".
+func (r *rescue) checkBelonging(ctx context.Context, b *base, w *window, c *content) (string, error) {
+	first := r.sources[0].path
+	own, err := r.ownRecords(ctx)
+	if err != nil {
+		return "", err
+	}
+	known, err := r.sharesMember(b)
+	if err != nil || !known {
+		return "it is from another cluster than " + first + ", or from before a restore", err
+	}
+	if w.hasPuts() && (!b.isMatched || !b.isConfirmed) {
+		return "its last writes are not those in the WAL, so it has another history", nil
+	}
+	upTo, after := r.history.split(b.index)
+	isBeforeAllWrites := len(upTo) == len(w.entries) && len(upTo) > 0 || len(upTo) == 0 && len(after) > 0 && after[0].Index == b.index+1
+	if b.isMatched || isBeforeAllWrites {
+		return "", nil
+	}
+	other, err := b.file.intactRecords(ctx)
+	if err != nil {
+		return "", err
+	}
+	var found agreement
+	found.add(own, other.trusted())
+	isKnown := found.equal > 0
+	if len(upTo) > 0 { // common records are not enough: a restore begins a new WAL, and keeps the records
+		logged, err := r.history.putHashes(ctx)
+		if err != nil {
+			return "", err
+		}
+		isKnown = c.hasAny(logged) && (isKnown || len(after) > 0)
+	}
+	if !isKnown && len(upTo) == 0 {
+		if isKnown, err = r.history.refersTo(ctx, other.records, b.revision); err != nil {
+			return "", err
+		}
+	}
+	unknown := "nothing shows that it has the history of " + first
+	switch {
+	case found.different > 0:
+		return "its records differ from those in " + first + ", so it has another history", nil
+	case isKnown:
+	case len(own) == 0 && len(upTo) == 0: // it is all that is left
+		b.doubt = b.name + " is used, but " + unknown
+	default:
+		return unknown + "; to use it anyway, restore it", nil
+	}
+	return "", nil
+}
+
+// sharesMember reports whether a base contains or leads to a member of the history, or whether no such member is known.
+func (r *rescue) sharesMember(b *base) (bool, error) {
+	var known []uint64
+	for _, l := range r.history.logs {
+		if l.MemberID != 0 {
+			known = append(known, l.MemberID)
+		}
+	}
+	for _, f := range r.sources[0].files {
+		known = append(known, f.state.MemberIDs()...)
+	}
+	_, after := r.history.split(b.index)
+	later := *b.state
+	var err error
+	if later.Members, err = membersAfter(b.state.Members, after); err != nil {
+		return false, err
+	}
+	ids := append(later.MemberIDs(), b.state.MemberIDs()...)
+	return len(known) == 0 || slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(known, id) }), nil
+}

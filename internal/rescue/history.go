@@ -1,0 +1,290 @@
+package rescue
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// history is the joined WALs: the committed entries, and those that precede the newest entry of all.
+//
+// Raft guarantees that all entries of a term come from one leader, whose log only grows. An entry therefore proves
+// all earlier ones of its term, also across damage, and the entry before the first one of this term.
+type history struct {
+	logs   []*raftlog.Log
+	steps  []step // by index; damage leaves holes
+	tip    raftlog.Position
+	commit uint64 // the highest index that any member knew to be committed
+	// passwords are the hashes that entries set. Before 3.5, each member hashed passwords itself.
+	passwords map[string]bool
+}
+
+// step is an entry of the history.
+type step struct {
+	*raftlog.Entry
+	committed bool
+}
+
+// joinLogs sets r.history. It drops the WALs that do not belong to the first source.
+func (r *rescue) joinLogs(ctx context.Context) error {
+	var joined []*raftlog.Log
+	var waiting []*source
+	for _, s := range r.sources {
+		if s.log == nil || len(s.log.Entries) == 0 {
+			s.log = nil
+			continue
+		}
+		switch foreign, err := s.hasForeignLog(); {
+		case err != nil:
+			return err
+		case foreign:
+			r.damage(s.log.Dir, "the WAL belongs to member "+output.ID(s.log.MemberID)+", which is not in the database")
+			s.log = nil
+		default:
+			waiting = append(waiting, s)
+		}
+	}
+	for len(waiting) > 0 {
+		i, why, err := r.nextToJoin(ctx, joined, waiting)
+		if err != nil {
+			return err
+		}
+		if s := waiting[i]; why != "" {
+			r.Unused = append(r.Unused, Finding{s.log.Dir, why})
+			s.log = nil
+		} else {
+			joined, s.isMember = append(joined, s.log), true
+		}
+		waiting = slices.Delete(waiting, i, i+1)
+	}
+	r.history = join(joined)
+	return nil
+}
+
+// hasForeignLog reports whether the database of a source knows nothing of the member that wrote its WAL.
+func (s *source) hasForeignLog() (bool, error) {
+	id, unknown := s.log.MemberID, false
+	for _, f := range s.files {
+		if id == 0 || slices.Contains(f.state.MemberIDs(), id) {
+			return false, nil
+		}
+		unknown = unknown || len(f.state.Members) > 0 && len(f.state.Damage) == 0
+	}
+	for i := range s.log.Entries {
+		if e := &s.log.Entries[i]; unknown && e.Type == raftpb.EntryConfChange && e.Index > s.appliedIndex() {
+			request, err := e.Request()
+			if err != nil || request.Change.GetNodeId() == id {
+				return false, err
+			}
+		}
+	}
+	return unknown, nil
+}
+
+// nextToJoin selects a source, and says why its WAL cannot be joined, or "". Clusters that are created with the
+// same flags have the same IDs, so only a common entry proves a common history.
+func (r *rescue) nextToJoin(ctx context.Context, joined []*raftlog.Log, waiting []*source) (i int, why string, err error) {
+	if len(joined) == 0 {
+		if waiting[0] != r.sources[0] {
+			why, err = r.checkFirstLog(ctx, waiting[0])
+		}
+		return 0, why, err
+	}
+	for i, s := range waiting {
+		isShared := false
+		for _, known := range joined {
+			shared, conflict := compareLogs(known, s.log)
+			if conflict != "" {
+				return i, "it has another history than " + known.Dir + ": " + conflict, nil
+			}
+			isShared = isShared || shared
+		}
+		if isShared {
+			return i, "", nil
+		}
+	}
+	return 0, "it has no entry in common with " + joined[0].Dir, nil
+}
+
+// checkFirstLog says why the WAL of another source does not belong to a first source without one, or returns "".
+func (r *rescue) checkFirstLog(ctx context.Context, s *source) (string, error) {
+	own, err := r.ownRecords(ctx)
+	if err != nil || len(own) == 0 {
+		return "", err
+	}
+	var all agreement
+	for _, f := range s.files {
+		other, err := f.intactRecords(ctx)
+		if err != nil {
+			return "", err
+		}
+		all.add(own, other.trusted())
+	}
+	if all.equal == 0 && all.different == 0 {
+		logged, err := join([]*raftlog.Log{s.log}).putHashes(ctx)
+		if err != nil || slices.ContainsFunc(own, func(rec record) bool { return logged[rec.hash] }) {
+			return "", err
+		}
+	}
+	if all.equal > all.different {
+		return "", nil
+	}
+	return "nothing shows that it has the history of " + r.sources[0].path, nil
+}
+
+// compareLogs reports whether two logs have a request in common, and describes their first contradiction.
+func compareLogs(a, b *raftlog.Log) (shared bool, conflict string) {
+	if a.ClusterID != b.ClusterID && a.ClusterID != 0 && b.ClusterID != 0 {
+		return false, "it belongs to cluster " + output.ID(b.ClusterID)
+	}
+	inA := join([]*raftlog.Log{a})
+	for _, s := range join([]*raftlog.Log{b}).steps {
+		switch other := inA.at(s.Index); {
+		case other == nil:
+		case other.Term == s.Term && other.Sum != s.Sum, other.Term != s.Term && other.committed && s.committed:
+			return false, fmt.Sprintf("entry %d differs", s.Index)
+		case other.Term == s.Term && s.Type == raftpb.EntryNormal && s.Size > 0: // a request contains a time
+			shared = true
+		}
+	}
+	return shared, ""
+}
+
+// join joins the logs of one history.
+func join(logs []*raftlog.Log) *history {
+	h := &history{logs: logs, passwords: map[string]bool{}}
+	commits, parents := map[uint64]uint64{}, map[uint64]raftlog.Position{}
+	for _, l := range logs {
+		for term, index := range l.Commits {
+			commits[term] = max(commits[term], index)
+		}
+		maps.Copy(parents, l.Parents)
+		h.commit = max(h.commit, l.Commit())
+		if l.Last.Compare(h.tip) > 0 {
+			h.tip = l.Last
+		}
+	}
+	committed, preceding := withAncestors(commits, parents), withAncestors(map[uint64]uint64{h.tip.Term: h.tip.Index}, parents)
+	var all []step
+	for _, l := range logs {
+		for i := range l.Entries {
+			e := &l.Entries[i]
+			if isCommitted := e.Index <= committed[e.Term]; !e.Replaced && (isCommitted || e.Index <= preceding[e.Term]) {
+				all = append(all, step{e, isCommitted})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b step) int { return cmp.Compare(a.Index, b.Index) })
+	for len(all) > 0 {
+		n := 1
+		for n < len(all) && all[n].Index == all[0].Index {
+			n++
+		}
+		if s, ok := oneOf(all[:n]); ok {
+			h.steps = append(h.steps, s)
+		}
+		all = all[n:]
+	}
+	return h
+}
+
+// oneOf selects among entries with the same index. ok is false if they contradict each other.
+func oneOf(copies []step) (s step, ok bool) {
+	s = copies[max(0, slices.IndexFunc(copies, func(c step) bool { return c.committed }))]
+	return s, !slices.ContainsFunc(copies, func(c step) bool { return c.committed == s.committed && (c.Term != s.Term || c.Sum != s.Sum) })
+}
+
+// withAncestors takes the last index of some terms, and adds that of the terms before them.
+func withAncestors(last map[uint64]uint64, parents map[uint64]raftlog.Position) map[uint64]uint64 {
+	for _, term := range slices.Backward(slices.Sorted(maps.Keys(parents))) {
+		parent := parents[term]
+		last[parent.Term] = max(last[parent.Term], min(parent.Index, last[term]))
+	}
+	return last
+}
+
+// split returns the steps up to an index, and those after it.
+func (h *history) split(index uint64) (upTo, after []step) {
+	i, found := slices.BinarySearchFunc(h.steps, index, func(s step, index uint64) int { return cmp.Compare(s.Index, index) })
+	if found {
+		i++
+	}
+	return h.steps[:i], h.steps[i:]
+}
+
+// at returns the step with an index, or nil.
+func (h *history) at(index uint64) *step {
+	if upTo, _ := h.split(index); len(upTo) > 0 && upTo[len(upTo)-1].Index == index {
+		return &upTo[len(upTo)-1]
+	}
+	return nil
+}
+
+// eachRequest calls visit with the request of each step.
+func eachRequest(ctx context.Context, steps []step, visit func(step, raftlog.Request) error) error {
+	for _, s := range steps {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		loaded, err := s.Load()
+		if err != nil {
+			return err
+		}
+		request, _ := raftlog.Decode(loaded) // such an entry writes nothing; to apply it is an error
+		if err := visit(s, request); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// putHashes returns the hashes of all keys with values that any entry puts.
+func (h *history) putHashes(ctx context.Context) (map[uint64]bool, error) {
+	all := map[uint64]bool{}
+	return all, eachRequest(ctx, h.steps, func(_ step, request raftlog.Request) error {
+		for _, w := range request.Writes() {
+			if w.Put != nil {
+				all[hashOf(w.Key, w.Put.GetValue())] = true
+			}
+		}
+		return nil
+	})
+}
+
+// refersTo reports whether most transactions that expect one of the revisions up to last name its key in these records.
+func (h *history) refersTo(ctx context.Context, records []record, last int64) (bool, error) {
+	const enough = 3 // fewer may be chance
+	right, wrong, seen := 0, 0, map[string]bool{}
+	err := eachRequest(ctx, h.steps, func(_ step, request raftlog.Request) error {
+		for _, w := range request.Writes() {
+			if w.Expected <= 0 || w.Expected > last || seen[string(w.Key)] {
+				continue
+			}
+			seen[string(w.Key)] = true
+			i, isStored := slices.BinarySearchFunc(records, w.Expected, func(r record, rev int64) int { return cmp.Compare(r.rev.Main, rev) })
+			if !isStored {
+				wrong++
+				continue
+			}
+			stored, err := records[i].file.RecordAt(records[i].offset, records[i].rev)
+			if err != nil {
+				return err
+			}
+			if bytes.Equal(stored.Key, w.Key) {
+				right++
+			} else {
+				wrong++
+			}
+		}
+		return nil
+	})
+	return right >= enough && right > wrong, err
+}

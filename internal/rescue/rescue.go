@@ -1,0 +1,254 @@
+// Package rescue recovers the data of an etcd cluster from damaged data directories, and writes it as a snapshot.
+// It changes none of its sources.
+//
+// The WALs of all sources are joined to one history. A base is a state from which this history can be applied: a tree
+// of a database file, a backup, or the empty database of a new cluster. Only meta pages have a checksum, so a tree
+// with stale or reused pages can look whole. Each base is therefore compared with the entries that it claims to
+// contain (fit.go), and the outcomes of all bases with each other (outcome.go). If no outcome can be trusted, the
+// intact records are collected instead (salvage.go).
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/scratch"
+)
+
+// Result says how much of the truth a rescue has recovered.
+type Result string
+
+// Values of Result.
+const (
+	Complete Result = "complete" // the true state after the last entry of the newest WAL
+	Earlier  Result = "earlier"  // the true state at a revision; later writes are lost, or may be
+	Partial  Result = "partial"  // keys may be missing, outdated or back from deletion
+	Nothing  Result = "nothing"  // no data is left
+)
+
+// IsAtLeast reports whether r is as good as other, or better.
+func (r Result) IsAtLeast(other Result) bool {
+	order := []Result{Nothing, Partial, Earlier, Complete}
+	return slices.Index(order, r) >= slices.Index(order, other)
+}
+
+// Options are the options of Run.
+type Options struct {
+	Scratch string // folder for the databases that are built; "" is the system's folder for temporary files
+	// Lock, if set, is called with each database of a data directory. It returns when no etcd uses the file.
+	Lock func(*os.File) error
+	Step func(string) // if set, it is called with a description of each long step
+	Log  *zap.Logger  // nil disables logging
+}
+
+// Finding is a statement about a file or folder.
+type Finding struct{ Path, What string }
+
+// Range is a range of revisions or of entries. It includes both ends; Last is 0 if the end is unknown.
+type Range struct{ First, Last uint64 }
+
+// Report describes what a rescue has found and recovered.
+type Report struct {
+	Result   Result
+	Revision int64
+	Keys     int
+	From     string // the base, for people
+	Applied  Range  // the entries that were applied to it, zero if none
+	Members  []mvccdb.Member
+	// Unseen are the voters for which no WAL with a known end was given.
+	Unseen []mvccdb.Member
+
+	Damage  []Finding
+	Unused  []Finding // further sources that do not belong to the first one
+	Reasons []string  // why the result is not complete, and what else the operator must know
+
+	Losses        []Loss // sorted by key
+	LostRevisions []Range
+	LostEntries   []Range  // after the result, and unreadable
+	Kubernetes    []string // prefixes of its keys; only set with Losses
+}
+
+// Rescued is a report with the recovered snapshot, which exists until Close.
+type Rescued struct {
+	Report
+	folder *scratch.Folder
+	name   string // of the snapshot in folder
+}
+
+// Path returns the path of the snapshot. The result must not be Nothing.
+func (r *Rescued) Path() string { return filepath.Join(r.folder.Through(), r.name) }
+
+// Keep moves the snapshot to a path in Options.Scratch that does not exist yet, and stores it durably.
+func (r *Rescued) Keep(path string) (err error) {
+	f, err := r.folder.Dir().OpenFile(r.name, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	dir, err := dirfd.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Close()) }()
+	if err := r.folder.Dir().RenameNew(r.name, dir, filepath.Base(path)); err != nil {
+		return err
+	}
+	return dir.Sync()
+}
+
+// Close removes the snapshot, unless it was kept.
+func (r *Rescued) Close() error { return r.folder.Remove() }
+
+// rescue is one run.
+type rescue struct {
+	Report
+	opts    Options
+	folder  *scratch.Folder
+	built   int       // number of databases in folder so far
+	sources []*source // the first one is the damaged one, and defines the history
+	history *history
+}
+
+// Run recovers the best possible state of the first source. Damage is not an error.
+func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err error) {
+	r := &rescue{opts: opts}
+	r.opts.Log = cmp.Or(opts.Log, zap.NewNop())
+	defer func() {
+		if r.close(); err != nil && r.folder != nil {
+			err = errors.Join(err, r.folder.Remove())
+		}
+	}()
+	for _, s := range sources {
+		err := r.open(ctx, s)
+		if len(r.sources) > 1 && (errors.Is(err, ErrNoData) || errors.Is(err, mvccdb.ErrNotDatabase)) {
+			r.Unused = append(r.Unused, Finding{s.Path, "it is neither a data directory nor a database"})
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	kind := scratch.Kind{Prefix: ".etcdkit-rescue-", Marker: "in-use"}
+	_, _ = kind.Sweep(cmp.Or(opts.Scratch, os.TempDir())) // New reports a folder that cannot be used
+	if r.folder, err = kind.New(opts.Scratch); err != nil {
+		return nil, fmt.Errorf("create a folder for the rescued database: %w", err)
+	}
+	best, err := r.recover(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if best == nil {
+		r.Result = Nothing
+		return &Rescued{Report: r.Report, folder: r.folder}, nil
+	}
+	if err := r.describe(ctx, best); err != nil {
+		return nil, err
+	}
+	return &Rescued{Report: r.Report, folder: r.folder, name: best.name}, nil
+}
+
+// recover returns the best outcome and sets the result, or returns nil.
+func (r *rescue) recover(ctx context.Context) (*outcome, error) {
+	if err := r.joinLogs(ctx); err != nil {
+		return nil, err
+	}
+	bases, err := r.findBases(ctx)
+	if err != nil {
+		return nil, err
+	}
+	exact, doubtful, err := r.bestOutcome(ctx, bases)
+	if err != nil {
+		return nil, err
+	}
+	if exact != nil && (exact.report.Revisions > 0 || r.isComplete(exact.base)) { // an empty database is no earlier state worth having
+		return exact, r.judge(ctx, exact)
+	}
+	r.Result = Partial
+	if doubtful == nil {
+		return r.salvage(ctx)
+	}
+	r.reason("%s", doubtful.doubt)
+	r.lose(Doubtful, doubtful.doubtfulKeys...)
+	return doubtful, r.listLater(ctx, doubtful)
+}
+
+// isComplete reports whether a base reaches the end of the history, and whether this end is the true one.
+func (r *rescue) isComplete(b *base) bool { return b.hasMajority && b.reach >= r.lastKnownIndex() }
+
+// lastKnownIndex returns the index of the last entry of which any source knows.
+func (r *rescue) lastKnownIndex() uint64 {
+	last := max(r.history.tip.Index, r.history.commit)
+	for _, s := range r.sources {
+		if s.isMember {
+			last = max(last, s.appliedIndex())
+		}
+	}
+	return last
+}
+
+// judge sets the result of an outcome that is a true state.
+func (r *rescue) judge(ctx context.Context, o *outcome) error {
+	b, h := o.base, r.history
+	if r.isComplete(b) {
+		r.Result = Complete
+		return nil
+	}
+	r.Result = Earlier
+	voters := len(votersOf(b.members))
+	switch {
+	case len(h.logs) == 0:
+		r.reason("without a WAL, writes after this revision may be lost")
+	case b.reach < r.lastKnownIndex() && h.at(b.reach+1) == nil:
+		r.reason("entry %d cannot be read, so no later entry can be applied", b.reach+1)
+	case voters > 1:
+		r.reason("the WALs of %d of %d voters were read to their ends; the others may have later writes, so only entries that are known to be committed were applied",
+			voters-len(b.unseen), voters)
+	default:
+		r.reason("the end of the WAL is damaged or missing, so later writes may be lost")
+	}
+	return r.listLater(ctx, o)
+}
+
+// describe completes the report, and appends the SHA-256 to the database of an outcome.
+func (r *rescue) describe(ctx context.Context, o *outcome) error {
+	b := o.base
+	r.Revision, r.Keys, r.From = o.report.Revision, o.report.LiveKeys, b.name
+	r.Members, r.Unseen = b.members, b.unseen
+	if b.reach > b.index {
+		r.Applied = Range{b.index + 1, b.reach}
+	}
+	if err := r.sortLosses(ctx, o); err != nil {
+		return err
+	}
+	f, err := r.folder.Dir().OpenFile(o.name, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(o.report.SHA256[:], o.report.FileSize)
+	return errors.Join(err, f.Close())
+}
+
+func (r *rescue) step(format string, args ...any) {
+	if r.opts.Step != nil {
+		r.opts.Step(fmt.Sprintf(format, args...))
+	}
+}
+
+func (r *rescue) reason(format string, args ...any) {
+	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
+}
+
+func (r *rescue) damage(path, what string) {
+	if f := (Finding{path, what}); !slices.Contains(r.Damage, f) {
+		r.Damage = append(r.Damage, f)
+	}
+}

@@ -1,0 +1,207 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// Source is a data directory, a database file or a snapshot.
+type Source struct {
+	Path   string
+	WALDir string   // of a data directory; "" selects the usual place
+	File   *os.File // if set, it is read instead of Path, and not closed
+}
+
+// ErrNoData means that a folder is not a data directory.
+var ErrNoData = errors.New("not a data directory")
+
+const noWAL = "the WAL is missing; if it is in another folder, set --wal-dir"
+
+// source is an open Source.
+type source struct {
+	path  string
+	files []*file
+	log   *raftlog.Log // nil if there is none, or if it belongs to another history
+	// isMember means that the source is known to belong to the history: it is the first one, or its WAL was joined.
+	isMember bool
+	closers  []func() error
+}
+
+// file is a database file of a source.
+type file struct {
+	*mvccdb.Wreck
+	path    string
+	source  *source
+	handle  *os.File
+	size    int64
+	state   *mvccdb.State // of the newest tree in which it can be read, or empty
+	found   []*mvccdb.DB  // see searchTrees
+	scanned bool
+	intact  *intact // see intactRecords
+}
+
+// MemberDir returns the folder of a data directory that contains snap and wal. dir may be this folder itself.
+// It returns "" if dir is not a data directory.
+func MemberDir(dir string) string {
+	for _, member := range []string{filepath.Join(dir, "member"), dir} {
+		for _, name := range []string{"snap", "wal"} {
+			if info, err := os.Stat(filepath.Join(member, name)); err == nil && info.IsDir() || errors.Is(err, fs.ErrPermission) {
+				return member
+			}
+		}
+	}
+	return ""
+}
+
+// open adds a source.
+func (r *rescue) open(ctx context.Context, from Source) error {
+	s := &source{path: from.Path, isMember: len(r.sources) == 0}
+	r.sources = append(r.sources, s)
+	if from.File != nil {
+		return r.addFile(ctx, s, from.Path, from.File)
+	}
+	info, err := os.Stat(from.Path)
+	switch {
+	case err != nil:
+		return err
+	case info.IsDir():
+		err = r.openDatabases(ctx, s, from.WALDir != "")
+	default:
+		err = r.openFile(ctx, s, from.Path)
+	}
+	if err != nil || !info.IsDir() && from.WALDir == "" {
+		return err
+	}
+	dir := cmp.Or(from.WALDir, filepath.Join(MemberDir(from.Path), "wal"))
+	r.step("reading %s", dir)
+	s.log, err = raftlog.Read(ctx, dir)
+	if errors.Is(err, fs.ErrNotExist) && from.WALDir == "" {
+		r.damage(dir, noWAL)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	s.closers = append(s.closers, s.log.Close)
+	for _, f := range s.log.Faults {
+		r.damage(f.File, fmt.Sprintf("byte %d: %s", f.Offset, f.What))
+	}
+	return nil
+}
+
+// openDatabases opens the database of a data directory, and those that a leader has sent and etcd has not installed yet.
+func (r *rescue) openDatabases(ctx context.Context, s *source, mayBeEmpty bool) error {
+	member := MemberDir(s.path)
+	if member == "" && !mayBeEmpty {
+		return hint.With(fmt.Errorf("%s: %w: it contains neither member/snap nor member/wal", s.path, ErrNoData),
+			"name the folder in etcd's --data-dir flag, or a database file")
+	}
+	snap := filepath.Join(cmp.Or(member, s.path), "snap")
+	switch err := r.openFile(ctx, s, filepath.Join(snap, "db")); {
+	case errors.Is(err, fs.ErrNotExist):
+		r.damage(filepath.Join(snap, "db"), "the database is missing")
+	case errors.Is(err, mvccdb.ErrNotDatabase):
+		r.damage(filepath.Join(snap, "db"), "the file contains other data than a database")
+	case err != nil:
+		return err
+	}
+	sent, _ := regular.WithEnding(snap, ".snap.db") // the folder may be missing
+	for _, path := range sent {
+		if err := r.openFile(ctx, s, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rescue) openFile(ctx context.Context, s *source, path string) error {
+	handle, err := regular.Open(path)
+	if err != nil {
+		return err
+	}
+	s.closers = append(s.closers, handle.Close)
+	if r.opts.Lock != nil {
+		if err := r.opts.Lock(handle); err != nil {
+			return err
+		}
+	}
+	return r.addFile(ctx, s, path, handle)
+}
+
+func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os.File) error {
+	info, err := handle.Stat()
+	if err != nil {
+		return err
+	}
+	f := &file{path: path, source: s, handle: handle, size: info.Size(), state: new(mvccdb.State)}
+	if f.Wreck, err = mvccdb.OpenWreck(handle, f.size); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	s.files = append(s.files, f)
+	for _, d := range f.Damage {
+		r.damage(path, d.Error())
+	}
+	if err := f.readState(ctx, f.Trees); err != nil || f.state.ConsistentIndex > 0 || f.size == 0 {
+		return err
+	}
+	found, err := f.searchTrees(ctx)
+	if err != nil {
+		return err
+	}
+	return f.readState(ctx, found)
+}
+
+// readState sets f.state from the first tree that has one.
+func (f *file) readState(ctx context.Context, trees []*mvccdb.DB) error {
+	for _, tree := range trees {
+		state, err := tree.State(ctx)
+		if err != nil && !errors.Is(err, mvccdb.ErrDamaged) {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		if state.ConsistentIndex > 0 {
+			f.state = state
+			return nil
+		}
+	}
+	return nil
+}
+
+// searchTrees returns the newest trees that no meta page names.
+func (f *file) searchTrees(ctx context.Context) ([]*mvccdb.DB, error) {
+	const most = 8 // the pages of older ones were reused
+	if !f.scanned {
+		found, err := f.FindTrees(ctx)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", f.path, err)
+		}
+		f.found, f.scanned = found[:min(len(found), most)], true
+	}
+	return f.found, nil
+}
+
+// appliedIndex returns the index of the last entry that a database of the source claims to contain.
+func (s *source) appliedIndex() (index uint64) {
+	for _, f := range s.files {
+		index = max(index, f.state.ConsistentIndex)
+	}
+	return index
+}
+
+// close ignores errors, because nothing was written.
+func (r *rescue) close() {
+	for _, s := range r.sources {
+		for _, closeFile := range s.closers {
+			_ = closeFile()
+		}
+	}
+}
