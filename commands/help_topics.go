@@ -168,7 +168,7 @@ If members return different values, compare them:
   etcdkit check consistency
 If an object was deleted or changed, read its history:
   etcdkit kube history RESOURCE NAME
-If quorum is lost, or a member is lost or corrupt, read:
+If etcd does not start, quorum is lost, or a member is lost or corrupt, read:
   etcdkit help recovery
 `
 
@@ -197,4 +197,9 @@ and compare them with the backups:
 Print the commands that restore all members from the best SOURCE:
   etcdkit snapshot restore SOURCE --plan --data-dir /var/lib/etcd
 Do not use etcd's --force-new-cluster: it can drop acknowledged writes.
+
+etcd does not start, and no other member has quorum
+Stop etcd and copy its data directory: each start destroys evidence. Then
+recover its data; add other members and backups as further arguments:
+  etcdkit snapshot rescue /var/lib/etcd --to rescued.db
 `

@@ -8,9 +8,11 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 	"github.com/etcdkit/etcdkit/snapshot/verify"
@@ -112,6 +114,7 @@ func upstreamWords(err error) error {
 // warnOfGaps warns of a database that etcd can use, but did not write this way.
 func warnOfGaps(t *tree, name string, r *mvccdb.Report) {
 	if len(r.Warnings) > 0 {
-		t.Warn("%s may have lost records, although etcd can use it: %v", name, r.Warnings[0])
+		t.Warn("%s may have lost records, although etcd can use it: %v; to recover them from the WAL or a backup, run:%s",
+			name, r.Warnings[0], damage.Command(rescue.Source{Path: name}))
 	}
 }

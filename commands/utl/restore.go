@@ -16,9 +16,11 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
@@ -173,7 +175,7 @@ func (o *restoreOptions) bindNative(fs *pflag.FlagSet) {
 	o.point.bind(fs)
 }
 
-func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions, args []string) error {
+func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions, args []string) (err error) {
 	t.SaveMemory()
 	if t.upstream() {
 		return upstreamRestore(ctx, t, o, args)
@@ -197,6 +199,7 @@ func runRestore(ctx context.Context, t *tree, sources Sources, o restoreOptions,
 	if err != nil {
 		return err
 	}
+	defer func() { err = damage.Explain(ctx, t.App, err, rescue.Source{Path: source, WALDir: o.sourceWALDir}) }()
 	var notes []string
 	for {
 		src, err := openRestoreSource(ctx, t, sources, source, o)

@@ -10,16 +10,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
@@ -51,12 +54,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 		src.warnSmallBump(t, src.manifest.LatestRevision(), facts.Bump.By)
 	}
 	opts.InitialCluster = plannedCluster(t, o, facts.State, unread)
-	var plan []planStep
-	for _, m := range restore.Members(opts) {
-		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source, access)
-		start = withClientURLs(start, opts, facts.State)
-		plan = append(plan, planStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
-	}
+	plan := planSteps(o, opts, facts, source, access)
 	from := src.dataTime(src.manifest != nil && opts.ToRevision > 0 && opts.ToRevision < src.manifest.LatestRevision())
 	fields := map[string]any{"plan": plan, "files": files, "dataTime": from, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
 	if unread {
@@ -92,6 +90,49 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	})
 }
 
+func planSteps(o restoreOptions, opts restore.Options, facts restore.Facts, source string, access []string) (plan []PlanStep) {
+	for _, m := range restore.Members(opts) {
+		start, line := startOf(opts, m), restoreLine(o, opts, facts, m, source, access)
+		start = withClientURLs(start, opts, facts.State)
+		plan = append(plan, PlanStep{Member: m.Name, Restore: strings.Join(line, " "), Start: start.Line(), start: start, restore: line})
+	}
+	return plan
+}
+
+// PlanOfFile returns the plan that restores all voters of a snapshot file, and a function that prints it.
+// dataDir and walDir may be "".
+func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (plan []PlanStep, script func(io.Writer), err error) {
+	t := &tree{App: a}
+	o := restoreOptions{name: defaultName, dataDir: dataDir, walDir: walDir, bumpText: "auto", plan: true, noMembers: true}
+	o.point.bind(new(pflag.FlagSet)) // no flag selects a moment
+	opts, err := o.native(t)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := dbfile.Open(ctx, path, time.Second)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	opts.PlanState = true
+	facts, err := restore.Plan(ctx, restore.FromFile(f), opts)
+	if err != nil {
+		return nil, nil, err
+	}
+	opts.InitialCluster = plannedCluster(t, o, facts.State, false)
+	plan = planSteps(o, opts, facts, absolute(path), nil)
+	own := t.Global.NodeAt(opts.DataDir).Advice
+	return plan, func(w io.Writer) {
+		if own.Restore != nil {
+			printSteps(w, own.Restore.At(absolute(path)))
+			return
+		}
+		var text strings.Builder
+		printPlan(&text, plan, []string{absolute(path)}, opts.DataDir, own, output.IsScreen(w) && len(plan) > 1)
+		output.Script(w, strings.TrimSuffix(text.String(), "\n"))
+	}, nil
+}
+
 // shown replaces the name of the backup in a text by its ID on a screen, where the name does not fit a line.
 func (s *restoreSource) shown(screen bool, text string) string {
 	if screen && s.repository != "" {
@@ -102,7 +143,7 @@ func (s *restoreSource) shown(screen bool, text string) string {
 
 // printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
 // and the peer URLs, which a restore takes from --initial-cluster.
-func printPlan(w io.Writer, plan []planStep, files []string, dataDir string, own distro.Advice, brief bool) {
+func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own distro.Advice, brief bool) {
 	if own.Restore != nil {
 		fmt.Fprint(w, "# follow the steps of the distribution, which the warning lists\n")
 		return
@@ -176,8 +217,8 @@ func absolute(path string) string {
 	return path
 }
 
-// planStep holds the commands for one member.
-type planStep struct {
+// PlanStep holds the commands for one member.
+type PlanStep struct {
 	Member  string `json:"member"`
 	Restore string `json:"restore"`
 	Start   string `json:"start"`

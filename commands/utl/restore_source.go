@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -180,8 +182,7 @@ func isLocation(name string) bool {
 }
 
 func isDataDir(dir string) bool {
-	_, err := os.Stat(dbfile.PathIn(dir))
-	return err == nil
+	return rescue.MemberDir(dir) == filepath.Join(dir, dbfile.MemberDir)
 }
 
 // openDataDir opens a data directory with its write-ahead log.

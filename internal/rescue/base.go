@@ -61,6 +61,9 @@ func (r *rescue) basesOf(ctx context.Context, f *file) (bases []*base, err error
 	r.step("checking %s", f.path)
 	for i, tree := range f.Trees {
 		b := &base{name: f.path, file: f, tree: tree, isSpare: i > 0}
+		if b.isSpare && len(bases) > 0 && bases[0].state.Term == 1 && bases[0].index <= uint64(len(bases[0].state.Members)) {
+			break // a restore has written the last commit, so the previous one belongs to the old cluster
+		}
 		if b.isSpare {
 			b.name = "the previous commit of " + f.path
 		}
@@ -86,6 +89,9 @@ func (r *rescue) basesOf(ctx context.Context, f *file) (bases []*base, err error
 // checkOrder handles a newer tree that contains less than the older one: the first has a stale page, or the second
 // a reused one. If the WAL has confirmed the newer tree, the outcomes of both are compared later.
 func (r *rescue) checkOrder(bases []*base) []*base {
+	if len(bases) == 2 && bases[0].isConfirmed && !bases[1].isConfirmed && bases[1].index > bases[0].index {
+		return bases[:1] // its index is not one of this WAL
+	}
 	if len(bases) < 2 || bases[0].isConfirmed || bases[0].revision >= bases[1].revision && bases[0].index >= bases[1].index {
 		return bases
 	}

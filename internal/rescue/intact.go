@@ -125,7 +125,7 @@ func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) (*intact, error) {
 	in, zeros := &intact{tree: tree}, &content{tree: tree}
 	var open *hole           // its end is the next record
 	odd := map[uint64]bool{} // pages with a warning, which may have lost records
-	var previous, page = record{}, uint64(0)
+	previous, page := record{}, uint64(0)
 	lose := func(first mvccdb.Revision) {
 		if open == nil {
 			open = &hole{first: cmp.Or(first, mvccdb.Revision{Main: previous.rev.Main, Sub: previous.rev.Sub + 1})}

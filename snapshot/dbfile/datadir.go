@@ -153,13 +153,19 @@ func openSent(ctx context.Context, name string) (*File, *mvccdb.State, error) {
 	return file, state, nil
 }
 
+// damagedLogError is LogState.Damage as an error, which matches mvccdb.ErrDamaged.
+type damagedLogError string
+
+func (e damagedLogError) Error() string        { return string(e) }
+func (e damagedLogError) Is(target error) bool { return target == mvccdb.ErrDamaged }
+
 // checkLog returns an error if the log is damaged or does not continue the
 // database.
 func (d *DataDir) checkLog() error {
 	l, index := d.Log, d.State.ConsistentIndex
 	switch term, known := l.termOf(index); {
 	case l.Damage != "":
-		return d.withoutLog(errors.New(l.Damage))
+		return d.withoutLog(damagedLogError(l.Damage))
 	case l.Last < index:
 		return d.withoutLog(fmt.Errorf("%w: %s ends at entry %d, but the database contains entry %d", ErrNoLog, l.Dir, l.Last, index))
 	case l.Last > index && l.begins > index+1:

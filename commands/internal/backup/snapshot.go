@@ -22,6 +22,7 @@ func NewCmd(a *app.App) *cobra.Command {
 		newSnapshotAgeCmd(a),
 		newSnapshotCheckStoreCmd(a),
 		newSnapshotKeygenCmd(a),
+		newSnapshotRescueCmd(a),
 	)
 	cmd.Long = `Takes, manages, verifies and restores backups. Most commands work with a
 repository (REPO), which holds the backups of one or more clusters: a folder,
@@ -35,6 +36,6 @@ REPO/CLUSTERID/ is one of its clusters. The first save creates a repository.
   etcdkit snapshot verify --drill
   etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
 	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
-	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "show", "verify")
+	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "rescue", "show", "verify")
 	return cmd
 }

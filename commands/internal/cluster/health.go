@@ -171,6 +171,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	explainDamage(ctx, a, &report)
 	watched := a.OneTTY && a.Format == output.Simple
 	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {
 		p := report.Problems[0] // one error says everything

@@ -11,17 +11,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
 // NewCmd returns the group of commands that inspect database files.
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("db", "Inspect snapshots and data directories; files are never changed",
-		newDBInfoCmd(a), newDBKeysCmd(a), newDBGetCmd(a), newDBHistoryCmd(a), newDBDiffCmd(a), newDBDuCmd(a), newDBRankCmd(a), newDBPutBackCmd(a))
+		newDBInfoCmd(a), newDBKeysCmd(a), newDBGetCmd(a), newDBHistoryCmd(a), newDBDiffCmd(a), newDBDuCmd(a), newDBRankCmd(a), newDBWALCmd(a), newDBPutBackCmd(a))
 	cmd.Long = `Inspects the databases of snapshots, data directories and backups. Files are never
 changed. If a file is damaged, the error shows where.
 
@@ -30,7 +33,8 @@ changed. If a file is damaged, the error shows where.
 }
 
 const dbInfoHelp = `Shows the contents of a database: buckets, pages, revisions, live keys and
-members, and the versions and the raft index of the etcd that wrote it.
+members, and the versions and the raft index of the etcd that wrote it. In a
+data directory, it also checks the WAL.
 
 ` + sources.Help + `
 This command describes a stored file, so a repository means its latest backup.
@@ -53,15 +57,40 @@ func newDBInfoCmd(a *app.App) *cobra.Command {
 				s, err = dbfile.Status(ctx, f, update)
 				return err
 			})
+			source := rescue.Source{Path: args[0]}
 			if err != nil {
-				return err
+				return damage.Explain(ctx, a, err, source)
+			}
+			faults := walFaults(ctx, args[0])
+			if len(faults) > 0 && s.Integrity != dbfile.Broken {
+				s.Integrity, s.Reason = dbfile.Broken, faults[0]
 			}
 			v := dbInfoOf(s)
-			return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), utl.Verdict(s))
+			v.Damage, err = append(v.Damage, faults...), utl.Verdict(s)
+			if isLocal := s.Path == args[0] || rescue.MemberDir(args[0]) != ""; s.Integrity == dbfile.Broken && isLocal {
+				err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
+			}
+			return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
 		}),
 	}
 	d.Bind(cmd)
 	return cmd
+}
+
+// walFaults returns the damage of the WAL, if a source is a data directory. A note says if the WAL is unreadable.
+func walFaults(ctx context.Context, source string) (faults []string) {
+	if rescue.MemberDir(source) == "" {
+		return nil
+	}
+	l, err := readWAL(ctx, source)
+	if err != nil {
+		return nil
+	}
+	defer l.Close()
+	for _, f := range l.Faults {
+		faults = append(faults, f.Error())
+	}
+	return faults
 }
 
 // dbInfo is what db info shows.
@@ -93,7 +122,8 @@ type dbInfo struct {
 	Members          []dbMember     `json:"members"`
 	Alarms           []string       `json:"alarms"`
 	Buckets          []dbBucketInfo `json:"buckets"`
-	Damage           []string       `json:"damage"`
+	Damage           []string       `json:"damage"`   // of the database, and of the WAL of a data directory
+	Warnings         []string       `json:"warnings"` // etcd can use the database, but records may be lost
 }
 
 type dbMember struct {
@@ -120,7 +150,7 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 		Keys: s.LiveKeys, Revisions: s.Revisions, Tombstones: s.Tombstones, HashKV: s.HashKV.Hash,
 		StorageVersion: st.StorageVersion, ClusterVersion: st.ClusterVersion, Term: st.Term, ConsistentIndex: st.ConsistentIndex,
 		Leases: st.Leases, AuthEnabled: st.AuthEnabled, Users: append([]string{}, st.Users...), Roles: append([]string{}, st.Roles...),
-		Members: []dbMember{}, Alarms: []string{}, Buckets: []dbBucketInfo{}, Damage: []string{},
+		Members: []dbMember{}, Alarms: []string{}, Buckets: []dbBucketInfo{}, Damage: []string{}, Warnings: []string{},
 	}
 	for _, m := range st.Members {
 		v.Members = append(v.Members, dbMember{output.ID(m.ID), m.Name, append([]string{}, m.PeerURLs...), append([]string{}, m.ClientURLs...), m.Learner})
@@ -134,6 +164,9 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 	}
 	for _, d := range s.Damage {
 		v.Damage = append(v.Damage, d.Error())
+	}
+	for _, d := range s.Warnings {
+		v.Warnings = append(v.Warnings, d.Error())
 	}
 	return v
 }
@@ -161,6 +194,9 @@ func (v dbInfo) simple(w io.Writer) {
 	}
 	for _, d := range v.Damage {
 		row("damage", "%s", d)
+	}
+	for _, d := range v.Warnings {
+		row("warning", "%s", d)
 	}
 }
 

@@ -42,33 +42,37 @@ func newDBGetCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--rev %d: a revision cannot be negative", rev)
 			}
 			d.Revision = rev
-			var found *keyspace.Record
-			var deleted, compacted int64
-			err := d.With(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
-				keys := keyspace.Range{Prefix: args[1], Exact: true, Revision: rev}
-				_, err := f.Keyspace(update).Each(ctx, keys, func(r *keyspace.Record) error {
-					found = r
-					return nil
-				})
-				if err == nil && found == nil {
-					deleted, compacted, err = lastDeletion(ctx, f.Keyspace(update), keys)
-				}
-				return err
-			})
-			switch {
-			case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, keyspace.ErrFuture):
-				return cli.Usage(err)
-			case err != nil:
-				return err
-			case found == nil:
-				return missingKeyError(args[0], args[1], deleted, compacted)
-			}
-			return printKey(a, found)
+			return d.ShowIntact(ctx, a, args[0], func() error { return runDBGet(ctx, d, args[0], args[1]) })
 		}),
 	}
 	d.Bind(cmd)
 	cmd.Flags().Int64Var(&rev, "rev", 0, "print the value at this revision (default the latest revision)")
 	return app.Formats(cmd, output.Simple, output.JSON, output.YAML)
+}
+
+func runDBGet(ctx context.Context, d *sources.Database, source, key string) error {
+	var found *keyspace.Record
+	var deleted, compacted int64
+	err := d.With(ctx, source, func(f *dbfile.File, update progress.Func) error {
+		keys := keyspace.Range{Prefix: key, Exact: true, Revision: d.Revision}
+		_, err := f.Keyspace(update).Each(ctx, keys, func(r *keyspace.Record) error {
+			found = r
+			return nil
+		})
+		if err == nil && found == nil {
+			deleted, compacted, err = lastDeletion(ctx, f.Keyspace(update), keys)
+		}
+		return err
+	})
+	switch {
+	case errors.Is(err, keyspace.ErrCompacted), errors.Is(err, keyspace.ErrFuture):
+		return cli.Usage(err)
+	case err != nil:
+		return err
+	case found == nil:
+		return missingKeyError(source, key, deleted, compacted)
+	}
+	return printKey(d.App, found)
 }
 
 // lastDeletion returns the revisions of the last deletion of a key and of the last compaction; 0 means unknown.

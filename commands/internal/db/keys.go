@@ -50,8 +50,10 @@ func newDBKeysCmd(a *app.App) *cobra.Command {
 				return cli.Usagef("--rev %d: a revision cannot be negative", o.rev)
 			}
 			d.Revision = o.rev
-			err := d.With(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
-				return printFileKeys(ctx, a, f, dbfile.KeysOptions{Prefix: []byte(o.prefix), Revision: o.rev, Sorted: !o.byRevision, Progress: update})
+			err := d.ShowIntact(ctx, a, args[0], func() error {
+				return d.With(ctx, args[0], func(f *dbfile.File, update progress.Func) error {
+					return printFileKeys(ctx, a, f, dbfile.KeysOptions{Prefix: []byte(o.prefix), Revision: o.rev, Sorted: !o.byRevision, Progress: update})
+				})
 			})
 			if errors.Is(err, mvccdb.ErrCompacted) || errors.Is(err, mvccdb.ErrFutureRevision) {
 				return cli.Usage(err)

@@ -11,11 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
@@ -68,7 +70,7 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 	return places, nil
 }
 
-func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time.Duration) error {
+func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time.Duration) (verdict error) {
 	for _, p := range places {
 		if err := utl.RefuseMoment(a, p.DataDir); err != nil {
 			return err
@@ -83,6 +85,9 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 	v.undecided = mixed
 	if err := a.Print(output.Result{JSON: v, Simple: v.simple, Table: v.table, WideOnly: wideInRank(), Optional: optionalInRank()}); err != nil {
 		return err
+	}
+	if damaged := damagedFirst(all); best < 0 && damaged != nil && !errors.Is(err, dbfile.ErrClusters) {
+		defer func() { verdict = hint.Append(verdict, damage.Advice(ctx, a, damaged...)) }()
 	}
 	unread, way := 0, ""
 	for _, c := range all {
@@ -102,6 +107,24 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 		return cli.Verdict(errors.New("no data directory is usable for recovery"))
 	}
 	return nil
+}
+
+// damagedFirst returns all directories as the sources of a rescue, or nil if none is damaged.
+func damagedFirst(all []*dbfile.Candidate) []rescue.Source {
+	var damaged, others []rescue.Source
+	for _, c := range all {
+		switch source := (rescue.Source{Path: c.DataDir, WALDir: c.WALDir}); {
+		case rescue.MemberDir(c.DataDir) == "":
+		case c.Usable() || c.Locked || c.NoLog && c.Problem == c.LogError:
+			others = append(others, source)
+		default:
+			damaged = append(damaged, source)
+		}
+	}
+	if damaged == nil {
+		return nil
+	}
+	return append(damaged, others...)
 }
 
 // comparison is what db rank shows.

@@ -142,7 +142,6 @@ func (r *Reader) readLog(ctx context.Context, s *sources.Objects) {
 		if err != nil {
 			r.App.Warn("changes may be missing, because the write-ahead log could not be read: %v", err)
 			r.Unread++
-			return
 		}
 		requests := make([]objects.Request, len(found))
 		for i, request := range found {

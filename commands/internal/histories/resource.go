@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -28,8 +31,31 @@ func lacksResource(err error) bool {
 // choose finds the resource in the first source.
 func (r *Reader) choose(ctx context.Context, s *sources.Objects) error {
 	return r.chooseWith(func(name string) (objects.Resource, error) {
-		return s.FindPastResource(ctx, name, func(err error) { r.App.Warn("%v", err) })
+		found, err := s.FindPastResource(ctx, name, func(err error) { r.App.Warn("%v", err) })
+		if errors.Is(err, objects.ErrUnknownResource) && s.File != nil && s.File.DataDir != "" {
+			return r.findInWAL(ctx, s, name, err)
+		}
+		return found, err
 	})
+}
+
+// findInWAL finds a resource of which the database has neither a definition nor an object any more.
+func (r *Reader) findInWAL(ctx context.Context, s *sources.Objects, name string, unknown error) (objects.Resource, error) {
+	l, err := raftlog.Read(ctx, cmp.Or(r.WALDir, filepath.Join(rescue.MemberDir(s.File.DataDir), "wal")))
+	if err != nil {
+		return objects.Resource{}, unknown
+	}
+	defer l.Close()
+	past := objects.NewPastResources(s.Prefixes)
+	err = l.EachWrite(ctx, func(_ *raftlog.Entry, w raftlog.Write) {
+		if w.Put != nil {
+			past.Add(w.Key, w.Put.GetValue())
+		}
+	})
+	if err != nil {
+		return objects.Resource{}, err
+	}
+	return past.Find(name, unknown)
 }
 
 // chooseWith selects the object. find returns a resource by its name.

@@ -61,14 +61,16 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 			"  etcdkit kube extract shop --from @main -n shop --clean all",
 		Args: app.Named(cobra.MinimumNArgs(1)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			report, err := f.run(ctx, a, args[0], args[1:])
-			if err != nil {
-				return err
-			}
-			if n := len(report.Incomplete); n > 0 {
-				err = cli.CannotTell(fmt.Errorf("%s could not be written completely", output.Count(n, "object")))
-			}
-			return errors.Join(a.Print(extractView(report, f.again(a, cmd, args, report))), err)
+			return f.ShowIntact(ctx, a, f.From, func() error {
+				report, err := f.run(ctx, a, args[0], args[1:])
+				if err != nil {
+					return err
+				}
+				if n := len(report.Incomplete); n > 0 {
+					err = cli.CannotTell(fmt.Errorf("%s could not be written completely", output.Count(n, "object")))
+				}
+				return errors.Join(a.Print(extractView(report, f.again(a, cmd, args, report))), err)
+			})
 		}),
 	}
 	f.Bind(cmd, true)

@@ -113,7 +113,9 @@ func (o *kubeGetOptions) run(ctx context.Context, a *app.App, args []string) err
 	for _, namespace := range o.namespaces {
 		o.Expected = append(o.Expected, objects.Expected(ctx, o.targets, namespace, o.Revision)...)
 	}
-	return o.With(ctx, a, o.From, func(s *sources.Objects) error { return runKubeGet(ctx, a, s, o) })
+	return o.ShowIntact(ctx, a, o.From, func() error {
+		return o.With(ctx, a, o.From, func(s *sources.Objects) error { return runKubeGet(ctx, a, s, o) })
+	})
 }
 
 // newView returns the writer of the command.

@@ -22,6 +22,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -49,6 +50,8 @@ type Flags struct {
 	Pinned    string
 	Replayed  *repository.Opened // the last backup from which a moment was rebuilt; it is closed
 	IgnoreLog bool               // a repository means its latest backup
+
+	rescued *rescue.Rescued // replaces the SOURCE, see ShowIntact
 }
 
 // Bind defines the flags.
@@ -175,6 +178,9 @@ func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source string, bac
 // OpenDatabase opens the database of a SOURCE. taken is when its data was current. For a
 // file without a manifest, that is the time of its last change.
 func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source string) (db *dbfile.File, taken time.Time, err error) {
+	if f.rescued != nil {
+		return f.openRescued(ctx, source)
+	}
 	if source, err = f.Qualify(a, source); err != nil {
 		return nil, taken, err
 	}
