@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/ctl"
+	"github.com/etcdkit/etcdkit/internal/config"
 )
 
 // setHelp makes help pages fit a screen: lines are broken between words, and flags that
@@ -110,7 +111,7 @@ func pageFlags(cmd *cobra.Command) *pflag.FlagSet {
 	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
 	flags.SortFlags = cmd.Flags().SortFlags
 	add := func(f *pflag.Flag) {
-		if f.Name != "help" && !strings.HasPrefix(f.Name, "s3-") && cmd.Root().PersistentFlags().Lookup(f.Name) != f {
+		if f.Name != "help" && !config.IsStoreFlag(f.Name) && cmd.Root().PersistentFlags().Lookup(f.Name) != f {
 			flags.AddFlag(f)
 		}
 	}
@@ -188,7 +189,7 @@ func hideShared(cmd *cobra.Command) (bucket bool, restore func()) {
 	}
 	cmd.Root().PersistentFlags().VisitAll(hide)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if strings.HasPrefix(f.Name, "s3-") {
+		if config.IsStoreFlag(f.Name) {
 			bucket = true
 			hide(f)
 		}

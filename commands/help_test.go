@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 )
 
@@ -150,7 +151,7 @@ func TestLargeHelpPagesGroupTheirFlags(t *testing.T) {
 		}
 		leaf.InitDefaultHelpFlag()
 		leaf.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			shared := leaf.Root().PersistentFlags().Lookup(f.Name) != nil || strings.HasPrefix(f.Name, "s3-") || strings.HasPrefix(f.Name, "to-s3-")
+			shared := leaf.Root().PersistentFlags().Lookup(f.Name) != nil || config.IsStoreFlag(f.Name) || strings.HasPrefix(f.Name, "to-s3-")
 			if !shared && !f.Hidden && f.Deprecated == "" && !names["--"+f.Name] {
 				t.Errorf("%s does not list --%s", leaf.CommandPath(), f.Name)
 			}

@@ -73,6 +73,7 @@ Variables that set a flag
 ` + output.Terms(terms, app.HelpWidth) + `
 Other variables
   AWS_...             credentials, region and endpoint of buckets, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION
+  AZURE_STORAGE_...   account and credentials for azblob://, such as AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN
   ETCDKIT_REPOSITORY  default repository of snapshot commands: a folder, s3://BUCKET/PREFIX/ or @NAME
   NO_COLOR            any value turns colours off
   XDG_CONFIG_HOME     base folder of the configuration file (default ~/.config)
@@ -141,9 +142,10 @@ A SOURCE is one of
   live            the live cluster, in db diff and kube diff
 
 A REPO is one of
-  FOLDER               a folder with backups
-  s3://BUCKET/PREFIX/  a prefix in a bucket
-  @NAME                a repository in the configuration file
+  FOLDER                      a folder with backups
+  s3://BUCKET/PREFIX/         a prefix in an S3 bucket
+  azblob://CONTAINER/PREFIX/  a prefix in a container of Azure Blob Storage
+  @NAME                       a repository in the configuration file
 
 Moments between backups require the change log that snapshot archive writes.
 Encrypted backups require --identity.

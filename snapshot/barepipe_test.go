@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob"
 	"github.com/klauspost/compress/zstd"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -20,7 +21,7 @@ import (
 )
 
 // barePipe is the baseline for the benchmark of a save: it streams from etcd's client to
-// minio's client or a pipe, with parts of the same size and the same compression,
+// the client of S3 or Azure or to a pipe, with parts of the same size and the same compression,
 // and without any checks.
 const barePipe = "bare pipe"
 
@@ -49,6 +50,13 @@ func pipe(ctx context.Context) error {
 	var src io.Reader = snapshot.Snapshot
 	if os.Getenv(envCompress) != "" {
 		src = compressed(src)
+	}
+	if connection := os.Getenv("AZURE_STORAGE_CONNECTION_STRING"); connection != "" {
+		azure, err := azblob.NewClientFromConnectionString(connection, nil)
+		if err == nil {
+			_, err = azure.UploadStream(ctx, os.Getenv(envURL), "bare.db", src, &azblob.UploadStreamOptions{BlockSize: store.PartSize(0), Concurrency: store.DefaultParallel + 1})
+		}
+		return err
 	}
 	if os.Getenv(envS3) == "" {
 		_, err = io.Copy(os.Stdout, src)

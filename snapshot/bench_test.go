@@ -16,6 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
@@ -27,7 +28,8 @@ const (
 	benchBatch  = 10_000 // keys written at a time
 	// benchMB is the size of the database, unless BACKUP_BENCH_MB sets another. A save
 	// examines all of it.
-	benchMB = 900
+	benchMB      = 900
+	azureBenchMB = 1335 // 1.4 GB
 )
 
 // contender is one way to take a backup, run as a process of its own.
@@ -71,6 +73,28 @@ func (c *contender) median() time.Duration {
 // and by upstream's etcdctl to a file, also with rclone to S3. It needs bin/etcdkit,
 // which make bench builds.
 func BenchmarkSave(b *testing.B) {
+	size := benchSize(b, benchMB)
+	r := newRig(b, size)
+	r.s3 = s3test.Start(b, s3test.Options{})
+	r.bucket, r.environ = r.s3.Bucket(b), append(r.s3.Environ(), "AZURE_STORAGE_CONNECTION_STRING=")
+	compare(b, slices.Concat(r.pair("s3://", ""), r.pair("s3://", "zstd"), r.pair("-", ""), r.pair("-", "zstd"), r.upstream()), size)
+	if _, err := exec.LookPath("rclone"); err != nil {
+		fmt.Println("\nNOT MEASURED: etcdctl snapshot save, then rclone copyto: rclone is not installed (apt-get install rclone)")
+	}
+}
+
+// BenchmarkSaveToAzure saves to Azurite, beside a bare pipe into the same emulator.
+func BenchmarkSaveToAzure(b *testing.B) {
+	azure, size := azuretest.Start(b), benchSize(b, azureBenchMB)
+	r := newRig(b, size)
+	r.bucket = azure.Container(b)
+	r.environ = []string{"AZURE_STORAGE_CONNECTION_STRING=AccountName=" + azuretest.Account + ";AccountKey=" + azure.Key + ";BlobEndpoint=" + azure.URL, envURL + "=" + r.bucket}
+	compare(b, r.pair("azblob://"+r.bucket+"/", ""), size)
+}
+
+// newRig starts etcd with a database of size MB.
+func newRig(b *testing.B, size int) *rig {
+	b.Helper()
 	program, err := filepath.Abs("../bin/etcdkit")
 	if err != nil {
 		b.Fatal(err)
@@ -79,14 +103,15 @@ func BenchmarkSave(b *testing.B) {
 		b.Fatal("run it by: make bench PKG=./snapshot")
 	}
 	etcd := etcdtest.StartServers(b, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=8000000000"}}).Members[0]
-	size := benchSize(b)
 	client := etcdtest.Client(b, etcd.Endpoint)
 	for i := 0; i*benchBatch*benchValue < size<<20; i++ {
 		etcdtest.Fill(b, client, fmt.Sprintf("/registry/bench/%d/", i), benchBatch, benchValue)
 	}
-	s3 := s3test.Start(b, s3test.Options{})
-	r := &rig{b: b, program: program, etcd: etcd.Endpoint, s3: s3, bucket: s3.Bucket(b), dir: b.TempDir()}
-	all := slices.Concat(r.pair("s3://", ""), r.pair("s3://", "zstd"), r.pair("-", ""), r.pair("-", "zstd"), r.upstream())
+	return &rig{b: b, program: program, etcd: etcd.Endpoint, dir: b.TempDir()}
+}
+
+func compare(b *testing.B, all []*contender, size int) {
+	b.Helper()
 	for round := range benchRounds + 1 {
 		for i := range all { // nobody always comes first
 			all[(i+round)%len(all)].run(b, round)
@@ -105,24 +130,25 @@ type rig struct {
 	b                          *testing.B
 	program, etcd, bucket, dir string
 	s3                         *s3test.Server
+	environ                    []string // the account of the store
 }
 
 func (r *rig) command(env []string, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(r.b.Context(), name, args...)
-	cmd.Env = slices.Concat(os.Environ(), r.s3.Environ(), env)
+	cmd.Env = slices.Concat(os.Environ(), r.environ, env)
 	return cmd
 }
 
-// pair returns a save by etcdkit to S3 or to a pipe, and the same without any check.
+// pair returns a save by etcdkit to a store or to a pipe, and the same without any check.
 func (r *rig) pair(target, compress string) []*contender {
 	args := []string{"--endpoints", r.etcd, "snapshot", "save", target, "--quiet"}
 	bareEnv := []string{envVictim + "=" + barePipe, envEtcd + "=" + r.etcd, envCompress + "=" + compress}
-	if target != "-" {
+	if target == "s3://" {
 		args[4] += r.bucket + "/bench" + compress + "/"
 		args = append(args, "--s3-endpoint", r.s3.URL, "--keep-last", "1")
 		bareEnv = append(bareEnv, envS3+"="+r.s3.URL, envURL+"="+r.bucket)
 	}
-	name := "save " + target
+	name := "save " + strings.TrimSuffix(target, r.bucket+"/")
 	if compress != "" {
 		args, name = append(args, "--compress", compress), name+" --compress "+compress
 	}
@@ -152,9 +178,8 @@ func (r *rig) upstream() []*contender {
 	}})
 }
 
-func benchSize(b *testing.B) int {
+func benchSize(b *testing.B, size int) int {
 	b.Helper()
-	size := benchMB
 	if s := os.Getenv("BACKUP_BENCH_MB"); s != "" {
 		n, err := strconv.Atoi(s)
 		if err != nil {
@@ -180,7 +205,4 @@ func report(all []*contender, size int) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d MiB\t\n", c.name, c.median().Round(10*time.Millisecond), ratio, (c.cpu / benchRounds).Round(10*time.Millisecond), c.peak>>20)
 	}
 	_ = w.Flush()
-	if _, err := exec.LookPath("rclone"); err != nil {
-		fmt.Println("\nNOT MEASURED: etcdctl snapshot save, then rclone copyto: rclone is not installed (apt-get install rclone)")
-	}
 }

@@ -78,7 +78,7 @@ func (a *App) withEndpointSource(text string) string {
 // withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.
 func (a *App) withBucketFlags(line string) string {
 	args := a.Global.BucketArgs()
-	if len(args) == 0 || !store.ContainsURL(line) || strings.Contains(line, " --s3-") || strings.Contains(line, " '--s3-") {
+	if len(args) == 0 || !store.ContainsURL(line) || regexp.MustCompile(` '?--(s3|azure)-`).MatchString(line) {
 		return line
 	}
 	if unquoted := regexp.MustCompile(`'[^']*'|\\['\\]`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/config"
 )
 
 func newOptionsCmd(t *tree) *cobra.Command {
@@ -66,7 +66,7 @@ func bucketFlags(root *cobra.Command) *pflag.FlagSet {
 	all := pflag.NewFlagSet("bucket", pflag.ContinueOnError)
 	if cmd, _, err := root.Find([]string{"snapshot", "save"}); err == nil {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if strings.HasPrefix(f.Name, "s3-") {
+			if config.IsStoreFlag(f.Name) {
 				all.AddFlag(f)
 			}
 		})

@@ -44,12 +44,12 @@ func (f *Flags) BucketArgs() (args []string) {
 	if f.filled == nil || f.filled.Lookup("to-s3-endpoint") != nil {
 		return nil
 	}
-	for _, name := range []string{"s3-endpoint", "s3-region", "s3-addressing", "s3-ca-file", "s3-profile"} {
+	for _, name := range []string{"s3-endpoint", "s3-region", "s3-addressing", "s3-ca-file", "s3-profile", "azure-endpoint"} {
 		flag := f.filled.Lookup(name)
 		if flag == nil || strings.HasPrefix(f.sources[name], sourcePrefix) { // a variable applies anyway
 			continue
 		}
-		if value := flag.Value.String(); value != flag.DefValue && !strings.Contains(value, "@") {
+		if value := flag.Value.String(); value != flag.DefValue && !strings.ContainsAny(value, "@?") {
 			args = append(args, "--"+name+"="+value)
 		}
 	}

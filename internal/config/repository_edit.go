@@ -69,7 +69,7 @@ func storableInRepository(flag, text string) (string, error) {
 		}
 		path, err = filepath.Abs(path)
 		return prefix + path, err
-	case (flag == "s3-proxy" || flag == "s3-endpoint") && strings.Contains(text, "@"):
+	case (flag == "s3-proxy" || IsEndpointFlag(flag)) && strings.Contains(text, "@"):
 		return "", hint.With(errors.New("refusing to store a secret in the configuration file"), "remove the credentials from the URL; --s3-proxy also accepts file:PATH or env:NAME")
 	}
 	return text, nil

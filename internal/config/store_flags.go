@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // IsStoreFlag reports whether a flag says how to reach a remote store.
@@ -20,17 +21,17 @@ func IsEndpointFlag(flag string) bool {
 // StoreVariable returns the value that the variables of other tools give to a flag of the store at a location, or "".
 // They apply if the flag has no value.
 func StoreVariable(env *cli.Env, location, flag string) string {
-	if !strings.HasPrefix(location, "s3://") {
-		return ""
-	}
-	switch flag {
-	case "s3-endpoint":
+	scheme, _ := store.CutScheme(location)
+	switch scheme + flag {
+	case "azblob://azure-endpoint":
+		return env.Getenv("AZURE_STORAGE_SERVICE_ENDPOINT")
+	case "s3://s3-endpoint":
 		return cmp.Or(env.Getenv("AWS_ENDPOINT_URL_S3"), env.Getenv("AWS_ENDPOINT_URL"))
-	case "s3-region":
+	case "s3://s3-region":
 		return cmp.Or(env.Getenv("AWS_REGION"), env.Getenv("AWS_DEFAULT_REGION"))
-	case "s3-ca-file":
+	case "s3://s3-ca-file":
 		return env.Getenv("AWS_CA_BUNDLE")
-	case "s3-profile":
+	case "s3://s3-profile":
 		return env.Getenv("AWS_PROFILE")
 	}
 	return ""

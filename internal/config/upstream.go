@@ -89,7 +89,10 @@ func Dump(w io.Writer, fs *pflag.FlagSet) {
 func redactValue(flag, value string) string {
 	user, _, hasPassword := strings.Cut(value, ":")
 	switch {
-	case flag == "endpoints", flag == "s3-endpoint":
+	case IsEndpointFlag(flag) && strings.Contains(value, "?"): // a SAS token
+		address, _, _ := strings.Cut(value, "?")
+		return redactValue(flag, address) + "?<redacted>"
+	case flag == "endpoints", IsEndpointFlag(flag):
 		return strings.Join(etcd.Shown(strings.Split(value, ",")), ",")
 	case value == "" || !Secret(flag), secretURL(flag) && isReference(value):
 		return value

@@ -144,6 +144,8 @@ func rootsOf(req *http.Request, status int) []string {
 		return nil
 	case query.Has("list-type"):
 		return []string{"ListBucketResult", "Error"}
+	case query.Get("comp") == "list":
+		return []string{"EnumerationResults"}
 	case query.Has("uploads"):
 		return []string{"ListMultipartUploadsResult", "Error"}
 	}

@@ -196,8 +196,6 @@ func TestCredentialsSayWhyTheyAreNotThere(t *testing.T) {
 			store.S3Options{Proxy: proxy.URL},
 			[]string{"sts.eu-west-1.amazonaws.com", "the proxy refused the connection", "403"},
 		},
-		"a profile with a role":       {nil, "[default]\nrole_arn = arn:aws:iam::1:role/x\n", store.S3Options{}, []string{"role_arn is not"}},
-		"the profile asked for":       {nil, "[backup]\nrole_arn = arn:aws:iam::1:role/x\n", store.S3Options{Profile: "backup"}, []string{`profile "backup"`, "role_arn is not"}},
 		"a profile that is not there": {nil, "[default]\n", store.S3Options{Profile: "backup"}, []string{`profile "backup"`, "does not exist"}},
 		"a process that fails":        {nil, "[backup]\ncredential_process = /bin/sh -c false\n", store.S3Options{Profile: "backup"}, []string{"exit status 1"}},
 	} {

@@ -30,6 +30,7 @@ type service struct {
 func services() []service {
 	return []service{
 		{s3Scheme, "bucket", Traits{Remote: true, Checksums: true, Locks: true, Clock: true, Uploads: true}, checkBucketName, openS3},
+		{azureScheme, "container", Traits{Remote: true, Checksums: true, Clock: true}, checkContainerName, openAzure},
 	}
 }
 
@@ -149,15 +150,16 @@ func CheckPath(location string) error {
 		return fmt.Errorf("%w: the location is empty; want a path or s3://BUCKET/PREFIX/", ErrConfig)
 	case isURL && len(scheme) > 1 && strings.Trim(strings.ToLower(scheme), letters) == "": // C:/ is a path
 		// Not quoted completely: the part before an @ may be a secret.
-		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// URL", ErrConfig, scheme),
-			"use s3://BUCKET/PREFIX/, with --s3-endpoint for Google Cloud Storage and others; mount other storage as a folder; "+
+		return hint.With(fmt.Errorf("%w: a location that begins with %s:/ is neither a path nor an s3:// or azblob:// URL", ErrConfig, scheme),
+			"use s3://BUCKET/PREFIX/, with --s3-endpoint for Google Cloud Storage and others; use azblob://CONTAINER/PREFIX/ for Azure; "+
+				"mount other storage as a folder; "+
 				"or put ./ before a path with that name")
 	case strings.HasPrefix(location, "~/"), strings.HasPrefix(location, "$"):
 		return hint.With(fmt.Errorf("%w: the location begins with %c, which only a shell expands", ErrConfig, location[0]),
 			"write the full path, or put ./ before a path with that name")
 	case isOtherHost(location):
-		return hint.With(fmt.Errorf("%w: the location seems to be on another host, but only paths and s3:// URLs are supported", ErrConfig),
-			"mount the storage, use s3://BUCKET/PREFIX/, or put ./ before a path with that name")
+		return hint.With(fmt.Errorf("%w: the location seems to be on another host, but only paths, s3:// and azblob:// URLs are supported", ErrConfig),
+			"mount the storage, use s3://BUCKET/PREFIX/ or azblob://CONTAINER/PREFIX/, or put ./ before a path with that name")
 	}
 	return nil
 }
@@ -167,7 +169,7 @@ func isOtherHost(location string) bool {
 	first, _, _ := strings.Cut(location, "/")
 	backend, _, hasColon := strings.Cut(first, ":")
 	switch backend {
-	case "azure", "b2", "gs", "rclone", "rest", "sftp", "swift":
+	case "azblob", "azure", "b2", "gs", "rclone", "rest", "sftp", "swift":
 		return hasColon
 	}
 	return len(first) > len("C:") && strings.HasSuffix(first, ":")

@@ -5,10 +5,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -18,57 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/text"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/sleep"
 )
-
-// Defaults of Options.
-const (
-	DefaultStallTimeout = 60 * time.Second
-	DefaultRetryFor     = 2 * time.Minute
-)
-
-// foreignPatience bounds the retries while something other than the store responds.
-const foreignPatience = 5 * time.Second
-
-// Options says how to reach a bucket. The zero value is AWS with the
-// credentials of the environment. No field is secret: keys come from the AWS
-// environment variables, files, or the machine's role.
-type Options struct {
-	Endpoint           string // URL; "" means AWS
-	Region             string // "" means asked from AWS, us-east-1 elsewhere
-	Addressing         string // auto, path or dns
-	CAFile             string // PEM bundle, trusted beside the system's
-	InsecureSkipVerify bool
-	Checksum           string // auto, crc32c, sha256, md5 or none
-	SSE                string // s3, kms:KEYID or c:FILE
-	Profile            string // of the AWS configuration files; "" means the whole chain
-	Proxy              string // URL, or none; "" means what the environment says
-	MetadataEndpoint   string // of the machine's role credentials; "" means the well-known address
-	MetadataDisabled   bool   // never ask for the role of the machine
-
-	StallTimeout time.Duration // longest wait without a byte moving
-	RetryFor     time.Duration // longest time of retrying one request after its first failure
-	// Retrying, if set, is called with the reason before the first retry of a
-	// request.
-	Retrying func(err error)
-	// FlagPrefix is put before the flag names in hints, such as "to-".
-	FlagPrefix string
-}
-
-// S3Options is Options.
-type S3Options = Options
-
-// Check returns an error for an option that is invalid by itself. It reads no file and sends no request.
-func (o Options) Check() error {
-	if len(o.SSE) > len("c:") && strings.HasPrefix(o.SSE, "c:") {
-		o.SSE = ""
-	}
-	_, _, endpoint := o.endpoint()
-	_, addressing := o.lookup()
-	_, checksum := firstChecksum(o.Checksum)
-	_, sse := o.sse()
-	return errors.Join(endpoint, addressing, checksum, sse)
-}
 
 func checkBucketName(name string) (warning string, err error) {
 	if s3utils.CheckValidBucketName(name) != nil {
@@ -84,19 +34,21 @@ const s3Scheme = "s3://"
 
 // S3 is a Store in a bucket.
 type S3 struct {
-	core        *minio.Core
-	creds       *credentials.Credentials
-	bucket      string
-	prefix      string
-	opts        Options
-	sse         encrypt.ServerSide
-	checker     atomic.Int32 // a checksum; auto mode moves it on when the store refuses
-	clock       *clock
-	isMinIO     *atomic.Bool
-	failedJumps atomic.Int32 // requests in a row for a part of an object
-	locks       bucketLocks
-	noBatches   atomic.Bool // the store has refused to delete several objects at once
-	hasMarked   *atomic.Bool
+	*remote
+	client    atomic.Pointer[regionalClient]
+	creds     *credentials.Credentials
+	bucket    string
+	prefix    string
+	sse       encrypt.ServerSide
+	checker   atomic.Int32 // a checksum; auto mode moves it on when the store refuses
+	locks     bucketLocks
+	noBatches atomic.Bool // the store has refused to delete several objects at once
+}
+
+// regionalClient signs requests for one region, or for the one that AWS names if that is "".
+type regionalClient struct {
+	*minio.Core
+	region string
 }
 
 func openS3(ctx context.Context, l Location, opts Options) (Store, error) {
@@ -108,47 +60,77 @@ func openS3(ctx context.Context, l Location, opts Options) (Store, error) {
 }
 
 func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error) {
-	if opts.StallTimeout <= 0 {
-		opts.StallTimeout = DefaultStallTimeout
+	if err := opts.checkS3(); err != nil {
+		return nil, err
 	}
-	if opts.RetryFor <= 0 {
-		opts.RetryFor = DefaultRetryFor
-	}
-	s := &S3{bucket: bucket, prefix: prefix, opts: opts}
-	host, secure, err := opts.endpoint()
+	account, err := loadAWS(ctx, opts)
 	if err != nil {
 		return nil, err
 	}
-	lookup, err := opts.lookup()
-	if err != nil {
+	isRegionChosen := opts.Region != ""
+	opts = account.complete(ctx, opts)
+	s := &S3{bucket: bucket, prefix: prefix, creds: credentials.New(account)}
+	if s.remote, err = newRemote(Location{s3Scheme, bucket, prefix}, opts); err != nil {
 		return nil, err
 	}
-	first, err := firstChecksum(opts.Checksum)
-	if err != nil {
-		return nil, err
+	s.reason, s.endpointFlag = s.explainResponse, "--s3-endpoint"
+	if !isRegionChosen {
+		s.adapt = s.followRegion
 	}
+	first, _ := firstChecksum(opts.Checksum) // it was checked
 	s.checker.Store(int32(first))
 	if s.sse, err = opts.sse(); err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(opts)
+	if err := s.connect(opts.region()); err != nil {
+		return nil, err
+	}
+	s.endpoint = s.core().EndpointURL()
+	return s, account.check(ctx)
+}
+
+// connect replaces the client by one for a region. It sends no request.
+func (s *S3) connect(region string) error {
+	host, secure, err := s.opts.endpoint()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	s.clock, s.isMinIO, s.hasMarked = &transport.clock, &transport.isMinIO, &transport.hasMarked
-	if s.creds, err = findCredentials(ctx, opts, transport); err != nil {
-		return nil, err
-	}
-	s.core, err = minio.NewCore(host, &minio.Options{
-		Creds: s.creds, Secure: secure, Transport: transport, Region: opts.region(),
+	lookup, _ := s.opts.lookup() // it was checked
+	core, err := minio.NewCore(host, &minio.Options{
+		Creds: s.creds, Secure: secure, Transport: s.transport, Region: region,
 		BucketLookup: lookup,
-		MaxRetries:   1, // S3.retry repeats requests, with a time limit
+		MaxRetries:   1, // retry repeats requests, with a time limit
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
+		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	s.core.SetAppInfo("etcdkit", "1")
-	return s, nil
+	core.SetAppInfo("etcdkit", "1")
+	if s.opts.Endpoint != "" { // the client would replace a name of AWS that a proxy or a private DNS zone expects
+		core.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
+	}
+	s.client.Store(&regionalClient{core, region})
+	return nil
+}
+
+func (s *S3) core() *minio.Core { return s.client.Load().Core }
+
+// followRegion reports whether a refusal names another region, which the next request uses.
+func (s *S3) followRegion(err error) bool {
+	resp, _ := errors.AsType[minio.ErrorResponse](err)
+	isRefused := resp.StatusCode == http.StatusMovedPermanently || resp.StatusCode == http.StatusBadRequest
+	return isRefused && resp.Region != "" && (resp.Region == s.client.Load().region || s.connect(resp.Region) == nil)
+}
+
+// checkS3 is Check for the options of S3.
+func (o Options) checkS3() error {
+	if len(o.SSE) > len("c:") && strings.HasPrefix(o.SSE, "c:") {
+		o.SSE = ""
+	}
+	_, _, endpoint := o.endpoint()
+	_, addressing := o.lookup()
+	_, checksum := firstChecksum(o.Checksum)
+	_, sse := o.sse()
+	return errors.Join(endpoint, addressing, checksum, sse)
 }
 
 // endpoint returns the host to talk to and whether over TLS.
@@ -240,52 +222,9 @@ func readKey(name string) ([]byte, error) {
 	return key, nil
 }
 
-// URL returns the s3:// URL of the store, ending in a slash.
-func (s *S3) URL() string { return s3Scheme + s.bucket + "/" + s.prefix }
-
-func (s *S3) server() string { return s.core.EndpointURL().Host }
-
 // sameAccount reports whether the server of s can copy from o by itself.
 func (s *S3) sameAccount(o *S3) bool {
 	a, errA := s.creds.GetWithContext(nil)
 	b, errB := o.creds.GetWithContext(nil)
 	return errA == nil && errB == nil && a.AccessKeyID == b.AccessKeyID && s.opts.Endpoint == o.opts.Endpoint
-}
-
-// retry runs one request, and repeats it after transient failures for at most
-// RetryFor after the first one. All S3 retries happen here. A download whose
-// connection breaks resumes, see download.
-func (s *S3) retry(ctx context.Context, req request, fn func(context.Context) error) error {
-	const firstWait, maxWait = 200 * time.Millisecond, 10 * time.Second
-	var giveUp time.Time
-	for wait := firstWait; ; wait = min(2*wait, maxWait) {
-		err := fn(ctx)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("%s %s: %w", req.verb, s.URL()+req.key, context.Cause(ctx))
-		}
-		now := time.Now()
-		if giveUp.IsZero() {
-			giveUp = now.Add(s.opts.RetryFor)
-			if errors.Is(err, ErrForeign) { // a proxy's page seldom disappears by itself
-				giveUp = now.Add(min(s.opts.RetryFor, foreignPatience))
-			}
-			if s.opts.Retrying != nil && isTransient(err) {
-				s.opts.Retrying(s.explain(req, err))
-			}
-		}
-		if !isTransient(err) || now.Add(wait).After(giveUp) {
-			return s.explain(req, err)
-		}
-		_ = sleep.For(ctx, wait) // the next request sees the end of ctx
-	}
-}
-
-// request names what a call asks for, for messages.
-type request struct {
-	verb  string // as in "put object"
-	right string // the permission it takes
-	key   string
 }

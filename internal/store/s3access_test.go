@@ -44,6 +44,7 @@ func TestRoleCredentialsComeFromIMDSv2(t *testing.T) {
 	imds := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token":
+			w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", r.Header.Get("X-Aws-Ec2-Metadata-Token-Ttl-Seconds"))
 			fmt.Fprint(w, token)
 		case r.Header.Get("X-aws-ec2-metadata-token") != token:
 			w.WriteHeader(http.StatusUnauthorized)

@@ -11,7 +11,7 @@ import (
 // Delete implements Store.
 func (s *S3) Delete(ctx context.Context, key string) error {
 	err := s.retry(ctx, request{"delete object", "s3:DeleteObject", key}, func(ctx context.Context) error {
-		return s.core.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		return s.core().RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
 	})
 	if errors.Is(err, ErrNotExist) {
 		return nil
@@ -24,7 +24,7 @@ func (s *S3) deleteBatch(ctx context.Context, keys []string) (gone map[string]bo
 	if s.noBatches.Load() {
 		return nil
 	}
-	results, err := s.core.RemoveObjectsWithIter(ctx, s.bucket, func(yield func(minio.ObjectInfo) bool) {
+	results, err := s.core().RemoveObjectsWithIter(ctx, s.bucket, func(yield func(minio.ObjectInfo) bool) {
 		for _, key := range keys {
 			if !yield(minio.ObjectInfo{Key: s.prefix + key}) {
 				return
@@ -43,7 +43,7 @@ func (s *S3) deleteBatch(ctx context.Context, keys []string) (gone map[string]bo
 		}
 		gone[strings.TrimPrefix(r.ObjectName, s.prefix)] = true
 		if r.DeleteMarker {
-			s.hasMarked.Store(true)
+			s.transport.keepsVersions.Store(true)
 		}
 	}
 	s.noBatches.Store(len(gone) == 0 && !mayPass)
@@ -52,8 +52,8 @@ func (s *S3) deleteBatch(ctx context.Context, keys []string) (gone map[string]bo
 
 // versionAdvice implements versioner. If it may not ask, it knows only what earlier deletions have shown.
 func (s *S3) versionAdvice(ctx context.Context) string {
-	versioned := s.hasMarked.Load()
-	if config, err := s.core.GetBucketVersioning(ctx, s.bucket); err == nil {
+	versioned := s.transport.keepsVersions.Load()
+	if config, err := s.core().GetBucketVersioning(ctx, s.bucket); err == nil {
 		versioned = config.Enabled()
 	}
 	if !versioned {

@@ -32,14 +32,15 @@ func isTransient(err error) bool {
 	if errors.Is(err, ErrForeign) {
 		return !errors.Is(err, errRefusedInItsPlace)
 	}
+	if errors.Is(err, errRenewal) {
+		return true
+	}
+	if azure, ok := errors.AsType[azureError](err); ok {
+		return isTransientStatus(azure.status)
+	}
 	resp, ok := errors.AsType[minio.ErrorResponse](err)
 	if ok && resp.StatusCode != 0 && resp.StatusCode != http.StatusOK {
-		switch resp.StatusCode {
-		case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
-			http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-			return true
-		}
-		return resp.Code == "RequestTimeout" || resp.Code == "SlowDown"
+		return isTransientStatus(resp.StatusCode) || resp.Code == "RequestTimeout" || resp.Code == "SlowDown"
 	}
 	if ok { // an error inside a 200, as of a join of parts
 		switch resp.Code {
@@ -48,7 +49,7 @@ func isTransient(err error) bool {
 		}
 		return false
 	}
-	if certificateHint(err) != "" {
+	if certificateHint(err, "") != "" {
 		return false
 	}
 	if dns, isDNS := errors.AsType[*net.DNSError](err); isDNS && dns.IsNotFound {
@@ -61,6 +62,18 @@ func isTransient(err error) bool {
 	return network || errors.Is(err, errStalled) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, context.DeadlineExceeded)
 }
+
+func isTransientStatus(status int) bool {
+	switch status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
+		http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return false
+}
+
+// errRenewal means that credentials have expired, and that their source did not return new ones.
+var errRenewal = errors.New("cannot renew the credentials")
 
 // plainAnswer is the error of Go's client if the server does not use TLS.
 const plainAnswer = "server gave HTTP response to HTTPS client"
@@ -113,12 +126,12 @@ func unreadable(err error) bool {
 
 // certificateHint returns the hint for an invalid server certificate, "" for other
 // errors.
-func certificateHint(err error) string {
+func certificateHint(err error, otherName string) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
 		return "set --s3-ca-file to the CA that signed the store's certificate"
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "the certificate is for another host name: use that name in --s3-endpoint, or try --s3-addressing path"
+		return "the certificate is for another host name: " + otherName
 	}
 	if _, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		return "renew the certificate, or check this machine's clock"
@@ -129,22 +142,11 @@ func certificateHint(err error) string {
 	return ""
 }
 
-// explain returns an error that names the request and the cause, with a hint that
-// names the flags of this store.
-func (s *S3) explain(req request, err error) error {
-	err = s.reason(req, err)
-	next := hint.Of(err)
-	if s.opts.FlagPrefix == "" || next == "" {
-		return err
-	}
-	return hint.Replace(err, "%s", strings.ReplaceAll(next, "--s3-", "--"+s.opts.FlagPrefix+"s3-"))
-}
-
-func (s *S3) reason(req request, err error) error {
-	what := fmt.Sprintf("%s %s", req.verb, s.URL()+req.key)
+// explainResponse is the reason of a remote.
+func (s *S3) explainResponse(what string, req request, err error) error {
 	resp, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok || resp.Code == "" {
-		return s.explainNetwork(what, err)
+		return nil
 	}
 	say := func(sentinel error) error { return fmt.Errorf("%s: %w (%w)", what, sentinel, resp) }
 	switch resp.Code {
@@ -199,6 +201,9 @@ func (s *S3) explainStatus(what string, req request, resp minio.ErrorResponse) e
 
 // IsTransient reports whether a request that has failed may succeed later without any change of the settings.
 func IsTransient(err error) bool {
+	if azure, answered := errors.AsType[azureError](err); answered && isTransient(azure) {
+		return true
+	}
 	resp, answered := errors.AsType[minio.ErrorResponse](err)
 	return errors.Is(err, ErrUnreachable) || answered && isTransient(resp)
 }
@@ -210,18 +215,28 @@ func regionHint(resp minio.ErrorResponse) string {
 	return " (the store says " + resp.Region + ")"
 }
 
-func (s *S3) explainNetwork(what string, err error) error {
+func (s *remote) explainNetwork(what string, err error) error {
 	if errors.Is(err, ErrForeign) {
 		if u, ok := errors.AsType[*url.Error](err); ok {
 			err = u.Err
 		}
-		return hint.With(fmt.Errorf("%s: %w", what, err), "check --s3-endpoint and --s3-proxy: a proxy or load balancer responded instead of the store")
+		return hint.With(fmt.Errorf("%s: %w", what, err), "check %s and --s3-proxy: a proxy or load balancer responded instead of the store", s.endpointFlag)
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // the URL repeats what is in what, and may be signed
 	}
 	wrapped := fmt.Errorf("%s: %w: %w", what, ErrUnreachable, err)
-	if next := certificateHint(err); next != "" {
+	if errors.Is(err, errRenewal) {
+		return hint.With(wrapped, "check the source of the credentials")
+	}
+	otherName, unknownHost := "use that name in "+s.endpointFlag, "check the host in "+s.endpointFlag
+	if s.location.Scheme == s3Scheme {
+		otherName += ", or try --s3-addressing path"
+		unknownHost += "; if it begins with the bucket's name, try --s3-addressing path"
+	} else {
+		unknownHost += ", or the name of the account"
+	}
+	if next := certificateHint(err, otherName); next != "" {
 		return hint.With(wrapped, "%s", next)
 	}
 	if errors.Is(err, ErrProxy) || errors.Is(err, errProxyFails) {
@@ -231,17 +246,17 @@ func (s *S3) explainNetwork(what string, err error) error {
 		return hint.With(wrapped, "the proxy is unreachable: check --s3-proxy, or HTTPS_PROXY and NO_PROXY in the environment")
 	}
 	if speaksTLS(err) {
-		return hint.With(wrapped, "the store requires TLS: use --s3-endpoint https://%s", s.core.EndpointURL().Host)
+		return hint.With(wrapped, "the store requires TLS: use %s https://%s", s.endpointFlag, s.server())
 	}
 	if strings.Contains(err.Error(), plainAnswer) {
-		return hint.With(wrapped, "the store uses plain HTTP: use --s3-endpoint http://%s", s.core.EndpointURL().Host)
+		return hint.With(wrapped, "the store uses plain HTTP: use %s http://%s", s.endpointFlag, s.server())
 	}
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return hint.With(wrapped, "check the host in --s3-endpoint; if it begins with the bucket's name, try --s3-addressing path")
+		return hint.With(wrapped, "%s", unknownHost)
 	}
 	_, network := errors.AsType[net.Error](err)
 	if network || errors.Is(err, errStalled) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return hint.With(wrapped, "check --s3-endpoint and --s3-proxy, and the network connection to that host")
+		return hint.With(wrapped, "check %s and --s3-proxy, and the network connection to that host", s.endpointFlag)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }

@@ -62,7 +62,7 @@ func (s *S3) askForLocks(ctx context.Context) (lockSupport, error) {
 		return support, nil
 	}
 	err := s.retry(ctx, request{"get object lock of", "s3:GetBucketObjectLockConfiguration", ""}, func(ctx context.Context) error {
-		state, _, _, _, err := s.core.GetObjectLockConfig(ctx, s.bucket)
+		state, _, _, _, err := s.core().GetObjectLockConfig(ctx, s.bucket)
 		resp, answered := errors.AsType[minio.ErrorResponse](err)
 		switch {
 		case err == nil && state == "Enabled":
@@ -119,10 +119,10 @@ func (s *S3) checkLockable(ctx context.Context, key string, l Lock) error {
 	}
 	err := s.retry(ctx, request{"lock", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) (err error) {
 		if !l.Until.IsZero() {
-			_, _, err = s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
+			_, _, err = s.core().GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
 		}
 		if judge(err) == nil && l.LegalHold {
-			_, err = s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
+			_, err = s.core().GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
 		}
 		return judge(err)
 	})
@@ -140,7 +140,7 @@ func (s *S3) putLock(ctx context.Context, key string, l Lock) error {
 		if !l.Until.IsZero() {
 			mode := minio.Governance
 			opts := minio.PutObjectRetentionOptions{Mode: &mode, RetainUntilDate: &l.Until}
-			if err := s.core.PutObjectRetention(ctx, s.bucket, s.prefix+key, opts); err != nil {
+			if err := s.core().PutObjectRetention(ctx, s.bucket, s.prefix+key, opts); err != nil {
 				return err
 			}
 		}
@@ -148,7 +148,7 @@ func (s *S3) putLock(ctx context.Context, key string, l Lock) error {
 			return nil
 		}
 		on := minio.LegalHoldEnabled
-		return s.core.PutObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.PutObjectLegalHoldOptions{Status: &on})
+		return s.core().PutObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.PutObjectLegalHoldOptions{Status: &on})
 	})
 }
 
@@ -176,7 +176,7 @@ func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
 	}
 	var l Lock
 	err = s.retry(ctx, request{"get lock of", "s3:GetObjectRetention and s3:GetObjectLegalHold", key}, func(ctx context.Context) error {
-		_, until, err := s.core.GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
+		_, until, err := s.core().GetObjectRetention(ctx, s.bucket, s.prefix+key, "")
 		if unreadable(err) {
 			until, err = s.retentionHeader(ctx, key)
 		} else {
@@ -188,7 +188,7 @@ func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
 		if until != nil {
 			l.Until = *until
 		}
-		status, err := s.core.GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
+		status, err := s.core().GetObjectLegalHold(ctx, s.bucket, s.prefix+key, minio.GetObjectLegalHoldOptions{})
 		if unreadable(err) {
 			info, err := s.stat(ctx, key)
 			l.LegalHold = info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == string(minio.LegalHoldEnabled)

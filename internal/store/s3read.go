@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +32,7 @@ func (s *S3) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) 
 	var body io.ReadCloser
 	var info minio.ObjectInfo
 	err := s.retry(ctx, request{"get object", "s3:GetObject", key}, func(ctx context.Context) (err error) {
-		body, info, _, err = s.core.GetObject(ctx, s.bucket, s.prefix+key, s.getOptions())
+		body, info, _, err = s.core().GetObject(ctx, s.bucket, s.prefix+key, s.getOptions())
 		return err
 	})
 	if err != nil {
@@ -40,12 +41,56 @@ func (s *S3) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) 
 	if info.Size < 0 {
 		return nil, 0, errors.Join(fmt.Errorf("get object %s: the store did not return the size of the object", s.URL()+key), body.Close())
 	}
-	d := &download{S3: s, ctx: ctx, key: key, info: info, body: body}
+	d := &download{remote: s.remote, ctx: ctx, key: key, size: info.Size, body: body}
+	d.reopen = func(off int64) (io.ReadCloser, error) { return s.getRest(ctx, key, info, off) }
 	return &exact{ReadCloser: d, left: info.Size, name: s.URL() + key, metadata: info.UserMetadata}, info.Size, nil
 }
 
+// getRest opens an object at an offset, if it is still the one that first describes.
+func (s *S3) getRest(ctx context.Context, key string, first minio.ObjectInfo, off int64) (rest io.ReadCloser, err error) {
+	opts := s.getOptions()
+	if first.ETag != "" {
+		err = opts.SetMatchETag(first.ETag)
+	}
+	if err == nil && off > 0 {
+		err = opts.SetRange(off, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = s.retry(ctx, request{"get rest of object", "s3:GetObject", key}, func(ctx context.Context) error {
+		body, info, header, err := s.core().GetObject(ctx, s.bucket, s.prefix+key, opts)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
+			return fmt.Errorf("read %s: %w", s.URL()+key, ErrChanged)
+		}
+		if err != nil {
+			return err
+		}
+		// Some stores ignore If-Match or Range.
+		switch {
+		case !isSameObject(first, info):
+			err = fmt.Errorf("read %s: %w", s.URL()+key, ErrChanged)
+		case !beginsAt(header.Get("Content-Range"), off):
+			err = fmt.Errorf("read %s: %w", s.URL()+key, errNoResume)
+		case first.ETag == "" && off+info.Size != first.Size:
+			err = fmt.Errorf("read %s: %w", s.URL()+key, ErrChanged)
+		default:
+			rest = body
+			return nil
+		}
+		return errors.Join(err, body.Close())
+	})
+	return rest, err
+}
+
+// isSameObject reports whether two responses belong to one object. A gateway has no ETag for
+// files that were copied into its folder, so their time is compared.
+func isSameObject(a, b minio.ObjectInfo) bool {
+	return a.ETag == b.ETag && a.VersionID == b.VersionID && (a.ETag != "" || a.LastModified.Equal(b.LastModified))
+}
+
 func (s *S3) stat(ctx context.Context, key string) (minio.ObjectInfo, error) {
-	return s.core.StatObject(ctx, s.bucket, s.prefix+key, s.getOptions())
+	return s.core().StatObject(ctx, s.bucket, s.prefix+key, s.getOptions())
 }
 
 // Stat implements Store. The response to HEAD has no body, so a proxy's "not
@@ -71,18 +116,7 @@ func (s *S3) Stat(ctx context.Context, key string) (Object, error) {
 
 // Now implements Store. It uses the Date header of the store's responses.
 func (s *S3) Now(ctx context.Context) (time.Time, error) {
-	if now, known := s.clock.now(); known {
-		return now, nil
-	}
-	// Every response has a Date, also an error.
-	_, err := s.stat(ctx, clockKey)
-	if now, known := s.clock.now(); known {
-		return now, nil
-	}
-	if err != nil && ctx.Err() != nil {
-		return time.Time{}, context.Cause(ctx)
-	}
-	return time.Time{}, fmt.Errorf("get the time of %s: %w", s.URL(), ErrNoClock)
+	return s.now(ctx, func() { _, _ = s.stat(ctx, clockKey) })
 }
 
 // List implements Store.
@@ -101,7 +135,7 @@ func (s *S3) ListAfter(ctx context.Context, prefix, after string) ([]Object, err
 		objects = nil
 		first := ""
 		ctx, pages := followPages(ctx)
-		for o := range s.core.ListObjectsIter(ctx, s.bucket, opts) {
+		for o := range s.core().ListObjectsIter(ctx, s.bucket, opts) {
 			if o.Err != nil {
 				return o.Err
 			}
@@ -125,7 +159,7 @@ func (s *S3) ListAfter(ctx context.Context, prefix, after string) ([]Object, err
 // Uploads implements Store.
 func (s *S3) Uploads(ctx context.Context, prefix string) ([]Upload, error) {
 	uploads, err := s.listUploads(ctx, prefix, s.prefix+prefix)
-	if err != nil || !s.isMinIO.Load() {
+	if err != nil || !s.transport.isMinIO.Load() {
 		return uploads, err
 	}
 	// MinIO lists the uploads of one key, or without a prefix those of all buckets. A policy may forbid the latter.
@@ -150,7 +184,7 @@ func (s *S3) listUploads(ctx context.Context, prefix, bucketPrefix string) ([]Up
 			if err := pages.turn(key + "\n" + id); err != nil {
 				return err
 			}
-			res, err := s.core.ListMultipartUploads(ctx, s.bucket, bucketPrefix, key, id, "", page)
+			res, err := s.core().ListMultipartUploads(ctx, s.bucket, bucketPrefix, key, id, "", page)
 			if minio.ToErrorResponse(err).Code == "NoSuchUpload" { // rclone's answer instead of an empty list
 				return nil
 			}
@@ -178,7 +212,7 @@ func (s *S3) listUploads(ctx context.Context, prefix, bucketPrefix string) ([]Up
 // Abort implements Store.
 func (s *S3) Abort(ctx context.Context, u Upload) error {
 	err := s.retry(ctx, request{"abort upload of", "s3:AbortMultipartUpload", u.Key}, func(ctx context.Context) error {
-		return s.core.AbortMultipartUpload(ctx, s.bucket, s.prefix+u.Key, u.ID)
+		return s.core().AbortMultipartUpload(ctx, s.bucket, s.prefix+u.Key, u.ID)
 	})
 	if errors.Is(err, ErrNotExist) {
 		return nil
@@ -199,9 +233,9 @@ func (s *S3) copyFrom(ctx context.Context, from *S3, key string) error {
 			return err
 		}
 		if info.Size < maxCopy {
-			_, err = s.core.Client.CopyObject(ctx, dst, src)
+			_, err = s.core().Client.CopyObject(ctx, dst, src)
 		} else {
-			_, err = s.core.ComposeObject(ctx, dst, src)
+			_, err = s.core().ComposeObject(ctx, dst, src)
 		}
 		return err
 	})

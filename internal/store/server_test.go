@@ -20,6 +20,7 @@ func clearCredentials(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", none)
 	t.Setenv("AWS_CONFIG_FILE", none)
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://127.0.0.1:1")
 }
 
 func setCredentials(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package store keeps objects in a folder or in an S3 bucket. Its interface is
+// Package store keeps objects in a folder, an S3 bucket or a container of Azure. Its interface is
 // made for backups: an object exists completely or not at all. The package does
 // not know what the objects contain.
 package store
@@ -46,7 +46,7 @@ type Object struct {
 // MayBeArchived reports whether the storage class is that of an archive. Only reading shows whether the object is
 // available, because the class stays when somebody restores it.
 func (o Object) MayBeArchived() bool {
-	return o.Class == "GLACIER" || o.Class == "DEEP_ARCHIVE"
+	return o.Class == "GLACIER" || o.Class == "DEEP_ARCHIVE" || o.Class == "Archive" // not the ARCHIVE of Google, which is online
 }
 
 // IsOlder reports whether a time of the store is more than age before now. An unknown time is never old.

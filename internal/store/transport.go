@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"sync"
@@ -40,8 +41,8 @@ type transport struct {
 	idle    time.Duration
 	clock   clock
 	isMinIO atomic.Bool // as of the last response
-	// hasMarked is true after a deletion has only added a delete marker, so the bucket keeps versions.
-	hasMarked atomic.Bool
+	// keepsVersions is true after a response has shown that the store keeps deleted objects.
+	keepsVersions atomic.Bool
 }
 
 func newTransport(opts Options) (*transport, error) {
@@ -157,8 +158,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp.Body = &receiving{ReadCloser: resp.Body, watch: w, ctx: ctx}
 	t.clock.set(resp.Header.Get("Date"))
 	t.isMinIO.Store(strings.HasPrefix(resp.Header.Get("Server"), "MinIO"))
-	if req.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true" {
-		t.hasMarked.Store(true)
+	isMarked := req.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true"
+	if isMarked || resp.Header.Get("X-Ms-Version-Id") != "" {
+		t.keepsVersions.Store(true)
 	}
 	if err := checkAnswer(req, resp); err != nil {
 		return nil, errors.Join(err, resp.Body.Close())
@@ -239,4 +241,35 @@ func (r *receiving) Close() error {
 	err := r.ReadCloser.Close()
 	r.watch.stop()
 	return err
+}
+
+// metadataClient returns the client that looks up a role. The machine's own
+// service is reached without a proxy, a remote token service as the store is.
+func (t *transport) metadataClient(endpoint string) *http.Client {
+	next := t.next.Clone()
+	proxy := next.Proxy
+	next.Proxy = func(req *http.Request) (*url.URL, error) {
+		if proxy == nil || isOwn(req.URL.Hostname()) || endpoint != "" && strings.Contains(endpoint, req.URL.Host) {
+			return nil, nil
+		}
+		return proxy(req)
+	}
+	own, far := &net.Dialer{Timeout: ownDialTimeout}, &net.Dialer{Timeout: dialTimeout}
+	next.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if host, _, err := net.SplitHostPort(address); err == nil && isOwn(host) {
+			return own.DialContext(ctx, network, address)
+		}
+		return far.DialContext(ctx, network, address)
+	}
+	return &http.Client{Transport: next, Timeout: metadataTimeout}
+}
+
+// isOwn reports whether an address is one at which a machine's own services
+// answer: link-local, loopback, or that of EC2 in IPv6.
+func isOwn(host string) bool {
+	if host == "localhost" {
+		return true
+	}
+	ip, err := netip.ParseAddr(host)
+	return err == nil && (ip.IsLinkLocalUnicast() || ip.IsLoopback() || ip == netip.MustParseAddr("fd00:ec2::254") || ip == netip.MustParseAddr("fd00:ec2::23"))
 }

@@ -31,7 +31,7 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 folder, s3://BUCKET/PREFIX/ or @NAME; latest names the newest backup. Backups
 that TO already has are skipped. Between buckets of one account, the S3 service
 copies the data itself; otherwise the data is checked against the manifest on
-the way. The --s3-* flags apply to FROM, the --to-s3-* flags to TO.
+the way. The --s3-* and --azure-* flags apply to FROM, those with --to- to TO.
 
 Without names, the logs of "snapshot archive" are copied, too, and each run adds
 what is new.

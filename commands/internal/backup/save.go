@@ -49,7 +49,8 @@ type saveFlags struct {
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
-s3://BUCKET/PREFIX/, @NAME of a configured repository, or - for standard output.
+s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
+repository, or - for standard output.
 The snapshot comes from a healthy follower if there is one, else from another
 member. The SHA-256 that etcd appends is checked before an upload completes. An
 existing file is replaced only by a newer snapshot of the same cluster. In a
@@ -73,7 +74,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 			FlagGroup("Monitoring", "metrics-file ping-url").
 			FlagGroup("Speed and time limits", "stage limit-upload hold-stream parallel part-size max-duration stall-timeout"),
 		Use:   "save [TARGET]",
-		Short: "Save a snapshot to a file, a folder, S3 or a pipe",
+		Short: "Save a snapshot to a file, a folder, S3, Azure or a pipe",
 		Long:  saveHelp,
 		Example: "  etcdkit snapshot save backup.db\n" +
 			"  etcdkit snapshot save s3://backups/prod/ --compress zstd \\\n      --encrypt-to age1... --keep-hourly 48 --keep-daily 14\n" +
@@ -378,7 +379,7 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 	case f.StallTimeout < 0 || f.MaxDuration < 0:
 		return errors.New("--stall-timeout and --max-duration cannot be negative")
 	case opts.Lock != (store.Lock{}) && !store.TraitsAt(target).Locks:
-		return errors.New("--lock-until and --legal-hold require an S3 bucket with object lock")
+		return hint.With(errors.New("--lock-until and --legal-hold require an S3 bucket with object lock"), "omit them; other stores can protect backups with a policy of their own")
 	case (!f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !sources.IsRepository(target):
 		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
 	case opts.Signing.Key != nil && target == "-":

@@ -26,8 +26,9 @@ func NewCmd(a *app.App) *cobra.Command {
 	)
 	cmd.Long = `Takes, manages, verifies and restores backups. Most commands work with a
 repository (REPO), which holds the backups of one or more clusters: a folder,
-s3://BUCKET/PREFIX/, or @NAME of a repository in the configuration file.
-REPO/CLUSTERID/ is one of its clusters. The first save creates a repository.
+s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, or @NAME of a repository in the
+configuration file. REPO/CLUSTERID/ is one of its clusters. The first save
+creates a repository.
 
 ` + sources.DefaultRepositoryHelp
 	cmd.Example = `  etcdkit config set-repository main /var/backups/etcd/ --keep-within 14d

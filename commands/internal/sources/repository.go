@@ -57,17 +57,19 @@ func (f *RepoFlags) BindS3(cmd *cobra.Command, prefix string) {
 	fs.StringVar(&o.Endpoint, prefix+"s3-endpoint", "", "URL of the S3 service (default AWS)")
 	fs.StringVar(&o.Region, prefix+"s3-region", "", "region of the bucket")
 	fs.StringVar(&o.Addressing, prefix+"s3-addressing", "auto", "where URLs contain the bucket name: path, dns (in the host name) or auto")
-	fs.StringVar(&o.CAFile, prefix+"s3-ca-file", "", "PEM file with the CA certificate of the S3 service")
-	fs.BoolVar(&o.InsecureSkipVerify, prefix+"s3-insecure-skip-verify", false, "do not verify the certificate of the S3 service")
+	fs.StringVar(&o.CAFile, prefix+"s3-ca-file", "", "PEM file with the CA certificate of the S3 or Azure service")
+	fs.BoolVar(&o.InsecureSkipVerify, prefix+"s3-insecure-skip-verify", false, "do not verify the certificate of the S3 or Azure service")
 	fs.StringVar(&o.Checksum, prefix+"s3-checksum", "auto", "checksum of uploads: auto, crc32c, sha256, md5, none")
 	fs.StringVar(&o.SSE, prefix+"s3-sse", "", "server-side encryption: s3, kms:KEYID, or c:FILE with a customer key")
 	fs.StringVar(&o.Profile, prefix+"s3-profile", "", "AWS profile to read credentials from, instead of any other source")
 	fs.StringVar(&o.Proxy, prefix+"s3-proxy", "", "proxy URL, or none; use env:NAME or file:PATH if the URL has a password (default from the environment)")
 	fs.DurationVar(&o.RetryFor, prefix+"s3-retry-for", store.DefaultRetryFor, "how long to retry a request after a transient failure")
+	fs.StringVar(&o.AzureEndpoint, prefix+"azure-endpoint", "", "URL of the Azure storage account, for another cloud or an emulator (default from AZURE_STORAGE_ACCOUNT)")
+	config.Env(fs, prefix+"azure-endpoint")
 	for _, name := range []string{"endpoint", "region", "addressing", "ca-file", "insecure-skip-verify", "checksum", "sse", "profile", "proxy", "retry-for"} {
 		config.Env(fs, prefix+"s3-"+name)
 	}
-	config.Filled(fs, prefix+"s3-endpoint", prefix+"s3-ca-file", prefix+"s3-sse", prefix+"s3-profile")
+	config.Filled(fs, prefix+"s3-endpoint", prefix+"s3-ca-file", prefix+"s3-sse", prefix+"s3-profile", prefix+"azure-endpoint")
 }
 
 // BindIdentity defines the flag for the keys that decrypt backups.
@@ -186,7 +188,7 @@ func fromRestic(location string) string {
 // OpenStore opens the repository at a location that locate has resolved.
 func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) (store.Store, error) {
 	opts := f.S3Options
-	opts.FlagPrefix = f.prefix
+	opts.FlagPrefix, opts.Getenv = f.prefix, a.Getenv
 	if opts.Region == "" {
 		opts.Region = cmp.Or(a.Getenv("AWS_REGION"), a.Getenv("AWS_DEFAULT_REGION"))
 	}
@@ -206,9 +208,6 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	}
 	opts.MetadataEndpoint = a.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT")
 	opts.MetadataDisabled = strings.EqualFold(a.Getenv("AWS_EC2_METADATA_DISABLED"), "true")
-	if err := checkCredentialFiles(a, location); err != nil {
-		return nil, err
-	}
 	signing, err := f.ReadSigning(a)
 	if err != nil {
 		return nil, err

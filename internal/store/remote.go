@@ -1,0 +1,190 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/sleep"
+)
+
+// Defaults of Options.
+const (
+	DefaultStallTimeout = 60 * time.Second
+	DefaultRetryFor     = 2 * time.Minute
+)
+
+// foreignPatience bounds the retries while something other than the store responds.
+const foreignPatience = 5 * time.Second
+
+// Options says how to reach a remote store. The zero value is the public cloud with the credentials of the
+// environment. No field is secret: keys come from environment variables, files, or the identity of the machine.
+type Options struct {
+	// For S3:
+	Endpoint         string // URL; "" means that of the profile, or AWS
+	Region           string // "" means that of the profile, or the one that the store names
+	Addressing       string // auto, path or dns
+	Checksum         string // auto, crc32c, sha256, md5 or none
+	SSE              string // s3, kms:KEYID or c:FILE
+	Profile          string // of the AWS configuration files; "" means the whole chain
+	MetadataEndpoint string // of the machine's role credentials; "" means the well-known address
+	MetadataDisabled bool   // never ask for the role of the machine
+
+	// For Azure:
+	AzureEndpoint string // URL of the account; "" means what the variables say
+
+	Getenv             func(string) string // returns a variable; nil means that none is set. The libraries also read those of the process
+	CAFile             string              // PEM bundle, trusted beside the system's
+	InsecureSkipVerify bool
+	Proxy              string        // URL, or none; "" means what the environment says
+	StallTimeout       time.Duration // longest wait without a byte moving
+	RetryFor           time.Duration // longest time of retrying one request after its first failure
+	// Retrying, if set, is called with the reason before the first retry of a
+	// request.
+	Retrying func(err error)
+	// FlagPrefix is put before the flag names in hints, such as "to-".
+	FlagPrefix string
+}
+
+// S3Options is Options.
+type S3Options = Options
+
+// Check returns an error for an option that is invalid by itself. It reads no file and sends no request.
+func (o Options) Check() error {
+	var azure error
+	if o.AzureEndpoint != "" {
+		_, azure = parseAzureEndpoint(o.AzureEndpoint)
+	}
+	return errors.Join(o.checkS3(), azure)
+}
+
+// getenv returns a variable. A Secret that was made with echo ends with a line break.
+func (o Options) getenv(name string) string {
+	if o.Getenv == nil {
+		return ""
+	}
+	return strings.TrimSpace(o.Getenv(name))
+}
+
+// maxCredentialsFile limits a file with profiles or a token. One with a thousand profiles has about 200 KiB.
+const maxCredentialsFile = 4 << 20
+
+// checkSizes refuses files that a library would read into memory without a limit.
+func checkSizes(names ...string) error {
+	for _, name := range names {
+		info, err := os.Stat(name)
+		if err == nil && name != os.DevNull && (info.Size() > maxCredentialsFile || info.Mode()&os.ModeDevice != 0) {
+			return hint.With(fmt.Errorf("%w: read credentials: %s is larger than %d bytes", ErrConfig, name, maxCredentialsFile), "check the file, and the variable that names it")
+		}
+	}
+	return nil
+}
+
+// remote is what all remote stores share: the connection, retries, and the errors of the network.
+type remote struct {
+	location     Location
+	opts         Options
+	transport    *transport
+	endpoint     *url.URL
+	endpointFlag string
+	// reason explains a response of the store. It returns nil for any other error.
+	reason func(what string, req request, err error) error
+	// adapt, if set, reports whether it has changed the client so that a failed request may succeed at once.
+	adapt       func(err error) bool
+	failedJumps atomic.Int32 // requests in a row for a part of an object
+}
+
+func newRemote(l Location, opts Options) (*remote, error) {
+	if opts.StallTimeout <= 0 {
+		opts.StallTimeout = DefaultStallTimeout
+	}
+	if opts.RetryFor <= 0 {
+		opts.RetryFor = DefaultRetryFor
+	}
+	transport, err := newTransport(opts)
+	return &remote{location: l, opts: opts, transport: transport}, err
+}
+
+// URL implements Store.
+func (s *remote) URL() string { return s.location.URL() }
+
+func (s *remote) server() string { return s.endpoint.Host + strings.TrimSuffix(s.endpoint.Path, "/") }
+
+// now returns the Date of the last response. If there was none, it calls ask: every response has a Date, also an error.
+func (s *remote) now(ctx context.Context, ask func()) (time.Time, error) {
+	if now, known := s.transport.clock.now(); known {
+		return now, nil
+	}
+	ask()
+	if now, known := s.transport.clock.now(); known {
+		return now, nil
+	}
+	return time.Time{}, cmp.Or(context.Cause(ctx), fmt.Errorf("get the time of %s: %w", s.URL(), ErrNoClock))
+}
+
+// retry runs one request, and repeats it after transient failures for at most
+// RetryFor after the first one. All retries happen here. A download whose
+// connection breaks resumes, see download.
+func (s *remote) retry(ctx context.Context, req request, fn func(context.Context) error) error {
+	const firstWait, maxWait = 200 * time.Millisecond, 10 * time.Second
+	var giveUp time.Time
+	for wait := firstWait; ; wait = min(2*wait, maxWait) {
+		err := fn(ctx)
+		if err != nil && s.adapt != nil && s.adapt(err) {
+			err = fn(ctx)
+		}
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("%s %s: %w", req.verb, s.URL()+req.key, context.Cause(ctx))
+		}
+		now := time.Now()
+		if giveUp.IsZero() {
+			giveUp = now.Add(s.opts.RetryFor)
+			if errors.Is(err, ErrForeign) { // a proxy's page seldom disappears by itself
+				giveUp = now.Add(min(s.opts.RetryFor, foreignPatience))
+			}
+			if s.opts.Retrying != nil && isTransient(err) {
+				s.opts.Retrying(s.explain(req, err))
+			}
+		}
+		if !isTransient(err) || now.Add(wait).After(giveUp) {
+			return s.explain(req, err)
+		}
+		_ = sleep.For(ctx, wait) // the next request sees the end of ctx
+	}
+}
+
+// request names what a call asks for, for messages.
+type request struct {
+	verb  string // as in "put object"
+	right string // the permission it takes
+	key   string
+}
+
+// explain returns an error that names the request and the cause, with a hint that
+// names the flags of this store.
+func (s *remote) explain(req request, err error) error {
+	what := fmt.Sprintf("%s %s", req.verb, s.URL()+req.key)
+	if explained := s.reason(what, req, err); explained != nil {
+		return s.opts.withFlagPrefix(explained)
+	}
+	return s.opts.withFlagPrefix(s.explainNetwork(what, err))
+}
+
+// withFlagPrefix corrects the names of flags in the hint of an error.
+func (o Options) withFlagPrefix(err error) error {
+	next := hint.Of(err)
+	if o.FlagPrefix == "" || next == "" {
+		return err
+	}
+	return hint.Replace(err, "%s", strings.NewReplacer("--s3-", "--"+o.FlagPrefix+"s3-", "--azure-", "--"+o.FlagPrefix+"azure-").Replace(next))
+}
