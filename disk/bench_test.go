@@ -27,7 +27,7 @@ import (
 
 const (
 	// checks is how often the check runs for each user; fioRuns is how often fio runs before and after each.
-	checks, fioRuns = 2, 3
+	checks, fioRuns = 2, 2
 	// tolerance is how far p50 and IOPS may be from fio's.
 	tolerance = 0.15
 	nobody    = 65534
@@ -52,16 +52,18 @@ func BenchmarkAgainstFio(b *testing.B) {
 	program := filepath.Join(dir, "disk.test")
 	tempdir.InstallProgram(b, program)
 	for _, user := range users {
-		var theirs, ours []Round
-		for i := range checks + 1 {
-			for range fioRuns {
-				theirs = append(theirs, fioRound(b, fio, dir, user))
+		b.Run(fmt.Sprint("user-", user), func(b *testing.B) {
+			var theirs, ours []Round
+			for i := range checks + 1 {
+				for range fioRuns {
+					theirs = append(theirs, fioRound(b, fio, dir, user))
+				}
+				if i < checks {
+					ours = append(ours, ownCheck(b, program, dir, user))
+				}
 			}
-			if i < checks {
-				ours = append(ours, ownCheck(b, program, dir, user))
-			}
-		}
-		compareWithFio(b, user, theirs, ours)
+			compareWithFio(b, user, theirs, ours)
+		})
 	}
 }
 

@@ -44,14 +44,14 @@ const (
 
 // member is an etcd that serves puts on the disk to be measured.
 type member struct {
-	cluster *embedded.Cluster
-	client  *clientv3.Client
-	syncs   chan time.Duration // of the log
-	over    chan struct{}      // closed when their reader has stopped
-	counts  atomic.Bool        // whether syncs are taken: not while it starts
-	commits *hdrhistogram.Histogram
-	written chan struct{} // closed when the clients have put all
-	bytes   atomic.Int64  // put and acknowledged
+	cluster                *embedded.Cluster
+	client                 *clientv3.Client
+	syncs                  chan time.Duration // of the log
+	over                   chan struct{}      // closed when their reader has stopped
+	syncTimes, commitTimes *embedded.Timings
+	commits                *hdrhistogram.Histogram
+	written                chan struct{} // closed when the clients have put all
+	bytes                  atomic.Int64  // put and acknowledged
 }
 
 // beginMember prepares a round of pattern etcd: a temporary member serves puts while a snapshot is
@@ -65,7 +65,6 @@ func beginMember(ctx context.Context, opts Options, _ Filesystem) (_ round, err 
 	m := &member{
 		syncs: make(chan time.Duration, 1024), over: make(chan struct{}), written: make(chan struct{}), commits: newHistogram(),
 	}
-	stopObserving := embedded.Observe(m.synced, m.committed)
 	// Clients are programs of their own: what they take of the processors, they
 	// take from the kernel, and not from the member's share of this program.
 	processors := runtime.GOMAXPROCS(0)
@@ -76,14 +75,12 @@ func beginMember(ctx context.Context, opts Options, _ Filesystem) (_ round, err 
 		stop()
 		close(m.over)
 		err := errors.Join(ignoreCancel(g.Wait()), m.stop())
-		stopObserving()
 		runtime.GOMAXPROCS(processors)
 		return errors.Join(err, s.Remove())
 	}
 	if err := m.start(ctx, s.Through()); err != nil {
 		return round{}, joinEnd(err, end)
 	}
-	m.counts.Store(true)
 	g.Go(func() error { return m.putAll(ctx, opts) })
 	g.Go(func() error { return m.readSnapshots(ctx) })
 	return round{
@@ -92,21 +89,17 @@ func beginMember(ctx context.Context, opts Options, _ Filesystem) (_ round, err 
 	}, nil
 }
 
-func (m *member) synced(took time.Duration) {
-	if !m.counts.Load() {
-		return
-	}
-	select {
-	case m.syncs <- took:
-	case <-m.over:
-	}
-}
-
-// committed is called under a lock of the one database.
-func (m *member) committed(took time.Duration) {
-	if m.counts.Load() {
+// poll takes the syncs and commits that have ended. Each sync answers at least one put, which polls.
+func (m *member) poll() {
+	m.syncTimes.Poll(func(took time.Duration) {
+		select {
+		case m.syncs <- took:
+		case <-m.over:
+		}
+	})
+	m.commitTimes.Poll(func(took time.Duration) {
 		_ = m.commits.RecordValue(int64(took)) // its bounds are wider than any commit
-	}
+	})
 }
 
 // start starts the member in dir and fills it.
@@ -134,7 +127,11 @@ func (m *member) start(ctx context.Context, dir string) (err error) {
 			return m.rootCause(starting, fmt.Errorf("fill the temporary member: %w", err))
 		}
 	}
-	return nil
+	if m.syncTimes, err = embedded.Observe(embedded.WALSyncs); err != nil {
+		return err
+	}
+	m.commitTimes, err = embedded.Observe(embedded.Commits)
+	return err
 }
 
 // rootCause returns why the member failed or the run ended, instead of the resulting error of a
@@ -154,6 +151,7 @@ func (m *member) putAll(ctx context.Context, opts Options) error {
 			for n := 0; left.Add(-1) >= 0; n++ {
 				key := fmt.Sprintf("client/%d/%d", i, n%clientKeys)
 				_, err := m.client.Put(ctx, key, string(next()))
+				m.poll()
 				if isLate(err) {
 					continue // a very slow disk, and this is how slow
 				}

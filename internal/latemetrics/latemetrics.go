@@ -4,6 +4,8 @@
 package latemetrics
 
 import (
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -45,4 +47,14 @@ func Register() {
 			_ = prometheus.Register(one)
 		}
 	})
+}
+
+// Histogram returns the histogram that a package has registered under name while the program started, or nil.
+func Histogram(name string) prometheus.Histogram {
+	for _, one := range early.pending {
+		if h, ok := one.(prometheus.Histogram); ok && strings.Contains(h.Desc().String(), strconv.Quote(name)) {
+			return h
+		}
+	}
+	return nil
 }

@@ -1,42 +1,51 @@
 package embedded
 
 import (
+	"fmt"
+	"sync"
 	"time"
-	_ "unsafe" // for go:linkname
 
 	"github.com/prometheus/client_golang/prometheus"
-	_ "go.etcd.io/etcd/server/v3/storage/backend" // whose commitSec is observed
-	_ "go.etcd.io/etcd/server/v3/storage/wal"     // whose walFsyncSec is observed
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/etcdkit/etcdkit/internal/latemetrics"
 )
 
-// etcd's histograms of disk latency. Their buckets start at 1 ms and double, which is
-// too coarse, so Observe replaces these variables to see each single time. If a release
-// of etcd renames them, this still links but observes nothing; the test of Observe
-// detects that.
-//
-//go:linkname walFsync go.etcd.io/etcd/server/v3/storage/wal.walFsyncSec
-//go:linkname commit go.etcd.io/etcd/server/v3/storage/backend.commitSec
-//nolint:gochecknoglobals // they are etcd's
-var walFsync, commit prometheus.Histogram
+// The histograms in which the members of this process record how long the disk takes.
+const (
+	WALSyncs = "etcd_disk_wal_fsync_duration_seconds"
+	Commits  = "etcd_disk_backend_commit_duration_seconds"
+)
 
-// Observe calls walSync with the time of each fdatasync of a write-ahead log,
-// and committed with that of each commit of a database, by any member of this
-// process, until stop. It is called before members start, and stop after they
-// have stopped. The functions are called while etcd waits, from several
-// goroutines.
-func Observe(walSync, committed func(time.Duration)) (stop func()) {
-	oldSync, oldCommit := walFsync, commit
-	walFsync, commit = observed{oldSync, walSync}, observed{oldCommit, committed}
-	return func() { walFsync, commit = oldSync, oldCommit }
+// Timings reads single times from one of etcd's histograms. Its buckets start at 1 ms and double,
+// which is too coarse, but its sum grows by the exact time of each operation.
+type Timings struct {
+	histogram prometheus.Histogram
+	mu        sync.Mutex
+	count     uint64
+	sum       float64
 }
 
-// observed is a histogram that also reports each observation.
-type observed struct {
-	prometheus.Histogram
-	tell func(time.Duration)
+// Observe begins to read the histogram called name.
+func Observe(name string) (*Timings, error) {
+	t := &Timings{histogram: latemetrics.Histogram(name)}
+	if t.histogram == nil {
+		return nil, fmt.Errorf("etcd has no histogram %s", name)
+	}
+	t.Poll(func(time.Duration) {})
+	return t, nil
 }
 
-func (o observed) Observe(seconds float64) {
-	o.Histogram.Observe(seconds)
-	o.tell(time.Duration(seconds * float64(time.Second)))
+// Poll calls each with the time of every operation since the last poll, one call at a time. Operations
+// that end between two polls all get their mean time, so the caller polls after each request.
+func (t *Timings) Poll(each func(time.Duration)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var m dto.Metric
+	_ = t.histogram.Write(&m) // never fails
+	count, sum := m.GetHistogram().GetSampleCount(), m.GetHistogram().GetSampleSum()
+	for range count - t.count {
+		each(time.Duration((sum - t.sum) / float64(count-t.count) * float64(time.Second)))
+	}
+	t.count, t.sum = count, sum
 }

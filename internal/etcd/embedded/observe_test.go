@@ -1,7 +1,7 @@
 package embedded_test
 
 import (
-	"sync/atomic"
+	"errors"
 	"testing"
 	"time"
 
@@ -9,34 +9,32 @@ import (
 )
 
 func TestObserveTellsOfEverySyncAndCommit(t *testing.T) {
-	var syncs, commits atomic.Int64
-	count := func(n *atomic.Int64) func(time.Duration) {
-		return func(took time.Duration) {
-			if took > 0 {
-				n.Add(1)
-			}
-		}
-	}
-	stop := embedded.Observe(count(&syncs), count(&commits))
 	cluster, err := embedded.Start(t.Context(), embedded.Options{Dir: t.TempDir(), Fsync: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := syncs.Load()
+	syncs, syncErr := embedded.Observe(embedded.WALSyncs)
+	commits, commitErr := embedded.Observe(embedded.Commits)
+	if err := errors.Join(syncErr, commitErr); err != nil {
+		t.Fatal(errors.Join(err, cluster.Close()))
+	}
+	total := func(timings *embedded.Timings) (sum time.Duration) {
+		timings.Poll(func(took time.Duration) { sum += took })
+		return sum
+	}
 	c := client(t, cluster.Endpoints()...)
 	for range 10 { // one after the other, so that each is synced by itself
 		if _, err := c.Put(t.Context(), "a", "1"); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if got := syncs.Load() - before; got < 10 {
-		t.Errorf("%d syncs for ten puts", got)
+		if total(syncs) <= 0 {
+			t.Error("a put took no sync")
+		}
 	}
 	if err := cluster.Close(); err != nil {
 		t.Fatal(err)
 	}
-	stop()
-	if commits.Load() == 0 {
+	if total(commits) <= 0 {
 		t.Error("no commit was told, and closing the database is one")
 	}
 }
