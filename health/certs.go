@@ -61,7 +61,8 @@ func (p *probe) handshakes(ctx context.Context, doors Doors, opts Options) (cert
 	wg.Wait()
 	tried := map[string]error{}
 	for i, u := range urls {
-		if tried[u] = errs[i]; errs[i] != nil {
+		tried[u] = errs[i]
+		if errs[i] != nil {
 			failures = append(failures, errs[i])
 			continue
 		}

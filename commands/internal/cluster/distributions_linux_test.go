@@ -291,6 +291,14 @@ func TestLongHealthNamesAWrongPeerCertificate(t *testing.T) {
 	}
 }
 
+// A member that starts without the others returns no member list, so its peer URL comes from the node.
+func TestLongALoneMemberWaitsForItsPeers(t *testing.T) {
+	onNode(t, reference.Etcd35, func(n *node) {
+		rancher("k3s", three)(n)
+		n.await(4, lenient, "waits for its peers since its start", "start the other members first", "!resume")
+	})
+}
+
 func TestLongHealthNamesAnOutdatedPeerURL(t *testing.T) {
 	onNode(t, reference.Etcd37, func(n *node) {
 		n.issue("/good.crt", "/good.key", nil)
