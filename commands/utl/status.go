@@ -12,10 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
@@ -69,7 +71,11 @@ func runStatus(ctx context.Context, t *tree, args []string) (err error) {
 	}
 	NoteLog(ctx, t.App, f)
 	warnOfGaps(t, f.Path, s.Report)
-	return errors.Join(t.print(nativeStatus(s)), Verdict(s))
+	verdict := Verdict(s)
+	if s.Integrity == dbfile.Broken && f.DataDir != "" {
+		verdict = hint.Replace(verdict, "%s", damage.Advice(ctx, t.App, rescue.Source{Path: f.DataDir}))
+	}
+	return errors.Join(t.print(nativeStatus(s)), verdict)
 }
 
 // NoteLog notes that the database of a data directory lacks writes that only the

@@ -36,6 +36,9 @@
 // all pages in use to Options.Reached. Then Unreachable returns the free pages,
 // ReadPages reads them, and Salvage returns the elements of old leaf pages.
 //
+// OpenWreck reads a file that Open refuses, or whose newest tree is damaged: its
+// previous commit, trees that no meta page names, and the records of any leaf.
+//
 // A running member first writes new pages and then a meta page that refers to
 // them. Refresh reads the meta pages again, and reports whether this has
 // happened. If so, damage that was found may only be a change by the member.

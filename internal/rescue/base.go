@@ -136,6 +136,9 @@ func (r *rescue) examine(ctx context.Context, b *base) (faults []string, err err
 			b.term = 0 // etcd 3.4 does not update the one that a restore has written
 		}
 	}
+	if err == nil && b.index == 0 && len(r.history.steps) > 0 { // etcd creates such a database if it finds none
+		return []string{"the database contains no entry of the WAL"}, nil
+	}
 	var w *window
 	var content *content
 	if err == nil {

@@ -70,7 +70,8 @@ func (r *rescue) elect(ctx context.Context, bases []*base) (*outcome, error) {
 		if err != nil {
 			return nil, err
 		}
-		if bases = bases[n:]; o != nil {
+		bases = bases[n:]
+		if o != nil {
 			rivals = r.addVote(rivals, o)
 		}
 	}
@@ -133,7 +134,8 @@ func (r *rescue) doubt(ctx context.Context, o, other *outcome) error {
 	for _, each := range []*outcome{o, other} {
 		own := map[string]uint64{}
 		err := r.eachRecord(ctx, each, func(rec *mvccdb.Record) {
-			if own[string(rec.Key)] = hashOf(rec.RawKey, rec.RawValue); rec.Tombstone {
+			own[string(rec.Key)] = hashOf(rec.RawKey, rec.RawValue)
+			if rec.Tombstone {
 				delete(own, string(rec.Key))
 			}
 		})
@@ -315,7 +317,8 @@ func (r *rescue) create(ctx context.Context, b *base, size int64, write func(io.
 		defer a.SetMembers(b.members)
 		return feed(a)
 	})
-	if releaseMemory(size); err == nil {
+	releaseMemory(size)
+	if err == nil {
 		err = r.inspect(ctx, o, f)
 	}
 	if err == nil {

@@ -125,7 +125,8 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	r := &rescue{opts: opts}
 	r.opts.Log = cmp.Or(opts.Log, zap.NewNop())
 	defer func() {
-		if r.close(); err != nil && r.folder != nil {
+		r.close()
+		if err != nil && r.folder != nil {
 			err = errors.Join(err, r.folder.Remove())
 		}
 	}()

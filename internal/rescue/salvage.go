@@ -112,7 +112,8 @@ func (s *salvage) collect(ctx context.Context) ([]record, error) {
 	records := slices.Clone(s.main.records)
 	for _, in := range all {
 		for _, rec := range in.records {
-			if rec.isLoose = true; in != s.main && s.main.inHole(rec.rev) {
+			if in != s.main && s.main.inHole(rec.rev) {
+				rec.isLoose = true
 				records = append(records, rec)
 			}
 		}
@@ -267,11 +268,13 @@ func (s *salvage) write(out io.Writer) (meta []byte, err error) {
 			continue
 		}
 		live = append(live, rec.record)
-		if orphans[rec.lease] = s.addLease(rec.lease) || orphans[rec.lease]; orphans[rec.lease] {
+		isAdded := s.addLease(rec.lease)
+		if isAdded || orphans[rec.lease] {
+			orphans[rec.lease] = true
 			s.lose(Doubtful, key)
 		}
 	}
-	if maps.DeleteFunc(orphans, func(_ int64, isAdded bool) bool { return !isAdded }); len(orphans) > 0 {
+	if len(orphans) > 0 {
 		s.reason("%s of keys did not exist, and got a time to live of one hour", output.Count(len(orphans), "lease"))
 	}
 	if s.revision > 1 {

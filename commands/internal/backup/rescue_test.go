@@ -15,6 +15,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
@@ -202,6 +203,17 @@ func TestRescue(t *testing.T) {
 		dir := t.TempDir() + "/new"
 		kit(t, 0, "snapshot restore "+clitest.MixedKeyspace+" --data-dir "+dir)
 		kit(t, 0, "snapshot rescue "+dir, `^COMPLETE.* revision 1000000\d{3},`, "none found")
+	})
+	t.Run("etcd has replaced the lost database by an empty one", func(t *testing.T) {
+		var empty bytes.Buffer
+		none := func(func(key, value []byte) bool) {}
+		meta, err := repack.Build(&empty, 4096, []repack.Bucket{{Name: "key", Elements: none}, {Name: "meta", Elements: none}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		dir := c.damaged(t, func(db, _ []byte) { clear(db); copy(db, empty.Bytes()); copy(db, meta) })
+		kit(t, 0, "snapshot rescue "+dir, "^PARTIAL", "contains no entry of the WAL")
+		kit(t, 0, "snapshot rescue "+dir+" "+c.repository, "^COMPLETE")
 	})
 	t.Run("the guide", func(t *testing.T) {
 		dir, out := c.damaged(t, tearLastCommit), t.TempDir()
