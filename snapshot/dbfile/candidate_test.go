@@ -80,7 +80,9 @@ func TestTheEndOfADirectory(t *testing.T) {
 // Raft compares terms first: a longer log of an older term is older.
 func TestTheNewerLog(t *testing.T) {
 	t.Parallel()
-	at := func(term, index uint64) *Candidate { return &Candidate{Log: &LogState{LastTerm: term, Last: index}} }
+	at := func(term, index uint64) *Candidate {
+		return &Candidate{Log: &LogState{LastTerm: term, Last: index}, Report: new(mvccdb.Report)}
+	}
 	for name, tc := range map[string]struct {
 		a, b *Candidate
 		want bool

@@ -20,7 +20,7 @@ import (
 
 // rescueView is the result of a rescue.
 type rescueView struct {
-	Result        rescue.Result   `json:"result"`   // complete, earlier, partial or nothing
+	Result        rescue.Result   `json:"result"`
 	Revision      int64           `json:"revision"` // of the recovered state
 	Keys          int             `json:"keys"`
 	File          string          `json:"file"` // the snapshot; "" if nothing was written
