@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 )
@@ -32,9 +33,7 @@ func (h *History) Latest(anyQuorum bool) (latest *Backup) {
 }
 
 // Last returns the backup with quorum that was saved last, whatever its state is. If there is none, it returns the last one without.
-func (h *History) Last() *Backup {
-	return h.t.lineages[slices.IndexFunc(h.t.lineages, func(l *lineage) bool { return l.history == h })].last
-}
+func (h *History) Last() *Backup { return h.last }
 
 // Reach returns the last revision to which the log leads from a backup. A log is only applied to its own lineage.
 func (b *Backup) Reach() int64 { return b.log().reach(b.Latest) }
@@ -77,7 +76,7 @@ func (h *History) End(anyQuorum bool) *End {
 		e.Archived = max(e.Archived, own.Last)
 	}
 	for _, name := range h.logged() {
-		log, base := h.t.logs[name], h.lastBase(name, anyQuorum)
+		log, base := h.t.logs[name], h.lastBase(name, math.MaxInt64, anyQuorum)
 		reach := int64(0)
 		if base != nil {
 			reach = base.Reach()
@@ -108,10 +107,11 @@ func (h *History) logged() []string {
 	return slices.DeleteFunc(h.t.logged(), func(name string) bool { return !h.Has(name) })
 }
 
-// lastBase returns the usable backup of a lineage with the highest revision, or nil.
-func (h *History) lastBase(lineage string, anyQuorum bool) (last *Backup) {
+// lastBase returns the usable backup of a lineage with the highest revision up to a limit, or nil.
+func (h *History) lastBase(lineage string, limit int64, anyQuorum bool) (last *Backup) {
 	for _, b := range h.Backups {
-		if b.Lineage == lineage && b.IsUsable(anyQuorum) && (last == nil || b.Latest >= last.Latest) {
+		isBase := b.Lineage == lineage && b.IsUsable(anyQuorum) && b.Latest <= limit
+		if isBase && (last == nil || b.Latest >= last.Latest) {
 			last = b
 		}
 	}

@@ -25,7 +25,8 @@ type Timeline struct {
 type History struct {
 	Backups []*Backup // oldest first
 
-	t *Timeline
+	t    *Timeline
+	last *Backup
 }
 
 // lineage is a series of backups that are proven to have one history.
@@ -278,7 +279,7 @@ func (t *Timeline) joinLineages() {
 			l.history, l.doubtful = l.next.lineage.history, afterUnread[l] || l.next.lineage.doubtful
 			continue
 		}
-		l.history = &History{t: t}
+		l.history = &History{t: t, last: l.last}
 		t.Histories = append(t.Histories, l.history)
 	}
 	for _, b := range t.Backups {

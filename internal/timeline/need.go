@@ -177,5 +177,7 @@ func (t *Timeline) IsProven() bool {
 		return false
 	}
 	own := t.lineages[0]
-	return len(own.history.unknownLogs(0)) == 0 && !slices.ContainsFunc(t.lineages[1:], func(l *lineage) bool { return !own.isApartFrom(l.last.Lineage) })
+	isOther := func(name string) bool { return name != own.last.Lineage && !own.isApartFrom(name) }
+	return len(own.history.unknownLogs(0)) == 0 && !slices.ContainsFunc(t.logged(), isOther) &&
+		!slices.ContainsFunc(t.Backups, func(b *Backup) bool { return b.Known && isOther(b.Lineage) })
 }

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
@@ -203,11 +204,16 @@ func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 // cutLog returns the revision before which a log without a window in KeepLog is deleted, and keeps a base for the rest. oldest is
 // the revision of the oldest kept backup.
 func (n *planner) cutLog(lineage string, oldest int64) (before int64) {
+	h, last := n.History, n.History.t.logs[lineage].Last
 	own := func(b *Backup) bool { return b.Lineage == lineage }
 	if n.isExpired(lineage, oldest) {
-		return max(n.History.t.logs[lineage].Last+1, n.oldestKept(own))
+		return max(last+1, n.oldestKept(own))
 	}
-	n.spare(LastBase, n.History.lastBase(lineage, false))
+	base := h.lastBase(lineage, last, false)
+	hasKept := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return own(b) && b.isGood() && n.stays(b) })
+	if !hasKept || base == h.lastBase(lineage, math.MaxInt64, false) {
+		n.spare(LastBase, base)
+	}
 	return n.oldestKept(own)
 }
 
@@ -396,7 +402,7 @@ func (n *planner) keepEvidence() {
 		for _, b := range t.without(n.plan.Doomed, nil).misplaced() {
 			n.spare(Evidence, b.lineage.last, b.lineage.next)
 			if c := b.lineage.separation(); c != nil {
-				n.spare(Evidence, c.older, c.newer)
+				n.spare(Evidence, c.older, c.newer, c.older.lineage.last, c.newer.lineage.last)
 			}
 		}
 	}

@@ -219,12 +219,12 @@ func (d *decider) plan(ctx context.Context) error {
 // describe words the reason for keeping a backup.
 func (d *decider) describe(why timeline.Reason) string {
 	return map[timeline.Reason]string{
-		timeline.NeededByLog:  "needed by the log of the last " + output.Duration(d.Log),
-		timeline.LastBase:     "the last base of the log",
-		timeline.HasKeysOfLog: "the last base with the keys of the log",
+		timeline.NeededByLog:  "needed by the change log of the last " + output.Duration(d.Log),
+		timeline.LastBase:     "the last base of the change log",
+		timeline.HasKeysOfLog: "the last base with the keys of the change log",
 		timeline.Evidence:     "needed to tell the histories of the cluster apart",
 		timeline.KeysVanished: "kept for " + output.Duration(timeline.ReinstallGrace) + ", because all old keys have vanished, as after a reinstallation",
-		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the log is unreadable",
+		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the change log is unreadable",
 	}[why]
 }
 
