@@ -166,7 +166,7 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 				a.Warn("%s", note)
 			}
 		} else if errors.Is(err, store.ErrDenied) {
-			err = hint.With(err, "if these credentials may only write, remove the --keep-* rules from this job, and run snapshot prune with other credentials")
+			err = hint.Append(err, "if these credentials may only write, remove the --keep-* rules from this job, and run snapshot prune with other credentials")
 		}
 		if err != nil {
 			err = fmt.Errorf("backup %s was saved, but pruning failed: %w", done.saved.Manifest.Name, err)

@@ -25,7 +25,7 @@ func TestAWriteOnlyJobIsQuietAndItsBackupsArePruned(t *testing.T) {
 		do(0, "put a 1", "")
 		do(0, "snapshot save "+repo+proxy.URL+" --require-quorum --no-create --quiet", "^$")
 	}
-	do(1, "snapshot save "+repo+proxy.URL+" --keep-last 2", "was saved, but pruning failed.*other credentials")
+	do(1, "snapshot save "+repo+proxy.URL+" --keep-last 2", "(?s)was saved, but pruning failed.*other credentials")
 	for _, command := range []string{"verify ", "prune --keep-last 2 ", "age --verified-max 1h "} {
 		do(0, "snapshot "+command+repo+server.URL+" --quiet", "^$")
 	}
