@@ -18,18 +18,19 @@ import (
 
 // keeper saves one backup in a repository.
 type keeper struct {
-	repo     store.Store
-	opts     SaveOptions
-	run      *repository.Run
-	warnings []string
-	notes    []string
-	at       *candidate // member that served the snapshot, or was found unchanged
-	cleaned  []retention.Leftover
-	listing  *repository.Listing       // before the save, nil if the listing failed
-	logs     map[string][]store.Object // by cluster, listed before the snapshot and never again
-	clusters []string                  // that had backups before the snapshot
-	earlier  earlier
-	again    bool // clean up again after the save: the last request of a recently killed run may still take effect
+	repo      store.Store
+	opts      SaveOptions
+	run       *repository.Run
+	warnings  []string
+	notes     []string
+	at        *candidate // member that served the snapshot, or was found unchanged
+	cleaned   []retention.Leftover
+	listing   *repository.Listing       // before the save, nil if the listing failed
+	logs      map[string][]store.Object // by cluster, listed before the snapshot and never again
+	clusters  []string                  // that had backups before the snapshot
+	earlier   earlier
+	confirmed bool // SaveOptions.ClearText was called
+	again     bool // clean up again after the save: the last request of a recently killed run may still take effect
 }
 
 // clean removes leftovers of dead runs. A failure is only a warning, unless the store
@@ -60,6 +61,7 @@ func (k *keeper) confirmClearText() error {
 	if len(k.opts.Recipients) > 0 || k.opts.ClearText == nil || k.listing == nil || !k.listing.NewestIsEncrypted() {
 		return nil
 	}
+	k.confirmed = true
 	return k.opts.ClearText()
 }
 
@@ -228,6 +230,9 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)
 		saved.apart = k.contradictingLogs(ctx, m)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
+		if !k.confirmed {
+			saved.warnOfClearText(k.earlier.backups)
+		}
 		err = saved.setLineage(k.earlier)
 	}
 	if err == nil {

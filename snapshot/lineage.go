@@ -33,6 +33,13 @@ const (
 	another           // different histories
 )
 
+// warnOfClearText warns if the new backup is not encrypted, but the previous one of its cluster is.
+func (s *Saved) warnOfClearText(all []*repository.Backup) {
+	if last := heads(all); len(last) > 0 && len(last[0].Recipients) > 0 && len(s.Manifest.Recipients) == 0 {
+		s.Warnings = append(s.Warnings, "this backup is NOT ENCRYPTED, but the previous one is; to encrypt backups, add --encrypt-to")
+	}
+}
+
 // setLineage sets the lineage of the new backup: that of the newest good backup with the
 // same history, or a new one.
 func (s *Saved) setLineage(e earlier) error {
@@ -45,9 +52,6 @@ func (s *Saved) setLineage(e earlier) error {
 		return fmt.Errorf("read earlier backups: %w", e.err)
 	}
 	all := e.backups
-	if last := heads(all); len(last) > 0 && len(last[0].Recipients) > 0 && len(s.Manifest.Recipients) == 0 {
-		s.Warnings = append(s.Warnings, "this backup is NOT ENCRYPTED, but the previous one is; to encrypt backups, add --encrypt-to")
-	}
 	if !s.continueLineage(all, e.answers) && e.more != nil && len(all) > 0 {
 		all = e.more()
 		s.continueLineage(all, e.answers)

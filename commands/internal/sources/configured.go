@@ -2,8 +2,11 @@ package sources
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -87,12 +90,27 @@ func (f *RepoFlags) inherit(a *app.App, location string) error {
 		if err := config.FillFrom(f.FlagSet, flag.Name, r.Settings[setting]); err != nil {
 			return badRepositorySetting(a.Global.File, name, setting, err)
 		}
+		if setting == "identity" && areMissing(f.identity) { // a node that only saves does not keep the secret key
+			a.Note("the secret key of @%s is not on this machine: %s", name, strings.Join(f.identity, ", "))
+			f.identity = nil
+			continue
+		}
 		taken = append(taken, setting)
 	}
 	if len(taken) > 0 {
 		a.Note("using these settings of @%s, which has this URL: %s", name, strings.Join(taken, ", "))
 	}
 	return nil
+}
+
+// areMissing reports whether none of the files exists.
+func areMissing(paths []string) bool {
+	for _, path := range paths {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+	}
+	return len(paths) > 0
 }
 
 // lookup returns the flag for a setting, or nil if the command does not have it.

@@ -1,7 +1,9 @@
 package sources
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"filippo.io/age"
@@ -17,6 +19,9 @@ func (f *RepoFlags) ReadIdentities(a *app.App) ([]age.Identity, error) {
 	var all []age.Identity
 	for _, name := range f.identity {
 		raw, err := a.ReadFile(name, cli.MaxSecretFile)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = hint.With(err, "copy the secret key of the backups to this machine, or name its file with --identity FILE")
+		}
 		if err != nil {
 			return nil, cli.Usage(fmt.Errorf("read identity: %w", err))
 		}
