@@ -192,14 +192,20 @@ func (a *App) NameDefault(err error) error {
 	if err == nil {
 		return nil
 	}
-	if next := a.Global.ReachNext(); next != "" {
-		err = hint.Replace(err, "%s", strings.TrimSpace(next+"\n"+hint.Of(err)))
-	}
+	err = a.AdviseCertificates(err)
 	if tried := a.DefaultEndpoint(); tried != "" {
 		err = fmt.Errorf("%w (no endpoint given; tried %s)", err, tried)
 		if next := a.UnselectedContexts(); next != "" {
 			return hint.Append(err, next)
 		}
+	}
+	return err
+}
+
+// AdviseCertificates puts the certificates of this node first among the next steps for a cluster that did not answer, if they may help.
+func (a *App) AdviseCertificates(err error) error {
+	if next := a.Global.ReachNext(); next != "" {
+		return hint.Replace(err, "%s", strings.TrimSpace(next+"\n"+hint.Of(err)))
 	}
 	return err
 }

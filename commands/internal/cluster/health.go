@@ -217,6 +217,9 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 			err = hint.Append(err, next)
 		}
 	}
+	if err != nil && !answers {
+		err = a.AdviseCertificates(err)
+	}
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
 			err = upgradeErr
