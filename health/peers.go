@@ -201,7 +201,7 @@ func (j *judge) peerURLs(m Member) {
 	if to == "" {
 		to = "URL"
 	}
-	next := "if its address has changed, tell the cluster:" + hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", to) +
+	next := "if its address has changed, update it in the cluster:" + hint.Command("etcdkit", "member", "update", m.IDHex, "--peer-urls", to) +
 		"\notherwise, check its --listen-peer-urls and the firewall between the members"
 	evidence := fmt.Sprintf("its peer URL %s does not answer", peer.URL)
 	if peer.MovedTo != "" {

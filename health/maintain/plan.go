@@ -134,7 +134,7 @@ func PlanDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	}
 	if work > 0 && voting.Alive < voting.Voters && voting.CanLose() == 0 && !opts.Force {
 		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s: no member can be taken out of service", ErrRefused, voting),
-			"%s; --force overrides this check\nto find out why they are not alive:\n  etcdkit health%s", aliveFirst(facts), removeDead(facts)))
+			"%s; --force overrides this check\nto find out why they are not alive:%s%s", aliveFirst(facts), hint.Command("etcdkit", "health"), removeDead(facts)))
 	}
 	return plan, errors.Join(refusals...)
 }

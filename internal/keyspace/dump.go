@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
+	"github.com/etcdkit/etcdkit/internal/output"
 )
 
 // MaxDump is the maximum size of a dump in bytes. It is held in memory.
@@ -57,7 +58,7 @@ func ReadDump(r io.Reader) (*Dump, error) {
 			break
 		}
 		if err != nil {
-			return nil, hint.With(fmt.Errorf("%w: it is cut short or malformed after %d keys, near byte %d", ErrDump, len(d.records), in.InputOffset()),
+			return nil, hint.With(fmt.Errorf("%w: it is cut short or malformed after %s, near byte %d", ErrDump, output.Count(len(d.records), "key"), in.InputOffset()),
 				"want the unchanged output of:%s", hint.Command("etcdkit", "get", "--prefix", "PREFIX", "-o", "json"))
 		}
 	}

@@ -139,7 +139,7 @@ func (w *indexedWeek) list(repo store.Store) int {
 
 // A copy in the index counts only while the listing shows the same version of its object. Nothing that restores, verifies or deletes
 // uses it.
-func TestTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
+func TestLongTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 	t.Parallel()
 	w, index := newIndexedWeek(t), archive.Folder(indexedCluster)+"index.zst"
 	if plain, trusting := w.list(w.plain), w.list(w.trusting); plain > 10 || trusting > 10 {
@@ -233,7 +233,7 @@ func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Obje
 }
 
 // A restore reads the object with the signature, so its copy in the metadata of a record must not hide damage.
-func TestAnAttachedSignatureOnlySavesARequest(t *testing.T) {
+func TestLongAnAttachedSignatureOnlySavesARequest(t *testing.T) {
 	t.Parallel()
 	w := newIndexedWeek(t)
 	w.must(w.plain.Delete(t.Context(), archive.Folder(indexedCluster)+"index.zst"))

@@ -222,7 +222,7 @@ func (d *decider) describe(why timeline.Reason) string {
 		timeline.NeededByLog:  "needed by the change log of the last " + output.Duration(d.Log),
 		timeline.LastBase:     "the last base of the change log",
 		timeline.HasKeysOfLog: "the last base with the keys of the change log",
-		timeline.Evidence:     "needed to tell the histories of the cluster apart",
+		timeline.Evidence:     "needed to distinguish the histories of the cluster",
 		timeline.KeysVanished: "kept for " + output.Duration(timeline.ReinstallGrace) + ", because all old keys have vanished, as after a reinstallation",
 		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the change log is unreadable",
 	}[why]

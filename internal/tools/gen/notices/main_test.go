@@ -14,7 +14,7 @@ import (
 
 // The modules that the linker has put in, as against those that the notices
 // were made from.
-func TestEveryLinkedModuleHasItsNotice(t *testing.T) {
+func TestLongEveryLinkedModuleHasItsNotice(t *testing.T) {
 	if _, err := exec.LookPath("go"); err != nil {
 		t.Skip("NOT TESTED: the go command is not here")
 	}
