@@ -82,7 +82,7 @@ func (t azureTransport) Do(req *http.Request) (*http.Response, error) { return t
 type azureProtocol struct{}
 
 func (azureProtocol) Do(req *policy.Request) (*http.Response, error) {
-	req.Raw().Header["x-ms-version"] = []string{azureVersion} //nolint:staticcheck // the client uses this spelling
+	req.Raw().Header["x-ms-version"] = []string{azureVersion} // the client uses this spelling
 	return req.Next()
 }
 
