@@ -101,6 +101,7 @@ func (p Pruning) Plan() *Plan {
 	}
 	// These backups come last, so that they keep no log.
 	n.keepAroundVanishedKeys()
+	n.keepBeforeRollback()
 	n.keepEvidence()
 	return n.plan
 }
@@ -379,6 +380,18 @@ func (n *planner) keepAroundVanishedKeys() {
 		}
 		if lasting := last.Keys.sharedWith(first.Keys); len(lasting.oldest) > 0 && len(lasting.sharedWith(b.Keys).oldest) == 0 {
 			n.spare(KeysVanished, first, last, b)
+		}
+	}
+}
+
+// keepBeforeRollback keeps the last backup before a rollback that the log has not seen. The lineage then continues from the end
+// of its log, so this backup does not end a history, although no later one has its data.
+func (n *planner) keepBeforeRollback() {
+	all := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
+	for i := 1; i < len(all); i++ {
+		last, b := all[i-1], all[i]
+		if h := b.History(); h != n.History && h.Backups[0] == b && last.log() != nil && b.Latest < last.Earliest {
+			n.spare(Evidence, last)
 		}
 	}
 }
