@@ -31,6 +31,18 @@ type base struct {
 	unseen      []mvccdb.Member
 }
 
+// isCopyOf reports whether two bases come from the same disk, as those of a directory and of its copy do. They share
+// their damage, so one cannot confirm the other.
+func (b *base) isCopyOf(other *base) bool {
+	if b.file == nil || other.file == nil || b.file.source == other.file.source {
+		return false
+	}
+	if id, otherID := b.file.source.memberID(), other.file.source.memberID(); id != 0 && otherID != 0 {
+		return id == otherID
+	}
+	return b.index == other.index && b.tree.Root() == other.tree.Root() && b.tree.Extent() == other.tree.Extent()
+}
+
 // findBases returns the bases of all sources that pass the checks which need no copy.
 func (r *rescue) findBases(ctx context.Context) (all []*base, err error) {
 	for _, s := range r.sources {

@@ -33,8 +33,8 @@ type outcome struct {
 
 	doubt        string // why it may not be a true state, "" if nothing speaks against it
 	doubtfulKeys []string
-	votes        int  // number of files that lead to the same fingerprint
-	isProven     bool // checksums cover one of them
+	witnesses    []*base // that lead to the same fingerprint, without copies of each other
+	isProven     bool    // checksums cover one of them
 }
 
 // bestOutcome returns the newest outcome that is a true state, and the newest one that may not be. Both may be nil.
@@ -80,13 +80,13 @@ func (r *rescue) elect(ctx context.Context, bases []*base) (*outcome, error) {
 	}
 	slices.SortStableFunc(rivals, func(a, b *outcome) int { return cmp.Compare(b.weight(), a.weight()) })
 	best := rivals[0]
-	if best.votes > 1 {
+	if len(best.witnesses) > 1 || best.isProven {
 		best.doubt, best.doubtfulKeys = "", nil
 	}
 	for _, other := range rivals[1:] {
 		// A tree that fits the WAL and has more revisions than a replay shows that this etcd applies entries differently.
 		isAhead := other.doubt == "" && other.report.Revision > best.report.Revision
-		if best.votes > other.votes || best.isProven && !isAhead {
+		if len(best.witnesses) > len(other.witnesses) || best.isProven && !isAhead {
 			r.reject(other.base, "its content differs from the result of "+best.base.name+", which has better evidence")
 		} else if err := r.doubt(ctx, best, other); err != nil {
 			return nil, err
@@ -104,7 +104,7 @@ func sizeOf(steps []step) (size int64) {
 
 // weight orders rivals.
 func (o *outcome) weight() int {
-	weight := 2 * o.votes
+	weight := 2 * len(o.witnesses)
 	if o.doubt == "" {
 		weight++
 	}
@@ -116,10 +116,13 @@ func (o *outcome) weight() int {
 
 // addVote adds an outcome to the rivals, or its vote to an equal one.
 func (r *rescue) addVote(rivals []*outcome, o *outcome) []*outcome {
-	o.votes, o.isProven = 1, o.base.isProven && o.doubt == ""
+	o.witnesses, o.isProven = []*base{o.base}, o.base.isProven && o.doubt == ""
 	for _, same := range rivals {
 		if same.fingerprint == o.fingerprint {
-			same.votes, same.isProven = same.votes+1, same.isProven || o.isProven
+			if !slices.ContainsFunc(same.witnesses, o.base.isCopyOf) {
+				same.witnesses = append(same.witnesses, o.base)
+			}
+			same.isProven = same.isProven || o.isProven
 			r.discard(o)
 			return rivals
 		}

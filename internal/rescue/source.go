@@ -189,6 +189,14 @@ func (f *file) searchTrees(ctx context.Context) ([]*mvccdb.DB, error) {
 	return f.found, nil
 }
 
+// memberID returns the member that wrote the WAL of a source, or 0 if it is unknown.
+func (s *source) memberID() uint64 {
+	if s.log == nil {
+		return 0
+	}
+	return s.log.MemberID
+}
+
 // appliedIndex returns the index of the last entry that a database of the source claims to contain.
 func (s *source) appliedIndex() (index uint64) {
 	for _, f := range s.files {
