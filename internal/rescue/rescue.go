@@ -190,7 +190,7 @@ func (r *rescue) lastKnownIndex() uint64 {
 	last := max(r.history.tip.Index, r.history.commit)
 	for _, s := range r.sources {
 		if s.isMember {
-			last = max(last, s.appliedIndex())
+			last = max(last, s.appliedIndex(), s.snapIndex)
 		}
 	}
 	return last

@@ -34,7 +34,9 @@ type source struct {
 	log   *raftlog.Log // nil if there is none, or if it belongs to another history
 	// isMember means that the source is known to belong to the history: it is the first one, or its WAL was joined.
 	isMember bool
-	closers  []func() error
+	// snapIndex is the highest index in the name of a .snap file. This entry was committed, even if the WAL has lost it.
+	snapIndex uint64
+	closers   []func() error
 }
 
 // file is a database file of a source.
@@ -115,6 +117,7 @@ func (r *rescue) openDatabases(ctx context.Context, s *source, mayBeEmpty bool) 
 	case err != nil:
 		return err
 	}
+	s.snapIndex = highestSnapIndex(snap)
 	sent, _ := regular.WithEnding(snap, ".snap.db") // the folder may be missing
 	for _, path := range sent {
 		if err := r.openFile(ctx, s, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
@@ -122,6 +125,18 @@ func (r *rescue) openDatabases(ctx context.Context, s *source, mayBeEmpty bool) 
 		}
 	}
 	return nil
+}
+
+// highestSnapIndex returns the highest index of the files TERM-INDEX.snap in a folder, or 0.
+func highestSnapIndex(dir string) (highest uint64) {
+	paths, _ := regular.WithEnding(dir, ".snap") // the folder may be missing
+	for _, path := range paths {
+		var term, index uint64
+		if _, err := fmt.Sscanf(filepath.Base(path), "%016x-%016x.snap", &term, &index); err == nil {
+			highest = max(highest, index)
+		}
+	}
+	return highest
 }
 
 func (r *rescue) openFile(ctx context.Context, s *source, path string) error {

@@ -3,6 +3,7 @@ package rescue_test
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,9 +12,27 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
-func TestACopyOfASourceConfirmsNothing(t *testing.T) {
+func TestEvidenceBesideTheDatabase(t *testing.T) {
 	t.Parallel()
 	w := newTwin(t, kind{name: "3.7", etcd: reference.Path(t, reference.Etcd37), members: 1}, 80)
+	t.Run("a copy of a source confirms nothing", func(t *testing.T) { testCopies(t, w) })
+	t.Run("a snap file shows that the WAL has lost its end", func(t *testing.T) { testSnapFile(t, w) })
+}
+
+func testSnapFile(t *testing.T, w *twin) {
+	at := len(w.moments) / 2
+	k := newWreck(w, rand.New(rand.NewPCG(1, 1)), at, 0, w.moments[at].disks[0])
+	for index, want := range map[uint64]rescue.Result{k.lastIndex(): rescue.Complete, k.lastIndex() + 20: rescue.Earlier} {
+		dir := k.write(filepath.Join(t.TempDir(), "data"))
+		check(os.WriteFile(filepath.Join(dir, "member", "snap", fmt.Sprintf("%016x-%016x.snap", 2, index)), nil, 0o600))
+		r := must(rescue.Run(t.Context(), []rescue.Source{{Path: dir}}, rescue.Options{Scratch: t.TempDir()}))
+		if check(r.Close()); r.Result != want {
+			t.Errorf("with a snap file of entry %d, the result is %s, want %s", index, r.Result, want)
+		}
+	}
+}
+
+func testCopies(t *testing.T, w *twin) {
 	intact := w.backups[len(w.backups)-1].bytes
 	damaged := bytes.Clone(intact)
 	damaged[len(damaged)-1] ^= 1 // a SHA-256 that does not match
