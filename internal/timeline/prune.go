@@ -390,7 +390,7 @@ func (n *planner) keepBeforeRollback() {
 	all := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
 	for i := 1; i < len(all); i++ {
 		last, b := all[i-1], all[i]
-		if h := b.History(); h != n.History && h.Backups[0] == b && last.log() != nil && b.Latest < last.Earliest {
+		if h := b.History(); h != n.History && h.Backups[0] == b && b.Latest < last.Earliest {
 			n.spare(Evidence, last)
 		}
 	}
