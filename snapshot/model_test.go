@@ -210,7 +210,7 @@ func (s *simulation) checkEnd(r report, latest, end restored) {
 	}
 	for command, last := range map[string]int64{"list": lastIn(r.Windows), "verify": lastIn(verified), "age": r.age.LogRevision} {
 		if max(last, latest.revision) != end.revision {
-			s.fail("for %s, the log ends at revision %d; latest is %v, and @end is %v", command, last, latest, end)
+			s.fail("for %s, the change log ends at revision %d; latest is %v, and @end is %v", command, last, latest, end)
 		}
 	}
 }
@@ -322,7 +322,7 @@ func (s *simulation) prune() {
 			}
 		}
 		for _, log := range p.Logs {
-			deleted = append(deleted, fmt.Sprint("the log up to ", log.UpTo))
+			deleted = append(deleted, fmt.Sprint("the change log up to ", log.UpTo))
 		}
 		return deleted
 	}

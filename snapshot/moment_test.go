@@ -244,7 +244,7 @@ func TestAMomentInAGapIsRefused(t *testing.T) {
 	last := l.write(5)
 	l.archive()
 	for _, m := range []repository.Moment{{Revision: end + 2}, {Revision: next.Revision - 1}} {
-		if _, _, err := l.restore(m); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("the log lacks revisions %d to %d", end+1, next.Revision-1)) {
+		if _, _, err := l.restore(m); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("the change log lacks revisions %d to %d", end+1, next.Revision-1)) {
 			t.Errorf("%+v: %v, want the gap after revision %d", m, err, end)
 		}
 	}

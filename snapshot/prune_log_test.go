@@ -212,7 +212,7 @@ func TestOnlyASuitableBackupReplacesOthers(t *testing.T) {
 		log     time.Duration
 		backups string
 	}{
-		"the log begins with the newest base":        {allOld, "-a +a"},
+		"the change log begins with the newest base": {allOld, "-a +a"},
 		"or with a later backup with the same keys":  {allOld, "-a +"},
 		"but not with one for other recipients":      {allOld, "+a +e"},
 		"or with an unsigned one":                    {allOld, "+as +"},

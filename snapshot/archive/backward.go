@@ -44,7 +44,7 @@ func (l *Log) Backward(ctx context.Context, after, upTo int64, change func(*mvcc
 // firstFault reads the log forwards after a part has failed, because only the oldest fault says what can be restored.
 func (l *Log) firstFault(ctx context.Context, after, upTo int64) error {
 	return cmp.Or(l.Each(ctx, after, upTo, func(*mvccdb.Record) error { return nil }, func(int64, int64) error { return nil }),
-		hint.With(errors.New("the repository returned wrong data for the log, but the right data when it was read again"), "check the store, and run the command again"))
+		hint.With(errors.New("the repository returned wrong data for the change log, but the right data when it was read again"), "check the store, and run the command again"))
 }
 
 // lastPart returns the index of the first segment of the last part.

@@ -33,7 +33,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 	}
 	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 	if err != nil {
-		return nil, fmt.Errorf("list the log: %w", err)
+		return nil, fmt.Errorf("list the change log: %w", err)
 	}
 	listed := make(map[string]int64, len(objects))
 	for _, o := range objects {
@@ -137,7 +137,7 @@ func (l *Log) CheckJoint(ctx context.Context, base int64) error {
 }
 
 // ErrOtherHistory means that a backup and the log after it belong to different histories.
-var ErrOtherHistory = errors.New("has another history than the log")
+var ErrOtherHistory = errors.New("has another history than the change log")
 
 // CheckBase returns ErrOtherHistory if the log contradicts the database of a base.
 func (l *Log) CheckBase(ctx context.Context, base Base, db *mvccdb.DB) error {

@@ -47,7 +47,7 @@ func (l *Log) Copy(ctx context.Context, opts CopyOptions) (*CopiedLog, error) {
 		err = c.finish(ctx)
 	}
 	if err != nil {
-		err = fmt.Errorf("copy the log of cluster %s: %w", l.ClusterID, err)
+		err = fmt.Errorf("copy the change log of cluster %s: %w", l.ClusterID, err)
 	}
 	return c.result, err
 }

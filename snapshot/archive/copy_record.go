@@ -57,7 +57,7 @@ func (c *logCopier) readUnchecked(ctx context.Context, keys []string) (record, e
 	for i, key := range keys {
 		body, _, err := c.From.Get(ctx, key)
 		if err != nil {
-			return r, fmt.Errorf("read the log: %w", err)
+			return r, fmt.Errorf("read the change log: %w", err)
 		}
 		if i == 0 {
 			r.attached = AttachedSignature(body)

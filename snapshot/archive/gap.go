@@ -31,7 +31,7 @@ func (w Window) GapBefore() Gap {
 }
 
 func (g Gap) String() string {
-	text := "the log lacks " + Revisions(g.First, g.Last)
+	text := "the change log lacks " + Revisions(g.First, g.Last)
 	if g.Restorable > 0 {
 		text += ", but " + Revisions(g.Last-g.Restorable+1, g.Last) + " can be restored from the next backup"
 	}

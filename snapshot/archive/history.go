@@ -53,7 +53,7 @@ func (l *Log) History(ctx context.Context, after, upTo int64) (*History, error) 
 	for try := 1; ; try++ {
 		objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 		if err != nil {
-			return nil, fmt.Errorf("list the log: %w", err)
+			return nil, fmt.Errorf("list the change log: %w", err)
 		}
 		h, err := l.history(ctx, spansOf(l.ClusterID, objects), after, upTo)
 		merged := errors.Is(err, store.ErrNotExist) && try < listings
@@ -191,7 +191,7 @@ var errEnded error = ended{}
 
 type ended struct{}
 
-func (ended) Error() string        { return "the log ends before revision" }
+func (ended) Error() string        { return "the change log ends before revision" }
 func (ended) Is(target error) bool { return target == ErrGap }
 
 // doubt is a pair of segments with common revisions. Their manifests never prove that they have the same changes: two
@@ -249,7 +249,7 @@ func (l *Log) settle(ctx context.Context, c *comparer, h *History, d doubt) erro
 	if d.first <= differs && differs <= h.Last {
 		h.Last = differs - 1
 		h.Segments = slices.DeleteFunc(h.Segments, func(m *Manifest) bool { return m.First > h.Last })
-		h.Broken = fmt.Errorf("%w: %s and %s have different changes from revision %d on; the log is certain up to revision %d",
+		h.Broken = fmt.Errorf("%w: %s and %s have different changes from revision %d on; the change log is certain up to revision %d",
 			ErrForked, d.a.Name, d.b.Name, differs, h.Last)
 	}
 	return nil

@@ -118,7 +118,7 @@ func (l *Log) readSpan(ctx context.Context, s *span) ([]*Manifest, error) {
 func (l *Log) readManifest(ctx context.Context, key string) ([]byte, error) {
 	body, _, err := l.Repository.Get(ctx, key)
 	if err != nil {
-		return nil, fmt.Errorf("read the log: %w", err)
+		return nil, fmt.Errorf("read the change log: %w", err)
 	}
 	return readManifestBody(body, key)
 }
@@ -127,7 +127,7 @@ func (l *Log) readManifest(ctx context.Context, key string) ([]byte, error) {
 func readManifestBody(body io.ReadCloser, key string) ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(body, maxManifest+1))
 	if err := errors.Join(err, body.Close()); err != nil {
-		return nil, fmt.Errorf("read the log: %s: %w", path.Base(key), err)
+		return nil, fmt.Errorf("read the change log: %s: %w", path.Base(key), err)
 	}
 	if len(raw) > maxManifest {
 		return nil, fmt.Errorf("%s: %w: it is larger than %d bytes", path.Base(key), ErrManifest, maxManifest)
@@ -144,7 +144,7 @@ func (l *Log) lastGood(base int64, found []*Manifest) string {
 		return fmt.Sprintf("; the backup before it has revision %d", base)
 	}
 	last := found[len(found)-1]
-	return "; the log is complete up to " + Dated(last.Last, last.NewestMark())
+	return "; the change log is complete up to " + Dated(last.Last, last.NewestMark())
 }
 
 // Each calls change for each change after one revision up to another, and lease for the

@@ -25,9 +25,9 @@ var (
 	// another lineage, or after another segment.
 	ErrForeign = errors.New("the log segment is in the wrong place")
 	// ErrGap means that revisions between two segments are missing.
-	ErrGap = errors.New("the log has a gap")
+	ErrGap = errors.New("the change log has a gap")
 	// ErrForked means that two segments contain different changes with the same revision.
-	ErrForked = errors.New("the log contains two histories")
+	ErrForked = errors.New("the change log contains two histories")
 )
 
 // Origin is the place of a segment in a history. Both the manifest and the data of a

@@ -28,7 +28,7 @@ func Newest(ctx context.Context, repo store.Store, clusterID string, revision in
 		all = manifestsIn(objects)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("find the end of the log: %w", err)
+		return nil, fmt.Errorf("find the end of the change log: %w", err)
 	}
 	if complete && len(all) > 0 {
 		return l.segment(ctx, all[len(all)-1].Key)
@@ -69,7 +69,7 @@ func (l *Log) segment(ctx context.Context, key string) (*Manifest, error) {
 	s.folder = Folder(l.ClusterID)
 	all, err := l.readSpan(ctx, s)
 	if err != nil {
-		return nil, fmt.Errorf("find the end of the log: %w", err)
+		return nil, fmt.Errorf("find the end of the change log: %w", err)
 	}
 	return all[0], nil
 }

@@ -144,7 +144,7 @@ func (f *windowFinder) doubtEarlyEnd(w *Window, last *Manifest) {
 	base := f.baseNamed(w.Bases[len(w.Bases)-1])
 	if last.isAheadOf(base) && slices.ContainsFunc(f.uncompared, func(k fork) bool { return k.lineage == w.Lineage }) {
 		w.EndInDoubt = true
-		w.Doubt = fmt.Sprintf("the log after revision %d is older than the backup of this revision, so it may have another history; "+
+		w.Doubt = fmt.Sprintf("the change log after revision %d is older than the backup of this revision, so it may have another history; "+
 			"to check it, run snapshot verify --chain with the identity", base.Revision)
 	}
 }

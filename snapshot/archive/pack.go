@@ -76,7 +76,7 @@ func parsePack(key string, raw []byte) ([]*Manifest, error) {
 func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int, err error) {
 	objects, err := l.Repository.List(ctx, Folder(l.ClusterID))
 	if err != nil {
-		return 0, fmt.Errorf("list the log: %w", err)
+		return 0, fmt.Errorf("list the change log: %w", err)
 	}
 	spans := spansOf(l.ClusterID, objects)
 	damaged := &MergeError{} // a failure in one hour does not stop the other hours

@@ -143,7 +143,7 @@ func (r *segmentReader) checkOrigin() error {
 	}
 	var at Origin
 	if kind != kindOrigin || json.Unmarshal(payload, &at) != nil {
-		return fmt.Errorf("%w: it does not contain its place in the log", ErrDamaged)
+		return fmt.Errorf("%w: it does not contain its place in the change log", ErrDamaged)
 	}
 	if at != r.manifest.Origin {
 		return fmt.Errorf("%w: its data begins at revision %d of lineage %s, but its manifest says revision %d of lineage %s",

@@ -14,7 +14,7 @@ import (
 const MaxSkew = timeline.LogSkew
 
 // ErrTime means that the log does not prove which revision belongs to a time.
-var ErrTime = errors.New("the log does not contain this time")
+var ErrTime = errors.New("the change log does not contain this time")
 
 // RevisionAt returns the mark with the last revision that had certainly been written at a
 // time, and the next mark. The revisions between both marks may have been written before or

@@ -57,7 +57,7 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 		case lock.Active(opts.Now), errors.Is(err, store.ErrProtected):
 			t.Locked += len(s.keys)
 		case err != nil && !errors.Is(err, store.ErrNotExist):
-			return t, fmt.Errorf("prune the log: %w", err)
+			return t, fmt.Errorf("prune the change log: %w", err)
 		default:
 			unlocked = append(unlocked, s)
 		}

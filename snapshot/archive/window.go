@@ -111,7 +111,7 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 			return all, err
 		}
 		if objects, err = repo.List(ctx, Folder(clusterID)); err != nil {
-			return nil, fmt.Errorf("list the log: %w", err)
+			return nil, fmt.Errorf("list the change log: %w", err)
 		}
 	}
 }

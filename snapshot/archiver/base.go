@@ -177,7 +177,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	db, err := c.openDatabase()
 	switch {
 	case base.Lineage != a.end.Lineage:
-		err = cmp.Or(err, fmt.Errorf("base %s is not proven to continue the log, so it may have another history", base.Name))
+		err = cmp.Or(err, fmt.Errorf("base %s is not proven to continue the change log, so it may have another history", base.Name))
 	case err == nil:
 		if err = a.fill(ctx, f, db, c.taken); !errors.Is(err, follower.ErrCompacted) {
 			return err

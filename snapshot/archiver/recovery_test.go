@@ -370,7 +370,7 @@ func TestABaseWithoutASegmentIsFollowedByAReportedGap(t *testing.T) {
 	r.once()
 	fail(t, os.RemoveAll(r.Repository.URL()+"/"+archive.Folder(r.bases()[0].ClusterID)))
 	r.write(5)
-	if r.once(); !r.reported("no segment follows the base") || !r.reported("the log lacks revisions") {
+	if r.once(); !r.reported("no segment follows the base") || !r.reported("the change log lacks revisions") {
 		t.Errorf("the gap is not reported: %q", r.events)
 	}
 }
@@ -446,7 +446,7 @@ func TestPrunedRevisionsAreNoPartOfAGap(t *testing.T) {
 	backup := r.pruneTheLog()
 	_, err := r.client.Compact(t.Context(), r.write(5))
 	fail(t, err)
-	if r.once(); !r.reported(fmt.Sprintf("the log lacks revisions %d to", backup+1)) {
+	if r.once(); !r.reported(fmt.Sprintf("the change log lacks revisions %d to", backup+1)) {
 		t.Errorf("no gap after revision %d: %q", backup, r.events)
 	}
 }

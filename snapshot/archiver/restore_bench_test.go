@@ -232,7 +232,7 @@ func benchmarkRestore(b *testing.B, base *storedBase, next changedKey) {
 		heap = max(heap, highestHeap(func() {
 			withLog = costOf(b, func() { restoreBase(b, base, opts, log) })
 		}))
-		b.Logf("the base alone: %s (processor %s); reading the log: %s (%s); both: %s (%s)", plain.took, plain.processor, reading.took, reading.processor, withLog.took, withLog.processor)
+		b.Logf("the base alone: %s (processor %s); reading the change log: %s (%s); both: %s (%s)", plain.took, plain.processor, reading.took, reading.processor, withLog.took, withLog.processor)
 		took = append(took, withLog.took.Seconds()/(1.5*plain.took.Seconds()+reading.took.Seconds()))
 		processor = append(processor, withLog.processor.Seconds()/(1.5*plain.processor.Seconds()+reading.processor.Seconds()))
 	}

@@ -30,7 +30,7 @@ func TestWhenABaseIsDue(t *testing.T) {
 		"a gap after the base":        {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
 		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
 		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog}) }, ""},
-		"a large log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog + 1}) }, "larger"},
+		"a large change log":          {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog + 1}) }, "larger"},
 		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, "users"},
 		"changed users, a young base": {time.Minute, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, ""},
 		"authentication turned on":    {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}) }, "users"},

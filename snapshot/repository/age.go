@@ -133,7 +133,7 @@ func (v *View) stampsOf(ctx context.Context, newest *Backup, verifiedLimit time.
 func (f *Freshness) readLogEnd(ctx context.Context, v *View, newest *Backup) []dated {
 	end, w, err := v.readEnd(ctx, newest)
 	if err != nil {
-		f.Notes = append(f.Notes, "the end of the log could not be read: "+err.Error())
+		f.Notes = append(f.Notes, "the end of the change log could not be read: "+err.Error())
 	}
 	if end.Tip == nil {
 		f.Notes = append(f.Notes, fmt.Sprintf("the change log up to revision %d cannot be restored, because its full backups are unusable", end.Archived))
@@ -164,7 +164,7 @@ func (f *Freshness) blameArchive(j judged, now time.Time) judged {
 	if f.LogRevision > 0 && errors.Is(j.err, ErrTooOld) {
 		next := "check the service or job that runs snapshot archive: it has stopped, or cannot reach etcd or the repository"
 		if f.broken {
-			next = "the end of the log cannot be restored: save a new backup, or restart snapshot archive"
+			next = "the end of the change log cannot be restored: save a new backup, or restart snapshot archive"
 		}
 		j.err = hint.With(j.err, "%s", next)
 		j.problem = fmt.Sprintf("the archive ended %s ago, at revision %d; the limit is %s",

@@ -22,10 +22,10 @@ func (r *route) checkBase(ctx context.Context, db *mvccdb.DB) error {
 	if !errors.Is(err, archive.ErrOtherHistory) {
 		return err
 	}
-	advice := "the cluster was probably rolled back; restore this backup without the log"
+	advice := "the cluster was probably rolled back; restore this backup without the change log"
 	if r.spare != nil {
 		if _, err := r.witness.CheckAfter(ctx, r.spare.LatestRevision(), r.revision); err == nil {
-			advice += ", or restore the log from another backup:" + hint.Command("etcdkit", "snapshot", "restore", r.location+r.spare.Name, "--to-revision", fmt.Sprint(r.revision))
+			advice += ", or restore the change log from another backup:" + hint.Command("etcdkit", "snapshot", "restore", r.location+r.spare.Name, "--to-revision", fmt.Sprint(r.revision))
 		}
 	}
 	return hint.With(fmt.Errorf("%w: %w", ErrBase, err), "%s", advice)
@@ -70,12 +70,12 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route) error {
 		return err
 	}
 	if h.Broken != nil {
-		return f.refuse(ctx, fmt.Errorf("find the end of the log: %w", h.Broken))
+		return f.refuse(ctx, fmt.Errorf("find the end of the change log: %w", h.Broken))
 	}
 	r.leadToEnd(h, idle)
 	for _, b := range f.backupsOf(f.Timeline.DamagedAfter(end.Latest, h.Last, r.at)) {
 		if !f.choice.OlderOK {
-			return hint.With(fmt.Errorf("find the end of the log: %w: %s", ErrYounger, b.fault()),
+			return hint.With(fmt.Errorf("find the end of the change log: %w: %s", ErrYounger, b.fault()),
 				"the newest usable state is older; restore it with --older-ok, or select %s and revision %d", f.location+base.Name, h.Last)
 		}
 		r.noteDoubt("%v: %s", ErrYounger, b.fault())
@@ -99,9 +99,9 @@ func (f *routeFinder) noteUnconnected(ctx context.Context, r *route) {
 	switch known := err == nil && first >= 0 && first <= last; {
 	case known && first == last:
 	case known && !slices.ContainsFunc(windows[first+1:last+1], func(w archive.Window) bool { return !f.archiverResumed(w, r.base.Lineage) }):
-		r.noteDoubt("revision %d is from before a gap in the log; the archiver found no sign of another history after the gap", r.revision)
+		r.noteDoubt("revision %d is from before a gap in the change log; the archiver found no sign of another history after the gap", r.revision)
 	default:
-		r.noteDoubt("the log does not lead from revision %d to the latest backup %s; "+
+		r.noteDoubt("the change log does not lead from revision %d to the latest backup %s; "+
 			"if the cluster was rolled back in between, this is a state of its earlier history", r.revision, latest.Name)
 	}
 }
@@ -146,7 +146,7 @@ func (f *routeFinder) lostBase(windows []archive.Window) (lost *Backup) {
 func (c *Contents) LostBases() (lines []string) {
 	for _, b := range c.Backups {
 		if b.isLostBase(c.Windows, c.logs[b.ClusterID]) {
-			lines = append(lines, "a part of the log cannot be restored, because its base is unusable: "+b.fault())
+			lines = append(lines, "a part of the change log cannot be restored, because its base is unusable: "+b.fault())
 		}
 	}
 	if len(lines) == 0 && c.orphans != nil {

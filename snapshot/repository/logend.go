@@ -104,7 +104,7 @@ func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
 	if r.revision = h.Last; end != nil {
 		r.at = end.To
 	}
-	r.notes = append(r.notes, "the log ends at "+archive.Dated(h.Last, end))
+	r.notes = append(r.notes, "the change log ends at "+archive.Dated(h.Last, end))
 	if idle != nil && idle.Revision > h.Last {
 		r.noteDoubt("the revisions %d to %d had been archived by %s, but are MISSING in this repository", h.Last+1, idle.Revision, archive.FormatTime(idle.To))
 	}

@@ -22,9 +22,9 @@ import (
 
 // Causes why a moment cannot be restored.
 var (
-	ErrNoLog  = errors.New("the repository contains no log of changes")
-	ErrMoment = errors.New("the log does not contain this moment")
-	ErrBase   = errors.New("the base of the log cannot be used")
+	ErrNoLog  = errors.New("the repository contains no change log")
+	ErrMoment = errors.New("the change log does not contain this moment")
+	ErrBase   = errors.New("the base of the change log cannot be used")
 )
 
 var errAllNewer = fmt.Errorf("%w: all backups are newer", ErrMoment)
@@ -109,7 +109,7 @@ func (o *Opened) Source() restore.Source {
 
 // describe returns a note about a route with a log.
 func (r *route) describe() string {
-	note := fmt.Sprintf("using backup %s and its log", ShortID(r.base.Name))
+	note := fmt.Sprintf("using backup %s and its change log", ShortID(r.base.Name))
 	if r.auth.AuthRevision == 0 { // else a restore reports whether they have changed
 		note += "; users and roles are those of the backup"
 	}
@@ -161,7 +161,7 @@ func (l *Listing) findRoute(ctx context.Context, c Choice, opts OpenOptions) (*r
 
 // SuggestLatest adds to an error of a log how to read a repository without it. The error keeps its own hint.
 func SuggestLatest(err error, repo string) error {
-	return fmt.Errorf("%w; to read the latest backup without the log, use %slatest", err, store.WithSlash(repo))
+	return fmt.Errorf("%w; to read the latest backup without the change log, use %slatest", err, store.WithSlash(repo))
 }
 
 // find returns the route. If the log is optional and ends at the latest backup, it returns nil.

@@ -16,7 +16,7 @@ import (
 // refuse returns an error that names what can be restored.
 func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 	if archive.IsDamage(cause) { // the windows trust the names of segments
-		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole log, run:%s",
+		return hint.With(cause, "select a revision from before the damage with %s@REVISION; to check the whole change log, run:%s",
 			f.location, hint.Command("etcdkit", "snapshot", "verify", f.location, "--chain"))
 	}
 	if f.LoadAll(ctx) != nil {
@@ -103,11 +103,11 @@ func (f *routeFinder) explainRevision(windows []archive.Window, cause error) err
 	}
 	switch first, last := windows[0], windows[len(windows)-1]; {
 	case f.Revision < first.First && elsewhere:
-		return outside(cause, "revision %d is only in the log of another history", f.Revision)
+		return outside(cause, "revision %d is only in the change log of another history", f.Revision)
 	case f.Revision < first.First:
-		return outside(cause, "revision %d is too old: the log begins at revision %d", f.Revision, first.First)
+		return outside(cause, "revision %d is too old: the change log begins at revision %d", f.Revision, first.First)
 	case f.Revision > last.Last && last.BrokenUpTo == 0:
-		return outside(cause, "revision %d is not in the log, which ends at revision %d", f.Revision, last.Last)
+		return outside(cause, "revision %d is not in the change log, which ends at revision %d", f.Revision, last.Last)
 	}
 	return nil
 }
@@ -119,13 +119,13 @@ func explainTime(windows []archive.Window, at time.Time) error {
 	}
 	switch first, last := windows[0], windows[len(windows)-1]; {
 	case at.Before(first.From):
-		return outside(ErrMoment, "%s is %s before the beginning of the log", formatSecond(at), span(at, first.From))
+		return outside(ErrMoment, "%s is %s before the beginning of the change log", formatSecond(at), span(at, first.From))
 	case at.After(last.To) && last.BrokenUpTo == 0:
-		return outside(archive.ErrTime, "%s is %s after the end of the log", formatSecond(at), span(last.To, at))
+		return outside(archive.ErrTime, "%s is %s after the end of the change log", formatSecond(at), span(last.To, at))
 	}
 	for i, w := range windows[1:] {
 		if before := windows[i]; at.After(before.To) && at.Before(w.From) {
-			return outside(ErrMoment, "%s is in a gap of %s in the log, between %s and %s", formatSecond(at),
+			return outside(ErrMoment, "%s is in a gap of %s in the change log, between %s and %s", formatSecond(at),
 				span(before.To, w.From), archive.Dated(before.Last, before.End()), archive.Dated(w.First, &archive.Mark{Revision: w.First, To: w.From}))
 		}
 	}

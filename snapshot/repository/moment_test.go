@@ -182,7 +182,7 @@ func checkMoments(t *testing.T, cases map[string]momentCase) {
 func TestFromWhichBackupARevisionIsReplayed(t *testing.T) {
 	checkMoments(t, map[string]momentCase{
 		"no moment":                {base: 30},
-		"between two backups":      {moment: atRevision(25), base: 20, says: "and its log; users and roles are those of the backup"},
+		"between two backups":      {moment: atRevision(25), base: 20, says: "and its change log; users and roles are those of the backup"},
 		"the revision of a backup": {moment: atRevision(20), base: 10},
 		"right after a backup":     {moment: atRevision(21), base: 20},
 		"the log knows the users":  {moment: atRevision(25), base: 20, omits: "users", change: func(l *timeline) { l.writeLog(codec.Codec{}, 3) }},
@@ -216,7 +216,7 @@ func TestWhenABackupAloneContainsARevision(t *testing.T) {
 		"not compacted":          {moment: atRevision(1), base: 10, change: compactedAt(0)},
 		"compacted there":        {moment: atRevision(5), base: 10, change: compactedAt(5)},
 		"compacted later":        {moment: atRevision(5), err: repository.ErrMoment, change: compactedAt(6)},
-		"compaction unknown":     {moment: atRevision(5), err: repository.ErrMoment, says: "revision 5 is too old: the log begins at revision 10", omits: "@end"},
+		"compaction unknown":     {moment: atRevision(5), err: repository.ErrMoment, says: "revision 5 is too old: the change log begins at revision 10", omits: "@end"},
 		"named":                  {moment: atRevision(5), base: 20, change: func(l *timeline) { l.name = l.backup(20).Name }},
 		"named, but too old":     {moment: atRevision(41), err: archive.ErrGap, change: func(l *timeline) { l.name = l.backup(20).Name }},
 		"not compacted, too old": {moment: atRevision(41), err: archive.ErrGap, change: compactedAt(0)},
@@ -280,12 +280,12 @@ func TestARefusedMomentNamesWhatCanBeRestored(t *testing.T) {
 	}
 	unreadLog := func(l *timeline) { l.Errs["Get "+l.segments[21].Key()] = store.ErrUnreachable }
 	checkMoments(t, map[string]momentCase{
-		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before the beginning of the log", omits: "@end"},
-		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after the end of the log", omits: "earlier history"},
+		"too early":            {moment: during(5), err: repository.ErrMoment, says: "is 4 min 30 s before the beginning of the change log", omits: "@end"},
+		"too late":             {moment: during(45), err: archive.ErrTime, says: "is 5 min 30 s after the end of the change log", omits: "earlier history"},
 		"too late, next step":  {moment: during(45), err: archive.ErrTime, says: "/@end"},
-		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revision 41 is not in the log, which ends at revision 40\nthe repository can restore:\n  revisions 10 to 40\n    from 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
-		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revision 18 is in a gap: the log lacks revisions 16 to 19\n", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
-		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min in the log, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
+		"a future revision":    {moment: atRevision(41), err: archive.ErrGap, says: "revision 41 is not in the change log, which ends at revision 40\nthe repository can restore:\n  revisions 10 to 40\n    from 1999-12-31T23:10:00.000Z to 1999-12-31T23:40:00.000Z\nfor the newest state"},
+		"a revision in a gap":  {moment: atRevision(18), err: archive.ErrGap, says: "revision 18 is in a gap: the change log lacks revisions 16 to 19\n", omits: "@end", change: func(l *timeline) { l.loseSegments(16) }},
+		"a time in a gap":      {moment: during(17), err: repository.ErrMoment, says: "gap of 5 min in the change log, between revision 15 ", change: func(l *timeline) { l.loseSegments(16) }},
 		"in the second gap":    {moment: during(27), err: repository.ErrMoment, says: "between revision 25 ", change: func(l *timeline) { l.loseSegments(16, 26) }},
 		"encrypted, and a gap": {moment: during(13), err: codec.ErrNoIdentity, change: func(l *timeline) { l.encryptLog(); l.loseSegments(26) }},
 		"after a lost segment": {moment: during(38), err: archive.ErrGap, omits: "@end", change: func(l *timeline) { l.loseSegments(31) }},
@@ -327,7 +327,7 @@ func TestTheLogCountsForTheAge(t *testing.T) {
 			b := l.backup(35)
 			b.Lineage, b.Apart, b.Supersedes = "new", []string{"l"}, []string{"l"}
 		}, 35, ""},
-		"an unreadable end": {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the log could not be read"},
+		"an unreadable end": {func(l *timeline) { l.Errs["Get "+l.segments[36].Key()] = store.ErrUnreachable }, 30, "the end of the change log could not be read"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newTimeline(t)
@@ -422,13 +422,13 @@ func TestALogWithoutBackupsIsStillTheNewestHistory(t *testing.T) {
 func TestABackupWithItsOwnLineageDoesNotHideTheLog(t *testing.T) {
 	stray := func(l *timeline) { l.backup(32).Lineage = "own" }
 	checkMoments(t, map[string]momentCase{
-		"a later revision":    {moment: atRevision(35), base: 30, omits: "history", change: stray},
-		"an earlier revision": {moment: atRevision(25), base: 20, change: stray},
-		"a time":              {moment: during(35), base: 30, revision: 35, change: stray},
-		"another history":     {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
-		"newer than the log":  {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
-		"an unreadable end":   {moment: atRevision(archive.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
-		"a damaged end":       {moment: atRevision(archive.End), err: archive.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(archive.ErrManifest) }},
-		"a quiet cluster":     {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},
+		"a later revision":          {moment: atRevision(35), base: 30, omits: "history", change: stray},
+		"an earlier revision":       {moment: atRevision(25), base: 20, change: stray},
+		"a time":                    {moment: during(35), base: 30, revision: 35, change: stray},
+		"another history":           {moment: atRevision(35), err: archive.ErrGap, change: func(l *timeline) { stray(l); l.backup(32).Apart = []string{"l"} }},
+		"newer than the change log": {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own" }},
+		"an unreadable end":         {moment: atRevision(archive.End), err: store.ErrDenied, change: func(l *timeline) { stray(l); l.failToReadEnd(store.ErrDenied) }},
+		"a damaged end":             {moment: atRevision(archive.End), err: archive.ErrManifest, change: func(l *timeline) { stray(l); l.failToReadEnd(archive.ErrManifest) }},
+		"a quiet cluster":           {moment: atRevision(35), base: 30, change: func(l *timeline) { l.backup(50).Lineage = "own"; l.idleUntil(55) }},
 	})
 }

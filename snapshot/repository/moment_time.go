@@ -30,7 +30,7 @@ func (f *routeFinder) resolveTime(ctx context.Context, r *route, before, after *
 		if err != nil || following == nil || following.Revision >= found.Revision { // a backup does not need the log before it
 			break
 		}
-		r.noteDoubt("ignoring the time of backup %s: by the log, its revision was written later, so a clock was wrong", before.Name)
+		r.noteDoubt("ignoring the time of backup %s: by the change log, its revision was written later, so a clock was wrong", before.Name)
 		if isLatest(f.choice.Name) { // the backups that were read may all have a wrong time
 			if err := f.LoadAll(ctx); err != nil {
 				return err

@@ -44,8 +44,8 @@ func EarlierOrphans(logs map[string][]store.Object, all []*Backup) (lines []stri
 			}
 			seen[lineage] = true
 			if last := archive.NewListedEnds(b.ClusterID, logs[b.ClusterID]).Of(lineage); last > 0 && !MayHaveLineage(all, lineage) {
-				lines = append(lines, fmt.Sprintf("the log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
-					"if you have deleted them, delete this log with snapshot prune --lineage %s --keep-last 1", last, lineage))
+				lines = append(lines, fmt.Sprintf("the change log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
+					"if you have deleted them, delete this change log with snapshot prune --lineage %s --keep-last 1", last, lineage))
 			}
 		}
 	}
@@ -76,7 +76,7 @@ func newerLogError(b *Backup, unread []error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("check whether a log is newer than backup %s: %w", ShortID(b.Name), err)
+	return fmt.Errorf("check whether a change log is newer than backup %s: %w", ShortID(b.Name), err)
 }
 
 // checkNewestHistory refuses a revision of an earlier history, unless a time, a name or --older-ok has selected it.

@@ -43,7 +43,7 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	}
 	windows, err := l.Windows(ctx, all)
 	if err != nil {
-		err = fmt.Errorf("find what the log can restore: %w", err)
+		err = fmt.Errorf("find what the change log can restore: %w", err)
 	}
 	c := &Contents{Backups: all, Windows: windows, repo: l.Repo, others: l.others, logs: l.Logs, views: map[string]*View{}, orphans: l.CheckOrphans(ctx, all)}
 	for _, cluster := range Clusters(all) {
@@ -88,7 +88,7 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 	for i := range c.Windows {
 		w := &c.Windows[i]
 		if err := w.FindUntimed(ctx, c.repo, c.logs[w.ClusterID], basesOf(c.Backups, w.ClusterID)); err != nil {
-			return fmt.Errorf("find the times in the log: %w", err)
+			return fmt.Errorf("find the times in the change log: %w", err)
 		}
 	}
 	return nil

@@ -117,7 +117,7 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 		if !slices.ContainsFunc(after, func(left archive.Window) bool {
 			return left.Lineage == w.Lineage && left.First <= w.First && left.Last >= w.Last
 		}) {
-			lost = append(lost, fmt.Sprintf("the log of changes needs %s to restore all revisions from %d to %d", repository.ShortID(w.Bases[0]), w.First, w.Last))
+			lost = append(lost, fmt.Sprintf("the change log needs %s to restore all revisions from %d to %d", repository.ShortID(w.Bases[0]), w.First, w.Last))
 		}
 	}
 	return lost, err

@@ -35,7 +35,7 @@ func (p *Pruned) trimLog(ctx context.Context, d *decider) error {
 		}
 	}
 	if changed && !repository.IsSigning(d.Repo) && slices.ContainsFunc(d.Logs[d.cluster], isSignature) {
-		p.Notes = append(p.Notes, "the log of cluster "+d.cluster+" is signed: always prune it with --sign-with; until such a run deletes a segment, --trust reports the pruned part as a gap")
+		p.Notes = append(p.Notes, "the change log of cluster "+d.cluster+" is signed: always prune it with --sign-with; until such a run deletes a segment, --trust reports the pruned part as a gap")
 	}
 	return nil
 }

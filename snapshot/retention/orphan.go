@@ -15,7 +15,7 @@ import (
 )
 
 // ErrWholeLog means that a log without backups was not deleted.
-var ErrWholeLog = errors.New("refusing to delete the whole log")
+var ErrWholeLog = errors.New("refusing to delete the whole change log")
 
 // cutOrphanedLog plans to delete the log of the selected lineage, which has no backup, if there is such a log.
 // A copy of a base would make this log usable again, so deleting it requires Force and a newer backup.
@@ -46,7 +46,7 @@ func (d *decider) cutOrphanedLog(ctx context.Context) error {
 	case latest == nil || isNewerThan(latest.CreatedAt):
 		return hint.With(refuse("it is newer than all good backups"), "save a backup first")
 	case !d.Force && !d.DryRun:
-		return hint.With(refuse("this requires --force"), "the log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
+		return hint.With(refuse("this requires --force"), "the change log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
 	}
 	d.cuts = []timeline.Cut{{Lineage: d.Lineage, Before: last + 1}}
 	return nil

@@ -98,7 +98,7 @@ func (p *Pruned) spareLogs(clusters []*decider, silent silences, unsure error) {
 			continue
 		}
 		p.spared = append(p.spared, d.cluster)
-		p.Notes = append(p.Notes, fmt.Sprintf("the log of cluster %s is kept: %v; if the time is correct, prune it:%s", d.cluster, doubt, d.forcedCommand(d.Repo, d.cluster)))
+		p.Notes = append(p.Notes, fmt.Sprintf("the change log of cluster %s is kept: %v; if the time is correct, prune it:%s", d.cluster, doubt, d.forcedCommand(d.Repo, d.cluster)))
 	}
 }
 

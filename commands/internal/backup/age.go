@@ -40,8 +40,8 @@ func newSnapshotAgeCmd(a *app.App) *cobra.Command {
 		Short:       "Check that backups and their verifications are recent enough",
 		Long: `Shows the age of the newest good backup of REPO, and of the newest backup whose
 content was verified. If save --skip-unchanged finds no change, the last backup
-counts as taken at that time. If a log of changes continues the newest backup,
-this backup counts as taken at the end of the log. Backups with a date in the
+counts as taken at that time. If a change log continues the newest backup,
+this backup counts as taken at the end of the change log. Backups with a date in the
 future are ignored with a warning. With --endpoints or --context, only backups
 of that cluster count, if it answers. If REPO has several clusters, the current
 context selects one, too.

@@ -79,7 +79,7 @@ configuration; 5 with --once, another run archives the cluster.`,
 	fs.StringVar(&f.Compression, "compress", "zstd", "compression: none, zstd, or zstd:1 to zstd:22")
 	fs.DurationVar(&f.Interval, "interval", follower.DefaultInterval, "how often new changes are stored")
 	fs.Var(&f.maxSize, "max-size", "size at which changes are stored before --interval has passed (default 16 MiB)")
-	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large log or changed users cause an earlier one (default 24h)")
+	fs.Var(&f.baseEvery, "base-every", "time between two bases; a large change log or changed users cause an earlier one (default 24h)")
 	fs.BoolVar(&f.Once, "once", false, "store the changes up to now, and exit")
 	fs.StringVar(&f.Spool, "spool", "", "local folder in which changes wait while REPO does not accept them")
 	fs.Var(&f.spoolSize, "spool-size", "maximum size of --spool (default 1 GiB)")
@@ -288,7 +288,7 @@ func archiveMetricsWriter(path string, now func() time.Time) func(archiver.Statu
 	return func(s archiver.Status) error {
 		gauges := archiveMetrics(s, now())
 		if s.Gaps > reported {
-			gauges = append(gauges, metricsfile.One(metricLastGap, "Time at which the last gap in the log was found.", float64(now().Unix())))
+			gauges = append(gauges, metricsfile.One(metricLastGap, "Time at which the last gap in the change log was found.", float64(now().Unix())))
 		}
 		if err := metricsfile.Write(path, gauges, metricLastGap); err != nil {
 			return err
@@ -310,7 +310,7 @@ func archiveMetrics(s archiver.Status, now time.Time) []metricsfile.Gauge {
 		metricsfile.One("etcdkit_archive_lag_revisions", "Number of revisions that are not archived yet.", float64(s.Lag)),
 		metricsfile.One("etcdkit_archive_segments", "Number of log segments that this run has stored.", float64(s.Segments)),
 		metricsfile.One("etcdkit_archive_stored_bytes", "Size of the log segments that this run has stored.", float64(s.Bytes)),
-		metricsfile.One("etcdkit_archive_gaps", "Number of gaps in the log since this run started.", float64(s.Gaps)),
+		metricsfile.One("etcdkit_archive_gaps", "Number of gaps in the change log since this run started.", float64(s.Gaps)),
 		metricsfile.One("etcdkit_archive_spool_segments", "Number of log segments that wait for the repository.", float64(s.SpoolSegments)),
 		metricsfile.One("etcdkit_archive_spool_bytes", "Size of the log segments that wait for the repository.", float64(s.SpoolBytes)),
 	}

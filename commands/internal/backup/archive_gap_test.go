@@ -49,7 +49,7 @@ func TestAGapInTheLogIsShown(t *testing.T) {
 	if _, err := client.Compact(t.Context(), last-2); err != nil {
 		t.Fatal(err)
 	}
-	missing := regexp.MustCompile(`the log lacks revisions (\d+) to (\d+), but (revisions (\d+) to \d+) can be restored`).FindStringSubmatch(archive())
+	missing := regexp.MustCompile(`the change log lacks revisions (\d+) to (\d+), but (revisions (\d+) to \d+) can be restored`).FindStringSubmatch(archive())
 	if missing == nil {
 		t.Fatal("the run has not found the gap")
 	}
@@ -99,9 +99,9 @@ func TestOnlyALostBeginningOfTheLogIsAGap(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	do(3, "snapshot verify DIR/r/ --chain --quiet", "before backup \\w+: the log lacks revisions 5 to 8.*has 1 gap")
+	do(3, "snapshot verify DIR/r/ --chain --quiet", "before backup \\w+: the change log lacks revisions 5 to 8.*has 1 gap")
 	do(0, "snapshot list DIR/r/", "GAP")
-	do(0, "db history DIR/r/ a --prefix --quiet", "warning: the log lacks revisions")
+	do(0, "db history DIR/r/ a --prefix --quiet", "warning: the change log lacks revisions")
 
 	do(0, "snapshot prune DIR/pruned/ --keep-last 1", "")
 	intact("pruned/")
@@ -266,7 +266,7 @@ func TestALostEndAndADamagedBaseFailTheChain(t *testing.T) {
 		from, to int // of the files that match; negative from their end
 		want     string
 	}{
-		"end":    {"log/0*", -2, 0, "the log is damaged"},
+		"end":    {"log/0*", -2, 0, "the change log is damaged"},
 		"newest": {"2*.db*", -1, 0, `bad +base \w+: `},
 		"oldest": {"2*.db*", 0, 1, `bad +base \w+: `},
 	} {
@@ -310,7 +310,7 @@ func TestTheChainReadsItsOnlyBase(t *testing.T) {
 	if data[len(data)/2]++; err != nil || os.WriteFile(bases[0], data, 0o600) != nil {
 		t.Fatal("cannot damage the base")
 	}
-	do(3, "snapshot verify DIR/r/ --chain", "the log is damaged")
+	do(3, "snapshot verify DIR/r/ --chain", "the change log is damaged")
 }
 
 // A rule deletes only what it is about.

@@ -109,7 +109,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	if _, errs := do(0, "snapshot", "restore", repo, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x")); strings.Contains(errs, "/@end") {
 		t.Errorf("a restore of the end of the log suggests the same: %s", errs)
 	}
-	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after the end of the log") {
+	if _, errs := do(1, "snapshot", "restore", repo, "--to-time", "3000-01-01T00:00:00Z", "--data-dir", filepath.Join(t.TempDir(), "x")); !strings.Contains(errs, "after the end of the change log") {
 		t.Errorf("a time in the future: %s", errs)
 	}
 	do(2, "snapshot", "restore", repo, "--to-time", "yesterday", "--data-dir", filepath.Join(t.TempDir(), "x"))
@@ -149,7 +149,7 @@ func TestADeletionAndALostSegmentAreFound(t *testing.T) {
 	do(0, "snapshot list REPO/", "7 to 12 cannot be restored")
 	do(0, "snapshot age REPO/", "7 to 12 cannot be restored")
 	do(4, "db history REPO/ other", "7 to 12 cannot be restored")
-	do(4, "db get REPO/ shop/a", `without the log, use \S+/latest`)
+	do(4, "db get REPO/ shop/a", `without the change log, use \S+/latest`)
 	if err := os.Remove(segments[2]); err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +232,7 @@ func TestTheLogIsCopiedAndItsUsersAreOld(t *testing.T) {
 	if out, _ := do("snapshot", "copy", dir+"repo/", dir+"copy/"); !strings.Contains(out, "already exists, up to revision") {
 		t.Errorf("copy again: %s", out)
 	}
-	if _, errs := do("snapshot", "copy", dir+"repo/", dir+"other/", "latest"); !strings.Contains(errs, "the log of changes was not copied") {
+	if _, errs := do("snapshot", "copy", dir+"repo/", dir+"other/", "latest"); !strings.Contains(errs, "the change log was not copied") {
 		t.Errorf("copy of one backup: %s", errs)
 	}
 	_, errs := do("snapshot", "restore", dir+"copy/", "--to-revision", "end", "--data-dir", dir+"restored",

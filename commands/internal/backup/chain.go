@@ -33,13 +33,13 @@ func reportChain(a *app.App, links []*verify.Link, err error) error {
 	err = errors.Join(a.Print(chainResult(links, intact)), err)
 	switch bad, unknown, gaps := count[repository.ResultBad], count[repository.ResultUnknown], count[verify.ResultGap]; {
 	case bad > 0:
-		return errors.Join(err, cli.Verdict(hint.With(fmt.Errorf("the log is damaged in %d of %s", bad, output.Count(len(links), "part")),
+		return errors.Join(err, cli.Verdict(hint.With(fmt.Errorf("the change log is damaged in %d of %s", bad, output.Count(len(links), "part")),
 			"later revisions need the first backup after the damage; to get one that is never pruned, run snapshot save with --keep")))
 	case unknown > 0:
-		return errors.Join(err, cli.CannotTell(fmt.Errorf("could not verify %d of %s of the log", unknown, output.Count(len(links), "part"))))
+		return errors.Join(err, cli.CannotTell(fmt.Errorf("could not verify %d of %s of the change log", unknown, output.Count(len(links), "part"))))
 	case gaps > 0 && err == nil:
-		return cli.Verdict(hint.With(fmt.Errorf("the log has %s; all other revisions in it can be restored", output.Count(gaps, "gap")),
-			"make sure that snapshot archive is running. A gap cannot be filled; it is reported until snapshot prune has deleted the log before it"))
+		return cli.Verdict(hint.With(fmt.Errorf("the change log has %s; all other revisions in it can be restored", output.Count(gaps, "gap")),
+			"make sure that snapshot archive is running. A gap cannot be filled; it is reported until snapshot prune has deleted the change log before it"))
 	}
 	return err
 }
@@ -47,7 +47,7 @@ func reportChain(a *app.App, links []*verify.Link, err error) error {
 func chainResult(links []*verify.Link, intact bool) output.Result {
 	to := func(l *verify.Link) string {
 		if l.To == "" {
-			return "the end of the log"
+			return "the end of the change log"
 		}
 		return l.To
 	}
@@ -61,7 +61,7 @@ func chainResult(links []*verify.Link, intact bool) output.Result {
 				output.Lead(w, 9, output.ToneOf(string(l.Result)), string(l.Result), strings.Repeat(" ", 9-len(l.Result))+describeLink(l))
 			}
 			if intact {
-				output.Lead(w, 2, output.Good, "OK: ", "the log has no gaps, and every revision in it can be restored")
+				output.Lead(w, 2, output.Good, "OK: ", "the change log has no gaps, and every revision in it can be restored")
 			}
 		},
 		Table: func() ([]string, [][]string) {

@@ -98,7 +98,7 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 		logs, logErr = snapshot.CopyLogs(ctx, from, to, opts.Cluster, a.Now())
 	default:
 		if found, _ := snapshot.HasLog(ctx, from, opts.Cluster); found {
-			a.Warn("the log of changes was not copied: omit the names of backups to copy it, too")
+			a.Warn("the change log was not copied: omit the names of backups to copy it, too")
 		}
 	}
 	return errors.Join(a.Print(copiedResult(copied, logs)), err, logErr)

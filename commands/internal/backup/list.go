@@ -30,7 +30,7 @@ func newSnapshotListCmd(a *app.App) *cobra.Command {
 		Short:       "List the backups in a repository",
 		Long: `Lists the backups of REPO (a folder, s3://BUCKET/PREFIX/ or @NAME), oldest
 first, with the state of each (good, without quorum, damaged or incomplete) and
-its newest verification. If REPO has a log of changes, its windows follow: spans
+its newest verification. If REPO has a change log, its windows follow: spans
 of time in which snapshot restore --to-time can restore every second. Snapshots that
 other tools have stored there are listed as foreign.
 

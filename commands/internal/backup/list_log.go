@@ -25,7 +25,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 	}
 	titles := make([]string, len(windows))
 	for i, window := range windows {
-		titles[i] = "log of changes"
+		titles[i] = "change log"
 		if len(repository.Clusters(found.Backups)) > 1 {
 			titles[i] += " of cluster " + window.ClusterID
 		}
@@ -80,7 +80,7 @@ func writeHistory(w io.Writer, windows []archive.Window, now time.Time) {
 	for _, note := range t.notes {
 		output.Text(w, 2, note)
 	}
-	output.Text(w, 2, fmt.Sprintf("%s, %s, %s with the log, complete up to %s ago",
+	output.Text(w, 2, fmt.Sprintf("%s, %s, %s with the change log, complete up to %s ago",
 		output.Count(len(windows), "window"), output.Count(bases, "base"), output.Bytes(stored), output.Elapsed(now.Sub(last.To))))
 	if last.BrokenUpTo > 0 {
 		output.Lead(w, 2, output.Bad, "BAD: ", last.Break())

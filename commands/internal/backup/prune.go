@@ -38,7 +38,7 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 for each backup. The rules count only good backups, and the newest good backup
 is always kept. Locked and unreadable backups are kept, too. So are those of
 an earlier history, from before the cluster was rolled back or reinstalled; the
-reason shows the flag that prunes them. The log of changes is pruned up to the
+reason shows the flag that prunes them. The change log is pruned up to the
 oldest kept backup, or to the age that --keep-log sets. Of several clusters in
 REPO, only the one that --cluster-id, the context or the endpoints select is
 pruned. Without such a setting, all clusters are pruned.
@@ -52,7 +52,7 @@ delete from the default repository only after confirmation, or with --yes.
 
 Exit codes: 0 pruned; 1 failed, or a backup could not be read; 2 wrong usage or
 configuration; 5 refused: a clock may be wrong, the backups may belong to
-another cluster, a whole log would be deleted, or not confirmed.`,
+another cluster, a whole change log would be deleted, or not confirmed.`,
 		Example: "  etcdkit snapshot prune s3://backups/prod/ --keep-hourly 48 --keep-daily 14 \\\n      --keep-weekly 8 --dry-run",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
@@ -207,7 +207,7 @@ func prunedTotal(p *retention.Pruned) string {
 	total := fmt.Sprintf("Pruned %d of %s", countDecisions(p, func(d *retention.Decision) bool { return d.Deleted }), all)
 	for _, l := range p.Logs {
 		if l.Deleted && l.Objects > 0 {
-			total += fmt.Sprintf(", and the log up to revision %d", l.UpTo)
+			total += fmt.Sprintf(", and the change log up to revision %d", l.UpTo)
 		}
 	}
 	return total

@@ -92,7 +92,7 @@ func TestDeletingABackupAsksAndProtects(t *testing.T) {
 	kept, plain := save("--keep"), save("--no-create")
 	do(0, "snapshot archive DIR/ --once", "") // saves a base
 	newest := save("")
-	for id, reason := range map[string]string{base: "the log of changes needs", kept: "--keep", newest: "newest good backup"} {
+	for id, reason := range map[string]string{base: "the change log needs", kept: "--keep", newest: "newest good backup"} {
 		do(5, "snapshot delete --yes DIR/ "+plain+" "+id, reason)
 	}
 	do(2, "snapshot delete --yes DIR/", "missing ID")

@@ -46,8 +46,8 @@ one of these levels:
              keys at the same revision with the same hash (--drill); the times
              of the steps add up to the recovery time
 
---chain verifies the change log instead: it replays the log from each backup
-to the next one, and compares all keys. A gap in the log counts as damage.
+--chain verifies the change log instead: it replays the change log from each backup
+to the next one, and compares all keys. A gap in the change log counts as damage.
 
 The result is recorded beside the backup, for list, show and age. Without an
 identity, an encrypted backup is verified only to level stored, with a warning.

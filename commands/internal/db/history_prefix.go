@@ -25,7 +25,7 @@ func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, f
 		return err
 	}
 	if total == 0 {
-		return r.OrIncomplete(fmt.Errorf("the log in %s contains no matching changes of keys with the prefix %q", source, filter.Prefix))
+		return r.OrIncomplete(fmt.Errorf("the change log in %s contains no matching changes of keys with the prefix %q", source, filter.Prefix))
 	}
 	if filter.Limit > 0 && total > filter.Limit {
 		all = all[len(all)-filter.Limit:]

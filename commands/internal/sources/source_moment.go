@@ -111,7 +111,7 @@ func (f *Flags) warnLaterChanges(a *app.App, source string, o *repository.Opened
 		return
 	}
 	if omitted.Revision == backup || omitted.Base != "" {
-		a.Remind("reading the latest backup (revision %d); the log continues to revision %d, but its end cannot be read: see snapshot list", backup, end)
+		a.Remind("reading the latest backup (revision %d); the change log continues to revision %d, but its end cannot be read: see snapshot list", backup, end)
 		return
 	}
 	next := "use " + EndOfLogIn(source)
