@@ -191,12 +191,12 @@ type Zeros int
 const (
 	NoZeros    Zeros = iota
 	OwnZeros         // not bounded by pages, so a client has written them
-	ZeroedPage       // exactly an overflow page, or its part in the record; no other check finds such a lost page
+	ZeroedPage       // exactly an overflow page or its part in the record, or whole sectors; no other check finds this loss
 )
 
 // ZerosIn looks for a run of zeros in a record from a scan.
 func (db *DB) ZerosIn(r *Record) (Zeros, error) {
-	const stride, run = 512, 4 // bytes
+	const stride, run = sectorSize / 2, 4 // bytes
 	b, size := r.RawValue, int64(db.meta.pageSize)
 	found := len(r.Value) >= run && allZero(b[len(b)-run:])
 	for at := stride; at+4*run <= len(b) && !found; at += stride {
@@ -215,5 +215,27 @@ func (db *DB) ZerosIn(r *Record) (Zeros, error) {
 			return ZeroedPage, nil
 		}
 	}
+	if hasZeroedSectors(b, int(sectorSize-begin%sectorSize)) {
+		return ZeroedPage, nil
+	}
 	return OwnZeros, nil
+}
+
+// sectorSize is the smallest number of bytes that a disk loses.
+const sectorSize = 512
+
+// hasZeroedSectors reports whether b contains a run of zeros that begins and ends exactly at the bounds of sectors.
+// first is the first such bound.
+func hasZeroedSectors(b []byte, first int) bool {
+	for from := first; from < len(b); from += sectorSize {
+		to := from
+		for to+sectorSize < len(b) && allZero(b[to:to+sectorSize]) {
+			to += sectorSize
+		}
+		if to > from && b[from-1] != 0 && b[to] != 0 {
+			return true
+		}
+		from = to
+	}
+	return false
 }

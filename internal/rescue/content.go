@@ -134,7 +134,7 @@ func (c *content) findLostPage(r *mvccdb.Record) (*mvccdb.Damage, error) {
 	if zeros != mvccdb.ZeroedPage {
 		return nil, err
 	}
-	return &mvccdb.Damage{Page: r.Page, Offset: r.Offset, Bucket: mvccdb.KeyBucket, First: r.Rev, What: "an overflow page inside a value contains only zeros"}, nil
+	return &mvccdb.Damage{Page: r.Page, Offset: r.Offset, Bucket: mvccdb.KeyBucket, First: r.Rev, What: "a page or sector inside a value contains only zeros"}, nil
 }
 
 // lostPages returns the records with a page of zeros, unless so many values contain zeros that it may be chance.
