@@ -46,6 +46,15 @@ func ExtractFiles(ctx context.Context, o *repository.Opened, dir string) (*Extra
 	return e, nil
 }
 
+// WithoutFiles returns a new or empty folder for the snapshot of a backup that has no files.
+func WithoutFiles(dir string) (*Extracted, error) {
+	folder, err := bundle.NewFolder(dir)
+	if err != nil {
+		return nil, err
+	}
+	return &Extracted{Dir: dir, Owned: true, folder: folder}, nil
+}
+
 // Keep finishes the folder.
 func (e *Extracted) Keep() error { return e.folder.Close() }
 
@@ -60,11 +69,14 @@ func RestoresItself(m *repository.Manifest) bool {
 // AddSnapshot writes the plain snapshot into the folder. For OpenShift, it adds the archive of static resources. Both have the
 // names that OpenShift's cluster-restore.sh looks for.
 func (e *Extracted) AddSnapshot(o *repository.Opened) error {
-	date := o.Manifest.CreatedAt.UTC().Format("2006-01-02_150405")
+	date := "undated"
+	if o.Manifest != nil {
+		date = o.Manifest.CreatedAt.UTC().Format("2006-01-02_150405")
+	}
 	name := "snapshot_" + date + ".db"
 	e.Snapshot = filepath.Join(e.Dir, name)
 	err := e.folder.Create(name, func(w io.Writer) error { return codec.Copy(w, o) })
-	if err != nil || o.Manifest.Files.Distribution != "openshift" {
+	if err != nil || !RestoresItself(o.Manifest) || o.Manifest.Files.Distribution != "openshift" {
 		return err
 	}
 	resources := staticResources(e.files)

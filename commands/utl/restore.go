@@ -56,7 +56,8 @@ change log (see snapshot list), or one since the last compaction of a snapshot
 
 --files-to writes the files that were saved with the backup below a new folder.
 Without --data-dir and the flags of a member, nothing else is restored; a backup
-of k3s, RKE2 or OpenShift then also yields the snapshot file that they restore.
+without files, or of a distribution that restores itself, such as k3s, then also
+yields the plain snapshot file.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
 is not empty or in use, or skipping the change log was not confirmed.`

@@ -20,13 +20,29 @@ func (o *restoreOptions) wantsOnlyFiles() bool {
 	return o.filesTo != "" && o.dataDir == "" && o.noMembers && o.name == defaultName
 }
 
+// hasOnlySnapshot reports whether the source is a backup or a packed snapshot, and has no files.
+func (s *restoreSource) hasOnlySnapshot() bool {
+	return s.opened != nil && (s.manifest == nil || s.manifest.Files == nil)
+}
+
+// ownSteps returns how the distribution of the source restores a plain snapshot, or else that of this node.
+func (s *restoreSource) ownSteps(node distro.Node) distro.Steps {
+	if s.hasOnlySnapshot() || s.manifest.Files.Distribution == node.Name {
+		return node.Advice.Restore // it has the folders of this node
+	}
+	return distro.AdviceOf(s.manifest.Files.Distribution).Restore
+}
+
 // extractFiles writes the files of the source to --files-to. It returns nil without this flag.
 func (s *restoreSource) extractFiles(ctx context.Context, t *tree, o restoreOptions) (files *snapshot.Extracted, err error) {
 	if o.filesTo == "" {
 		return nil, nil
 	}
 	err = repository.ErrNoFiles
-	if s.opened != nil {
+	switch {
+	case o.onlyFiles && s.hasOnlySnapshot():
+		files, err = snapshot.WithoutFiles(absolute(o.filesTo))
+	case s.opened != nil:
 		files, err = snapshot.ExtractFiles(ctx, s.opened, absolute(o.filesTo))
 	}
 	switch {
@@ -59,14 +75,15 @@ func finishFiles(files *snapshot.Extracted, failure error) error {
 	return files.Keep()
 }
 
-// restoreOnlyFiles writes the files of the source, and the plain snapshot if its distribution restores that itself.
+// restoreOnlyFiles writes the files of the source, and the plain snapshot if its distribution restores that itself
+// or if there are no files.
 func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *restoreSource) error {
 	for _, note := range src.notes {
 		t.Note("%s", note)
 	}
-	withSnapshot := snapshot.RestoresItself(src.manifest)
+	withSnapshot := snapshot.RestoresItself(src.manifest) || src.hasOnlySnapshot()
 	if withSnapshot && o.point.selected().IsSet() {
-		return cli.Usage(hint.With(fmt.Errorf("%s restores a plain snapshot, which cannot contain another moment than that of its backup", src.manifest.Files.Distribution),
+		return cli.Usage(hint.With(errors.New("--files-to writes a plain snapshot here, which cannot contain another moment than that of its backup"),
 			"name a backup, or latest, in place of the moment"))
 	}
 	files, err := src.extractFiles(ctx, t, o)
@@ -79,19 +96,29 @@ func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *resto
 	if withSnapshot && src.later != nil {
 		t.Warn("%s", src.later.summary)
 	}
+	if src.hasOnlySnapshot() {
+		t.Warn("%v, so the folder has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
+	}
 	result := map[string]any{"source": src.Name, "files": files}
 	return t.print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
-		output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s of %s to %s", output.Count(files.Files, "file"), repository.Label(src.Name), files.Dir))
+		what, where := output.Count(files.Files, "file"), "Each file is below this folder under its old path. "
+		if src.hasOnlySnapshot() {
+			what, where = "the snapshot", ""
+		}
+		output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s of %s to %s", what, repository.Label(src.Name), files.Dir))
 		if files.Snapshot != "" {
 			fmt.Fprintf(w, "snapshot  %s\n", files.Snapshot)
 		}
 		if files.Resources != "" {
 			fmt.Fprintf(w, "resources %s\n", files.Resources)
 		}
-		output.Text(w, 0, "Each file is below this folder under its old path. No data directory was restored.")
-		if withSnapshot {
+		output.Text(w, 0, where+"No data directory was restored.")
+		if !withSnapshot {
+			return
+		}
+		if steps := src.ownSteps(t.Global.Node()); steps != nil {
 			fmt.Fprintln(w)
-			printSteps(w, distro.AdviceOf(src.manifest.Files.Distribution).Restore.At(files.Snapshot))
+			printSteps(w, steps.At(files.Snapshot))
 		}
 	}})
 }

@@ -29,7 +29,7 @@ func printSteps(w io.Writer, steps distro.Steps) {
 func warnOwnRestore(t *tree, node distro.Node) {
 	if node.Advice.Restore != nil {
 		t.Warn("%s restores with a program of its own, and may not accept a data directory from etcdkit. Use these steps instead; "+
-			"--files-to FOLDER, without --data-dir, writes SNAPSHOT from a backup that was saved with --node-files\n%s", node.Name, node.Advice.Restore)
+			"--files-to FOLDER, without --data-dir, writes SNAPSHOT from a backup\n%s", node.Name, node.Advice.Restore)
 	}
 }
 

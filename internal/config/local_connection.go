@@ -141,12 +141,21 @@ func (f *Flags) directed() bool {
 
 // NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.
 func (f *Flags) NodeAt(dataDir string) distro.Node {
+	found := f.Node()
+	abs, err := filepath.Abs(dataDir)
+	if err != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
+		return distro.Node{}
+	}
+	return found
+}
+
+// Node returns the etcd of this node, whatever the connection settings are, or the zero value.
+func (f *Flags) Node() distro.Node {
 	if f.Discover == discoverNone {
 		return distro.Node{}
 	}
 	found, err := distro.Discover(f.root(), "")
-	abs, absErr := filepath.Abs(dataDir)
-	if err != nil || absErr != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
+	if err != nil {
 		return distro.Node{}
 	}
 	return found

@@ -2,8 +2,10 @@ package distro
 
 // kops runs each etcd below etcd-manager, which owns the members and their data directories. Events
 // have a cluster of their own. Source: nodeup/pkg/model/kube_apiserver.go (the folder has moved in
-// 1.22.0) and docs/operations/etcd_backup_restore_encryption.md (046912c2). The names of the
-// manifests of etcd-manager and the steps for encryption were not checked in the source.
+// 1.22.0), nodeup/pkg/model/manifests.go (19f9d2f4), cmd/kops/delete_instance.go (01b17be9),
+// cmd/kops/create_secret_encryptionconfig.go (06b3fe91), docs/operations/etcd_backup_restore_encryption.md
+// (046912c2) and the guide "Upgrading kubernetes". Not checked in the source: that a new instance gets
+// new certificates, and the setting encryptionConfig.
 func kops(h *host) description {
 	dir := "/srv/kubernetes/kube-apiserver"
 	for _, other := range []string{"/etc" + dir, "/etc/kubernetes/pki/kube-apiserver"} { // ContainerOS, and up to 1.21
@@ -11,7 +13,7 @@ func kops(h *host) description {
 			dir = other
 		}
 	}
-	const roll = "kops rolling-update cluster --instance-group-roles=control-plane --force --yes"
+	const roll = "kops rolling-update cluster --instance-group-roles=control-plane,apiserver --force --yes" // API servers can have nodes of their own
 	return description{
 		cas:       []string{dir + "/etcd-ca.crt"},
 		clients:   pairs(dir + "/etcd-client"),
@@ -25,7 +27,10 @@ func kops(h *host) description {
 				Start:       "mv /root/manifests/etcd*.manifest " + manifests + "/",
 				Renew:       Steps{{"replace the control-plane nodes, which get new certificates when they start", roll}},
 				OwnsMembers: true,
-				Replace:     Steps{{"replace the instance; etcd-manager starts the member again from its volume", "kops delete instance INSTANCE --yes"}},
+				Replace: Steps{
+					{"replace the instance; add --cloudonly if its node is down or missing in Kubernetes", "kops delete instance INSTANCE --yes"},
+					{"etcd-manager starts the member again from its old volume, so this does not repair damaged data", ""},
+				},
 				Restore: Steps{
 					{"compress the snapshot into a new folder NAME of the backup store, and copy _etcd_backup.meta from another backup beside it", "gzip < SNAPSHOT > etcd.backup.gz"},
 					{"order the restore; the cluster for events has its own store, backups/etcd/events", "etcd-manager-ctl --backup-store=STATE/CLUSTER/backups/etcd/main restore-backup NAME"},

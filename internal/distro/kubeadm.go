@@ -8,7 +8,8 @@ const (
 )
 
 // kubeadm runs etcd and the API server as static pods. Source: cmd/kubeadm/app/phases/etcd/local.go
-// and constants/constants.go in Kubernetes, as of 2026. The commands were not checked in the source.
+// and constants/constants.go in Kubernetes, as of 2026, and kubeadm_token_create.md (23009a51) in its
+// reference. The renewal is the command that minikube runs.
 func kubeadm(h *host) description {
 	certs := "/etc/kubernetes/pki"
 	member, _ := h.firstSettings([]string{manifests + "/etcd.yaml"}, programEtcd) // find reports the error
@@ -29,7 +30,7 @@ func kubeadm(h *host) description {
 }
 
 // minikube is kubeadm with other folders. Source: GuestKubernetesCertsDir in pkg/minikube/vmpath, and
-// EtcdDataDir. The renewal was not checked in the source.
+// EtcdDataDir. The renewal is where it prints "kubeadm certificates have expired".
 func minikube(*host) description {
 	d := staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")
 	d.defaults.Advice.Renew = Steps{{"restart minikube, which renews expired certificates", "minikube stop && minikube start"}}

@@ -11,7 +11,8 @@ import (
 // nodes on every node. The objects of its own API server have another key prefix and other
 // encryption keys than those of Kubernetes. Source: bindata/etcd in cluster-etcd-operator:
 // pod.gotpl.yaml (1818c969), cluster-backup.sh (25cfa4c1), cluster-restore.sh and disable-etcd.sh (03578039).
-// The commands of oc were not checked in the source.
+// The commands of oc follow openshift-docs: modules/enabling-etcd-encryption.adoc (022ee9a0) and "Replacing
+// an unhealthy etcd member". The command that describes the operator was not checked there.
 func openshift(h *host) description {
 	const (
 		resources = "/etc/kubernetes/static-pod-resources"

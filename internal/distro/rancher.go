@@ -11,9 +11,10 @@ import (
 const BootstrapPrefix = "/bootstrap"
 
 // k3s embeds etcd. Source: pkg/etcd/etcd.go (a version of 2024), ToConfigFile in
-// pkg/daemons/executor, and docs/cli/secrets-encrypt.md (March 2026).
+// pkg/daemons/executor, pkg/etcd/member_controller.go (0663681a), pkg/cli/server/server.go, and in
+// its manual docs/cli/secrets-encrypt.md (March 2026) and docs/cli/certificate.md (01f91e0b).
 func k3s(h *host) description {
-	d := rancher(h, "k3s", "k3s", "systemctl stop k3s")
+	d := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
 	d.defaults.Advice.Encrypt = Steps{
 		{"never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
 		{"set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},
@@ -22,10 +23,17 @@ func k3s(h *host) description {
 }
 
 // rke2 uses the code of k3s, but runs etcd as a static pod, which outlives the service. It always
-// has an encryption configuration. Source: pkg/rke2/rke2.go (2026), and
-// docs/datastore/backup_restore.md (073b30da) in rke2-docs.
+// has an encryption configuration. Source: pkg/rke2/rke2.go (2026), bundle/bin/rke2-killall.sh (006048d8),
+// pkg/cli/cmds/secrets_encrypt.go (6d4f0bf8), and in rke2-docs (9477b7b1) docs/datastore/backup_restore.md,
+// docs/security/certificates.md and docs/security/secrets_encryption.md. The manual does not describe
+// "secrets-encrypt enable", nor how to replace a server: these steps are those of k3s.
 func rke2(h *host) description {
-	d := rancher(h, "rke2", "rke2-server", "rke2-killall.sh")
+	d := rancher(h, "rke2", "rke2-server", func(home string) string {
+		if home == "/var/lib/rancher/rke2" {
+			return "rke2-killall.sh"
+		}
+		return "RKE2_DATA_DIR=" + hint.ShellLine(home) + " rke2-killall.sh" // otherwise it finds no pod, and etcd runs on
+	})
 	d.defaults.Advice.Encrypt = Steps{
 		{"never edit the encryption configuration of RKE2: the server would not start again. On one server", "rke2 secrets-encrypt enable"},
 		{"restart the servers one at a time, this one first", "systemctl restart rke2-server"},
@@ -35,11 +43,11 @@ func rke2(h *host) description {
 
 // rancher is what k3s and RKE2 share. Port 2379 serves only gRPC. A server without a log and
 // without the setting "server" starts a new cluster, so the order of the steps matters.
-func rancher(h *host, program, service, stop string) description {
+func rancher(h *host, program, service string, stopIn func(home string) string) description {
 	config := "/etc/rancher/" + program + "/config.yaml"
 	home := h.home("/var/lib/rancher/"+program,
 		slices.Concat([]string{config}, h.glob(config+".d/*.yaml"), []string{"/etc/systemd/system/" + service + ".service"})...)
-	server, start := home+"/server", "systemctl start "+service
+	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
 	join := Step{"make sure that " + config + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster", ""}
 	rejoin := Step{"then move the old data away, and start it; it joins by itself", hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
 	return description{
@@ -64,8 +72,9 @@ func rancher(h *host, program, service, stop string) description {
 				},
 				Restore: Steps{
 					{"on every server, stop " + program, stop},
+					{"on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there", ""},
 					{
-						"on one server, restore the snapshot; a new server also needs the old token in " + config,
+						"restore the snapshot on that server",
 						program + " server --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
 					},
 					{"start that server", start},
@@ -74,7 +83,7 @@ func rancher(h *host, program, service, stop string) description {
 					{"the revision is not bumped, so restart " + program + " on the agents, and every controller that watches", ""},
 				},
 				Rewrite: Steps{
-					{"check that all hashes match", program + " secrets-encrypt status"},
+					{"save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", program + " secrets-encrypt status"},
 					{"on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", program + " secrets-encrypt rotate-keys"},
 					{"restart the servers one at a time, this one first", "systemctl restart " + service},
 				},

@@ -2,7 +2,9 @@ package distro
 
 // k8sSnap is Canonical Kubernetes, which has the certificates of kubeadm. Source:
 // src/k8s/pkg/k8sd/setup/etcd.go (06028ac3) and docs/canonicalk8s/snap/howto/restore-quorum.md (1ab844d4).
-// The steps to replace a node were not checked in the source.
+// The commands are from docs/canonicalk8s: _parts/commands/k8s_remove-node.md (2b417666), k8s_refresh-certs.md
+// (024825ba) and snap/tutorial/add-remove-nodes.md (0f54253d). That refresh-certs includes the certificates
+// of etcd was not checked in the source: its page does not list them.
 func k8sSnap(*host) description {
 	const common, pki = "/var/snap/k8s/common", "/etc/kubernetes/pki"
 	return description{
@@ -16,10 +18,10 @@ func k8sSnap(*host) description {
 			Files: []string{pki, common + "/args"},
 			Advice: Advice{
 				Stop: "snap stop k8s", Start: "snap start k8s",
-				Renew:       Steps{{"on each control-plane node", "k8s refresh-certs --expires-in 1y"}},
+				Renew:       Steps{{"on each control-plane node, renew the certificates, and then check that those of etcd are among them", "k8s refresh-certs --expires-in 1y"}},
 				OwnsMembers: true,
 				Replace: Steps{
-					{"on another node, remove the node and its member", "k8s remove-node NODE"},
+					{"on another node, remove the node and its member; add --force if it is down", "k8s remove-node NODE"},
 					{"create a join token there", "k8s get-join-token NEW"},
 					{"on a node with a fresh installation, join", "k8s join-cluster TOKEN"},
 				},
@@ -29,7 +31,7 @@ func k8sSnap(*host) description {
 }
 
 // microk8s uses dqlite, unless high availability is off. Source: the defaults of args/etcd in the
-// page "Configuring MicroK8s services". The file of dqlite was not checked in the source.
+// page "Configuring MicroK8s services". The file of dqlite and the commands were not checked in the source.
 func microk8s(*host) description {
 	const data = "/var/snap/microk8s/current"
 	return description{

@@ -2,10 +2,13 @@ package distro
 
 // talos has no shell, so etcdkit runs in a pod that mounts these folders, and talosctl runs
 // elsewhere. From 1.14, HTTP has a port of its own. Source: pkg/machinery/constants/constants.go and
-// k8stemplates/apiserver.go (2026), and the guide "Disaster Recovery". The steps for certificates
-// and encryption were not checked in the source.
+// k8stemplates/apiserver.go (2026), the guide "Disaster Recovery", and at ad882317: etcd.go, reset.go and
+// bootstrap.go in cmd/talosctl/cmd/talos, controllers/secrets/etcd.go and system/services/etcd.go in
+// machined, config/types/k8s/etcd_encryption.go, and "Dedicated System Volumes" in CHANGELOG.md.
 func talos(*host) description {
 	const reset = "talosctl -n NODE reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL"
+	beforeReset := Step{"check the machine configuration: a node of the type init starts an empty cluster after a wipe, so change it to controlplane. " +
+		"If ETCD has a partition of its own, add it to the labels to wipe", ""}
 	return description{
 		cas:     []string{"/system/secrets/etcd/ca.crt"},
 		clients: pairs("/system/secrets/etcd/admin"),
@@ -17,15 +20,17 @@ func talos(*host) description {
 				Renew:       Steps{{"reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
 				OwnsMembers: true,
 				Replace: Steps{
+					beforeReset,
 					{"through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
 					{"wipe the data of its node; it joins by itself", reset},
 				},
 				Restore: Steps{
+					beforeReset,
 					{"wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", reset},
 					{"restore on one node; the others join by themselves", "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
 				},
 				Encrypt: Steps{
-					{"Talos writes the encryption configuration: set the same cluster.secretboxEncryptionSecret on every control-plane node, and keep an existing secret", "talosctl -n NODE edit machineconfig"},
+					{"Talos writes the encryption configuration: set the same key on every control-plane node, and keep the existing keys. It belongs in KubeEtcdEncryptionConfig, or in older releases in cluster.secretboxEncryptionSecret", "talosctl -n NODE edit machineconfig"},
 				},
 			},
 		},

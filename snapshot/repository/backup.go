@@ -250,6 +250,9 @@ func (l *Listing) Choose(ctx context.Context, c Choice) (*Backup, []*Backup, err
 		return nil, nil, err
 	}
 	b, err := Latest(all, c.AnyQuorum)
+	if len(all) == 0 && slices.ContainsFunc(l.others, mayBeForeign) {
+		return nil, all, hint.With(err, "snapshots of other tools must be named one by one; to see if there are any, run:%s", hint.Command("etcdkit", "snapshot", "list", l.Repo.URL()))
+	}
 	if c.Revision > 0 && b != nil {
 		v := viewOf(all)
 		if first := v.historyOf(b).FirstWith(c.Revision, c.AnyQuorum); first != nil {

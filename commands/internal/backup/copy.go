@@ -89,6 +89,7 @@ func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts
 	}
 	if len(copied) == 0 {
 		a.Note("no backups in %s", from.URL())
+		noteForeign(ctx, a, from)
 	}
 	var logs []*archive.CopiedLog
 	var logErr error

@@ -183,7 +183,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 					n.want(0, "snapshot restore /backups/latest --plan --data-dir "+dir, step, "!--initial-cluster-state")
 				}
 				if tc.replace != "" {
-					n.want(5, "member replace n1 --name n2 --peer-urls https://10.0.0.2:2380", tc.replace, "!--initial-cluster")
+					n.want(5, "member replace n1 --name n2 --peer-urls https://10.0.0.2:2380", tc.replace, "have quorum without it", "!--initial-cluster")
 				}
 			})
 		})

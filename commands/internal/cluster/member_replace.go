@@ -84,7 +84,9 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	}
 	node := a.Global.Found
 	if node.Advice.OwnsMembers {
-		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name), "%s", node.Advice.Replace))
+		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name),
+			"these steps can delete the member's data, so check first that the other members have quorum without it; if not, restore the cluster instead:%s\n%s",
+			hint.Command("etcdkit", "health"), node.Advice.Replace))
 	}
 	if node.Advice.Replace != nil {
 		a.Note("this command replaces only the member, and you must start it by hand; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
