@@ -18,6 +18,12 @@ func IsEndpointFlag(flag string) bool {
 	return IsStoreFlag(flag) && strings.HasSuffix(flag, "-endpoint")
 }
 
+// EndpointFlag returns the flag that names the server of the store at a location, or "" for a folder.
+func EndpointFlag(location string) string {
+	scheme, _ := store.CutScheme(location)
+	return map[string]string{"s3://": "s3-endpoint", "azblob://": "azure-endpoint"}[scheme]
+}
+
 // StoreVariable returns the value that the variables of other tools give to a flag of the store at a location, or "".
 // They apply if the flag has no value.
 func StoreVariable(env *cli.Env, location, flag string) string {

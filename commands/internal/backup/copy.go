@@ -49,6 +49,13 @@ configuration.`,
 			if err != nil {
 				return err
 			}
+			location, err := to.Locate(a, args[1], "to-")
+			if err != nil {
+				return err
+			}
+			if err := to.RefuseMisplacedEndpoint(a.Env, first, location); err != nil {
+				return err
+			}
 			if file := from.Single(ctx, a, first); file != nil {
 				return runImport(ctx, a, &from, &to, file, args, opts.Cluster)
 			}
@@ -56,10 +63,6 @@ configuration.`,
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM: backups are copied as they are stored")
 			}
 			src, name, err := from.Place(ctx, a, args[0], &opts.Cluster)
-			if err != nil {
-				return err
-			}
-			location, err := to.Locate(a, args[1], "to-")
 			if err != nil {
 				return err
 			}

@@ -435,6 +435,17 @@ func (f *RepoFlags) OpenTarget(ctx context.Context, a *app.App, location string)
 	return repo, nil
 }
 
+// RefuseMisplacedEndpoint checks the flags of a second repository, at the location to. An endpoint that was typed for the first
+// one, and fits only the second, would be ignored, and the backups would go to the public cloud.
+func (f *RepoFlags) RefuseMisplacedEndpoint(env *cli.Env, from, to string) error {
+	flag := config.EndpointFlag(to)
+	isMisplaced := flag != config.EndpointFlag(from) && f.FlagSet.Changed(flag)
+	if !isMisplaced || isSet(f.lookup(flag)) || config.StoreVariable(env, to, flag) != "" {
+		return nil
+	}
+	return cli.Usage(hint.With(fmt.Errorf("--%s applies to FROM, which is another kind of store", flag), "for TO, use --%s%s", f.prefix, flag))
+}
+
 // ReadSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
 func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
 	found, err := repository.ReadContents(ctx, repo, cluster)
