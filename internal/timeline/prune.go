@@ -385,13 +385,17 @@ func (n *planner) keepAroundVanishedKeys() {
 }
 
 // keepBeforeRollback keeps the last backup before a rollback that the log has not seen. The lineage then continues from the end
-// of its log, so this backup does not end a history, although no later one has its data.
+// of its log, so this backup does not end a history, although no later one has its data. If a later writer has joined
+// both sides, only the backup after it shows the rollback, so that one stays, too.
 func (n *planner) keepBeforeRollback() {
 	all := slices.DeleteFunc(slices.Clone(n.History.t.Backups), func(b *Backup) bool { return !b.isGood() })
 	for i := 1; i < len(all); i++ {
 		last, b := all[i-1], all[i]
-		if h := b.History(); h != n.History && h.Backups[0] == b && b.Latest < last.Earliest {
+		switch h := b.History(); {
+		case h != n.History && h.Backups[0] == b && b.Latest < last.Earliest:
 			n.spare(Evidence, last)
+		case last.lineage == b.lineage && last.Lineage != b.Lineage && last.wentBackTo(b):
+			n.spare(Evidence, last, b)
 		}
 	}
 }

@@ -177,6 +177,7 @@ func TestWhatAPlanKeeps(t *testing.T) {
 		"evidence against a log":              {draw("a10 20 50 60", logOf("a", 11, 40, hour(0))), 0, "a10 20 60 []"},
 		"the last record of a contradiction":  {draw("a5 b6-a b7-a 8 9"), 0, "a5 b7-a 9 []"},
 		"no evidence that is recorded":        {draw("a22 4 b5-a b6-a"), 0, "a22 b6-a []"},
+		"a rollback that was joined later":    {draw("a10 a19 b17 a20+b a24+b"), 0, "a19 b17 a24+b []"},
 	} {
 		p := keepingLast(tc.facts, tc.keepLog)
 		plan := p.Plan()
