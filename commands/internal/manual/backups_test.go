@@ -38,7 +38,7 @@ func TestTheDocumentedPolicyAllowsWhatBackupsNeed(t *testing.T) {
 	var needed []string
 	permission := regexp.MustCompile("`(s3:[A-Za-z]+)`")
 	for row := range strings.Lines(read("../../../docs/repositories.md")) {
-		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") {
+		if strings.HasPrefix(row, "| `s3:") && !strings.Contains(row, "`--lock-until`") && !strings.Contains(row, "optional") {
 			for _, name := range permission.FindAllStringSubmatch(row, -1) {
 				needed = append(needed, name[1])
 			}
