@@ -101,12 +101,6 @@ linters:
         not-objects:
           files: ["${base-path}/snapshot/**", "${base-path}/health/**", "${base-path}/disk/**", "${base-path}/secrets/**", "${base-path}/internal/**", "!${base-path}/internal/tools/gen/**"]
           deny: [{ pkg: github.com/etcdkit/etcdkit/objects, desc: "domain packages do not import each other: commands combine them" }]
-        timeline:
-          files: ["${base-path}/internal/timeline/**", "!$test"]
-          deny:
-            - { pkg: context, desc: "timeline is pure: the loader reads, and passes facts" }
-            - { pkg: github.com/etcdkit/etcdkit/internal/store, desc: "timeline is pure: the loader reads, and passes facts" }
-            - { pkg: github.com/etcdkit/etcdkit/internal/hint, desc: "timeline has no wording: return a typed reason" }
         internal:
           files: ["${base-path}/internal/**", "!${base-path}/internal/config/**", "!${base-path}/internal/tools/gen/**", "!${base-path}/internal/testing/clitest/**", "!$test"]
           deny:

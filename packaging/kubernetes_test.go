@@ -158,7 +158,7 @@ func (p pod) runsOn(role string) bool {
 }
 
 // Backups contain all Secrets, so no job runs on a worker.
-func TestJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
+func TestLongJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 	t.Parallel()
 	kustomize, folders := tool(t, "kustomize"), withArchive(t)
 	for name, role := range map[string]string{"kubeadm": "control-plane", "talos": "control-plane", "k3s": "etcd", "rke2": "etcd", "openshift": "master"} {

@@ -164,3 +164,10 @@ func CheckOwner(info dirfd.Info) error {
 	}
 	return nil
 }
+
+// Close releases the lock at once. Closing the file alone would leave the lock with a child process that another
+// goroutine is starting at this moment.
+func (l *Lock) Close() error {
+	unlock(l.File)
+	return l.File.Close()
+}

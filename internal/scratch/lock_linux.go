@@ -19,3 +19,9 @@ func tryLock(f *os.File) error {
 	}
 	return err
 }
+
+// unlock releases the lock of tryLock. Closing the file follows, so errors do not matter.
+func unlock(f *os.File) {
+	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK})
+	unlockFlock(f)
+}

@@ -16,3 +16,5 @@ func tryFlock(f *os.File) error {
 	}
 	return err
 }
+
+func unlockFlock(f *os.File) { _ = unix.Flock(int(f.Fd()), unix.LOCK_UN) }

@@ -15,3 +15,6 @@ func tryLock(f *os.File) error {
 	}
 	return err
 }
+
+// unlock does nothing, because a child process inherits no lock.
+func unlock(*os.File) {}

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
-func TestEachProgramIsTheVersionItIsNamedAfter(t *testing.T) {
+func TestLongEachProgramIsTheVersionItIsNamedAfter(t *testing.T) {
 	for _, p := range reference.All() {
 		t.Run(string(p), func(t *testing.T) {
 			info, err := buildinfo.ReadFile(reference.Path(t, p))
@@ -30,7 +30,7 @@ func TestEachProgramIsTheVersionItIsNamedAfter(t *testing.T) {
 	}
 }
 
-func TestManyWhoAskAtOnceGetOneBuild(t *testing.T) {
+func TestLongManyWhoAskAtOnceGetOneBuild(t *testing.T) {
 	t.Setenv(reference.EnvDir, t.TempDir())
 	var wg sync.WaitGroup
 	paths := make([]string, 4)
