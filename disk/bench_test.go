@@ -112,14 +112,6 @@ func findFio(b *testing.B) string {
 	return path
 }
 
-func benchDir(b *testing.B) string {
-	b.Helper()
-	if dir := os.Getenv("DISK_BENCH_DIR"); dir != "" {
-		return dir
-	}
-	return b.TempDir()
-}
-
 // checkVariable makes the test binary check the folder that it names, and print the report.
 const checkVariable = "DISK_BENCH_CHECK"
 

@@ -127,7 +127,7 @@ func (u *unpacker) unpack() (*bufio.Reader, error) {
 		head, err := r.Peek(headSize)
 		format := formatOf(head)
 		switch {
-		case format == "" && err != nil && err != io.EOF: // only the bare EOF is an end
+		case format == "" && err != nil && err != io.EOF: //nolint:errorlint // only the bare EOF is an end
 			return nil, err
 		case format == "" && foreign:
 			return nil, u.noSnapshot()
@@ -177,7 +177,7 @@ func (u *unpacker) findDatabase(next func() (io.Reader, error)) (io.Reader, erro
 	file := bufio.NewReaderSize(nil, headSize)
 	for range mostEntries {
 		content, err := next()
-		if err == io.EOF { // only the bare EOF is an end
+		if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 			return nil, u.noSnapshot()
 		}
 		if err != nil {

@@ -79,7 +79,7 @@ func (f *zipFile) Read(p []byte) (n int, err error) {
 	}
 	n, f.err = f.content.Read(p)
 	f.sum.Write(p[:n])
-	if f.err == io.EOF { // only the bare EOF is an end
+	if f.err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 		f.err = f.end()
 	}
 	return n, f.err
@@ -111,7 +111,7 @@ func (f *zipFile) end() error {
 
 // unexpected turns the end of the data into an error.
 func unexpected(err error) error {
-	if err == io.EOF { // only the bare EOF is an end
+	if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 		return io.ErrUnexpectedEOF
 	}
 	return err

@@ -54,7 +54,7 @@ func ReadDump(r io.Reader) (*Dump, error) {
 	d := &Dump{}
 	for in := json.NewDecoder(asUTF8(r)); ; {
 		err := d.readResponse(in)
-		if err == io.EOF { // only the bare EOF is an end
+		if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 			break
 		}
 		if err != nil {

@@ -32,6 +32,7 @@ func draw(drawing string, logs ...*Log) Facts {
 	return facts
 }
 
+//nolint:unparam // the cases name the lineage of their backups
 func logOf(lineage string, first, last int64, end time.Time) *Log {
 	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, End: &Mark{last, end}}
 }

@@ -79,7 +79,7 @@ func TestTheEvidenceOfAContradictionIsKept(t *testing.T) {
 }
 
 func TestAnUnreadableBackupMayBeTheEvidence(t *testing.T) {
-	runJob(t, retention.Policy{Last: 2}, func(t *testing.T, j job) {
+	runJob(t, retention.Policy{Last: 2}, func(_ *testing.T, j job) {
 		j.save(21)
 		j.save(22)
 		j.Errs["Get "+repositorytest.ManifestKey(j.save(4))] = errors.New("timeout")

@@ -40,7 +40,7 @@ func TestAFlagBeatsItsVariable(t *testing.T) {
 	s.Environ = []string{"ETCDCTL_ENDPOINTS=127.0.0.1:1", "ETCDCTL_WRITE_OUT=json", "ETCDCTL_API=3", "ETCDCTL_NO_SUCH=1"}
 	s.Put("a", "1")
 	got := s.Run("get", "a", "--endpoints", s.Endpoint, "-w", "simple")
-	if want := (clitest.Outcome{0, "a\n1\n", ""}); got != want {
+	if want := (clitest.Outcome{Out: "a\n1\n"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -67,9 +67,9 @@ func serveDNS(t *testing.T, records map[string]uint16) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clitest.DnsServer.Store(new(conn.LocalAddr().String()))
+	clitest.DNSServer.Store(new(conn.LocalAddr().String()))
 	done := make(chan struct{})
-	t.Cleanup(func() { clitest.DnsServer.Store(nil); _ = conn.Close(); <-done })
+	t.Cleanup(func() { clitest.DNSServer.Store(nil); _ = conn.Close(); <-done })
 	go func() {
 		defer close(done)
 		packet := make([]byte, 1500)

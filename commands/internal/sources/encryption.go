@@ -102,6 +102,7 @@ func DialPlugins(ctx context.Context, a *app.App, config *kube.EncryptionConfig)
 	return all
 }
 
+// Close closes the connections.
 func (p *Plugins) Close() error {
 	var errs []error
 	for _, one := range p.ByName {

@@ -77,6 +77,7 @@ func (f *Flags) BindConsistency(cmd *cobra.Command) {
 // Kind says what a SOURCE is.
 type Kind int
 
+// The kinds of a SOURCE.
 const (
 	File    Kind = iota // a snapshot or database file that is neither compressed nor encrypted
 	DataDir             // a data directory

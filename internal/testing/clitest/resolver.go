@@ -6,14 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// DnsServer is the address of the name server that this process asks, if it is set.
-var DnsServer atomic.Pointer[string]
+// DNSServer is the address of the name server that this process asks, if it is set.
+var DNSServer atomic.Pointer[string]
 
-// resolver asks DnsServer. TestMain installs it before any connection reads the
+// resolver asks DNSServer. TestMain installs it before any connection reads the
 // resolver of the process.
 func resolver() *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if server := DnsServer.Load(); server != nil {
+		if server := DNSServer.Load(); server != nil {
 			network, address = "udp", *server
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
