@@ -115,9 +115,6 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 		return t.NeedAll()
 	}
 	if len(t.Histories) == 1 && !rivals {
-		if latest.IsArchived() { // an archiver compares each base, and the log shows the rest
-			return Need{}
-		}
 		if oldest := t.Unread(t.facts.Listed[0]); len(oldest) > 0 || len(t.lineages) == 1 {
 			return Need{Backups: oldest, Optional: true}
 		}

@@ -89,8 +89,8 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 	etcdtest.Until(t, "a later second than that of the index", func(context.Context) bool { return time.Now().Unix() > indexed })
 	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
-	if all := requestsOf(age); len(all) > 3 {
-		t.Errorf("before the index has a new backup, found the age with %d requests, want at most 3: %q", len(all), all)
+	if all := requestsOf(age); len(all) > 4 { // one for the oldest backup, which may show a loss of data
+		t.Errorf("before the index has a new backup, found the age with %d requests, want at most 4: %q", len(all), all)
 	}
 	repository.RefreshIndex(t.Context(), r.Repository, saved.Manifest.ClusterID)
 	_, err = retention.Prune(t.Context(), r.Repository, retention.PruneOptions{Policy: retention.Policy{Last: 3}, Now: time.Now, Force: true})
