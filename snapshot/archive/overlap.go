@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 // Overlaps remembers how segments with common revisions compare, so that their data is read only once. A key consists of the names
@@ -73,7 +72,7 @@ func (f *windowFinder) findForks(ctx context.Context, lineage string, spans []*s
 			}
 			common := fork{lineage, b.first, min(a.last, b.last)}
 			switch h, err := log.history(ctx, []*span{a, b}, common.first-1, common.last); {
-			case err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNotExist)):
+			case endsSearch(ctx, err):
 				return err
 			case err != nil || h.Uncompared: // a monitor may only have the permission to read manifests
 				f.uncompared = append(f.uncompared, common)

@@ -24,6 +24,8 @@ type Base struct {
 	Unproven   bool     // its lineage may continue an earlier one
 	Apart      []string // lineages that have another history
 	Supersedes []string // lineages that an operator has replaced on purpose
+	// Damaged means that it begins no window. If the log begins anew after it, no earlier base leads further.
+	Damaged bool
 }
 
 // Window is a span of revisions and time without a gap. Each state in it can be restored.
@@ -85,13 +87,16 @@ func (w Window) FirstSecond() time.Time {
 // Windows returns what can be restored from the bases and the log of a cluster, oldest first. objects is a listing
 // of the repository. Windows reads few manifests: it trusts the names of segments, and restores check the rest. If it
 // finds a gap, it lists the log again. Unless overlaps is nil, it compares the segments that have common revisions, adds the
-// results to overlaps, and ends a window before the first difference. It then also ends a window before a segment that lacks a required signature.
+// results to overlaps, and ends a window before the first difference. It then also ends a window before a segment that lacks a required signature,
+// and at a damaged base after which the log begins anew.
 func Windows(ctx context.Context, repo store.Store, clusterID string, objects []store.Object, bases []Base, overlaps Overlaps) ([]Window, error) {
 	var before *Idle // was read before the listing, so the listing contains its revision
 	trusting, _ := repo.(interface{ Trusting() bool })
 	needsSignatures := overlaps != nil && trusting != nil && trusting.Trusting()
+	damaged := slices.DeleteFunc(slices.Clone(bases), func(b Base) bool { return !b.Damaged })
+	bases = slices.DeleteFunc(slices.Clone(bases), func(b Base) bool { return b.Damaged })
 	for try := 1; ; try++ {
-		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases, overlaps: overlaps}
+		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases, damaged: damaged, overlaps: overlaps, restarts: map[string][]int64{}}
 		for _, s := range spansOf(clusterID, objects) {
 			if s.listed && (s.bytes == 0 || needsSignatures && !s.isSigned()) {
 				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // its data or its signature is missing
@@ -122,7 +127,9 @@ type windowFinder struct {
 	clusterID  string
 	spans      []*span
 	bases      []Base
-	idle       *Idle // nil if there is none
+	damaged    []Base
+	restarts   map[string][]int64 // by lineage; see findRestarts
+	idle       *Idle              // nil if there is none
 	bad        []unreadable
 	pruned     map[string]int64 // nil until prunedUpTo has read it
 	prunedErr  error
@@ -160,6 +167,9 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 			if err := f.findForks(ctx, lineage, spans); err != nil {
 				return nil, err
 			}
+			if err := f.findRestarts(ctx, lineage, spans); err != nil {
+				return nil, err
+			}
 		}
 		for _, s := range spans {
 			if s.listed {
@@ -179,6 +189,29 @@ func (f *windowFinder) find(ctx context.Context) ([]Window, error) {
 	return f.windows(ctx, lineages)
 }
 
+// findRestarts finds the revisions of damaged bases after which the log begins anew. If the log before ends with the same
+// revision, the names of the segments show no gap.
+func (f *windowFinder) findRestarts(ctx context.Context, lineage string, spans []*span) error {
+	log := &Log{Repository: f.repo, ClusterID: f.clusterID, Lineage: lineage, comparer: &comparer{overlaps: f.overlaps}}
+	for _, b := range f.damaged {
+		if b.Lineage != lineage {
+			continue
+		}
+		switch h, err := log.history(ctx, spans, b.Revision-1, b.Revision+1); {
+		case endsSearch(ctx, err):
+			return err
+		case err == nil && h.Last == b.Revision && errors.Is(h.Broken, ErrForeign):
+			f.restarts[lineage] = append(f.restarts[lineage], b.Revision)
+		}
+	}
+	return nil
+}
+
+// endsSearch reports whether an error concerns the store or the listing, rather than one segment.
+func endsSearch(ctx context.Context, err error) bool {
+	return err != nil && (ctx.Err() != nil || errors.Is(err, store.ErrUnreachable) || errors.Is(err, store.ErrNotExist))
+}
+
 // readLineages reads all manifests of the log, and adds their segments to their lineages.
 func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]part) error {
 	all, bad, err := (&Log{Repository: f.repo, ClusterID: f.clusterID}).manifests(ctx, f.spans, 0, End)
@@ -192,7 +225,7 @@ func (f *windowFinder) readLineages(ctx context.Context, lineages map[string][]p
 // windows returns the windows of all lineages.
 func (f *windowFinder) windows(ctx context.Context, lineages map[string][]part) (all []Window, err error) {
 	for lineage, parts := range lineages {
-		some, err := f.windowsOf(ctx, lineage, f.withoutForks(lineage, stretchesOf(parts)))
+		some, err := f.windowsOf(ctx, lineage, f.withoutForks(lineage, stretchesOf(parts, f.restarts[lineage])))
 		if err != nil {
 			return nil, err
 		}
@@ -226,10 +259,11 @@ func (f *windowFinder) addGapBetweenLineages(ctx context.Context, before, w *Win
 	}
 }
 
-// stretchesOf joins parts that touch or overlap.
-func stretchesOf(parts []part) (all []*stretch) {
+// stretchesOf joins parts that touch or overlap, except where the log begins anew after one of some revisions.
+func stretchesOf(parts []part, restarts []int64) (all []*stretch) {
 	for _, p := range parts { // sorted by their first revision
-		if len(all) == 0 || p.first > all[len(all)-1].last+1 {
+		beginsAnew := len(all) == 0 || p.first > all[len(all)-1].last && slices.Contains(restarts, p.first-1)
+		if beginsAnew || p.first > all[len(all)-1].last+1 {
 			all = append(all, &stretch{first: p.first, last: p.last})
 		}
 		s := all[len(all)-1]

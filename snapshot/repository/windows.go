@@ -115,7 +115,8 @@ func (l *Listing) windowsUpToForks(ctx context.Context, all []*Backup) ([]archiv
 // windows is Windows with the overlaps of archive.Windows.
 func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.Overlaps) (windows []archive.Window, err error) {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], basesOf(all, cluster), overlaps)
+		bases := append(basesOf(all, cluster), damagedBasesOf(all, cluster)...)
+		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], bases, overlaps)
 		if err != nil {
 			return nil, err
 		}
@@ -149,6 +150,16 @@ func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	for _, b := range all {
 		if b.ClusterID == cluster && b.Good() && !b.Assumed {
 			bases = append(bases, b.AsBase())
+		}
+	}
+	return bases
+}
+
+// damagedBasesOf returns the damaged backups of a cluster after which an archiver may have begun its log anew.
+func damagedBasesOf(all []*Backup, cluster string) (bases []archive.Base) {
+	for _, b := range all {
+		if b.ClusterID == cluster && b.isDamaged() && b.IsFromArchiver() {
+			bases = append(bases, archive.Base{Lineage: b.Lineage, Revision: b.LatestRevision(), Damaged: true})
 		}
 	}
 	return bases
