@@ -23,11 +23,18 @@ import (
 
 var seeds = flag.Int("seeds", 200, "number of repositories that TestModel generates")
 
+// rareSeeds are always run, because they have found faults that the first seeds miss.
+var rareSeeds = []int{5182, 5292, 5309, 5311, 6042, 7076, 7378, 8119, 9248}
+
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
 // one repository again, run TestModel/SEED with enough -seeds.
 func TestModel(t *testing.T) {
 	t.Parallel()
+	sample := slices.DeleteFunc(slices.Clone(rareSeeds), func(seed int) bool { return seed < *seeds })
 	for seed := range *seeds {
+		sample = append(sample, seed)
+	}
+	for _, seed := range sample {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSimulation(t, uint64(seed))
@@ -166,11 +173,22 @@ func (s *simulation) checkListed(r report) {
 					name = base
 				}
 			}
-			if got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}}); got.err != nil && !errors.Is(got.err, errNeverExisted) {
+			got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
+			isHidden := errors.Is(got.err, archive.ErrForeign) && s.hidesRestart(w, revision)
+			if got.err != nil && !errors.Is(got.err, errNeverExisted) && !isHidden {
 				s.fail("list shows revision %d, but %s says: %v", revision, name, got)
 			}
 		}
 	}
+}
+
+// hidesRestart reports whether the log of a window begins anew before a revision, at a base whose manifest was lost. No name shows
+// this place, and list does not read each manifest of the log.
+func (s *simulation) hidesRestart(w archive.Window, revision int64) bool {
+	return slices.ContainsFunc(s.restarts, func(base *repository.Manifest) bool {
+		isLost := slices.Contains(s.lost, modelCluster+"/"+base.Name+repository.ManifestSuffix)
+		return isLost && base.Lineage == w.Lineage && w.First < base.Revision && base.Revision < revision
+	})
 }
 
 // checkEnd checks that list, age, verify and restore agree on the end, and that a restore behind it warns.
@@ -298,8 +316,12 @@ func (s *simulation) promises() (all []promise) {
 			moments = append(moments, repository.OpenOptions{Moment: repository.Moment{Time: some.at}})
 		}
 	}
+	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	s.must(err)
 	for _, opts := range moments {
-		if got := s.restore("latest", opts); got.err == nil {
+		// Without a log, a time with a write is only found if a rollback has led to the same revision again. No reader can see that.
+		isChance := len(l.Logs) == 0 && !opts.Time.IsZero()
+		if got := s.restore("latest", opts); got.err == nil && !isChance {
 			all = append(all, promise{opts, got.state})
 		}
 	}

@@ -171,12 +171,14 @@ type simulation struct {
 
 	now      *state
 	states   []*state
-	backups  map[string]*state // by name
-	lastOf   map[string]*state // the last archived one, by lineage
-	log      *logEnd           // nil before the first base
-	skew     time.Duration     // of the clock of the next save
-	skewed   bool              // a clock has been wrong
-	hurt     bool              // an object was lost, or has been unreadable
+	backups  map[string]*state      // by name
+	lastOf   map[string]*state      // the last archived one, by lineage
+	log      *logEnd                // nil before the first base
+	skew     time.Duration          // of the clock of the next save
+	skewed   bool                   // a clock has been wrong
+	hurt     bool                   // an object was lost, or has been unreadable
+	lost     []string               // keys
+	restarts []*repository.Manifest // the bases after which a log has begun
 	runs     int
 	steps    []string
 	warnings []string
@@ -341,7 +343,7 @@ func (s *simulation) archive() {
 	if !continues || s.oneIn(3) {
 		s.skew = 0 // the archiver follows the clock of the store
 		if base := s.save(s.repo, opts, true); !continues || base.Lineage != s.log.lineage {
-			s.log = &logEnd{state: s.now, lineage: base.Lineage}
+			s.log, s.restarts = &logEnd{state: s.now, lineage: base.Lineage}, append(s.restarts, base)
 			s.write()
 		}
 	}
@@ -414,6 +416,7 @@ func (s *simulation) pick() string {
 func (s *simulation) lose() {
 	key := s.pick()
 	s.must(s.repo.Delete(s.Context(), key))
+	s.lost = append(s.lost, key)
 	s.note("lost %s", key)
 }
 
