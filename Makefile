@@ -82,10 +82,10 @@ test-race: reference ## run both tiers under the race detector (needs a C compil
 SHARING = $(shell $(GO) list ./commands/top ./disk/... ./health/... ./secrets/... ./snapshot/... ./internal/... | \
 	grep -Ev '/(gen(/.*)?|hint|repack|snapshot/dbfile|testing/(mutate|parity))$$')
 
-# The check of unsafe pointers finds no races, but slows down bbolt.
+# The check of unsafe pointers finds no races, but slows down bbolt. The model tests only repeat what others do.
 .PHONY: test-race-sharing
 test-race-sharing: ## run the first tier with -race for packages whose goroutines share data
-	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)"'
+	$(MAKE) test-race PKG="$(SHARING)" RACEFLAGS='-gcflags=all=-d=checkptr=0 -skip "$(LONG)|^TestModel"'
 
 .PHONY: compat
 compat: ## check that programs and data of earlier releases still work
