@@ -59,6 +59,8 @@ type trial struct {
 	others  []*wreck // further members
 	backups [][]byte
 	truth   state
+	// A foreign page can give the database an index after the end of the WAL. That looks like a WAL that was cut short.
+	mayLookCut bool
 }
 
 // damage prepares a trial, and reports whether that is possible at its moment. want is the worst right result, or "".
@@ -115,7 +117,10 @@ func damagesOfOne() []damage {
 		{"none, killed during a commit", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.interruptCommit() }},
 		{"last commit: missing pages", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.missingPages() }},
 		{"last commit: stale pages", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.stalePages() }},
-		{"last commit: foreign pages", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.foreignPages() }},
+		{"last commit: foreign pages", rescue.Complete, func(c *trial) bool {
+			c.mayLookCut = true
+			return c.maybePurged() && c.foreignPages()
+		}},
 		{"both meta pages lost", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.loseMetaPages() }},
 		{"database lost, WAL from entry 1", rescue.Complete, func(c *trial) bool { return !c.restored && c.loseData() }},
 		{"database lost, backup reaches the WAL", rescue.Complete, func(c *trial) bool { return c.addBackup() && c.loseData() }},
@@ -239,6 +244,9 @@ func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]by
 			t.Logf("moment %d, index %d, purged %t: %s", c.moment, c.tree.index, c.isPurged, strings.ReplaceAll(fmt.Sprintf("%+v", r.Report), dir, ""))
 		}
 	}()
+	if c.mayLookCut && len(r.LostEntries) > 0 && r.Revision == c.truth.revision {
+		want = rescue.Earlier
+	}
 	if want != "" && !r.Result.IsAtLeast(want) {
 		t.Errorf("the result is %s, want %s", r.Result, want)
 	}

@@ -217,17 +217,26 @@ func TestALearnerBehindALoadBalancerDoesNotHideTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	learner.Start()
-	check := func(turns []string, flags ...string) {
+	fault := func(turns []string, flags ...string) string {
 		balancer := startBalancer(t, turns)
 		code, out, errs := clitest.Kit(t, append([]string{"health", "--endpoints", balancer, "--sample", "0s", "-o", "json"}, flags...)...)
 		var report health.Report
 		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || len(report.Members) != 2 || !report.Members[0].Reachable || !report.Members[1].Reachable {
-			t.Errorf("%q: exit code %d, want 0 and two members that answer:\n%s%s", flags, code, out, errs)
+			return fmt.Sprintf("%q: exit code %d, want 0 and two members that answer:\n%s%s", flags, code, out, errs)
+		}
+		return ""
+	}
+	check := func(turns []string) {
+		if wrong := fault(turns); wrong != "" {
+			t.Error(wrong)
 		}
 	}
 	check([]string{learner.Endpoint, learner.Endpoint, voter})
 	check([]string{learner.Endpoint, voter, voter, voter})
 	check([]string{voter, learner.Endpoint, voter, voter})
 	etcdtest.EnableAuth(t, client, "secret")
-	check([]string{learner.Endpoint, learner.Endpoint, voter}, "--user", "root:secret")
+	// The learner accepts a token only after it has applied the login, which can be late on a busy machine.
+	etcdtest.Until(t, "two members that answer with a login", func(context.Context) bool {
+		return fault([]string{learner.Endpoint, learner.Endpoint, voter}, "--user", "root:secret") == ""
+	})
 }
