@@ -202,6 +202,9 @@ func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 	return nil
 }
 
+// recoverElsewhereNext is the next step if a member that this node cannot reach is full.
+const recoverElsewhereNext = "a member that advertises only loopback must be defragmented on its own node; run there:\n  etcdkit alarm recover"
+
 // act runs the recovery.
 func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) error {
 	if err := r.takeLock(ctx, facts); err != nil {
@@ -228,9 +231,14 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	}
 	if _, elsewhere := splitAlarms(facts); len(elsewhere) > 0 {
 		return hint.With(fmt.Errorf("%w: alarm NOSPACE is still armed on %s, so the cluster refuses writes", health.ErrUnhealthy, strings.Join(names(facts, elsewhere), ", ")),
-			"a member that advertises only loopback must be defragmented on its own node; run there:\n  etcdkit alarm recover")
+			recoverElsewhereNext)
 	}
-	if err := r.runStep(actionProve, "", func() (string, error) { return r.prove(ctx, facts) }); err != nil {
+	err = r.runStep(actionProve, "", func() (string, error) { return r.prove(ctx, facts) })
+	hasHidden := slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.LoopbackOnly })
+	if hasHidden && etcd.Is(err, rpctypes.ErrNoSpace) { // a full member arms the alarm only when it applies a write
+		return hint.With(fmt.Errorf("%w: another member is full too, and has armed alarm NOSPACE again", health.ErrUnhealthy), recoverElsewhereNext)
+	}
+	if err != nil {
 		return err
 	}
 	next := makeRoomNext

@@ -148,7 +148,9 @@ func TestLongADiskThatIsRolledBackTwiceBeginsAThirdLineage(t *testing.T) {
 				r.Save.Now = func() time.Time { return time.Now().Add(time.Duration(i+1) * time.Second) }
 				save()
 			}
-			r.checkAge(r.Repository) // the names of the segments tell the lineages apart
+			if age, err := repository.Age(t.Context(), r.Repository, "", time.Hour, 0, time.Now().Add(time.Minute)); err != nil || !age.OK {
+				t.Errorf("the age after --supersede is %+v, %v", age, err)
+			}
 		})
 	}
 }
