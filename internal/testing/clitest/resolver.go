@@ -7,7 +7,7 @@ import (
 )
 
 // DNSServer is the address of the name server that this process asks, if it is set.
-var DNSServer atomic.Pointer[string]
+var DNSServer atomic.Pointer[string] //nolint:gochecknoglobals // the resolver of a process is global
 
 // resolver asks DNSServer. TestMain installs it before any connection reads the
 // resolver of the process.
