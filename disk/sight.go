@@ -21,7 +21,7 @@ var ErrEtcdUnseen = errors.New("a running etcd may be using this disk")
 type sight struct {
 	found  []Neighbour
 	signs  []string // what points to an etcd whose data could not be located, one sentence each
-	unseen int      // processes that could not be inspected; by themselves they are no sign
+	unseen int      // processes that could not be inspected; these alone do not point to an etcd
 }
 
 // lookAround looks for running etcds on the filesystem of a folder: in all

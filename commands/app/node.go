@@ -56,7 +56,7 @@ func scraper(client *http.Client, metricsURLs []string, node distro.Node) func(c
 	}
 }
 
-// NoteOtherEtcds names the further clusters of this node, so that nobody forgets their backup.
+// NoteOtherEtcds names the other clusters of this node, because each needs its own backup.
 // Call Connection first.
 func (a *App) NoteOtherEtcds(command ...string) {
 	node := a.Global.Found

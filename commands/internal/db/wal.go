@@ -84,7 +84,7 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 	return cli.Verdict(hint.With(l.Faults[0], "%s", damage.Advice(ctx, a, rescue.Source{Path: dir})))
 }
 
-// readWAL reads the WAL in a folder, or that of a data directory. While etcd runs, the end is no damage.
+// readWAL reads the WAL in a folder, or that of a data directory. While etcd runs, an incomplete end does not count as damage.
 func readWAL(ctx context.Context, dir string) (*raftlog.Log, error) {
 	folder := dir
 	if member := rescue.MemberDir(dir); member != "" {

@@ -44,7 +44,7 @@ func TestCommandsInGuidesAreCommandLines(t *testing.T) {
 	}
 }
 
-// Runs the commands of each guide as they stand, in their order, but for places
+// Runs the commands of each guide as they stand, in their order, except for places
 // that are not on this machine: addresses, certificates, folders, a bucket.
 func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	t.Parallel()
