@@ -160,7 +160,7 @@ linters:
     generated: strict
     presets: [std-error-handling]
     rules:
-      - path: '^(cmd|internal/tools/gen|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
+      - path: '^(cmd|internal/tools/(gen|conditions)|internal/testing)/|^internal/cli/[^/]*$|_test\.go$'
         linters: [forbidigo]
       - path: '^(disk/.*_linux|internal/files/dirfd/.*|internal/kube/((schema|sample)/)?gen/.*)\.go$'
         linters: [forbidigo]

@@ -122,6 +122,7 @@ bench: build reference ## run benchmarks against upstream's programs
 .PHONY: lint
 lint: ## run the linters
 	$(LINT) run --allow-parallel-runners $(PKG)
+	$(GO) run ./internal/tools/conditions
 	$(ACTIONLINT)
 
 # The tag leaves out the clients of all clouds.

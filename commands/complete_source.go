@@ -38,7 +38,7 @@ func offerFileNames(_ context.Context, p *prompt) (names []string) {
 	entries, _ := os.ReadDir(cmp.Or(dir, "."))
 	for _, entry := range entries {
 		name := entry.Name()
-		if !strings.HasPrefix(name, begun) || begun == "" && name[0] == '.' {
+		if !strings.HasPrefix(name, begun) || (begun == "" && name[0] == '.') {
 			continue
 		}
 		if info, err := os.Stat(dir + name); err == nil && info.IsDir() {
@@ -252,7 +252,7 @@ func (p *prompt) firstArgument() string {
 
 // listing lists a repository or one of its clusters. It is empty for any other location.
 func (p *prompt) listing(ctx context.Context, location string) *repository.Listing {
-	if p.Global.File == nil || !strings.HasPrefix(location, "@") && !store.IsRemote(location) && !hasClusterFolder(location) {
+	if p.Global.File == nil || (!strings.HasPrefix(location, "@") && !store.IsRemote(location) && !hasClusterFolder(location)) {
 		return &repository.Listing{}
 	}
 	cluster := p.flag("cluster-id")

@@ -83,7 +83,8 @@ func withDescription(cmd *cobra.Command, usage string, width int) string {
 	}
 	details, codes, hasCodes := strings.Cut(long, "Exit codes: ")
 	page, flags, hasFlags := strings.Cut(cmd.Short+"\n\n"+usage, "\nFlags:\n")
-	if details = strings.TrimSpace(details); details != "" {
+	details = strings.TrimSpace(details)
+	if details != "" {
 		page += "\n" + details + "\n"
 	}
 	if hasFlags {

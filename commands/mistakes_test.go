@@ -82,7 +82,7 @@ func TestAMistakeGetsTheNearestCommandOrFlag(t *testing.T) {
 			if want == "" {
 				wantCode = 0
 			}
-			if code != wantCode || !strings.Contains(stderr, want) || want != "" && stdout != "" {
+			if code != wantCode || !strings.Contains(stderr, want) || (want != "" && stdout != "") {
 				t.Errorf("exit code %d, want %d; no %q in\n%s%s", code, wantCode, want, stdout, stderr)
 			}
 		})

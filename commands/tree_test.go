@@ -29,7 +29,7 @@ func TestACommandBuiltAloneIsTheOneOfTheWholeTree(t *testing.T) {
 	for _, name := range []string{"etcdkit", "etcdctl"} {
 		for _, cmd := range Tree(name, &cli.Env{}).Commands() {
 			alone := programFor(name, &cli.Env{}, []string{cmd.Name()}).root
-			whole := cmd.Name() == "completion" || cmd.Name() == "options" && name == "etcdkit"
+			whole := cmd.Name() == "completion" || (cmd.Name() == "options" && name == "etcdkit")
 			if n := len(alone.Commands()); n != 1 && !whole {
 				t.Errorf("%s %s: %d commands were built", name, cmd.Name(), n)
 			}

@@ -34,7 +34,7 @@ func Offer(word, description string) []string {
 	case word == "" || strings.ContainsRune("-=~", rune(word[0])):
 		return nil
 	case strings.ContainsFunc(word, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/.:-_@%+,=", r) || r == unicode.ReplacementChar
+		return (!unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/.:-_@%+,=", r)) || r == unicode.ReplacementChar
 	}):
 		return nil
 	case description == "":

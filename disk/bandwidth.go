@@ -97,7 +97,8 @@ func (t transfer) write(ctx context.Context, f *os.File, order []int) (written i
 			return written, 0, err
 		}
 		written++
-		if dirty += t.block; dirty < syncEvery {
+		dirty += t.block
+		if dirty < syncEvery {
 			continue
 		}
 		if err := fileutil.Fdatasync(f); err != nil {

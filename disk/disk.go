@@ -40,10 +40,12 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 	if err != nil {
 		return nil, cannotMeasure(err)
 	}
-	if opts.Dir, err = folderToMeasure(path); err != nil {
+	opts.Dir, err = folderToMeasure(path)
+	if err != nil {
 		return nil, err
 	}
-	if opts.at, err = dirfd.Open(opts.Dir); err != nil {
+	opts.at, err = dirfd.Open(opts.Dir)
+	if err != nil {
 		return nil, cannotMeasure(err)
 	}
 	defer opts.at.Close()
@@ -58,7 +60,8 @@ func Check(ctx context.Context, opts Options) (*Report, error) {
 	if err := refuseIfEtcdRuns(seen.found, opts); err != nil {
 		return nil, err
 	}
-	if opts, err = opts.reduceFor(seen, asked); err != nil {
+	opts, err = opts.reduceFor(seen, asked)
+	if err != nil {
 		return nil, err
 	}
 	report := newReport(opts, fs)

@@ -48,7 +48,8 @@ func (s *survey) inspectProcess(pid int) {
 	isEtcd := filepath.Base(n.Args[0]) == "etcd" || string(comm) == "etcd\n"
 	isKernels := cmdErr == nil && len(raw) == 0 // a thread of the kernel, or a process that has ended
 	var err error
-	if n.Data, err = s.openData(name); n.Data == "" && isEtcd {
+	n.Data, err = s.openData(name)
+	if n.Data == "" && isEtcd {
 		n.Data = flaggedData(s.fs, n)
 	}
 	denied := errors.Is(err, os.ErrPermission) && !isKernels
@@ -113,7 +114,7 @@ func (s *survey) openData(pid string) (data string, denied error) {
 // isData reports whether a file name is that of etcd's database or log.
 func isData(path string) bool {
 	return strings.HasSuffix(path, "/member/snap/db") ||
-		strings.HasSuffix(path, ".wal") && filepath.Base(filepath.Dir(path)) == "wal" && !strings.Contains(path, "/"+scratchPrefix)
+		(strings.HasSuffix(path, ".wal") && filepath.Base(filepath.Dir(path)) == "wal" && !strings.Contains(path, "/"+scratchPrefix))
 }
 
 func onFilesystem(fs Filesystem, pid string, fd int) bool {

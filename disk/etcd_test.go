@@ -32,14 +32,14 @@ func TestARunningEtcdIsNotDisturbed(t *testing.T) {
 	opts.Gentle, opts.Rounds = true, 1
 	start := time.Now()
 	report, err := disk.Check(t.Context(), opts)
-	if report == nil || err != nil && !errors.Is(err, disk.ErrCannotMeasure) { // a loaded disk passes the bound
+	if report == nil || (err != nil && !errors.Is(err, disk.ErrCannotMeasure)) { // a loaded disk passes the bound
 		t.Fatal(err)
 	}
 	if per := time.Since(start) / time.Duration(report.Fsync.Count); per < 20*time.Millisecond {
 		t.Errorf("a gentle write every %s, want at most 50 a second", per)
 	}
 	own := slices.IndexFunc(report.Neighbours, func(n disk.Neighbour) bool { return n.PID == os.Getpid() })
-	if own < 0 || !strings.HasSuffix(report.Neighbours[own].Data, "/member/snap/db") && !strings.HasSuffix(report.Neighbours[own].Data, ".wal") {
+	if own < 0 || (!strings.HasSuffix(report.Neighbours[own].Data, "/member/snap/db") && !strings.HasSuffix(report.Neighbours[own].Data, ".wal")) {
 		t.Errorf("neighbours %+v, want this process with its data", report.Neighbours)
 	}
 }

@@ -100,7 +100,8 @@ func edges() func() float64 {
 	n, unit := 0, int64(1000)
 	return func() float64 {
 		edge := []int64{1, 2, 5}[n%3] * unit
-		if n++; n%3 == 0 {
+		n++
+		if n%3 == 0 {
 			unit *= 10
 		}
 		return toSeconds(edge)

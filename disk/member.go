@@ -127,7 +127,8 @@ func (m *member) start(ctx context.Context, dir string) (err error) {
 			return m.rootCause(starting, fmt.Errorf("fill the temporary member: %w", err))
 		}
 	}
-	if m.syncTimes, err = embedded.Observe(embedded.WALSyncs); err != nil {
+	m.syncTimes, err = embedded.Observe(embedded.WALSyncs)
+	if err != nil {
 		return err
 	}
 	m.commitTimes, err = embedded.Observe(embedded.Commits)

@@ -68,7 +68,7 @@ func endpointsOf(probes []*probe) []string {
 func claim(given []*probe, m *pb.Member, all []*pb.Member) *probe {
 	var best *probe
 	for _, p := range given {
-		if p.who.member == m.GetID() && m.GetID() != 0 && (best == nil || HasURL(m.GetClientURLs(), p.Endpoint) && !HasURL(m.GetClientURLs(), best.Endpoint)) {
+		if p.who.member == m.GetID() && m.GetID() != 0 && (best == nil || (HasURL(m.GetClientURLs(), p.Endpoint) && !HasURL(m.GetClientURLs(), best.Endpoint))) {
 			best = p
 		}
 	}

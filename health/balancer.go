@@ -22,10 +22,12 @@ const BalancerTries = 5
 func (p *probe) askPastLearner(ctx context.Context, doors Doors, opts Options) {
 	for try := 1; try < BalancerTries && p.listRefused; try++ {
 		other := &probe{Member: Member{Endpoint: p.Endpoint}}
-		if other.ask(ctx, doors, opts); other.list != nil {
+		other.ask(ctx, doors, opts)
+		if other.list != nil {
 			*p, *other = *other, *p
 		}
-		if closeAll([]*probe{other}); !other.Reachable {
+		closeAll([]*probe{other})
+		if !other.Reachable {
 			return
 		}
 	}
@@ -37,7 +39,7 @@ func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *
 	// Few members make it likely that the same one answers by chance. More requests are only worth it if no member has a URL of its own.
 	const tries = 12
 	suspected := opts.Previous.hadBalancer() || slices.ContainsFunc(probes, func(p *probe) bool {
-		return p.Listed && (p.shared || !p.Reachable && len(p.ClientURLs) > 0)
+		return p.Listed && (p.shared || (!p.Reachable && len(p.ClientURLs) > 0))
 	})
 	if opts.Only || !suspected {
 		return probes
@@ -45,7 +47,7 @@ func separateBalancers(ctx context.Context, doors Doors, probes []*probe, list *
 	hasOneOwner := func(p *probe) bool { return owners(list.Members, p.Endpoint) == 1 }
 	anyAtOwnURL := slices.ContainsFunc(probes, func(p *probe) bool { return p.Reachable && HasURL(p.ClientURLs, p.Endpoint) && hasOneOwner(p) })
 	isBalanced := func(p *probe) bool {
-		return p.shared || opts.Previous.hasBalancerAt(p.Endpoint) || !anyAtOwnURL && p.isShared(ctx, opts, tries)
+		return p.shared || opts.Previous.hasBalancerAt(p.Endpoint) || (!anyAtOwnURL && p.isShared(ctx, opts, tries))
 	}
 	cluster := list.Header.GetClusterId()
 	for i := range len(probes) {
@@ -75,7 +77,7 @@ func missedBalancers(probes []*probe, list *clientv3.MemberListResponse, opts Op
 		return nil
 	}
 	for _, p := range probes {
-		otherAnswered := p.shared || p.Reads != nil && p.Reads.elsewhere
+		otherAnswered := p.shared || (p.Reads != nil && p.Reads.elsewhere)
 		if p.Listed && otherAnswered && owners(list.Members, p.Endpoint) != 1 {
 			endpoints = append(endpoints, p.Endpoint)
 		}
@@ -112,7 +114,8 @@ func (p *probe) elsewhere(ctx context.Context, doors Doors, balancer string, clu
 		member.adopt(p.home)
 		return member
 	}
-	if member.askEverywhere(ctx, doors, cluster, []string{WithoutScheme(balancer)}, opts); member.Endpoint == "" {
+	member.askEverywhere(ctx, doors, cluster, []string{WithoutScheme(balancer)}, opts)
+	if member.Endpoint == "" {
 		member.Endpoint, member.Error = balancer, errBalanced
 	}
 	return member
@@ -153,7 +156,7 @@ func (f Facts) HasBalancer() bool {
 
 // Serves reports whether a client can read at the endpoint: it is that of a voter that is alive, or of a load balancer.
 func (m Member) Serves() bool {
-	return m.Reachable && !m.Learner && m.Life().Alive || m.Balancer && m.Reads.served()
+	return (m.Reachable && !m.Learner && m.Life().Alive) || (m.Balancer && m.Reads.served())
 }
 
 // balancers reports the endpoints that lead to several members.

@@ -50,7 +50,7 @@ func TestAnExpiredCertificateIsReportedAsTheCause(t *testing.T) {
 	got, _ := health.Check(t.Context(), doors, []string{"https://" + listener.Addr().String(), dead}, health.Options{Timeout: 30 * time.Second})
 	critical := false
 	for _, p := range got.Problems {
-		critical = critical || p.Severity == health.Critical && p.Check == health.KindCerts && strings.Contains(p.Evidence, "expired on")
+		critical = critical || (p.Severity == health.Critical && p.Check == health.KindCerts && strings.Contains(p.Evidence, "expired on"))
 	}
 	if !critical {
 		t.Errorf("no critical problem with the certificate: %+v", got.Problems)
@@ -63,7 +63,7 @@ func TestAnExpiredCertificateIsReportedAsTheCause(t *testing.T) {
 	got, _ = health.Check(t.Context(), doors, []string{dead}, health.Options{Require: []health.Kind{health.KindCerts}})
 	required := false
 	for _, g := range got.Gaps {
-		required = required || g.Check == health.KindCerts && g.Required
+		required = required || (g.Check == health.KindCerts && g.Required)
 	}
 	if !required {
 		t.Errorf("got no gap although certificates are required: %+v", got.Gaps)

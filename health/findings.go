@@ -68,7 +68,8 @@ func JoinGaps(gaps []Gap) []Gap {
 	var all []Gap
 	for _, g := range gaps {
 		member := g.Member
-		if g.Member = ""; members[g] == nil {
+		g.Member = ""
+		if members[g] == nil {
 			all = append(all, g)
 		}
 		members[g] = append(members[g], member)

@@ -56,7 +56,8 @@ func (f *Facts) keepFirst(previous *Facts) {
 	}
 	first.findRestore(f.Members)
 	first.splitOff = slices.Concat(first.splitOff, splitOff(first.members, f.Listed()))
-	if first.members = f.Listed(); first.fellTo == 0 && revision > 0 && revision < first.revision {
+	first.members = f.Listed()
+	if first.fellTo == 0 && revision > 0 && revision < first.revision {
 		first.fellTo = revision
 	} else if first.fellTo == 0 {
 		first.revision = max(first.revision, revision, applied)
@@ -78,7 +79,7 @@ func (first *firstCluster) findRestore(members []Member) {
 	var slowest *Status
 	for _, m := range members {
 		now, before := m.Status, first.slowest
-		if now == nil || now.Applied == 0 || !m.Listed && !m.Balancer {
+		if now == nil || now.Applied == 0 || (!m.Listed && !m.Balancer) {
 			continue
 		}
 		if before != nil && now.Revision > max(first.revision, before.Revision) {

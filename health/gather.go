@@ -320,7 +320,7 @@ func refreshStatus(ctx context.Context, doors Doors, probes []*probe, opts Optio
 		defer cancel()
 		if err := p.status(ctx); err != nil {
 			other, isOther := errors.AsType[*OtherMemberError](err)
-			p.shared = p.shared || isOther && other.Cluster == p.who.cluster
+			p.shared = p.shared || (isOther && other.Cluster == p.who.cluster)
 			p.markUnreachable()
 			p.explain(ctx, doors, err)
 		}

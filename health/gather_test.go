@@ -133,7 +133,8 @@ func TestCheckNoticesAQuorumThatIsLostAfterTheReads(t *testing.T) {
 				return outageClient{client, o, sync.OnceFunc(o.reading.Done), endpoint == endpoints[(silent+2)%3]}, nil
 			}
 			doors.Scrape = func(context.Context, string) (health.Samples, error) {
-				if o.begin(); first == "no member" {
+				o.begin()
+				if first == "no member" {
 					return nil, errors.New("connection refused")
 				}
 				return health.Samples{}, nil

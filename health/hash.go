@@ -110,7 +110,7 @@ func CompareHashes(ctx context.Context, members []HashSource) Hashes {
 		case last.Result != HashesEqual:
 			continue
 		}
-		if last.Revision >= newestOf(before) || seen != 0 && last.Revision >= seen {
+		if last.Revision >= newestOf(before) || (seen != 0 && last.Revision >= seen) {
 			return last
 		}
 		seen = newestOf(before)
@@ -124,7 +124,8 @@ func CompareHashes(ctx context.Context, members []HashSource) Hashes {
 		last.Result, last.Ahead = HashesUnknown, "the newest revisions of the members differ, and they changed between two readings"
 	}
 	if last.Result == HashesUnknown {
-		if last.Behind = findStuck(members, first, before); last.Behind != "" {
+		last.Behind = findStuck(members, first, before)
+		if last.Behind != "" {
 			last.Ahead = ""
 		}
 	}

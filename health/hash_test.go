@@ -99,7 +99,8 @@ func TestMembersThatHangDelayAComparisonOnlyOnce(t *testing.T) {
 		starting := func(refusals int) HashSource {
 			return HashSource{
 				State: func(context.Context) (HashState, error) {
-					if refusals--; refusals >= 0 {
+					refusals--
+					if refusals >= 0 {
 						return HashState{}, errors.New("connection refused")
 					}
 					return HashState{Revision: 5, Applied: 5}, nil

@@ -48,7 +48,7 @@ func hedge(ctx context.Context, delay time.Duration, try func(ctx context.Contex
 	answers := make(chan attempt, BalancerTries)
 	for n := 1; ; n++ {
 		running.Go(func() {
-			if a := try(ctx, n == 1); n == 1 || a.err == nil || a.client != nil && Denied(a.err) {
+			if a := try(ctx, n == 1); n == 1 || a.err == nil || (a.client != nil && Denied(a.err)) {
 				answers <- a
 			}
 		})
@@ -78,7 +78,8 @@ func Hedge[T any](ctx context.Context, timeout time.Duration, request func(conte
 // send sends a request with the current client, and repeats it with new ones.
 func (h *hedged) send(ctx context.Context, request func(context.Context, Client) (any, error)) (any, error) {
 	answer := hedge(ctx, h.delay, func(ctx context.Context, isFirst bool) (a attempt) {
-		if a.client = h.current(nil); a.client == nil || !isFirst {
+		a.client = h.current(nil)
+		if a.client == nil || !isFirst {
 			a.client, a.err = h.open(ctx)
 		}
 		if a.err == nil {

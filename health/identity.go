@@ -46,7 +46,7 @@ type identity struct{ member, cluster uint64 }
 // check returns an OtherMemberError if the header of an answer belongs to another member or
 // cluster. A zero ID in the identity accepts any.
 func (i identity) check(url string, h *pb.ResponseHeader) error {
-	other := i.member != 0 && h.GetMemberId() != i.member || i.cluster != 0 && h.GetClusterId() != i.cluster
+	other := (i.member != 0 && h.GetMemberId() != i.member) || (i.cluster != 0 && h.GetClusterId() != i.cluster)
 	if other {
 		return &OtherMemberError{URL: url, Member: h.GetMemberId(), Cluster: h.GetClusterId()}
 	}

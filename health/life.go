@@ -69,10 +69,10 @@ func ReadsServed(facts Facts) bool {
 // only if another member answers at its own URL. Otherwise a load balancer or a tunnel may hide
 // all members from this host.
 func MayLive(facts Facts, m Member) bool {
-	if life := m.Life(); life.Alive || life.Seen || m.Link != nil && !m.Link.Connected || len(m.ClientURLs) == 0 {
+	if life := m.Life(); life.Alive || life.Seen || (m.Link != nil && !m.Link.Connected) || len(m.ClientURLs) == 0 {
 		return life.Alive
 	}
-	if m.Reads != nil && m.Reads.byOther || m.LoopbackOnly || facts.HasBalancer() {
+	if (m.Reads != nil && m.Reads.byOther) || m.LoopbackOnly || facts.HasBalancer() {
 		return true
 	}
 	return !slices.ContainsFunc(facts.Members, func(o Member) bool {

@@ -200,7 +200,8 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	again := first != nil || opts.Sample > 0
 	if first == nil {
 		var err error
-		if first, err = once(); err != nil {
+		first, err = once()
+		if err != nil {
 			return nil, err
 		}
 		start = end
@@ -211,7 +212,8 @@ func (p *probe) scrape(ctx context.Context, doors Doors, opts Options) (*Metrics
 	second := first
 	if again {
 		var err error
-		if second, err = once(); err != nil {
+		second, err = once()
+		if err != nil {
 			return nil, err
 		}
 	}

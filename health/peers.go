@@ -208,8 +208,8 @@ func (j *judge) peerURLs(m Member) {
 		evidence += ", but " + peer.MovedTo + " does"
 	}
 	// Through a tunnel or from outside a container, the peer URL means something else.
-	isDirect := isLocal || HasURL(m.ClientURLs, m.Endpoint) && peer.URL != "http://localhost:2380"
-	isDead := peer.MovedTo != "" || peer.refused && isDirect
+	isDirect := isLocal || (HasURL(m.ClientURLs, m.Endpoint) && peer.URL != "http://localhost:2380")
+	isDead := peer.MovedTo != "" || (peer.refused && isDirect)
 	switch {
 	case j.isCutOff(m):
 		j.find(Warning, m.Label(), KindMembers, next, "%s; the other members cannot connect to it", evidence)

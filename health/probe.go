@@ -46,7 +46,7 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 	ctx, cancel := context.WithTimeout(ctx, opts.timeout())
 	defer cancel()
 	client, err := p.dial(ctx, doors, opts)
-	if other, ok := errors.AsType[*UnexpectedClusterError](err); ok && (p.FromList || opts.Previous != nil && opts.Previous.first != nil) {
+	if other, ok := errors.AsType[*UnexpectedClusterError](err); ok && (p.FromList || (opts.Previous != nil && opts.Previous.first != nil)) {
 		err = &OtherMemberError{URL: p.Endpoint, Cluster: other.Got}
 	}
 	if err != nil {
@@ -91,7 +91,7 @@ func (p *probe) ask(ctx context.Context, doors Doors, opts Options) {
 
 // dial opens a client. An endpoint of the caller may be a load balancer, unless an earlier check has found a member there.
 func (p *probe) dial(ctx context.Context, doors Doors, opts Options) (Client, error) {
-	if before := opts.Previous; p.FromList || before != nil && before.hasMemberAt(p.Endpoint) && !before.hasBalancerAt(p.Endpoint) {
+	if before := opts.Previous; p.FromList || (before != nil && before.hasMemberAt(p.Endpoint) && !before.hasBalancerAt(p.Endpoint)) {
 		return doors.Dial(ctx, p.Endpoint)
 	}
 	return dialHedged(ctx, doors, p.Endpoint, opts.timeout())
@@ -217,7 +217,7 @@ func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	if p.Balancer {
 		opts.Sample = 0 // two pages would come from different members
 	}
-	if opts.Sample > 0 || p.Status != nil && p.Status.QuotaBytes == 0 {
+	if opts.Sample > 0 || (p.Status != nil && p.Status.QuotaBytes == 0) {
 		wg.Go(func() { metrics, scrapeErr = p.scrape(ctx, doors, opts) })
 	} else {
 		scrapeErr = errNotWanted

@@ -105,7 +105,7 @@ func LostQuorum(facts Facts) (why, next string) {
 			return "", ""
 		case !m.Listed || m.Learner || life.Alive:
 		case life.Seen:
-			failed = failed || m.Reads != nil && m.Reads.Error != "" || m.Status != nil && m.Status.LeaderID == 0
+			failed = failed || (m.Reads != nil && m.Reads.Error != "") || (m.Status != nil && m.Status.LeaderID == 0)
 		case m.Waiting:
 			waiting = append(waiting, m.Label())
 		default:
@@ -160,7 +160,7 @@ func Stalled(facts Facts) string {
 // may be behind a firewall, or may have returned just now. It returns "" for any other cluster.
 func Hidden(facts Facts) string {
 	v := VotingOf(facts.Members)
-	if v.Alive == 0 && !facts.HasBalancer() || v.Serves() || !ReadsServed(facts) {
+	if (v.Alive == 0 && !facts.HasBalancer()) || v.Serves() || !ReadsServed(facts) {
 		return ""
 	}
 	if v.Alive == 0 {

@@ -56,7 +56,7 @@ func (f *Facts) isStranger(m Member) bool {
 // withoutFormerMembers removes the silent endpoints of known members that have left the member list. f can be nil.
 func (f *Facts) withoutFormerMembers(probes []*probe) []*probe {
 	return slices.DeleteFunc(probes, func(p *probe) bool {
-		return f != nil && !p.Listed && !p.Reachable && (f.hasMemberAt(p.Endpoint) || f.first != nil && slices.Contains(f.first.splitOff, p.Endpoint))
+		return f != nil && !p.Listed && !p.Reachable && (f.hasMemberAt(p.Endpoint) || (f.first != nil && slices.Contains(f.first.splitOff, p.Endpoint)))
 	})
 }
 

@@ -40,7 +40,7 @@ func TestOnlyKnownMembersAreRecalled(t *testing.T) {
 	previous := &Facts{Members: []Member{{Listed: true, ID: 1, Name: "m1", Endpoint: "http://m1"}, {Listed: true, ID: 2, Name: "m2", Endpoint: "http://m2"}}}
 	for id, want := range map[uint64]int{1: 2, 2: 2, 3: 0} {
 		got := Facts{Members: recall([]Member{{ID: id, Endpoint: "http://m1", Reachable: true}}, nil, previous)}.Listed()
-		if len(got) != want || want > 0 && !got[id-1].Reachable {
+		if len(got) != want || (want > 0 && !got[id-1].Reachable) {
 			t.Errorf("member %d answers: recalled %+v, want %d members", id, got, want)
 		}
 	}

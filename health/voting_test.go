@@ -120,7 +120,7 @@ func TestTwoVotersTolerateNoFailure(t *testing.T) {
 	report := Judge(Facts{Members: members}, Options{})
 	found := false
 	for _, p := range report.Problems {
-		found = found || p.Severity == Info && strings.Contains(p.Evidence, "2 voters tolerate 0 failures")
+		found = found || (p.Severity == Info && strings.Contains(p.Evidence, "2 voters tolerate 0 failures"))
 	}
 	if !found {
 		t.Errorf("no problem reports this: %+v", report.Problems)

@@ -171,7 +171,7 @@ func (c *Catalog) Find(name string) (Resource, error) {
 	best := 0
 	for _, r := range c.resources {
 		rank := r.rank(word)
-		if rank == 0 || inGroup && !r.isIn(group) {
+		if rank == 0 || (inGroup && !r.isIn(group)) {
 			continue
 		}
 		if rank > best {
@@ -219,5 +219,5 @@ func (r Resource) rank(word string) int {
 // isIn reports whether a resource is in a group, which may follow a version.
 func (r Resource) isIn(group string) bool {
 	version, rest, _ := strings.Cut(group, ".")
-	return group == r.Group || rest == r.Group && (version == r.Stored || slices.Contains(r.Served, version))
+	return group == r.Group || (rest == r.Group && (version == r.Stored || slices.Contains(r.Served, version)))
 }

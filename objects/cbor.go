@@ -53,7 +53,8 @@ func fromCBOR(value any) (_ any, err error) {
 	case map[string]any:
 		fields := make(Fields, 0, len(value))
 		for name, inner := range value {
-			if inner, err = fromCBOR(inner); err != nil {
+			inner, err = fromCBOR(inner)
+			if err != nil {
 				return nil, err
 			}
 			fields = append(fields, Field{Name: name, Value: inner})

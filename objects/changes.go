@@ -71,7 +71,8 @@ func Patch(name string, before, after *Object) (string, error) {
 			continue
 		}
 		var err error
-		if texts[i], err = output.MarshalYAML(t.shown); err != nil {
+		texts[i], err = output.MarshalYAML(t.shown)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -160,7 +161,7 @@ func (c *comparison) add(path string, a, b twin) {
 
 // valueText returns a value as JSON, a single word without quotes, and "" for nil.
 func valueText(value any) string {
-	if word, _ := value.(string); value == nil || word != "" && !strings.ContainsAny(word, " \t\r\n") {
+	if word, _ := value.(string); value == nil || (word != "" && !strings.ContainsAny(word, " \t\r\n")) {
 		return word
 	}
 	text, _ := appendJSON(nil, value) // Patch reports values that cannot be encoded

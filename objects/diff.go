@@ -114,7 +114,8 @@ func (d *differ) differs(found *Difference) bool {
 		if item == nil {
 			continue
 		}
-		if decoded[i], found.Err = item.Decode(d.decoder); found.Err != nil {
+		decoded[i], found.Err = item.Decode(d.decoder)
+		if found.Err != nil {
 			return true
 		}
 		if !d.opts.All {
@@ -122,7 +123,8 @@ func (d *differ) differs(found *Difference) bool {
 		}
 	}
 	if both {
-		if found.Fields = ChangedFields(decoded[0], decoded[1]); len(found.Fields) == 0 {
+		found.Fields = ChangedFields(decoded[0], decoded[1])
+		if len(found.Fields) == 0 {
 			return false
 		}
 	}

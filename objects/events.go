@@ -176,7 +176,8 @@ func (t *teller) unseenDeletion(absent absence, created int64) {
 func (t *teller) compare(e *Event, v *version) {
 	if t.opaque {
 		e.Rewritten = t.last != nil && !t.last.Deleted && !v.Deleted && bytes.Equal(t.last.stored, v.stored)
-		if t.object = nil; !v.Deleted {
+		t.object = nil
+		if !v.Deleted {
 			t.object = &Object{} // the key exists
 		}
 		t.events = append(t.events, *e)
@@ -184,11 +185,13 @@ func (t *teller) compare(e *Event, v *version) {
 	}
 	var object *Object
 	if !v.Deleted {
-		if object, e.Err = v.Decode(t.decoder); e.Err != nil {
+		object, e.Err = v.Decode(t.decoder)
+		if e.Err != nil {
 			t.events = append(t.events, *e)
 			return
 		}
-		if e.Writer = writer(t.object, object); e.Writer != nil {
+		e.Writer = writer(t.object, object)
+		if e.Writer != nil {
 			e.Time = t.object.newTime(e.Writer)
 		} else if e.Action == Created {
 			e.Time = object.Meta().Created

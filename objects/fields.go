@@ -87,7 +87,8 @@ func appendJSON(b []byte, value any) ([]byte, error) {
 				b = append(b, ',')
 			}
 			b = append(appendString(b, field.Name), ':')
-			if b, err = appendJSON(b, field.Value); err != nil {
+			b, err = appendJSON(b, field.Value)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -98,7 +99,8 @@ func appendJSON(b []byte, value any) ([]byte, error) {
 			if i > 0 {
 				b = append(b, ',')
 			}
-			if b, err = appendJSON(b, item); err != nil {
+			b, err = appendJSON(b, item)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -24,7 +24,8 @@ func ParseFieldSelector(text string) (all FieldSelector, err error) {
 	for term := range strings.SplitSeq(text, ",") {
 		path, value, found := strings.Cut(term, "=")
 		path, negated := strings.CutSuffix(path, "!")
-		if path = strings.Trim(path, ". "); !found || path == "" || strings.ContainsAny(path, "[]<>") {
+		path = strings.Trim(path, ". ")
+		if !found || path == "" || strings.ContainsAny(path, "[]<>") {
 			return nil, fmt.Errorf("invalid field selector %q: want PATH=VALUE or PATH!=VALUE, such as status.phase=Running", path)
 		}
 		all = append(all, fieldCondition{path: path, value: strings.TrimSpace(strings.TrimPrefix(value, "=")), negated: negated})

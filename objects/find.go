@@ -130,7 +130,7 @@ func (f *finder) find(ctx context.Context, name string) (Resource, error) {
 
 // findAll finds a resource, or all resources in a category.
 func (f *finder) findAll(ctx context.Context, name string) ([]Resource, error) {
-	for f.catalog == nil || f.stage < 2 && len(f.catalog.Category(name)) > 0 { // custom resources can be in it, too
+	for f.catalog == nil || (f.stage < 2 && len(f.catalog.Category(name)) > 0) { // custom resources can be in it, too
 		if err := f.learn(ctx); err != nil {
 			return nil, err
 		}

@@ -56,7 +56,8 @@ func checkFolder(t *testing.T, d *Decoder, version, folder string) {
 		if version != current || filepath.Base(folder) != "HEAD" {
 			got, want = withoutEmpty(t, got), withoutEmpty(t, want)
 		}
-		if all++; bytes.Equal(got, want) {
+		all++
+		if bytes.Equal(got, want) {
 			same++
 			continue
 		}
@@ -91,7 +92,8 @@ func prune(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, inner := range v {
-			if v[name] = prune(inner); v[name] == nil {
+			v[name] = prune(inner)
+			if v[name] == nil {
 				delete(v, name)
 			}
 		}

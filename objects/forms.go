@@ -16,7 +16,8 @@ func (d *Decoder) message(m *schema.Message, b []byte, depth int) (value any, ze
 	if m.Form == "" {
 		return d.fields(m, b, depth)
 	}
-	if depth++; depth > maxDepth {
+	depth++
+	if depth > maxDepth {
 		return nil, false, errTooDeep
 	}
 	s, unknown, err := scan(m, b)

@@ -95,7 +95,8 @@ func (h *History) Add(ctx context.Context, source string, taken time.Time, r *Re
 			}
 			continue
 		}
-		if newest, err = r.Keys.Each(ctx, keys, ignore); err != nil {
+		newest, err = r.Keys.Each(ctx, keys, ignore)
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -209,7 +210,7 @@ func (h *History) refused(req Request) bool {
 	for i, v := range h.versions[:max(len(h.versions)-1, 0)] {
 		if v.ModRevision == req.Expected {
 			next := h.versions[i+1]
-			return next.Version == v.Version+1 || next.Deleted && next.ModRevision > next.compacted
+			return next.Version == v.Version+1 || (next.Deleted && next.ModRevision > next.compacted)
 		}
 	}
 	return false

@@ -50,7 +50,8 @@ func parseValue(dec *json.Decoder, depth int) (any, error) {
 	if !ok {
 		return token, nil
 	}
-	if depth++; depth > maxDepth {
+	depth++
+	if depth > maxDepth {
 		return nil, errTooDeep
 	}
 	fields, items := Fields{}, []any{}

@@ -43,7 +43,7 @@ type jsonParts struct {
 
 func newJSONParts(b []byte) *jsonParts {
 	b = trimJSONSpace(b)
-	if len(b) == 0 || b[0] != '{' && b[0] != '[' {
+	if len(b) == 0 || (b[0] != '{' && b[0] != '[') {
 		return &jsonParts{err: errNotOneValue}
 	}
 	return &jsonParts{rest: b[1:], end: b[0] + 2} // in ASCII, each closing bracket is 2 after the opening one
@@ -100,7 +100,7 @@ func (p *jsonParts) nextValue() []byte {
 
 // fail sets the error for the text that follows.
 func (p *jsonParts) fail() {
-	if p.err = errSyntax; len(p.rest) == 0 || jsonLength(p.rest) == 0 && strings.IndexByte(",:]}", p.rest[0]) < 0 {
+	if p.err = errSyntax; len(p.rest) == 0 || (jsonLength(p.rest) == 0 && strings.IndexByte(",:]}", p.rest[0]) < 0) {
 		p.err = io.ErrUnexpectedEOF
 	}
 }
@@ -115,7 +115,8 @@ func jsonLength(b []byte) int {
 			if n == 0 {
 				return 0
 			}
-			if i += n - 1; depth == 0 {
+			i += n - 1
+			if depth == 0 {
 				return i + 1
 			}
 		case '{', '[':
@@ -124,7 +125,8 @@ func jsonLength(b []byte) int {
 			if depth == 0 {
 				return i
 			}
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		case ',', ':', ' ', '\t', '\r', '\n':

@@ -58,7 +58,7 @@ func TestTheWholeKeyspace(t *testing.T) {
 		count[o.Format.String()]++
 		o.Mask()
 		text, err := o.MarshalJSON()
-		if err != nil || o.Kind == "Secret" && strings.Contains(string(text), "MARKER") || strings.Contains(string(text), "UExBSU5URVhU") {
+		if err != nil || (o.Kind == "Secret" && strings.Contains(string(text), "MARKER")) || strings.Contains(string(text), "UExBSU5URVhU") {
 			t.Errorf("%s shows a secret (%v)", key, err)
 		}
 	}

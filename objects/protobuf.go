@@ -39,7 +39,8 @@ func eachField(b []byte, visit func(wireField)) error {
 		case protowire.BytesType:
 			f.bytes, n = protowire.ConsumeBytes(b)
 		default:
-			if n = protowire.ConsumeFieldValue(number, typ, b); n >= 0 {
+			n = protowire.ConsumeFieldValue(number, typ, b)
+			if n >= 0 {
 				f.bytes = b[:n]
 			}
 		}
@@ -110,7 +111,8 @@ func (s *slot) add(f *schema.Field, w wireField) {
 // fields decodes a message. zero reports whether all fields have the zero value of
 // Go, which is when omitzero omits the message.
 func (d *Decoder) fields(m *schema.Message, b []byte, depth int) (out Fields, zero bool, err error) {
-	if depth++; depth > maxDepth {
+	depth++
+	if depth > maxDepth {
 		return nil, false, errTooDeep
 	}
 	slots, unknown, err := scan(m, b)
@@ -122,17 +124,19 @@ func (d *Decoder) fields(m *schema.Message, b []byte, depth int) (out Fields, ze
 	defer func() { d.part = part }()
 	for i := range slots {
 		f, s := &m.Fields()[i], &slots[i]
-		if !s.seen && (f.Removed || f.Pointer && f.Embedded) {
+		if !s.seen && (f.Removed || (f.Pointer && f.Embedded)) {
 			continue
 		}
-		if d.part = part; part != nil && !f.Embedded {
+		d.part = part
+		if part != nil && !f.Embedded {
 			inner, selected := part[f.Name]
 			if !selected {
 				continue
 			}
 			d.part = inner
 		}
-		if d.left--; d.left < 0 {
+		d.left--
+		if d.left < 0 {
 			return nil, false, errTooMany
 		}
 		value, empty, fieldZero, err := d.value(f, s, depth)
@@ -143,7 +147,7 @@ func (d *Decoder) fields(m *schema.Message, b []byte, depth int) (out Fields, ze
 		switch embedded, _ := value.(Fields); {
 		case f.Embedded:
 			out = append(out, embedded...)
-		case f.OmitEmpty && empty || f.OmitZero && fieldZero:
+		case (f.OmitEmpty && empty) || (f.OmitZero && fieldZero):
 		default:
 			out = append(out, Field{Name: f.Name, Value: value})
 		}
@@ -214,7 +218,8 @@ func jsonFloat(f float64) any {
 func (d *Decoder) items(f *schema.Field, list []wireField, depth int) (any, error) {
 	var items []any
 	for _, w := range list {
-		if d.left--; d.left < 0 {
+		d.left--
+		if d.left < 0 {
 			return nil, errTooMany
 		}
 		switch {
@@ -258,7 +263,8 @@ func (d *Decoder) unpack(typ string, b []byte) (items []any, err error) {
 		if n < 0 {
 			return nil, protowire.ParseError(n)
 		}
-		if d.left--; d.left < 0 {
+		d.left--
+		if d.left < 0 {
 			return nil, errTooMany
 		}
 		items = append(items, scalar(typ, num, nil))
@@ -271,7 +277,8 @@ func (d *Decoder) unpack(typ string, b []byte) (items []any, err error) {
 func (d *Decoder) entries(f *schema.Field, list []wireField, depth int) (any, error) {
 	var entries Fields
 	for _, w := range list {
-		if d.left--; d.left < 0 {
+		d.left--
+		if d.left < 0 {
 			return nil, errTooMany
 		}
 		var key string
@@ -290,8 +297,11 @@ func (d *Decoder) entries(f *schema.Field, list []wireField, depth int) (any, er
 		entry := Field{Name: key}
 		if f.Message == nil {
 			entry.Value = scalar(f.Scalar, value.num, value.bytes)
-		} else if entry.Value, _, err = d.message(f.Message, value.bytes, depth); err != nil {
-			return nil, err
+		} else {
+			entry.Value, _, err = d.message(f.Message, value.bytes, depth)
+			if err != nil {
+				return nil, err
+			}
 		}
 		entries = append(entries, entry)
 	}

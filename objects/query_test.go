@@ -22,7 +22,7 @@ type memory struct {
 
 func (m memory) Each(_ context.Context, r keyspace.Range, fn func(*keyspace.Record) error) (int64, error) {
 	for _, key := range slices.Sorted(maps.Keys(m.values)) {
-		if key == r.Prefix || !r.Exact && strings.HasPrefix(key, r.Prefix) {
+		if key == r.Prefix || (!r.Exact && strings.HasPrefix(key, r.Prefix)) {
 			if err := fn(&keyspace.Record{Key: []byte(key), Value: []byte(m.values[key])}); err != nil {
 				return 1, err
 			}
@@ -108,7 +108,7 @@ func TestArgumentsMeanWhatTheyMeanToKubectl(t *testing.T) {
 	} {
 		t.Run(tc.args+" "+tc.labels, func(t *testing.T) {
 			got, err := get(t, r, tc.namespace, tc.labels, strings.Fields(tc.args)...)
-			if strings.Join(got, " ") != tc.want || err == nil && tc.err != "" || err != nil && err.Error() != tc.err {
+			if strings.Join(got, " ") != tc.want || (err == nil && tc.err != "") || (err != nil && err.Error() != tc.err) {
 				t.Errorf("got %q and %v; want %q and %s", got, err, tc.want, tc.err)
 			}
 		})

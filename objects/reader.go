@@ -45,12 +45,12 @@ type Selection struct {
 
 // One reports whether at most one object below each etcd prefix can be selected.
 func (s Selection) One() bool {
-	return s.Key != "" || s.Name != "" && !s.Partial && (s.Namespace != "" || !s.Resource.Namespaced)
+	return s.Key != "" || (s.Name != "" && !s.Partial && (s.Namespace != "" || !s.Resource.Namespaced))
 }
 
 // HasName reports whether objects with this name can be selected.
 func (s Selection) HasName(name string) bool {
-	return s.Name == "" || s.Name == name || s.Partial && strings.HasPrefix(name, s.Name)
+	return s.Name == "" || s.Name == name || (s.Partial && strings.HasPrefix(name, s.Name))
 }
 
 // ranges returns the ranges of keys that may have selected objects.
@@ -64,7 +64,8 @@ func (s Selection) ranges(prefixes []string, revision int64) (all []keyspace.Ran
 			if s.Namespace != "" && s.Resource.Namespaced {
 				r.Prefix += s.Namespace + "/"
 			}
-			if r.Exact = s.One(); r.Exact {
+			r.Exact = s.One()
+			if r.Exact {
 				r.Prefix += s.Name
 			}
 			all = append(all, r)
@@ -78,7 +79,7 @@ func (s Selection) selects(i *Item) bool {
 	if s.Partial && i.ShownName() != i.Name { // a secret name could be guessed letter by letter
 		return false
 	}
-	return s.Key != "" || i.GroupResource() == s.Resource.GroupResource.String() && s.HasName(i.Name)
+	return s.Key != "" || (i.GroupResource() == s.Resource.GroupResource.String() && s.HasName(i.Name))
 }
 
 // Each calls fn for every selected object, in the order of the keys. It returns the

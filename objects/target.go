@@ -73,7 +73,7 @@ func parsePairs(args []string) ([]Target, error) {
 // ParseTarget parses RESOURCE or RESOURCE/NAME.
 func ParseTarget(arg string) (Target, error) {
 	resource, name, named := strings.Cut(arg, "/")
-	if resource == "" || named && name == "" || strings.Contains(name, "/") { // a shell variable may be empty
+	if resource == "" || (named && name == "") || strings.Contains(name, "/") { // a shell variable may be empty
 		return Target{}, fmt.Errorf("invalid object %q: want RESOURCE or RESOURCE/NAME", arg)
 	}
 	return Target{Resource: resource, Name: name}, nil

@@ -47,7 +47,7 @@ func guess(w wireField, depth int) any {
 	}
 	isText := utf8.Valid(w.bytes)
 	for i, r := range string(w.bytes) {
-		isText = isText && (unicode.IsPrint(r) || i > 0 && unicode.IsSpace(r))
+		isText = isText && (unicode.IsPrint(r) || (i > 0 && unicode.IsSpace(r)))
 	}
 	if isText {
 		return string(w.bytes)
@@ -72,7 +72,8 @@ func markUnknown(fields Fields, m *schema.Message) {
 			continue
 		}
 		known := fieldNamed(m, f.Name)
-		if f.Unknown = known == nil; f.Unknown || known.Message == nil {
+		f.Unknown = known == nil
+		if f.Unknown || known.Message == nil {
 			continue
 		}
 		switch value := f.Value.(type) {

@@ -178,7 +178,8 @@ func (w *Watch) track(i *Item) (event string, err error) {
 		delete(w.listed, string(i.Record.Key))
 		return WatchDeleted, nil
 	}
-	if w.Listed(i); listed {
+	w.Listed(i)
+	if listed {
 		return WatchModified, nil
 	}
 	return WatchAdded, nil

@@ -54,7 +54,8 @@ func TestAWatchSurvivesALostMemberAndACompaction(t *testing.T) {
 		}
 	}
 	w.Changed = func(event string, i *objects.Item) error {
-		if got = append(got, event+" "+i.Name); i.Name == "last" {
+		got = append(got, event+" "+i.Name)
+		if i.Name == "last" {
 			cancel()
 		}
 		return nil

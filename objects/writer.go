@@ -78,14 +78,15 @@ func messages(b []byte, number protowire.Number) func(yield func([]byte) bool) {
 			}
 			b = b[n:]
 			if typ != protowire.BytesType {
-				if n = protowire.ConsumeFieldValue(found, typ, b); n < 0 {
+				n = protowire.ConsumeFieldValue(found, typ, b)
+				if n < 0 {
 					return
 				}
 				b = b[n:]
 				continue
 			}
 			content, n := protowire.ConsumeBytes(b)
-			if n < 0 || found == number && !yield(content) {
+			if n < 0 || (found == number && !yield(content)) {
 				return
 			}
 			b = b[n:]

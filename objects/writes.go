@@ -138,7 +138,8 @@ func (r *Rate) addToObject(change *keyspace.Record, resource, namespace string) 
 	if r.Object == nil {
 		r.Object = &Written{Key: string(change.Key), Resource: resource, Namespace: namespace}
 	}
-	if r.Object.Revision = change.ModRevision; change.Deleted {
+	r.Object.Revision = change.ModRevision
+	if change.Deleted {
 		r.Object.Revision--
 	}
 	return r.Object

@@ -172,7 +172,7 @@ func TestLongJobsRunWhereTheirDistributionHasEtcd(t *testing.T) {
 			}
 		}
 		for job, p := range pods {
-			if p.runsOn("worker") || p.HostNetwork && (!p.runsOn(role) || role == "etcd" && p.runsOn("control-plane")) {
+			if p.runsOn("worker") || (p.HostNetwork && (!p.runsOn(role) || (role == "etcd" && p.runsOn("control-plane")))) {
 				t.Errorf("%s: %s runs on the wrong nodes: %+v", name, job, p.Affinity)
 			}
 			args := p.Containers[0].Args

@@ -53,7 +53,8 @@ func segment(t *testing.T, dir string) (path string, data []byte, end int) {
 	if err != nil || len(paths) != 1 {
 		t.Fatalf("%v, segments %v", err, paths)
 	}
-	if data, err = os.ReadFile(paths[0]); err != nil {
+	data, err = os.ReadFile(paths[0])
+	if err != nil {
 		t.Fatal(err)
 	}
 	return paths[0], data, len(bytes.TrimRight(data, "\x00"))

@@ -100,7 +100,8 @@ func scanTrees(ctx context.Context, f File, opts Options, tries int) (s *databas
 			return nil, false, err
 		}
 		var refreshErr error
-		if changed, refreshErr = refresh(db, f); refreshErr != nil {
+		changed, refreshErr = refresh(db, f)
+		if refreshErr != nil {
 			return nil, changed, fmt.Errorf("scan database: %w", refreshErr)
 		}
 		if !changed {
@@ -124,7 +125,8 @@ func scanDatabase(ctx context.Context, db *mvccdb.DB, opts Options) (*databaseSc
 	prefixes := opts.Prefixes
 	if prefixes == nil {
 		var err error
-		if prefixes, err = findPrefixes(ctx, db, opts.elsewhere); err != nil {
+		prefixes, err = findPrefixes(ctx, db, opts.elsewhere)
+		if err != nil {
 			return nil, err
 		}
 		prefixes = union(prefixes, opts.Known)
@@ -211,7 +213,8 @@ func addOldest(ctx context.Context, db *mvccdb.DB, finder *kube.Finder) error {
 		for _, rec := range b.Records {
 			finder.Add(rec.Key, rec.Value)
 		}
-		if seen += len(b.Records); seen > prefixRecords {
+		seen += len(b.Records)
+		if seen > prefixRecords {
 			return struct{}{}, errStop
 		}
 		return struct{}{}, nil

@@ -162,7 +162,8 @@ func (d *dataDir) withoutDatabase(reason string) (*databaseScan, error) {
 		if d.logErr != nil {
 			return nil, errors.Join(errors.New("scan data directory: "+reason), d.logErr)
 		}
-		if prefixes = union(d.extra.Prefixes(), d.opts.Known); len(prefixes) == 0 {
+		prefixes = union(d.extra.Prefixes(), d.opts.Known)
+		if len(prefixes) == 0 {
 			if unread := cmp.Or(reason, d.firstDamage); unread != "" {
 				return nil, fmt.Errorf("scan data directory: %w: %s", ErrIncomplete, unread)
 			}

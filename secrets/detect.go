@@ -93,7 +93,8 @@ func decompressValue(value []byte) []byte {
 	at := bytes.Index(value, []byte(gzipBase64))
 	if at < 0 {
 		twice := base64.StdEncoding.EncodeToString([]byte(gzipBase64))[:5] // the next character depends on what follows
-		if at = bytes.Index(value, []byte(twice)); at < 0 {
+		at = bytes.Index(value, []byte(twice))
+		if at < 0 {
 			return nil
 		}
 		once, _ := io.ReadAll(fromBase64(value[at:])) // an error only means that the end is missing

@@ -266,7 +266,8 @@ func occurrences(data, what []byte, from, limit int) iter.Seq[int] {
 			if i < 0 {
 				return
 			}
-			if at += i; !yield(at) {
+			at += i
+			if !yield(at) {
 				return
 			}
 		}

@@ -76,7 +76,7 @@ func FuzzLog(f *testing.F) {
 	f.Add(append(binary.LittleEndian.AppendUint64(nil, uint64(len(rec))), rec...))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w := &walLog{damage: func(string) {}, dirs: [][]byte{[]byte("/registry/")}, put: func(p walPut) error {
-			if len(p.key) == 0 || len(p.value) == 0 && p.complete {
+			if len(p.key) == 0 || (len(p.value) == 0 && p.complete) {
 				t.Errorf("a write without a key or a value: %+v", p)
 			}
 			return nil

@@ -360,7 +360,7 @@ func TestOtherFilesInTheLogFolderAreScanned(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := scanDir(t, dir)
-			if err := r.Verdict(secrets.DefaultFailOn()); !errors.Is(err, tc.want) || len(r.NotScanned) > 0 && tc.want == nil {
+			if err := r.Verdict(secrets.DefaultFailOn()); !errors.Is(err, tc.want) || (len(r.NotScanned) > 0 && tc.want == nil) {
 				t.Errorf("got %v, want %v; not scanned %v", err, tc.want, r.NotScanned)
 			}
 			if err := os.Rename(filepath.Join(dir, "member", "wal"), outside); err != nil {

@@ -80,7 +80,7 @@ func causeText(err error) string {
 
 // scanFile scans a file as a log or a database, or searches its bytes.
 func (o *otherScan) scanFile(ctx context.Context, path string, info fs.FileInfo) error {
-	if info.Size() == 0 || filepath.Base(filepath.Dir(path)) == "snap" && isReceived(info.Name()) && o.wants(WAL) && o.isInMember(path) {
+	if info.Size() == 0 || (filepath.Base(filepath.Dir(path)) == "snap" && isReceived(info.Name()) && o.wants(WAL) && o.isInMember(path)) {
 		return nil
 	}
 	if isSegment(path) {
@@ -204,7 +204,7 @@ func (s *databaseScan) judgeRecord(ctx context.Context, data []byte, rec foundRe
 		etcdKey: etcdKey, value: rec.value.of(data), complete: rec.value.to <= len(data),
 		stamp: stamp{create: rec.create, mod: rec.mod, file: file},
 	})
-	if !ok || !rec.intact && v.class.State == Unknown {
+	if !ok || (!rec.intact && v.class.State == Unknown) {
 		return nil, version{}
 	}
 	return binary.BigEndian.AppendUint64(slices.Clip(etcdKey), uint64(rec.mod)), v

@@ -31,7 +31,8 @@ func (f OSFile) Clone() (File, io.Closer, error) {
 
 // openRegular opens a regular file and returns its size.
 func openRegular(path string) (f *os.File, size int64, err error) {
-	if f, err = regular.Open(path); err != nil {
+	f, err = regular.Open(path)
+	if err != nil {
 		return nil, 0, err
 	}
 	size, err = OSFile{f}.Size()

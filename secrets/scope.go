@@ -85,7 +85,7 @@ func (s *scope) match(key []byte) (kube.Key, bool) {
 		if gr == secretsResource() {
 			return k, true
 		}
-		if judges := s.judges(gr); !parsed || judges && !judged {
+		if judges := s.judges(gr); !parsed || (judges && !judged) {
 			best, parsed, judged = k, true, judges
 		}
 	}

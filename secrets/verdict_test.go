@@ -43,7 +43,8 @@ func TestVerdict(t *testing.T) {
 			failOn := DefaultFailOn()
 			if tc.failOn != "" {
 				var err error
-				if failOn, err = ParseFailOn(strings.Split(tc.failOn, ",")); err != nil {
+				failOn, err = ParseFailOn(strings.Split(tc.failOn, ","))
+				if err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -50,7 +50,7 @@ func (w *walLog) read(dir string) error {
 	segments := 0
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
-		if info, err := os.Stat(path); !isSegment(path) || err == nil && !info.Mode().IsRegular() {
+		if info, err := os.Stat(path); !isSegment(path) || (err == nil && !info.Mode().IsRegular()) {
 			continue
 		}
 		segments++

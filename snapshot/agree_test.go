@@ -70,7 +70,8 @@ func TestLongDecompressionStopsAtTheSizeInTheManifest(t *testing.T) {
 	b = rewrite(t, repo, b, func(m *repository.Manifest) {
 		m.StoredBytes, m.StoredSHA256 = int64(bomb.Len()), hex.EncodeToString(sum[:])
 	})
-	if o, err = repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{}); err != nil {
+	o, err = repository.OpenBackup(t.Context(), repo, "", b.Name, repository.OpenOptions{})
+	if err != nil {
 		t.Fatal(err)
 	}
 	n, err := io.Copy(io.Discard, o)
@@ -118,7 +119,7 @@ func TestAManifestMustMatchItsSnapshot(t *testing.T) {
 					PeerURLs: []string{"http://127.0.0.1:2380"}, InitialCluster: "m1=http://127.0.0.1:2380",
 					Accept: func(c restore.Copied) error { return b.Agrees(c.Report) },
 				}
-				if _, err := restore.Run(t.Context(), src, opts); (err != nil) != changed || changed && !errors.Is(err, stream.ErrIncomplete) {
+				if _, err := restore.Run(t.Context(), src, opts); (err != nil) != changed || (changed && !errors.Is(err, stream.ErrIncomplete)) {
 					t.Errorf("changed %v, restored: %v", changed, err)
 				}
 			}

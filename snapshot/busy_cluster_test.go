@@ -32,7 +32,8 @@ func live(ctx context.Context, c *clientv3.Client, r *rand.Rand) error {
 		_, err = c.Grant(ctx, 1000)
 	default:
 		var resp *clientv3.GetResponse
-		if resp, err = c.Get(ctx, "x"); err == nil {
+		resp, err = c.Get(ctx, "x")
+		if err == nil {
 			_, _ = c.Compact(ctx, resp.Header.Revision-int64(r.IntN(50))) // which may be compacted already
 		}
 	}

@@ -150,7 +150,8 @@ func TestAChainIncludesBackupsWithTheSameRevision(t *testing.T) {
 		all := []*repository.Manifest{l.first, l.save()}
 		l.write(3)
 		all = append(all, l.save(), l.save())
-		if l.archive(); damaged < len(all) {
+		l.archive()
+		if damaged < len(all) {
 			l.damage(all[damaged])
 		}
 		links, err := verify.Log(t.Context(), l.repo, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})

@@ -72,7 +72,7 @@ func CopyBackups(ctx context.Context, from, to store.Store, opts CopyOptions) ([
 			if b.Unreadable {
 				failed = append(failed, fmt.Errorf("%w: %s: %s", ErrNotCopied, b.Name, b.Problem))
 			}
-		case have[b.Name] == nil || b.IsSigned() && !have[b.Name].IsSigned() || lacksFiles(target, b):
+		case have[b.Name] == nil || (b.IsSigned() && !have[b.Name].IsSigned()) || lacksFiles(target, b):
 			c.ServerSide, err = copyBackup(ctx, from, to, b, have[b.Name] != nil)
 			if err != nil {
 				c.Problem = err.Error()
@@ -153,7 +153,8 @@ func copyBackup(ctx context.Context, from, to store.Store, b *repository.Backup,
 	}
 	from, to = repository.WithoutSigning(from), repository.WithoutSigning(to) // signatures are copied unchanged
 	if !hasData {
-		if serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), expect(b.StoredBytes, b.StoredSHA256)); err != nil {
+		serverSide, err = store.Copy(ctx, from, to, b.Key(b.Data), expect(b.StoredBytes, b.StoredSHA256))
+		if err != nil {
 			return serverSide, err
 		}
 	}

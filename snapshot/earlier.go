@@ -172,7 +172,8 @@ func (k *keeper) hiddenBase(ctx context.Context, cluster, lineage string) *repos
 	if !enough(all) { // one wrong answer must not end the log
 		all = k.readUntil(ctx, cluster, enough)
 	}
-	if all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !decides(b) }); len(all) == 0 || all[len(all)-1].Lineage != lineage {
+	all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !decides(b) })
+	if len(all) == 0 || all[len(all)-1].Lineage != lineage {
 		return nil
 	}
 	return all[len(all)-1]
@@ -213,10 +214,10 @@ func heads(all []*repository.Backup) (newest []*repository.Backup) {
 	for _, lineage := range repository.Lineages(all) {
 		var head *repository.Backup
 		for _, b := range all {
-			if b.Lineage != lineage || !namesItsCluster(b) || head != nil && head.Good() && !b.Good() {
+			if b.Lineage != lineage || !namesItsCluster(b) || (head != nil && head.Good() && !b.Good()) {
 				continue
 			}
-			if head == nil || b.Good() && !head.Good() || b.EarliestRevision() >= head.EarliestRevision() {
+			if head == nil || (b.Good() && !head.Good()) || b.EarliestRevision() >= head.EarliestRevision() {
 				head = b
 			}
 		}

@@ -76,7 +76,8 @@ func change(t *testing.T, c *clientv3.Client, r *rand.Rand) {
 		_, err = c.Delete(ctx, "k/1", clientv3.WithPrefix())
 	case 2:
 		var lease *clientv3.LeaseGrantResponse
-		if lease, err = c.Grant(ctx, 60); err == nil {
+		lease, err = c.Grant(ctx, 60)
+		if err == nil {
 			_, err = c.Put(ctx, key(), "leased", clientv3.WithLease(lease.ID))
 		}
 		if err == nil && r.IntN(2) == 0 {
@@ -89,7 +90,8 @@ func change(t *testing.T, c *clientv3.Client, r *rand.Rand) {
 			Else(clientv3.OpPut("k/2", "a")).Commit()
 	case 4:
 		var resp *clientv3.GetResponse
-		if resp, err = c.Get(ctx, "k/1"); err == nil && r.IntN(3) == 0 {
+		resp, err = c.Get(ctx, "k/1")
+		if err == nil && r.IntN(3) == 0 {
 			_, _ = c.Compact(ctx, resp.Header.Revision-int64(r.IntN(30))) // may be behind the last one
 		}
 	case 5:

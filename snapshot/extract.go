@@ -37,10 +37,12 @@ func ExtractFiles(ctx context.Context, o *repository.Opened, dir string) (*Extra
 		return nil, err
 	}
 	e := &Extracted{Dir: dir, Files: bundle.Count(files), Omitted: o.Manifest.Files.Omitted, files: files}
-	if e.folder, err = bundle.NewFolder(dir); err != nil {
+	e.folder, err = bundle.NewFolder(dir)
+	if err != nil {
 		return nil, err
 	}
-	if e.Owned, err = e.folder.Extract(files); err != nil {
+	e.Owned, err = e.folder.Extract(files)
+	if err != nil {
 		return nil, errors.Join(err, e.Discard())
 	}
 	return e, nil

@@ -76,7 +76,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := save(); !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, freespace.ErrTooLittle) || hint.Of(err) == "" {
+			if err := save(); (!errors.Is(err, syscall.ENOSPC) && !errors.Is(err, freespace.ErrTooLittle)) || hint.Of(err) == "" {
 				t.Errorf("got %v, hint %q; want ENOSPC and a hint", err, hint.Of(err))
 			}
 			files, err := os.ReadDir(disk)

@@ -44,7 +44,7 @@ func TestAnIdleClusterHasAFreshArchive(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %v", name, f, err, want)
 		}
 		r, _, err := l.restore(repository.Moment{Time: until.Add(-time.Minute)})
-		if tc.fresh && (err != nil || r.SourceRevision != last) || !tc.fresh && !errors.Is(err, archive.ErrTime) {
+		if (tc.fresh && (err != nil || r.SourceRevision != last)) || (!tc.fresh && !errors.Is(err, archive.ErrTime)) {
 			t.Errorf("%s: restored %+v, %v", name, r, err)
 		}
 		if _, _, err := l.restore(repository.Moment{Time: until.Add(time.Minute)}); !errors.Is(err, archive.ErrTime) {

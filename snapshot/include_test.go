@@ -88,7 +88,8 @@ func TestIncludedFilesShareTheLifeOfTheirBackup(t *testing.T) {
 		repo := store.NewFolder(dir)
 		var last *repository.Backup
 		for i := range 8 { // pruning does not read all of them
-			if _, last = save(t, repo, opts); i == 0 {
+			_, last = save(t, repo, opts)
+			if i == 0 {
 				if err := repo.Delete(ctx, last.Key(last.Name+repository.ManifestSuffix)); err != nil {
 					t.Fatal(err)
 				}
@@ -105,7 +106,8 @@ func TestIncludedFilesShareTheLifeOfTheirBackup(t *testing.T) {
 		_, b := save(t, repo, opts)
 		intact := repo.Objects[b.FilesKey()]
 		for _, damaged := range [][]byte{snapshottest.Flip(intact, len(intact)-1), intact[:10], nil} {
-			if repo.Objects[b.FilesKey()] = damaged; damaged == nil {
+			repo.Objects[b.FilesKey()] = damaged
+			if damaged == nil {
 				delete(repo.Objects, b.FilesKey())
 			}
 			for _, o := range []verify.Options{checking, {Now: time.Now}} {

@@ -125,7 +125,8 @@ func (k *keeper) newest(ctx context.Context, cluster string) ([]*repository.Back
 	}
 	all, err := l.Newest(ctx, repository.LeastBatch, enough)
 	if (err == nil || errors.Is(err, store.ErrDenied)) && !enough(all) && k.listing != nil { // the good one may be older
-		if l, err = repository.ReadListing(ctx, k.repo, cluster); err == nil {
+		l, err = repository.ReadListing(ctx, k.repo, cluster)
+		if err == nil {
 			all, err = l.Newest(ctx, repository.LeastBatch, enough)
 		}
 	}
@@ -146,13 +147,13 @@ func (k *keeper) unchanged(ctx context.Context, c *candidate) *repository.Manife
 	newest, err := repository.Latest(all, false)
 	if err != nil || newest.Unread() != "" || !k.serves(newest) || newest.EarliestRevision() != newest.LatestRevision() || newest.LatestRevision() != c.revision ||
 		newest.AppliedIndex == 0 || newest.AppliedIndex != c.status.RaftAppliedIndex ||
-		newest.RaftTerm != 0 && newest.RaftTerm != c.status.RaftTerm {
+		(newest.RaftTerm != 0 && newest.RaftTerm != c.status.RaftTerm) {
 		return nil
 	}
 	// Two clusters that were set up by one script can have the same log index. The content
 	// of an encrypted backup cannot be compared, so its host and endpoint must match.
 	found, _ := c.askMember(ctx, k.repo, newest)
-	if found == another || found == unproven && (newest.Writer.Host != k.opts.Host || newest.Endpoint != c.endpoint) {
+	if found == another || (found == unproven && (newest.Writer.Host != k.opts.Host || newest.Endpoint != c.endpoint)) {
 		return nil
 	}
 	k.at = c
@@ -224,7 +225,8 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		k.earlier.answers, k.earlier.forked, k.earlier.logged, k.opts.Apart = nil, nil, "", nil
 	}
 	if err == nil {
-		if saved.logged = k.earlier.logged; k.opts.Continues != nil {
+		saved.logged = k.earlier.logged
+		if k.opts.Continues != nil {
 			saved.logged = k.opts.Continues(saved.logged)
 		}
 		saved.lastBase = k.hiddenBase(ctx, m.ClusterID, saved.logged)

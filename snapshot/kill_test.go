@@ -100,7 +100,8 @@ func (d *deadly) Put(ctx context.Context, key string, src io.Reader, opts store.
 
 func (d *deadly) Delete(ctx context.Context, key string) error {
 	err := d.Store.Delete(ctx, key)
-	if d.deletes++; d.deletes == 1 {
+	d.deletes++
+	if d.deletes == 1 {
 		d.reach("between the two deletes of prune")
 	}
 	return err
@@ -154,7 +155,7 @@ func kill(t *testing.T, w *world, at string, after time.Duration, endpoints ...s
 	}
 	err := cmd.Wait()
 	exit, isExit := errors.AsType[*exec.ExitError](err)
-	if err != nil && !isExit || isExit && exit.ExitCode() > 0 {
+	if (err != nil && !isExit) || (isExit && exit.ExitCode() > 0) {
 		t.Fatalf("victim: %v, %s", err, stderr.String())
 	}
 	return isExit

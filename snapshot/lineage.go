@@ -151,7 +151,7 @@ func (s *Saved) continueLineage(all []*repository.Backup, answers map[string]ans
 	head := proven[0]
 	for _, b := range proven[1:] {
 		// A log can only continue in its own lineage.
-		if apart := areApart(&head.Manifest, b); apart && entriesAhead(b) > entriesAhead(head) || !apart && b.Lineage == s.logged {
+		if apart := areApart(&head.Manifest, b); (apart && entriesAhead(b) > entriesAhead(head)) || (!apart && b.Lineage == s.logged) {
 			head = b
 		}
 	}

@@ -217,7 +217,8 @@ type mergingLater struct {
 }
 
 func (s *mergingLater) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	if s.listings++; s.listings == 2 {
+	s.listings++
+	if s.listings == 2 {
 		s.merge()
 	}
 	return s.Store.List(ctx, prefix)

@@ -158,7 +158,8 @@ func (s Source) ask(ctx context.Context, endpoint string) *candidate {
 	c := &candidate{endpoint: endpoint}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if c.client, c.err = s.Dial(ctx, endpoint); c.err != nil {
+	c.client, c.err = s.Dial(ctx, endpoint)
+	if c.err != nil {
 		return c
 	}
 	var look sync.WaitGroup
@@ -171,7 +172,8 @@ func (s Source) ask(ctx context.Context, endpoint string) *candidate {
 			c.busy = busy && err == nil // the metrics of some members are not accessible
 		})
 	}
-	if c.status, c.err = c.client.Status(ctx, endpoint); c.err != nil {
+	c.status, c.err = c.client.Status(ctx, endpoint)
+	if c.err != nil {
 		c.err = errors.Join(c.err, c.client.Close())
 		c.client = nil
 		return c
@@ -235,7 +237,8 @@ func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manif
 		ctx, cancel := context.WithTimeout(ctx, askTimeout) // a member that has lost quorum uses all of this time
 		defer cancel()
 		var resp *clientv3.GetResponse
-		if resp, read = c.client.Get(ctx, probeKey, clientv3.WithCountOnly()); read == nil {
+		resp, read = c.client.Get(ctx, probeKey, clientv3.WithCountOnly())
+		if read == nil {
 			revision = resp.Header.GetRevision()
 		}
 	}
@@ -246,7 +249,8 @@ func (c *candidate) recordRevisionAfter(ctx context.Context, m *repository.Manif
 		return err
 	}
 	revision = max(revision, status.Header.GetRevision())
-	if c.replaced = revision < m.EarliestRevision() || status.Header.GetClusterId() != c.status.Header.GetClusterId(); c.replaced {
+	c.replaced = revision < m.EarliestRevision() || status.Header.GetClusterId() != c.status.Header.GetClusterId()
+	if c.replaced {
 		return errors.New("the member has other data now")
 	}
 	m.RevisionAfter = revision

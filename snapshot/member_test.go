@@ -65,7 +65,8 @@ type deaf struct {
 }
 
 func (d *deaf) Get(ctx context.Context, _ string, _ ...clientv3.OpOption) (*clientv3.GetResponse, error) {
-	if d.silent--; d.silent >= 0 {
+	d.silent--
+	if d.silent >= 0 {
 		return nil, errors.New("no answer")
 	}
 	return &clientv3.GetResponse{Header: &pb.ResponseHeader{Revision: 7}}, ctx.Err()
@@ -87,7 +88,8 @@ func TestAMemberBeingDefragmentedIsAskedAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &candidate{client: &deaf{silent: tc.silent}, busy: tc.busy, status: &clientv3.StatusResponse{IsLearner: tc.learner}}
-			if c.awaitDefrag(t.Context(), askTimeout); c.quorum != tc.want {
+			c.awaitDefrag(t.Context(), askTimeout)
+			if c.quorum != tc.want {
 				t.Errorf("quorum: %t, want %t", c.quorum, tc.want)
 			}
 		})

@@ -93,7 +93,7 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 		r.state = r.back(o.Revision)
 	}
 	isTooNew := !opts.Time.IsZero() && !s.skewed && r.state != nil && r.at.After(opts.Time)
-	if r.state == nil || isTooNew || opts.Revision > 0 && !opts.RequiresLog() && r.revision != opts.Revision {
+	if r.state == nil || isTooNew || (opts.Revision > 0 && !opts.RequiresLog() && r.revision != opts.Revision) {
 		s.fail("%s with %+v gives %+v", name, opts.Moment, r.state)
 	}
 	if s.ordinary && strings.Contains(r.said, "lineage") {
@@ -332,7 +332,7 @@ func (s *simulation) promises() (all []promise) {
 func (s *simulation) prune() {
 	run := func() (deleted []string) {
 		p, err := retention.Prune(s.Context(), s.repo, retention.PruneOptions{Policy: s.policy, Force: true, Now: time.Now})
-		if err != nil && (s.repo.unreadable == "" || !errors.Is(err, errStore)) || s.ordinary && len(p.Notes) > 0 {
+		if (err != nil && (s.repo.unreadable == "" || !errors.Is(err, errStore))) || (s.ordinary && len(p.Notes) > 0) {
 			s.fail("prune: %+v, %v", p, err)
 		}
 		if p == nil {

@@ -279,7 +279,8 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	ctx, skew, run := s.Context(), s.skew, s.newRun()
 	opts.Now = func() time.Time { return time.Now().Add(skew) }
 	k := &keeper{repo: repo, opts: opts}
-	if s.must(k.clean(ctx)); k.listing != nil {
+	s.must(k.clean(ctx))
+	if k.listing != nil {
 		k.logs = k.listing.Logs
 	}
 	sum, revision := fmt.Sprintf("%x", sha256.Sum256([]byte(run))), s.now.revision
@@ -433,7 +434,8 @@ func (s *simulation) copy() {
 	}
 	s.must(errors.Join(backupsErr, logErr))
 	before := s.restore("latest", repository.OpenOptions{Moment: atEnd, LogOptional: true})
-	if s.repo = to; before.state != s.restore("latest", repository.OpenOptions{Moment: atEnd, LogOptional: true}).state && !s.skewed && s.isLinear() {
+	s.repo = to
+	if before.state != s.restore("latest", repository.OpenOptions{Moment: atEnd, LogOptional: true}).state && !s.skewed && s.isLinear() {
 		s.fail("the copy ends with another state")
 	}
 }

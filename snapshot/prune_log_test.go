@@ -137,7 +137,8 @@ func TestPruningKeepsABackupThatTheLogCannotReplace(t *testing.T) {
 		"a required base":     {required: true, kept: true},
 	} {
 		l := newLogged(t, store.NewFolder(t.TempDir()))
-		if l.write(10); tc.newUser {
+		l.write(10)
+		if tc.newUser {
 			if _, err := l.client.UserAdd(t.Context(), "alice", "password"); err != nil {
 				t.Fatal(err)
 			}
@@ -288,7 +289,8 @@ func TestABaseIsKeptBeforeItsFirstSegmentArrives(t *testing.T) {
 	t.Parallel()
 	for _, afterGap := range []bool{false, true} {
 		l := newLogged(t, store.NewFolder(t.TempDir()))
-		if l.write(3); afterGap {
+		l.write(3)
+		if afterGap {
 			l.archive()
 			l.write(3)
 		}

@@ -206,7 +206,8 @@ func TestANewBackupIsOrderedLast(t *testing.T) {
 		}
 	}
 	first := &Saved{Manifest: &repository.Manifest{CreatedAt: now}}
-	if first.setOrder(nil, now); !first.Manifest.Order().Equal(now) {
+	first.setOrder(nil, now)
+	if !first.Manifest.Order().Equal(now) {
 		t.Errorf("the first backup: got %s, want %s", first.Manifest.Order(), now)
 	}
 }

@@ -62,7 +62,8 @@ func (f *oldFile) inspect(ctx context.Context, m *repository.Manifest) error {
 	case missing:
 		return nil
 	case old == nil || old.StoredBytes != info.Size():
-		if old, err = describeFile(ctx, f.name, info, m.MemberID); err != nil {
+		old, err = describeFile(ctx, f.name, info, m.MemberID)
+		if err != nil {
 			return refuse("%s: %s", f.name, err)
 		}
 	case old.ClusterID != m.ClusterID:

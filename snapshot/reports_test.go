@@ -152,7 +152,7 @@ func TestAMissingDeletePermissionIsReported(t *testing.T) {
 	}
 	for _, check := range checks {
 		bad := check.Name == "delete" || check.Name == "abort"
-		if (check.Result == repository.ResultBad) != bad || bad && !strings.Contains(check.Detail, "s3:") {
+		if (check.Result == repository.ResultBad) != bad || (bad && !strings.Contains(check.Detail, "s3:")) {
 			t.Errorf("%s: %s, %s", check.Name, check.Result, check.Detail)
 		}
 	}

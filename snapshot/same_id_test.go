@@ -194,7 +194,7 @@ func TestAFileOfAClusterWithTheSameIDIsNotReplaced(t *testing.T) {
 		before, _ := os.ReadFile(name)
 		saved, err := snapshot.SaveFile(t.Context(), tc.src, name, tc.opts)
 		after, _ := os.ReadFile(name)
-		if errors.Is(err, snapshot.ErrOverwrite) != tc.refused || (err != nil) != tc.refused || tc.refused && !bytes.Equal(before, after) {
+		if errors.Is(err, snapshot.ErrOverwrite) != tc.refused || (err != nil) != tc.refused || (tc.refused && !bytes.Equal(before, after)) {
 			t.Errorf("%v; want it refused: %t", err, tc.refused)
 		}
 		if tc.refused && len(saved.Notes) > 0 {

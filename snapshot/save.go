@@ -160,7 +160,8 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	_, folder := repository.FolderOf(repo)
 	opts.examineFile = folder && opts.Plain()
 	k := &keeper{repo: repo, opts: opts}
-	if k.run, err = opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.PlaceOf(repo)}); err != nil {
+	k.run, err = opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.PlaceOf(repo)})
+	if err != nil {
 		k.warn(err)
 	}
 	// This also checks that the store can be reached before a stream is opened.

@@ -23,7 +23,8 @@ type cutShort struct {
 var errPowerCut = errors.New("power cut")
 
 func (f *cutShort) step() error {
-	if f.left--; f.left < 0 {
+	f.left--
+	if f.left < 0 {
 		return errPowerCut
 	}
 	return nil

@@ -70,10 +70,12 @@ func TestAnAbandonedClusterDoesNotBlockPruning(t *testing.T) {
 	if deleted != 0 || !errors.Is(err, repository.ErrUnsureTime) || !strings.Contains(err.Error(), retired) || !strings.Contains(hint.Of(err), "--cluster-id "+retired+" --force") {
 		t.Errorf("%d deleted, %v, hint %q; want it refused with the cluster's name", deleted, err, hint.Of(err))
 	}
-	if deleted, _, err = prune(retention.PruneOptions{Cluster: retired, Force: true}); deleted != 2 || err != nil {
+	deleted, _, err = prune(retention.PruneOptions{Cluster: retired, Force: true})
+	if deleted != 2 || err != nil {
 		t.Errorf("%d deleted, %v; want two", deleted, err)
 	}
-	if _, p, err = prune(retention.PruneOptions{}); err != nil || len(p.Notes) != 0 {
+	_, p, err = prune(retention.PruneOptions{})
+	if err != nil || len(p.Notes) != 0 {
 		t.Errorf("%v, %q; want no word when nothing is left to prune", err, p.Notes)
 	}
 }
@@ -144,7 +146,7 @@ func TestASnapshotThatReplacedAnotherIsVerifiedAlone(t *testing.T) {
 		fail(t, os.WriteFile(first, tc.content, 0o600))
 		tc.opts.Now = time.Now
 		v, err := verify.File(t.Context(), first, tc.opts)
-		if err != nil || v.OK != tc.ok || tc.ok && !strings.Contains(v.Checks[len(v.Checks)-1].Detail, first+".json is ignored") {
+		if err != nil || v.OK != tc.ok || (tc.ok && !strings.Contains(v.Checks[len(v.Checks)-1].Detail, first+".json is ignored")) {
 			t.Errorf("%s: %+v, %v; want ok %t", name, v, err, tc.ok)
 		}
 	}

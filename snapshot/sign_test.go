@@ -184,7 +184,8 @@ func TestOnlySignedRecordsCount(t *testing.T) {
 	if _, err := verify.Backup(t.Context(), repo, b, verify.Options{Now: time.Now}); err != nil {
 		t.Fatal(err)
 	}
-	if b, _, err = repository.Choose(t.Context(), repo, repository.Choice{Name: m.Name}); err != nil || b.Verified == nil || !b.Verified.OK {
+	b, _, err = repository.Choose(t.Context(), repo, repository.Choice{Name: m.Name})
+	if err != nil || b.Verified == nil || !b.Verified.OK {
 		t.Errorf("its own record: %+v, %v", b, err)
 	}
 }
@@ -351,7 +352,7 @@ func TestParseMinisignKeys(t *testing.T) {
 		t.Errorf("the secret key: %v", err)
 	}
 	for _, bad := range []string{"", "x", string(public), string(bare[:60])} {
-		if _, err := repository.ParseSigningKey([]byte(bad), ""); err == nil || bad != "" && strings.Contains(err.Error(), bad) {
+		if _, err := repository.ParseSigningKey([]byte(bad), ""); err == nil || (bad != "" && strings.Contains(err.Error(), bad)) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

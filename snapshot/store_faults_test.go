@@ -77,7 +77,8 @@ func (s *bentStore) Locked(_ context.Context, key string) (store.Lock, error) {
 func (s *bentStore) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
 	if s.broken != "" && strings.HasSuffix(key, s.broken) && strings.Contains(key, s.only) && s.times != healed {
 		if s.times > 0 {
-			if s.times--; s.times == 0 {
+			s.times--
+			if s.times == 0 {
 				s.times = healed
 			}
 		}
@@ -174,7 +175,8 @@ func TestOneUnreadableObjectDoesNotAffectOthers(t *testing.T) {
 	}
 	repo.broken, repo.err = ".json", errors.New("input/output error")
 	repo.only = ".verify-"
-	if all, err = repository.List(t.Context(), repo, ""); err != nil || len(all) != 2 || all[0].Verified != nil || !all[0].Good() {
+	all, err = repository.List(t.Context(), repo, "")
+	if err != nil || len(all) != 2 || all[0].Verified != nil || !all[0].Good() {
 		t.Errorf("an unreadable record: %+v, %v; want none", all, err)
 	}
 }

@@ -99,7 +99,8 @@ func TestPruningInDifferentStores(t *testing.T) {
 			}
 			prune(t, w.open(t, store.Options{Endpoint: w.s3.URL}), 1)
 			each := float64(len(w.s3.Requests())) / (n - 1)
-			if t.Logf("%.2f requests for each deleted backup", each); each > tc.most {
+			t.Logf("%.2f requests for each deleted backup", each)
+			if each > tc.most {
 				t.Errorf("want at most %.1f", tc.most)
 			}
 		})

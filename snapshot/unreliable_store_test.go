@@ -158,7 +158,7 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 				return &bentStore{Folder: repo, broken: newest + ".json", err: tc.err, times: tc.times}
 			}
 			o, err := repository.OpenBackup(t.Context(), bent(), "", "latest", repository.OpenOptions{})
-			if tc.latest && (err != nil || o.Manifest.Name != newest) || !tc.latest && !errors.Is(err, repository.ErrYounger) {
+			if (tc.latest && (err != nil || o.Manifest.Name != newest)) || (!tc.latest && !errors.Is(err, repository.ErrYounger)) {
 				t.Errorf("latest: %v", err)
 			}
 			old, err := repository.OpenBackup(t.Context(), bent(), "", "latest", repository.OpenOptions{OlderOK: true})

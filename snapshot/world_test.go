@@ -143,7 +143,8 @@ func (w *world) settle(t *testing.T, before *snapshot.Saved) aftermath {
 		a.lost++
 	}
 	w.save(t)
-	if a.left = w.leftovers(t); a.left != 0 {
+	a.left = w.leftovers(t)
+	if a.left != 0 {
 		t.Errorf("%d leftovers after the next run", a.left)
 	}
 	return a

@@ -119,7 +119,7 @@ func TestConfirm(t *testing.T) {
 			a := app.New("etcdkit", cli.Native, &cli.Env{TTY: tc.tty})
 			a.Global.Yes = tc.yes
 			err := a.Confirm("delete 3 keys?")
-			if (err != nil) != (tc.refused != "") || err != nil && (!errors.Is(err, cli.ErrGuard) || !strings.Contains(err.Error(), tc.refused)) {
+			if (err != nil) != (tc.refused != "") || (err != nil && (!errors.Is(err, cli.ErrGuard) || !strings.Contains(err.Error(), tc.refused))) {
 				t.Errorf("got %v, want it refused by a guard: %q", err, tc.refused)
 			}
 		})
@@ -292,7 +292,8 @@ func TestMessagesHaveTimesOutsideTheJournal(t *testing.T) {
 		a := app.New("etcdkit", cli.Native, &cli.Env{Err: &stderr, Now: func() time.Time { return now }, Environ: []string{"JOURNAL_STREAM=" + journal}})
 		a.TimeMessages()
 		a.Warn("%v", status.Error(codes.Internal, "disk on fire"))
-		if want += "etcdkit: warning: disk on fire\n"; stderr.String() != want {
+		want += "etcdkit: warning: disk on fire\n"
+		if stderr.String() != want {
 			t.Errorf("got %q, want %q", stderr.String(), want)
 		}
 	}

@@ -68,7 +68,7 @@ func (a *App) GetJSON(ctx context.Context, endpoint, path string, answer any) er
 		return err
 	}
 	scheme := "http://"
-	if strings.HasPrefix(endpoint, "https://") || cfg.TLS != nil && !strings.HasPrefix(endpoint, scheme) {
+	if strings.HasPrefix(endpoint, "https://") || (cfg.TLS != nil && !strings.HasPrefix(endpoint, scheme)) {
 		scheme = "https://"
 	}
 	ctx, cancel := a.Timeout(ctx)

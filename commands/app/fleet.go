@@ -211,7 +211,8 @@ func (f Fleet) table(runs []contextRun) (rows [][]string, err error) {
 		}
 		cells := [][]string{slices.Repeat([]string{"-"}, len(f.Header))}
 		if run.Result != nil {
-			if cells, err = f.Rows(run.Result); err != nil {
+			cells, err = f.Rows(run.Result)
+			if err != nil {
 				return nil, fmt.Errorf("context %s: %w", run.Context, err)
 			}
 		}
@@ -249,7 +250,8 @@ func (a *App) printProblems(w io.Writer, fleet Fleet, runs []contextRun) {
 				fmt.Fprintln(w)
 			}
 			output.Lead(w, 4, output.Strong, run.Context+":", " "+p.Text)
-			if label = "  next: "; p.Next != "" {
+			label = "  next: "
+			if p.Next != "" {
 				output.Advice(w, label, p.Next)
 				label = "  "
 			}

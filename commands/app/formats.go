@@ -73,7 +73,7 @@ func declaredFormats(cmd *cobra.Command) []output.Format {
 // accepted, because it applies to errors. A format from a variable or the configuration file is meant for other commands.
 func (a *App) RefuseFormat(command string) error {
 	format := output.Format(a.Global.WriteOut)
-	if !a.Global.Typed("write-out") && !a.Global.Typed("output") || format == output.Simple || format == output.JSON {
+	if (!a.Global.Typed("write-out") && !a.Global.Typed("output")) || format == output.Simple || format == output.JSON {
 		return nil
 	}
 	return cli.Usage(hint.With(fmt.Errorf("invalid output format %q: %s prints no result", format, command), "omit the format, or use -o json for errors as JSON"))

@@ -79,7 +79,7 @@ func (a *App) visitAt(ctx context.Context, c etcd.Config, m *pb.Member, members 
 	own := ownFirst(m, members, c.Endpoints)
 	v := &Visit{ID: m.GetID(), Endpoint: own[0]}
 	sure := advertisers(members, own[0]) == 1
-	if sure && (slices.Contains(c.Endpoints, own[0]) || len(own) == 1 && len(strangers) == 0) {
+	if sure && (slices.Contains(c.Endpoints, own[0]) || (len(own) == 1 && len(strangers) == 0)) {
 		return v
 	}
 	for _, u := range own {
@@ -189,7 +189,7 @@ func memberLabel(m *pb.Member) string {
 // it adds the member, which is too late for a replacement.
 func CheckPeerURLs(urls []string) error {
 	for _, u := range urls {
-		if parsed, err := types.NewURLs([]string{u}); err != nil || strings.HasPrefix(parsed[0].Scheme, "http") && parsed[0].Port() == "" {
+		if parsed, err := types.NewURLs([]string{u}); err != nil || (strings.HasPrefix(parsed[0].Scheme, "http") && parsed[0].Port() == "") {
 			return cli.Usagef("invalid --peer-urls %q: want https://HOST:2380", u)
 		}
 	}

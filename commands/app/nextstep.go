@@ -31,14 +31,14 @@ func (a *App) AdviseNext(r *health.Report, endpoints []string) (nextStep func(st
 	lost, reached, alive := slices.ContainsFunc(endpoints, r.HasLeft), false, false
 	for _, m := range r.Members {
 		given := slices.ContainsFunc(endpoints, func(e string) bool { return health.WithoutScheme(e) == health.WithoutScheme(m.Endpoint) })
-		lost, reached, alive = lost || !m.Reachable, reached || given && m.Reachable, alive || given && m.Life().Alive
+		lost, reached, alive = lost || !m.Reachable, reached || (given && m.Reachable), alive || (given && m.Life().Alive)
 		if !m.Learner && m.Reachable && m.Life().Alive {
 			serving = append(serving, m.Endpoint)
 		} else if !m.Learner && m.Reachable && m.Life().Seen {
 			answering = append(answering, m.Endpoint)
 		}
 	}
-	if alive || !lost && !reached {
+	if alive || (!lost && !reached) {
 		serving = nil
 	} else if serving == nil && !reached { // without quorum, a member can still be checked and saved
 		serving = answering

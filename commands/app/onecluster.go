@@ -67,7 +67,8 @@ func (a *App) oneCluster(ctx context.Context, c etcd.Config) (*endpointList, err
 	defer cancel()
 	found, err := etcd.Clusters(bounded, c)
 	if known != nil && len(known.answered) > 0 { // the run stays with its cluster
-		if maps.DeleteFunc(found, func(_ string, answer etcd.Answer) bool { return answer.ClusterID != known.cluster }); len(found) == 0 {
+		maps.DeleteFunc(found, func(_ string, answer etcd.Answer) bool { return answer.ClusterID != known.cluster })
+		if len(found) == 0 {
 			return known, nil
 		}
 	}

@@ -87,7 +87,8 @@ func (a *App) setFormat(cmd *cobra.Command, format output.Format) (err error) {
 	a.Format, a.allColumns = format, format == output.Wide
 	switch {
 	case format.HasTemplate() && !declaresJSONPath(cmd):
-		if a.selected.template, err = format.Template(); err != nil {
+		a.selected.template, err = format.Template()
+		if err != nil {
 			return hint.With(err, JSONPathHint)
 		}
 		a.Format = output.JSON

@@ -52,7 +52,7 @@ func TestValuesThatNoFlagCanMeanAreRefused(t *testing.T) {
 			root.SetArgs(strings.Fields(line))
 			cmd, err := root.ExecuteContextC(t.Context())
 			code := a.Report(cmd.CommandPath(), err)
-			if want == "" && code != 0 || want != "" && (code != 2 || !strings.Contains(stderr.String(), want)) {
+			if (want == "" && code != 0) || (want != "" && (code != 2 || !strings.Contains(stderr.String(), want))) {
 				t.Errorf("exit code %d and %q, want %q", code, stderr.String(), want)
 			}
 		})

@@ -116,7 +116,7 @@ func branches(t *tree) []app.Branch {
 			Name:  c.name,
 			Build: func() *cobra.Command { return c.build(t) },
 			// Upstream's completion script holds every command; etcdkit's options shows flags of others.
-			Whole: c.name == "completion" || c.name == "options" && !t.upstream(),
+			Whole: c.name == "completion" || (c.name == "options" && !t.upstream()),
 		})
 	}
 	return all

@@ -152,7 +152,8 @@ func (t *tree) defragment(ctx, running context.Context, client *clientv3.Client,
 		return err
 	}
 	after, err := t.sizeOf(running, client, d.Endpoint)
-	if d.SizeBefore, d.SizeAfter = before, after; errors.Is(err, context.DeadlineExceeded) { // the member is defragmented anyway
+	d.SizeBefore, d.SizeAfter = before, after
+	if errors.Is(err, context.DeadlineExceeded) { // the member is defragmented anyway
 		return nil
 	}
 	return err

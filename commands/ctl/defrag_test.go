@@ -28,7 +28,8 @@ func TestASignalWaitsForTheMemberThatDefragments(t *testing.T) {
 		defer cancel()
 		signal := func(running context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 			if strings.HasSuffix(info.FullMethod, "/Defragment") {
-				if cancel(); !tc.done {
+				cancel()
+				if !tc.done {
 					<-running.Done()
 				}
 			}

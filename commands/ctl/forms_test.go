@@ -55,7 +55,8 @@ func FuzzRangeForms(f *testing.F) {
 		if got := show(t, cli.Upstream, output.JSON, getOptions{}, r); string(got) != string(want)+"\n" {
 			t.Errorf("json\n%s\nwant\n%s", got, want)
 		}
-		if want, _ = proto.Marshal(r); !bytes.Equal(show(t, cli.Upstream, output.Protobuf, getOptions{}, r), want) {
+		want, _ = proto.Marshal(r)
+		if !bytes.Equal(show(t, cli.Upstream, output.Protobuf, getOptions{}, r), want) {
 			t.Error("protobuf differs from the message encoded as a whole")
 		}
 		if got := show(t, cli.Native, output.JSON, getOptions{text: true}, r); !json.Valid(got) {

@@ -225,7 +225,8 @@ func (o *getOptions) op(t *tree, args []string) (op clientv3.Op, sort clientv3.S
 	if serializable {
 		opts = append(opts, clientv3.WithSerializable())
 	}
-	if sort, err = o.sort(); err != nil {
+	sort, err = o.sort()
+	if err != nil {
 		return op, sort, err
 	}
 	filters, err := o.filters()
@@ -262,7 +263,7 @@ func (o *getOptions) sort() (sort clientv3.SortOption, err error) {
 // filters returns the options that select a part of the range.
 func (o *getOptions) filters() ([]clientv3.OpOption, error) {
 	var opts []clientv3.OpOption
-	if o.keysOnly || o.countOnly && o.countKeys {
+	if o.keysOnly || (o.countOnly && o.countKeys) {
 		opts = append(opts, clientv3.WithKeysOnly())
 	}
 	if o.countOnly && !o.countKeys {

@@ -106,7 +106,8 @@ func (o *mirrorOptions) destination(t *tree, endpoint string) (etcd.Config, erro
 		c.Log = t.upstreamLog().Named("etcd-client")
 	}
 	var err error
-	if c.Resolve, err = etcd.ParseResolve(t.Global.Resolve); err != nil {
+	c.Resolve, err = etcd.ParseResolve(t.Global.Resolve)
+	if err != nil {
 		return c, cli.Usage(err)
 	}
 	c.Auth, err = config.UpstreamAuth(c.Auth, "Destination Password: ", t.Env)
@@ -180,7 +181,7 @@ func (m *upstreamMirror) apply(ctx context.Context, events []*clientv3.Event) er
 		return err
 	}
 	for _, e := range events {
-		if e.Kv.ModRevision > rev && rev != 0 || len(ops) == int(m.maxTxnOps) {
+		if (e.Kv.ModRevision > rev && rev != 0) || len(ops) == int(m.maxTxnOps) {
 			if err := flush(); err != nil {
 				return err
 			}

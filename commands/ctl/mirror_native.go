@@ -167,7 +167,8 @@ func (t *tree) guardMirror(ctx context.Context, to *clientv3.Client, prefix stri
 	case wholeKeyspace(op):
 		what = "the whole keyspace"
 	default:
-		if what, err = kubeWords(kubePrefixIn(ctx, to, nil, op.KeyBytes(), op.RangeBytes())); err != nil {
+		what, err = kubeWords(kubePrefixIn(ctx, to, nil, op.KeyBytes(), op.RangeBytes()))
+		if err != nil {
 			return fmt.Errorf("destination: %w", err)
 		}
 	}

@@ -61,7 +61,8 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	var target uint64
 	var err error
 	if t.upstream() {
-		if target, err = strconv.ParseUint(args[0], 16, 64); err != nil {
+		target, err = strconv.ParseUint(args[0], 16, 64)
+		if err != nil {
 			return badArgs("%w", err)
 		}
 	}
@@ -93,7 +94,7 @@ func runMoveLeader(ctx context.Context, t *tree, args []string) error {
 	}
 	defer client.Close()
 	err = t.moveLeader(ctx, client, leader, next.ID, members...)
-	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || err != nil && strings.Contains(err.Error(), "leader transfer took too long")) {
+	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) || (err != nil && strings.Contains(err.Error(), "leader transfer took too long"))) {
 		return hint.With(fmt.Errorf("%s has not taken over in time", next.Label()), "check whether it answers, and who leads:\n  etcdkit health")
 	}
 	return err

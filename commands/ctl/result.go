@@ -73,7 +73,7 @@ func (t *tree) explainsEmpty() bool {
 }
 
 // forScripts reports whether the output must have the form of etcdctl, which scripts take apart.
-func (t *tree) forScripts() bool { return t.upstream() || !t.OutTTY && !t.Wide() && !t.Selects() }
+func (t *tree) forScripts() bool { return t.upstream() || (!t.OutTTY && !t.Wide() && !t.Selects()) }
 
 // shownID returns the ID of a member or a cluster with 16 digits, or in the format of etcdctl for its scripts.
 func (t *tree) shownID(upstream string, id uint64) string {

@@ -135,11 +135,13 @@ func (t *tree) readTxn(ctx context.Context, interactive bool) (tx transaction, e
 	}
 	parser := &txnParser{t: t, in: in, typed: typed}
 	prompt("compares:", `value("KEY") = "TEXT", one on each line; an empty line continues`)
-	if tx.compares, err = parser.compares(); err != nil {
+	tx.compares, err = parser.compares()
+	if err != nil {
 		return tx, err
 	}
 	prompt("success requests (get, put, del):", "put KEY VALUE; an empty line continues")
-	if tx.success, err = parser.ops(ctx); err != nil {
+	tx.success, err = parser.ops(ctx)
+	if err != nil {
 		return tx, err
 	}
 	prompt("failure requests (get, put, del):", "get KEY; an empty line sends the transaction")

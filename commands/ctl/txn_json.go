@@ -29,10 +29,12 @@ func readTxnJSON(in io.Reader) (transaction, error) {
 		}
 		tx.compares = append(tx.compares, cmp)
 	}
-	if tx.success, err = opsOf("success", req.GetSuccess()); err != nil {
+	tx.success, err = opsOf("success", req.GetSuccess())
+	if err != nil {
 		return tx, errInput(err)
 	}
-	if tx.failure, err = opsOf("failure", req.GetFailure()); err != nil {
+	tx.failure, err = opsOf("failure", req.GetFailure())
+	if err != nil {
 		return tx, errInput(err)
 	}
 	return tx, nil

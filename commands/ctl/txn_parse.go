@@ -39,7 +39,8 @@ func (p *txnParser) forgive(err error) bool {
 // line reads one condition or request, or "" at the end of a list. Natively, it reads
 // further lines while open reports an unclosed quote.
 func (p *txnParser) line(open func(string) bool) (string, error) {
-	if p.lines++; p.lines > maxTxnLines {
+	p.lines++
+	if p.lines > maxTxnLines {
 		return "", errInput(fmt.Errorf("the transaction has more than %d conditions and requests", maxTxnLines))
 	}
 	line, err := p.in.ReadString('\n')

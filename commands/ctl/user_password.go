@@ -134,7 +134,7 @@ func (p newPassword) read(t *tree, user string) (string, error) {
 		return "", err
 	}
 	switch {
-	case t.InTTY && !t.upstream() && (p.file == "" && !p.interactive || p.file == "-" || p.file == "/dev/stdin"):
+	case t.InTTY && !t.upstream() && ((p.file == "" && !p.interactive) || p.file == "-" || p.file == "/dev/stdin"):
 		line, err := t.ReadSecretLine(fmt.Sprintf("Password of %s: ", user))
 		if err != nil {
 			return "", fmt.Errorf("read the new password: %w", err)

@@ -72,7 +72,7 @@ func changesBootstrap(ctx context.Context, client *clientv3.Client, op clientv3.
 	if len(end) > 0 {
 		inside = overlaps(from, end, distro.BootstrapPrefix) && !overlaps(from, end, registry)
 	}
-	if !inside || !op.IsPut() && !op.IsDelete() {
+	if !inside || (!op.IsPut() && !op.IsDelete()) {
 		return false
 	}
 	stored, err := client.Get(ctx, distro.BootstrapPrefix+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -89,7 +89,8 @@ func deletes(ctx context.Context, client *clientv3.Client, known []string, op cl
 	what := "the whole keyspace"
 	if !wholeKeyspace(op) {
 		var err error
-		if what, err = kubeWords(kubePrefixIn(ctx, client, known, op.KeyBytes(), op.RangeBytes())); err != nil {
+		what, err = kubeWords(kubePrefixIn(ctx, client, known, op.KeyBytes(), op.RangeBytes()))
+		if err != nil {
 			return "", err
 		}
 	}

@@ -74,7 +74,8 @@ func (d *Describer) addLeftovers(p *page, namespace *objects.Item) {
 			omitted++
 		}
 	}
-	if t.Rows = append(t.Rows, others...); t.Rows == nil {
+	t.Rows = append(t.Rows, others...)
+	if t.Rows == nil {
 		p.add("Remaining objects", none+"; an API that does not answer can block the deletion too: see the conditions")
 		return
 	}

@@ -40,7 +40,8 @@ func podAmount(pod objects.Fields, kind, resource string) float64 {
 	var running, peak float64
 	for _, c := range itemsAt(pod, "spec.initContainers") {
 		amount := quantity(textAt(c, path))
-		if peak = max(peak, running+amount); textAt(c, "restartPolicy") == "Always" {
+		peak = max(peak, running+amount)
+		if textAt(c, "restartPolicy") == "Always" {
 			running += amount
 		}
 	}

@@ -34,7 +34,8 @@ func (p *page) add(title string, value any) {
 		for _, element := range v {
 			lines = append(lines, textOf(element))
 		}
-		if empty = len(v) == 0; !slices.Contains(lines, "") {
+		empty = len(v) == 0
+		if !slices.Contains(lines, "") {
 			value = lines
 		}
 	}
@@ -143,7 +144,8 @@ func without(fields objects.Fields, path ...string) (rest objects.Fields) {
 			if len(path) == 1 {
 				continue
 			}
-			if inner = without(inner, path[1:]...); len(inner) == 0 {
+			inner = without(inner, path[1:]...)
+			if len(inner) == 0 {
 				continue
 			}
 			f.Value = inner

@@ -227,7 +227,7 @@ func objectActions(o *objects.Rate, hasQuorum bool) []action {
 // hasQuorum reports whether etcd can accept a change.
 func (d Data) hasQuorum() bool {
 	c := d.Tick.Cluster
-	return c.Alive > 0 && c.Alive >= c.Quorum || health.Hidden(d.Tick.Facts) != ""
+	return (c.Alive > 0 && c.Alive >= c.Quorum) || health.Hidden(d.Tick.Facts) != ""
 }
 
 func (d Data) clusterActions() []action {
@@ -272,7 +272,8 @@ func (d Data) memberActions(i int) (all []action) {
 			all = append(all, action{"L", "move the leader", hint.Command("etcdkit", "move-leader", "--to-any")})
 		}
 	}
-	if all = append(all, d.saveAction(), usageAction()); m.Name == "" { // it has never started
+	all = append(all, d.saveAction(), usageAction())
+	if m.Name == "" { // it has never started
 		return all
 	}
 	return append(all, action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})

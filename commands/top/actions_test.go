@@ -96,11 +96,13 @@ func TestANextStepKeepsItsCondition(t *testing.T) {
 		t.Errorf("%q is selected in\n%s", v.offer.command, screen)
 	}
 	v, _ = v.Press("up")
-	if _, v = Draw(d, v, s); v.offer.command != replace {
+	_, v = Draw(d, v, s)
+	if v.offer.command != replace {
 		t.Errorf("%q is selected", v.offer.command)
 	}
 	d.Tick.Problems[0].Member = "control-1" // the row now belongs to another member
-	if lines, _ = Draw(d, v, s); !strings.Contains(strings.Join(lines, "\n"), "COMMANDS FOR control-2") {
+	lines, _ = Draw(d, v, s)
+	if !strings.Contains(strings.Join(lines, "\n"), "COMMANDS FOR control-2") {
 		t.Errorf("the subject has changed:\n%s", strings.Join(lines, "\n"))
 	}
 }

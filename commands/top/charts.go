@@ -89,7 +89,8 @@ func (d Data) charts(s Screen, room int, all ...measure) (lines []line) {
 func (m measure) series(course []live.Moment) (series []float64, now string, high float64) {
 	series, now = make([]float64, len(course)), "-"
 	for i, moment := range course {
-		if series[i], now = m.value(moment), "-"; !math.IsNaN(series[i]) {
+		series[i], now = m.value(moment), "-"
+		if !math.IsNaN(series[i]) {
 			now, high = m.format(series[i]), max(high, series[i])
 		}
 	}
@@ -111,7 +112,7 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 		switch {
 		case row == height-1:
 			scale = "0"
-		case high > 0 && (row == 0 || height >= 5 && 2*row == height-1):
+		case high > 0 && (row == 0 || (height >= 5 && 2*row == height-1)):
 			scale = m.format(top * float64(height-1-row) / float64(height-1))
 			if row == 0 && high > top { // the spikes are clipped
 				scale = ">" + strings.Replace(scale, " ", "", 1) // at most as wide as the other labels
@@ -129,7 +130,8 @@ func (m measure) chart(course []live.Moment, s Screen, width, height int) pane {
 // stretched repeats the values of a short series, so that it fills a width sooner. A few values still look like a few.
 func stretched(series []float64, width int) []float64 {
 	const mostRepeats = 3
-	if width = min(width, mostRepeats*len(series)); len(series) >= width {
+	width = min(width, mostRepeats*len(series))
+	if len(series) >= width {
 		return series
 	}
 	all := make([]float64, width)

@@ -47,7 +47,8 @@ func (c *console) Write(p []byte) (int, error) {
 	if len(kept) < len(p) || bytes.HasSuffix(c.written, []byte(progress.WrapOn)) { // a note replaces the progress, too
 		c.written = c.written[:bytes.LastIndexByte(c.written, '\n')+1]
 	}
-	if c.written = append(c.written, kept...); len(c.written) > maxOutput {
+	c.written = append(c.written, kept...)
+	if len(c.written) > maxOutput {
 		c.written, c.dropped = slices.Clone(c.written[len(c.written)-maxOutput/2:]), true
 	}
 	c.changed, c.laidOut = true, nil
@@ -148,10 +149,12 @@ var sequence = lazyPattern(`\x1b\[(?:\?7[hl]|(\d*)m)`) // those of package outpu
 func coloured(s string) (l line) {
 	now, at := plain, 0
 	for _, m := range sequence().FindAllStringSubmatchIndex(s, -1) {
-		if l, at = append(l, styled(s[at:m[0]], now)), m[1]; m[2] < 0 {
+		l, at = append(l, styled(s[at:m[0]], now)), m[1]
+		if m[2] < 0 {
 			continue
 		}
-		if now = look(s[m[2]:m[3]]); !slices.Contains([]look{strong, faint, good, warning, bad, advised}, now) {
+		now = look(s[m[2]:m[3]])
+		if !slices.Contains([]look{strong, faint, good, warning, bad, advised}, now) {
 			now = plain
 		}
 	}

@@ -109,7 +109,8 @@ func (s *session) switchTo(ctx context.Context, m *contextMenu) {
 		return func() {
 			m.opening, m.failed, s.stale = false, err, true
 			if err == nil && s.view.menu == m { // otherwise the user has left the menu
-				if s.show(ctx, source); name == s.Source.name() {
+				s.show(ctx, source)
+				if name == s.Source.name() {
 					s.Source = source
 				}
 				delete(s.changed, name)

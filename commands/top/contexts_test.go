@@ -33,7 +33,8 @@ func TestPanelKeysWorkOnEveryPage(t *testing.T) {
 	} {
 		v.Panel = Writers
 		s := &session{Program: &Program{}, display: newDisplay(nil, nil, 0), stop: func() {}, view: v}
-		if s.press(t.Context(), "2"); !reflect.DeepEqual(s.view, View{Panel: Requests}) {
+		s.press(t.Context(), "2")
+		if !reflect.DeepEqual(s.view, View{Panel: Requests}) {
 			t.Errorf("%s: got %+v", name, s.view)
 		}
 	}
@@ -70,7 +71,8 @@ func TestAChangedContextIsOpenedAgain(t *testing.T) {
 	s.Open = func(context.Context, string) (Source, error) { return Source{}, nil }
 	s.pressInMenu(t.Context(), "c")
 	(<-s.display.events)()
-	if s.pressInMenu(t.Context(), "enter"); s.view.menu == nil || !s.view.menu.opening {
+	s.pressInMenu(t.Context(), "enter")
+	if s.view.menu == nil || !s.view.menu.opening {
 		t.Errorf("got %+v", s.view.menu)
 	}
 }

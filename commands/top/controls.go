@@ -108,7 +108,8 @@ func (v View) keys() []string {
 
 // isUseless reports whether a key of a list would do nothing.
 func (v View) isUseless(key string) bool {
-	switch key, _, _ = strings.Cut(key, " "); key {
+	key, _, _ = strings.Cut(key, " ")
+	switch key {
 	case "f", "w":
 		return !v.listsObjects()
 	case "c":

@@ -171,7 +171,8 @@ func (d *display) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	if d.ctx.Err() != nil && (d.leaving.IsZero() || d.suspending) {
 		d.fail(context.Cause(d.ctx))
 	}
-	if d.copying = d.copying && !d.wire.isEmpty(); !d.leaving.IsZero() {
+	d.copying = d.copying && !d.wire.isEmpty()
+	if !d.leaving.IsZero() {
 		return d, d.leave(now)
 	}
 	return d, tea.Batch(d.draw(now), d.send(now))
@@ -249,7 +250,8 @@ func (d *display) send(now time.Time) tea.Cmd {
 		return nil
 	}
 	text := d.wire.take(now)
-	if d.writing = text != ""; !d.writing {
+	d.writing = text != ""
+	if !d.writing {
 		return nil
 	}
 	return func() tea.Msg {

@@ -243,7 +243,8 @@ func TestChartsDelayNeitherTheVerdictNorAKey(t *testing.T) {
 			lines[0], lines[59] = fmt.Sprint("verdict ", second), "filter:"
 			s.update(lines)
 			screen, _ := s.after(budgetPeriod + 2*frameTime)
-			if lastCharts[screen[58]] = true; second > 3 && screen[0] != lines[0] { // the first page is sent as a whole
+			lastCharts[screen[58]] = true
+			if second > 3 && screen[0] != lines[0] { // the first page is sent as a whole
 				t.Fatalf("second %d: the first row is %q", second, screen[0])
 			}
 			lines[59] = "filter: typed"
@@ -301,11 +302,13 @@ func TestTheShellWaitsForTheAnswerAndTheClipboard(t *testing.T) {
 		s.update(noise(1, 10, 24))
 		time.Sleep(frameTime)
 		s.keys <- "q"
-		if s.after(time.Second); len(s.ended) > 0 {
+		s.after(time.Second)
+		if len(s.ended) > 0 {
 			t.Error("the view has ended before the answer")
 		}
 		s.keys <- statusAnswer
-		if s.after(time.Millisecond); len(s.ended) == 0 {
+		s.after(time.Millisecond)
+		if len(s.ended) == 0 {
 			t.Error("the view has not ended after the answer")
 		}
 

@@ -69,13 +69,15 @@ type item struct {
 // selected row limited to what there is.
 func Draw(d Data, v View, s Screen) ([]string, View) {
 	previewed := v.preview
-	if v.preview = nil; d.Tick == nil && v.menu == nil && !v.help {
+	v.preview = nil
+	if d.Tick == nil && v.menu == nil && !v.help {
 		return s.fill(wrap("Connecting to "+d.Endpoints+".", plain, 0, s.Columns), v.footer(s.Columns)), v.unselected()
 	}
 	if v.job != nil {
 		return d.jobPage(v, s)
 	}
-	if v.columns = d.listColumns(v); v.columns != nil && v.listing() == d.List.Query && d.List.Query == (Listing{Group: d.List.Group, Wide: d.List.Wide}) {
+	v.columns = d.listColumns(v)
+	if v.columns != nil && v.listing() == d.List.Query && d.List.Query == (Listing{Group: d.List.Group, Wide: d.List.Wide}) {
 		v.namespaces, v.moreNamespaces = namespacesOf(d.List), d.List.More
 	}
 	if v.columns != nil && v.listing().Namespace != "" && d.List.Columns[0].Title != "namespace" { // the resource has no namespaces
@@ -95,7 +97,8 @@ func Draw(d Data, v View, s Screen) ([]string, View) {
 	if name, ok := strings.CutPrefix(selected.key, groupKey); ok && v.opened {
 		return Draw(d, v.entered(name), s)
 	}
-	if v.children = selected.children.Group; v.opened && v.children != "" {
+	v.children = selected.children.Group
+	if v.opened && v.children != "" {
 		return Draw(d, v.inChildren(selected.children), s)
 	}
 	if v.shortcut != "" {
@@ -225,11 +228,13 @@ func (v View) selectAmong(members, rows []item) (_ View, selected item) {
 	for i := range items {
 		keys[i] = items[i].key
 	}
-	if v = v.selectIn(keys, len(members), slices.ContainsFunc(rows, func(i item) bool { return i.urgent })); v.cursor.key == "" {
+	v = v.selectIn(keys, len(members), slices.ContainsFunc(rows, func(i item) bool { return i.urgent }))
+	if v.cursor.key == "" {
 		v.opened, v.acting = false, false
 		return v, item{}
 	}
-	if selected = items[v.cursor.at]; v.opened && selected.object != nil && (selected.children.Group == "" || v.page != summaryPage) {
+	selected = items[v.cursor.at]
+	if v.opened && selected.object != nil && (selected.children.Group == "" || v.page != summaryPage) {
 		v.opened, v.object = false, selected.object
 	}
 	return v, selected
@@ -277,7 +282,7 @@ func (s Screen) fill(lines []line, last line) []string {
 func (d Data) members(v View, s Screen) (titles line, members []item) {
 	const low = 18
 	isCritical := func(p health.Problem) bool { return p.Severity == health.Critical }
-	if d.Tick == nil || v.Panel != Overview || s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isCritical) {
+	if d.Tick == nil || v.Panel != Overview || (s.Rows < low && slices.ContainsFunc(d.Tick.Problems, isCritical)) {
 		return nil, nil
 	}
 	s.Columns = pane{}.inner(s)

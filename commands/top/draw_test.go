@@ -212,11 +212,13 @@ func TestTheFirstRowIsSelectedFromTheStart(t *testing.T) {
 	d, s := cluster(), Screen{Columns: 80, Rows: 24}
 	_, v := Draw(d, pressed(t, "3"), s)
 	slices.Reverse(d.Writers.Resources)
-	if _, v = Draw(d, v, s); v.cursor.key != groupKey+"events" {
+	_, v = Draw(d, v, s)
+	if v.cursor.key != groupKey+"events" {
 		t.Errorf("selected %q, want the first writer", v.cursor.key)
 	}
 	d.Tick.Problems, d.Tick.Gaps = nil, nil
-	if _, v = Draw(d, View{}, s); v.cursor.key != "member 00000000000000a1https://10.0.0.1:2379" {
+	_, v = Draw(d, View{}, s)
+	if v.cursor.key != "member 00000000000000a1https://10.0.0.1:2379" {
 		t.Errorf("without problems, %q is selected, want the first member", v.cursor.key)
 	}
 }
@@ -229,7 +231,7 @@ func TestSortingComesBackToTheFirstOrder(t *testing.T) {
 	} {
 		lines, _ := Draw(cluster(), pressed(t, keys), Screen{Columns: 80, Rows: 24})
 		screen := strings.Join(lines, "\n")
-		if want == "" && strings.Contains(screen, "sorted by") || !strings.Contains(screen, want) {
+		if (want == "" && strings.Contains(screen, "sorted by")) || !strings.Contains(screen, want) {
 			t.Errorf("%q: want %q in\n%s", keys, want, screen)
 		}
 	}
@@ -309,7 +311,8 @@ func TestTheSelectionFollowsItsRow(t *testing.T) {
 		t.Errorf("selected %+v in\n%s", v.cursor, strings.Join(lines, "\n"))
 	}
 	d.Writers.Resources = d.Writers.Resources[:3]
-	if _, v = Draw(d, v, s); v.cursor.key != groupKey+d.Writers.Resources[2].Name {
+	_, v = Draw(d, v, s)
+	if v.cursor.key != groupKey+d.Writers.Resources[2].Name {
 		t.Errorf("the row is gone: selected %+v", v.cursor)
 	}
 }
@@ -351,7 +354,8 @@ func pressed(t *testing.T, typed string) (v View) {
 	keys := keysIn(typed)
 	for _, key := range keys {
 		var quit bool
-		if v, quit = v.Press(key); quit {
+		v, quit = v.Press(key)
+		if quit {
 			t.Fatalf("%q quits", key)
 		}
 	}
@@ -384,7 +388,7 @@ func TestEveryScreenSizeIsDrawn(t *testing.T) {
 		for panel := range panels {
 			for _, size := range []Screen{{}, {Columns: 1, Rows: 1}, {Columns: 20, Rows: 5, Colour: true}, {Columns: 500, Rows: 200}} {
 				lines, v := Draw(d, View{Panel: panel, offset: 1000}, size)
-				if len(lines) != size.Rows || v.offset > 1000-1 && !d.isReading(v) {
+				if len(lines) != size.Rows || (v.offset > 1000-1 && !d.isReading(v)) {
 					t.Errorf("%dx%d: %d lines, scrolled by %d", size.Columns, size.Rows, len(lines), v.offset)
 				}
 			}

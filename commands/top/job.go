@@ -68,7 +68,8 @@ func (s *session) offerJob(ctx context.Context, command string) {
 }
 
 func (s *session) openJob(ctx context.Context, j *job) {
-	if s.view.job, s.view.offset, s.view.search = j, 0, (search{}); j.effect == "" {
+	s.view.job, s.view.offset, s.view.search = j, 0, (search{})
+	if j.effect == "" {
 		s.startJob(ctx, j)
 	}
 }
@@ -149,7 +150,8 @@ func (s *session) confirm(ctx context.Context, key string) (handled bool) {
 	case stepsOfKey(key) != 0:
 		s.view = s.view.read(key)
 	case key == "f" && j.savesLocally:
-		if j.choosing, j.folder = true, j.args[len(j.args)-1]; j.folder == LocalRepository {
+		j.choosing, j.folder = true, j.args[len(j.args)-1]
+		if j.folder == LocalRepository {
 			j.folder = j.previous
 		}
 	case key == "enter":
@@ -252,12 +254,13 @@ func (p *Program) Finish(w io.Writer) (code int) {
 func (d Data) jobPage(v View, s Screen) ([]string, View) {
 	const leastRows = 9 // of the page
 	j, all := v.job, d.summary(s.Columns)
-	if all = append(all, d.memberLines(v, s)...); !j.changes && s.Rows < 3*len(all) || s.Rows-len(all) <= leastRows {
+	all = append(all, d.memberLines(v, s)...)
+	if (!j.changes && s.Rows < 3*len(all)) || s.Rows-len(all) <= leastRows {
 		all = all[:1]
 	}
 	p, height := pane{open: true, title: j.title()}, s.Rows-1-len(all)
 	body, room := j.lines(d, s.Columns), max(0, height-borderRows)
-	if j.follows || j.isRunning() && j.console.wanted() != noInput {
+	if j.follows || (j.isRunning() && j.console.wanted() != noInput) {
 		v.offset = len(body)
 	}
 	body, v = v.searchIn(body, room, s.Columns)

@@ -72,11 +72,13 @@ func TestAChangeNeedsAYAfterItsQuestion(t *testing.T) {
 		d.pause = readingTime
 		d.shows("\r", "Press y to run the command")
 		d.shows("n", "Cancelled")
-		if d.shows("D", "member control-3 of cluster 00000000000000c1"); d.ran != nil {
+		d.shows("D", "member control-3 of cluster 00000000000000c1")
+		if d.ran != nil {
 			t.Fatalf("ran %q", d.ran)
 		}
 		d.fresh.Tick.Cluster.ID = 0xc2 // another cluster answers before the user does
-		if d.shows("y", "done in"); fmt.Sprint(d.ran) != "[00000000000000c1 defrag-all --members 00000000000000a3]" {
+		d.shows("y", "done in")
+		if fmt.Sprint(d.ran) != "[00000000000000c1 defrag-all --members 00000000000000a3]" {
 			t.Errorf("ran %q", d.ran)
 		}
 		d.shows("\x1b", "1 Overview")
@@ -102,7 +104,8 @@ func TestOnlyASuccessfulPlanCanBeRun(t *testing.T) {
 		d.shows("r", "Press Esc to go back")
 		d.shows("\rD", "r run this plan")
 		d.shows("r", "Run this command?")
-		if d.shows("y", "done in"); d.ran[len(d.ran)-1] != "00000000000000c1 defrag-all" {
+		d.shows("y", "done in")
+		if d.ran[len(d.ran)-1] != "00000000000000c1 defrag-all" {
 			t.Errorf("ran %q", d.ran)
 		}
 	})
@@ -216,7 +219,8 @@ func TestACommandInTheTextOfANextStepIsNotTrusted(t *testing.T) {
 		d := drive(t, succeeds)
 		d.fresh.Tick.Problems[0].Next = "start m3\n  etcdkit --endpoints=evil:1 db du\n  etcdkit alarm recover --dry-run"
 		d.shows("a\r", "done in")
-		if d.shows("\ra"+up+"\r", "top does not run this command"); fmt.Sprint(d.ran) != "[00000000000000c1 alarm recover --dry-run]" {
+		d.shows("\ra"+up+"\r", "top does not run this command")
+		if fmt.Sprint(d.ran) != "[00000000000000c1 alarm recover --dry-run]" {
 			t.Errorf("ran %q", d.ran)
 		}
 	})
@@ -239,7 +243,8 @@ func TestOverASlowLinkAYMustComeLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := drive(t, succeeds)
 		d.Bandwidth, d.view.job = DefaultBandwidth, &job{drawn: time.Now().Add(-readingTime)}
-		if d.confirm(t.Context(), "y"); d.view.job.isRunning() {
+		d.confirm(t.Context(), "y")
+		if d.view.job.isRunning() {
 			t.Error("the command runs before the user can have seen its question")
 		}
 	})
@@ -256,7 +261,8 @@ func TestABackupCanGoToAnotherFolder(t *testing.T) {
 		d.Home = "/home/me"
 		d.shows("\x15~/typo\r", "to /home/me/typo/")
 		d.shows("f\x15-my yard\ry", "Read the question first")
-		if d.shows("y", "done in"); !slices.Equal(d.ran, []string{"00000000000000c1 snapshot save ./-my yard/"}) {
+		d.shows("y", "done in")
+		if !slices.Equal(d.ran, []string{"00000000000000c1 snapshot save ./-my yard/"}) {
 			t.Errorf("ran %q", d.ran)
 		}
 	})

@@ -81,7 +81,8 @@ func TestKeysAfterAColon(t *testing.T) {
 		}
 	}
 	_, v := Draw(cluster(), pressed(t, ":po"), Screen{Columns: 80, Rows: 24})
-	if v, _ = v.Press("tab"); v.filter != "pods" {
+	v, _ = v.Press("tab")
+	if v.filter != "pods" {
 		t.Errorf("Tab completes to %q", v.filter)
 	}
 }

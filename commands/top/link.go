@@ -59,7 +59,7 @@ func (l *link) room(now time.Time, budgeted int) int {
 		return budgeted
 	case l.multiplexed:
 		return max(budgeted, unmeasuredBytes-int(max(0, l.drained.Sub(now).Seconds())*DefaultBandwidth))
-	case !l.fast || l.isAsking() && now.After(l.due):
+	case !l.fast || (l.isAsking() && now.After(l.due)):
 		return budgeted
 	}
 	return budgeted + burstBytes
@@ -74,7 +74,7 @@ func (l *link) sent(now time.Time, bytes int) {
 
 // question returns what measures the link after a write of this size, or "".
 func (l *link) question(now time.Time, bytes int) string {
-	if l == nil || l.multiplexed || l.isAsking() && (l.quickest == 0 || l.expects(now)) || l.quickest > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume)) {
+	if l == nil || l.multiplexed || (l.isAsking() && (l.quickest == 0 || l.expects(now))) || (l.quickest > 0 && (bytes < sampleBytes || now.After(l.until) || now.Before(l.resume))) {
 		return ""
 	}
 	l.asked, l.due = now, now.Add(time.Duration(bytes)*time.Second/fastBandwidth)
@@ -85,7 +85,7 @@ func (l *link) isAsking() bool { return l != nil && !l.asked.IsZero() }
 
 // expects reports whether the answer to an open question can still come.
 func (l *link) expects(now time.Time) bool {
-	return l.isAsking() && (now.Sub(l.asked) < firstAnswerTime || l.quickest > 0 && now.Sub(l.asked) < answerTime)
+	return l.isAsking() && (now.Sub(l.asked) < firstAnswerTime || (l.quickest > 0 && now.Sub(l.asked) < answerTime))
 }
 
 // answered notes the answer of the terminal.

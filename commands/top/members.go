@@ -33,7 +33,8 @@ func (d Data) memberPane(v View, s Screen, titles line, members []item) pane {
 	case !d.hasQuorum():
 		p.left = line{{"without quorum, the rates count requests that fail", warning}}
 	case slices.ContainsFunc(d.Tick.Members, sharesMetrics):
-		if p.left = (line{{"the members share one process and its metrics", faint}}); p.left.width()+legend.width()+2*borderColumns <= s.Columns {
+		p.left = (line{{"the members share one process and its metrics", faint}})
+		if p.left.width()+legend.width()+2*borderColumns <= s.Columns {
 			p.left, p.right = legend, p.left
 		}
 	default:

@@ -18,7 +18,8 @@ func TestAKeySelectsTheNextNamespace(t *testing.T) {
 	for _, step := range [][3]string{{"n", "kube-system", "[kube-system]"}, {"N", "", "[all]"}, {"N", "shop", "[shop]"}, {"n", "", "[all]"}} {
 		var lines []string
 		v, _ = v.Press(step[0])
-		if lines, v = Draw(d, v, s); v.listing().Namespace != step[1] || !strings.Contains(strings.Join(lines, "\n"), step[2]) {
+		lines, v = Draw(d, v, s)
+		if v.listing().Namespace != step[1] || !strings.Contains(strings.Join(lines, "\n"), step[2]) {
 			t.Errorf("namespace %q, want %q and %s in\n%s", v.listing().Namespace, step[1], step[2], strings.Join(lines, "\n"))
 		}
 	}

@@ -54,7 +54,8 @@ func (v View) selectorError() (err error) {
 // toggled handles f, which lists only the failing objects or all of them again, and the keys for the wide columns.
 func (v View) toggled(key string) View {
 	next := *v.scope
-	if v.scope = &next; key == "f" {
+	v.scope = &next
+	if key == "f" {
 		next.failing = !next.failing
 		return v.chosenAgain()
 	}
@@ -92,7 +93,7 @@ func (d Data) listColumns(v View) (all []column) {
 	}
 	for i, c := range d.List.Columns {
 		all = append(all, column{title: strings.ToUpper(c.Title), right: c.Number, rank: c.Rank})
-		if c.Title == "name" || c.Title == "object" || c.Title == "message" || i == len(d.List.Columns)-1 && !c.Number {
+		if c.Title == "name" || c.Title == "object" || c.Title == "message" || (i == len(d.List.Columns)-1 && !c.Number) {
 			all[i].room = 24
 		}
 		if c.Title == "namespace" || c.Title == "labels" {

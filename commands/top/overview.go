@@ -41,7 +41,8 @@ func (d Data) overview(s Screen, room int, member string) []line {
 		needed = 0
 	}
 	all := d.charts(s, room-needed, measures...)
-	if room -= len(all); room <= borderRows {
+	room -= len(all)
+	if room <= borderRows {
 		return all
 	}
 	events.rows = events.rows[:min(len(events.rows), room-borderRows)]

@@ -173,10 +173,12 @@ func TestAShortListShowsTheSelectedObjectAndTheMembers(t *testing.T) {
 		t.Error("the object is read again for each screen")
 	}
 	v, _ = v.Press("down")
-	if lines, _ = Draw(d, v, large); strings.Contains(strings.Join(lines, "\n"), "size 7 B") {
+	lines, _ = Draw(d, v, large)
+	if strings.Contains(strings.Join(lines, "\n"), "size 7 B") {
 		t.Error("the facts of another object are shown")
 	}
-	if _, v = Draw(d, v, Screen{Columns: 120, Rows: 10}); v.preview != nil {
+	_, v = Draw(d, v, Screen{Columns: 120, Rows: 10})
+	if v.preview != nil {
 		t.Error("the selected object is read, but the screen has no room for it")
 	}
 }

@@ -19,7 +19,7 @@ func (p *pacer) want(lines []string, byKey bool) {
 		*p = pacer{wanted: make([]string, len(lines)), shown: make([]string, len(lines)), asked: make([]bool, len(lines))}
 	}
 	for i, l := range lines {
-		p.asked[i] = p.asked[i] || byKey && l != p.wanted[i]
+		p.asked[i] = p.asked[i] || (byKey && l != p.wanted[i])
 	}
 	p.wanted = lines
 }

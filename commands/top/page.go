@@ -37,7 +37,7 @@ func (v *pageViewer) press(_ context.Context, key string) (quit bool) {
 }
 
 func (v *pageViewer) draw(_ context.Context, columns, rows int) []string {
-	if v.page == nil || columns == v.columns && rows == v.rows {
+	if v.page == nil || (columns == v.columns && rows == v.rows) {
 		return nil
 	}
 	v.columns, v.rows = columns, rows

@@ -43,7 +43,8 @@ func (d Data) list(v View, s Screen) content {
 	if v.Panel == Overview && hasLine(c, func(l line) bool { return strings.HasSuffix(l.plain(), `\`) }) {
 		c, open = d.panel(v, s.Columns), true
 	}
-	if c.open = open; c.title == nil {
+	c.open = open
+	if c.title == nil {
 		c.title = titled(v.path(), "")
 	}
 	return c
@@ -89,7 +90,7 @@ func (d Data) panel(v View, width int) content {
 		return content{pane{title: titled("Problems", "")}, d.problems(v.filter, width)}
 	}
 	outdated := d.outdated(v.Panel)
-	if missing := v.Panel == Writers && d.Writers == nil || v.Panel == Leases && d.Leases == nil || v.Panel == Objects && v.columns == nil; missing && outdated != "" {
+	if missing := (v.Panel == Writers && d.Writers == nil) || (v.Panel == Leases && d.Leases == nil) || (v.Panel == Objects && v.columns == nil); missing && outdated != "" {
 		return sentence(outdated, warning, width)
 	} else if missing && v.Paused {
 		return sentence("Nothing was measured here before the pause. Press space to continue.", plain, width)
@@ -106,7 +107,8 @@ func (d Data) panel(v View, width int) content {
 			return sentence("Counting writes. The first time, top also reads some keys to find those of Kubernetes.", plain, width)
 		}
 		note, t.rows = writers(d.Writers, v)
-		if empty = "Nothing was written."; d.Writers.Total.Writes > 0 && v.scope == nil {
+		empty = "Nothing was written."
+		if d.Writers.Total.Writes > 0 && v.scope == nil {
 			empty = "Only keys outside Kubernetes were written. Press g to list them."
 		}
 	case Leases:
@@ -120,14 +122,16 @@ func (d Data) panel(v View, width int) content {
 			return sentence("Reading the list.", plain, width)
 		}
 		note, t.rows = listRows(d.List)
-		if empty = "No keys."; v.scope != nil {
+		empty = "No keys."
+		if v.scope != nil {
 			title = v.Panel.title() + " > " + d.List.Title
 			if !browse.IsFolder(d.List.Group) {
 				empty = "No objects."
 			}
 		}
 	default:
-		if note, t.rows = d.loads(v.Panel); v.Panel == Slow && d.Tick.Total.Measured {
+		note, t.rows = d.loads(v.Panel)
+		if v.Panel == Slow && d.Tick.Total.Measured {
 			empty = "No operations."
 		}
 	}
@@ -175,7 +179,8 @@ func (d Data) outdated(p Panel) string {
 }
 
 func (d Data) leases() (note string, rows []row) {
-	if note = output.Count(d.Leases.Total, "lease"); d.Tick.Total.Leases != (live.Leases{}) {
+	note = output.Count(d.Leases.Total, "lease")
+	if d.Tick.Total.Leases != (live.Leases{}) {
 		note += "; per second: " + leasesText(d.Tick.Total.Leases)
 	}
 	if n := len(d.Leases.First); n < d.Leases.Total {

@@ -31,7 +31,7 @@ func (v View) previewOf(selected item, before *objects.Rate, room int) *objects.
 // besideList fills the rows below a list with the changes of the selected object, and with the members.
 func (d Data) besideList(v View, s Screen, room int) (all []line) {
 	members := d.memberLines(v, s)
-	if room < len(members) || v.preview != nil && room < len(members)+leastPreviewRows {
+	if room < len(members) || (v.preview != nil && room < len(members)+leastPreviewRows) {
 		members = nil
 	}
 	if v.preview != nil {

@@ -60,7 +60,7 @@ func (v View) jumped() View {
 	name, namespace := strings.TrimSpace(v.filter), ""
 	if v.cursor.key == groupKey+v.filter { // the name of a folder can contain spaces
 		name = v.filter
-	} else if len(words) == 1 || len(words) == 2 && words[1] == "all" {
+	} else if len(words) == 1 || (len(words) == 2 && words[1] == "all") {
 		name = words[0]
 	} else if len(words) == 2 && words[1][0] != '-' {
 		name, namespace = words[0], words[1]

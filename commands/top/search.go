@@ -56,7 +56,8 @@ func rowsWith(rows []line, text string) (found []int) {
 // searchIn highlights the current line of the search. After a key, it also scrolls to that line.
 func (v View) searchIn(rows []line, room, width int) ([]line, View) {
 	found := rowsWith(rows, v.search.text)
-	if v.search.found = len(found); len(found) == 0 {
+	v.search.found = len(found)
+	if len(found) == 0 {
 		return rows, v
 	}
 	v.search.at = (v.search.at%len(found) + len(found)) % len(found)

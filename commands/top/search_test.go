@@ -53,7 +53,8 @@ func TestALongLineOfAnObjectContinuesBelow(t *testing.T) {
 	for _, width := range []int{8, 40, 80} {
 		joined := ""
 		for _, l := range textLines(whole+"\n", plain, width) {
-			if joined += l.plain(); l.width() > width {
+			joined += l.plain()
+			if l.width() > width {
 				t.Errorf("wider than %d: %q", width, l.plain())
 			}
 		}

@@ -103,7 +103,8 @@ func (d Data) cause() line {
 	}
 	worst := groups[0]
 	words, _, _ := strings.Cut(d.shortened(worst.text()), ": ")
-	if words = strings.TrimPrefix(words, "linearizable "); worst[0].Member != "" { // the time must fit, too
+	words = strings.TrimPrefix(words, "linearizable ")
+	if worst[0].Member != "" { // the time must fit, too
 		words = d.subject(worst).plain() + ": " + words
 	}
 	return line{styled(words, lookOfSeverity(worst[0].Severity))}
@@ -132,7 +133,8 @@ func (d Data) fields(width int) (leader, revision, database, change line) {
 		}
 	}
 	labelled := func(label string, value line) line { return append(line{{label, faint}}, value...) }
-	if revision = labelled("revision  ", revision); d.Silence > 0 {
+	revision = labelled("revision  ", revision)
+	if d.Silence > 0 {
 		revision = line{styled("no update for "+output.Duration(d.Silence), bad)}
 	}
 	return labelled("leader    ", leader), revision, labelled("database  ", database), labelled("growth    ", change)

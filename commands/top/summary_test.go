@@ -47,7 +47,8 @@ func TestTheFrameNeverMoves(t *testing.T) {
 			lines, _ := Draw(d, View{}, Screen{Columns: columns, Rows: 24})
 			for _, label := range []string{"leader  ", "database  ", "growth  ", "MEMBER", "─ Problems", "[1 Overview]"} {
 				row := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, label) })
-				if places = append(places, row, strings.Index(lines[row], label)); label == "MEMBER" {
+				places = append(places, row, strings.Index(lines[row], label))
+				if label == "MEMBER" {
 					titles = lines[row]
 				}
 			}
@@ -56,7 +57,7 @@ func TestTheFrameNeverMoves(t *testing.T) {
 		places, titles, before := frame(healthy)
 		for name, d := range map[string]Data{"degraded": cluster(), "lost": lost(), "silent": silent(), "late": late, "busy": busy} {
 			got, gotTitles, after := frame(d)
-			if !slices.Equal(got, places) || gotTitles != titles || name == "late" && !strings.Contains(after, "no update for 1 min 15 s") {
+			if !slices.Equal(got, places) || gotTitles != titles || (name == "late" && !strings.Contains(after, "no update for 1 min 15 s")) {
 				t.Errorf("%s, %d columns: the screen changes from\n%s\nto\n%s", name, columns, before, after)
 			}
 		}

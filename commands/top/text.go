@@ -58,11 +58,12 @@ func styled(text string, l look) piece {
 
 // printable is output.Printable, and also escapes the characters whose width differs between terminals. They would shift their row.
 func printable(s string) string {
-	if s = output.Printable(s); !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
+	s = output.Printable(s)
+	if !strings.ContainsFunc(s, func(r rune) bool { return r >= 0x300 && (r < 0x2500 || r >= 0x25a0) && r != '…' }) {
 		return s
 	}
 	differsInLibc := func(r rune) bool {
-		return r >= 0x3248 && r <= 0x324f || r >= 0x4dc0 && r <= 0x4dff || r >= 0xd7b0 && r <= 0xd7ff
+		return (r >= 0x3248 && r <= 0x324f) || (r >= 0x4dc0 && r <= 0x4dff) || (r >= 0xd7b0 && r <= 0xd7ff)
 	}
 	var b strings.Builder
 	for characters := displaywidth.StringGraphemes(s); characters.Next(); {
@@ -176,7 +177,7 @@ func (l line) render(s Screen) string {
 			p.text = strings.ReplaceAll(strings.ReplaceAll(p.text, "…", "~"), " µs", " us")
 		}
 		p.text = withoutPiledMarks(p.text)
-		if p.look == plain || p.text == "" || !s.Colour && p.look != selected {
+		if p.look == plain || p.text == "" || (!s.Colour && p.look != selected) {
 			b.WriteString(p.text)
 			continue
 		}
@@ -251,7 +252,8 @@ func textLines(s string, l look, width int) (all []line) {
 			if margin != "" {
 				next = line{{"", wrapped}, {margin, plain}, {part, l}}
 			}
-			if all, rest = append(all, next), rest[len(part):]; rest == "" {
+			all, rest = append(all, next), rest[len(part):]
+			if rest == "" {
 				break
 			}
 		}

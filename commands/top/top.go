@@ -81,7 +81,8 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := &session{Program: p, changed: map[string]bool{}, stop: func() {}, leave: func() {}, unfollow: func() {}, fail: cancel}
-	if s.display = newDisplay(p.Terminal, s, p.Bandwidth); p.Bandwidth == 0 {
+	s.display = newDisplay(p.Terminal, s, p.Bandwidth)
+	if p.Bandwidth == 0 {
 		s.display.wire.link = &link{multiplexed: p.Multiplexed}
 	}
 	defer s.end()
@@ -94,7 +95,8 @@ func (p *Program) Run(ctx context.Context) (command string, err error) {
 
 // end stops what still runs.
 func (s *session) end() {
-	if s.stop(); s.view.job.isRunning() {
+	s.stop()
+	if s.view.job.isRunning() {
 		s.unfinished = s.view.job
 		s.unfinished.interrupt(time.Now())
 	}
@@ -103,7 +105,8 @@ func (s *session) end() {
 // receive applies new data. If other members serve now, the feeds start again, because they may be waiting for one that hangs.
 func (s *session) receive(change func(*Data)) {
 	before := s.fresh.Tick
-	if s.change(change, time.Now()); before == nil || before.Preview {
+	s.change(change, time.Now())
+	if before == nil || before.Preview {
 		s.display.wire.link.wake(time.Now())
 	}
 	if before != nil && before.Verdict != s.fresh.Tick.Verdict && s.view.job == nil {
@@ -170,8 +173,10 @@ func (s *session) press(ctx context.Context, key string) (quit bool) {
 // pressInView handles a key that does not belong to the page of a command.
 func (s *session) pressInView(ctx context.Context, key string) (quit bool) {
 	panel := s.view.Panel
-	if s.view, key = s.view.resolve(key); !s.pressInMenu(ctx, key) {
-		if s.view, quit = s.view.Press(key); quit {
+	s.view, key = s.view.resolve(key)
+	if !s.pressInMenu(ctx, key) {
+		s.view, quit = s.view.Press(key)
+		if quit {
 			return true
 		}
 	}
@@ -198,7 +203,8 @@ func (s *session) startFeed(ctx context.Context) {
 	s.stop()
 	s.fresh.Failed = [panels]error{}
 	feed, panel := s.source.Panels[s.view.Panel], s.view.Panel
-	if s.listing = s.view.listing(); panel == Objects {
+	s.listing = s.view.listing()
+	if panel == Objects {
 		feed = s.source.List(s.listing)
 	}
 	if feed == nil {
@@ -227,7 +233,8 @@ func (s *session) draw(ctx context.Context, columns, rows int) (lines []string) 
 	if !s.view.Paused || s.shown.Tick == nil {
 		s.shown = s.fresh
 	}
-	if s.shown.layout = &s.layout; s.stale || columns != s.Screen.Columns || rows != s.Screen.Rows {
+	s.shown.layout = &s.layout
+	if s.stale || columns != s.Screen.Columns || rows != s.Screen.Rows {
 		s.Screen.Columns, s.Screen.Rows, s.stale = columns, rows, false
 		lines, s.view = Draw(s.shown, s.view, s.Screen)
 	}

@@ -76,7 +76,8 @@ func TestALateMeasurementIsReported(t *testing.T) {
 	if s.fresh.Silence != 0 {
 		t.Errorf("still silent for %s after a measurement", s.fresh.Silence)
 	}
-	if s.change(func(d *Data) { d.Tick = silent().Tick }, start.Add(15*time.Second)); !s.fresh.silent() {
+	s.change(func(d *Data) { d.Tick = silent().Tick }, start.Add(15*time.Second))
+	if !s.fresh.silent() {
 		t.Error("the last values are gone in an outage")
 	}
 }

@@ -203,7 +203,8 @@ func (v View) act(key string) (_ View, quit bool) {
 		v.Command = v.offer.command
 		return v, v.Command != ""
 	}
-	if v.offer, v.acting = v.offer.pressed(key); !v.acting {
+	v.offer, v.acting = v.offer.pressed(key)
+	if !v.acting {
 		v.offset = 0
 	}
 	return v, false
@@ -298,14 +299,15 @@ func (v View) showPanel(panel Panel) View {
 // row, it is the first one of the panel. Without an urgent problem, it is the first member; another empty panel selects nothing.
 func (v View) selectIn(keys []string, members int, urgent bool) View {
 	c := v.cursor
-	if len(keys) == 0 || len(keys) == members && v.Panel != Overview && !c.chosen && c.moves == 0 {
+	if len(keys) == 0 || (len(keys) == members && v.Panel != Overview && !c.chosen && c.moves == 0) {
 		v.cursor = cursor{}
 		return v
 	}
 	at := slices.Index(keys, c.key)
 	switch {
 	case c.key == "", !c.chosen && !v.opened && !v.acting:
-		if at = members; at == len(keys) || v.Panel == Overview && !urgent && v.filter == "" {
+		at = members
+		if at == len(keys) || (v.Panel == Overview && !urgent && v.filter == "") {
 			at = 0
 		}
 	case at < 0: // the row is gone

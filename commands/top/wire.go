@@ -94,7 +94,8 @@ func (w *wire) take(now time.Time) string {
 		return ""
 	}
 	text := w.unsent[:n]
-	if w.unsent = w.unsent[n:]; w.unsent == "" { // not inside another sequence
+	w.unsent = w.unsent[n:]
+	if w.unsent == "" { // not inside another sequence
 		text += w.link.question(now, n)
 	}
 	w.budget.spend(now, len(text))

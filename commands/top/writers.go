@@ -92,7 +92,7 @@ func (v View) entered(name string) View {
 
 // listedGroup returns how the writers panel groups its rows. It lists single keys if the cluster has no Kubernetes resources.
 func (v View) listedGroup(r *objects.Rates) group {
-	if v.scope != nil || v.group == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys {
+	if v.scope != nil || (v.group == byResource && len(r.Resources) == 1 && r.Resources[0].Name == objects.OtherKeys) {
 		return byObject
 	}
 	return v.group
@@ -114,7 +114,7 @@ func (d Data) objectLines(v View, width int) (all []line) {
 		all = wrap(v.object.Name, strong, 0, width)
 	}
 	switch missing := o == nil || o.Key != v.object.Object.Key; {
-	case v.Paused && (missing || v.page == descriptionPage && o.Description == "" && o.YAML != ""):
+	case v.Paused && (missing || (v.page == descriptionPage && o.Description == "" && o.YAML != "")):
 		return append(all, text("Press space to end the pause and read it."))
 	case missing:
 		return append(all, text("Reading its changes."))
@@ -236,7 +236,8 @@ func (s *session) followObject(ctx context.Context) {
 
 // startObjectFeed starts the feed of the open object, and stops the previous one.
 func (s *session) startObjectFeed(ctx context.Context) {
-	if s.unfollow(); s.followed == nil {
+	s.unfollow()
+	if s.followed == nil {
 		return
 	}
 	last := cmp.Or(s.fresh.Object, s.lastObject)

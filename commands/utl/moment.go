@@ -34,7 +34,8 @@ func SplitMoment(source string, now time.Time) (repo string, moment repository.M
 	} else if err == nil {
 		return repo, moment, cli.Usage(hint.With(fmt.Errorf("invalid revision %s in %s: want at least 1", text, source), "for the newest state, use %s@end", repo))
 	}
-	if moment.Time, err = app.ParseMoment(text, now); errors.Is(err, app.ErrNoZone) {
+	moment.Time, err = app.ParseMoment(text, now)
+	if errors.Is(err, app.ErrNoZone) {
 		err = cli.Usage(err)
 	} else if err != nil {
 		err = cli.Usagef("invalid moment %q in %s: want a revision, a time such as 2026-01-31T12:00:00Z, how long ago, such as 5m or 2d, or end", text, source)

@@ -136,7 +136,7 @@ func newRestoreCmd(t *tree, sources Sources) *cobra.Command {
 
 // joinBackup converts REPO NAME, as other snapshot commands accept it, to REPO/NAME.
 func joinBackup(args []string) []string {
-	if len(args) == 2 && args[0] != "" && (repository.IsShortID(args[1]) || args[1] != "" && repository.ParsePlace(args[1]).Name == args[1]) {
+	if len(args) == 2 && args[0] != "" && (repository.IsShortID(args[1]) || (args[1] != "" && repository.ParsePlace(args[1]).Name == args[1])) {
 		return []string{store.WithSlash(args[0]) + args[1]}
 	}
 	return args
@@ -369,7 +369,8 @@ func (o *restoreOptions) native(t *tree) (restore.Options, error) {
 		return opts, err
 	}
 	if o.owner != "" {
-		if opts.Owner, err = parseOwner(o.owner); err != nil {
+		opts.Owner, err = parseOwner(o.owner)
+		if err != nil {
 			return opts, cli.Usage(err)
 		}
 	}

@@ -100,7 +100,8 @@ func (p *restorePoint) apply(opts *restore.Options, now time.Time) (err error) {
 	case p.leaseTTL < time.Second, p.leaseTTL%time.Second != 0:
 		return cli.Usagef("invalid --%s %s: want whole seconds, at least 1s", leaseTTLFlag, p.leaseTTL)
 	case moment:
-		if p.time, err = app.ParseMoment(p.moment, now); err != nil {
+		p.time, err = app.ParseMoment(p.moment, now)
+		if err != nil {
 			return cli.Usage(fmt.Errorf("--%s: %w", toTimeFlag, err))
 		}
 	}

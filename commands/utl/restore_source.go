@@ -61,13 +61,14 @@ func openRestoreSource(ctx context.Context, t *tree, sources Sources, name strin
 	signing := repository.Signing{}
 	if sources != nil {
 		var err error
-		if signing, err = sources.Signing(); err != nil {
+		signing, err = sources.Signing()
+		if err != nil {
 			return nil, err
 		}
 	}
 	info, err := os.Stat(name)
 	dataDir := err == nil && info.IsDir() && isDataDir(name)
-	if signing.Trusting() && (dataDir || err == nil && !info.IsDir() && !info.Mode().IsRegular()) {
+	if signing.Trusting() && (dataDir || (err == nil && !info.IsDir() && !info.Mode().IsRegular())) {
 		return nil, cli.Usagef("--trust requires a signed backup, and %s has no manifest", name)
 	}
 	switch {
@@ -98,7 +99,8 @@ func openRestoreSource(ctx context.Context, t *tree, sources Sources, name strin
 	}
 	src := &restoreSource{close: f.Close, pinned: name, plain: true, signing: signing}
 	src.Source = restore.Source{Name: name, Reader: f, At: f, Local: f, Size: info.Size()}
-	if src.manifest, err = signing.ManifestOf(name); err != nil {
+	src.manifest, err = signing.ManifestOf(name)
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	if src.manifest != nil && !src.manifest.Quorum {
@@ -254,7 +256,7 @@ func (s *restoreSource) location() string {
 // in a repository nor encrypted.
 func (s *restoreSource) nextBackup(t *tree, o restoreOptions) []string {
 	m := s.manifest
-	if m == nil || s.repository == "" && !m.Encrypted() {
+	if m == nil || (s.repository == "" && !m.Encrypted()) {
 		return nil
 	}
 	args := []string{"etcdkit", "snapshot", "save", cmp.Or(s.repository, "REPO/")}
@@ -304,7 +306,8 @@ func parseOwner(text string) (*owner.IDs, error) {
 	name, group, hasGroup := strings.Cut(text, ":")
 	u, err := user.Lookup(name)
 	if err != nil {
-		if u, err = user.LookupId(name); err != nil {
+		u, err = user.LookupId(name)
+		if err != nil {
 			id, numErr := strconv.Atoi(name)
 			if numErr != nil || !hasGroup {
 				return nil, fmt.Errorf("--owner %q: no such user", name)
@@ -320,10 +323,12 @@ func parseOwner(text string) (*owner.IDs, error) {
 		}
 	}
 	o := &owner.IDs{}
-	if o.UID, err = strconv.Atoi(u.Uid); err != nil {
+	o.UID, err = strconv.Atoi(u.Uid)
+	if err != nil {
 		return nil, fmt.Errorf("--owner %q: this system has no numeric user IDs", text)
 	}
-	if o.GID, err = strconv.Atoi(gid); err != nil {
+	o.GID, err = strconv.Atoi(gid)
+	if err != nil {
 		return nil, fmt.Errorf("--owner %q: no such group", group)
 	}
 	return o, nil

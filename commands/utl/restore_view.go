@@ -91,11 +91,13 @@ func restoredViewOf(r *restore.Restored) restoredView {
 	if r.Owner != nil {
 		v.Owner = fmt.Sprintf("%d:%d", r.Owner.UID, r.Owner.GID)
 	}
-	if v.NewestRevision = r.SourceRevision; r.Rewound != nil {
+	v.NewestRevision = r.SourceRevision
+	if r.Rewound != nil {
 		v.NewestRevision, v.UnknownLeases, v.UnknownLeaseKeys = r.Rewound.Newest, r.Rewound.UnknownLeases, r.Rewound.UnknownLeaseKeys
 	}
 	v.BootsIn = list(dbfile.BootsIn(s))
-	if v.replayed = r.Replayed; v.replayed != nil {
+	v.replayed = r.Replayed
+	if v.replayed != nil {
 		v.Applied, v.BeyondCommit = r.Replayed.Entries, r.Replayed.BeyondCommit
 	}
 	return v

@@ -40,7 +40,7 @@ func TestTheResultOfAComparison(t *testing.T) {
 		"they were compacted meantime": {Consistency{Hashes: health.Hashes{Result: health.HashesUnknown, Members: hashed}, Gaps: gaps}, false, ErrNotCompared, "no two members", "try again"},
 	} {
 		err := tc.result.err(health.Facts{Members: []health.Member{{Reachable: !tc.silent}}})
-		if !errors.Is(err, tc.want) || err != nil && !strings.Contains(err.Error(), tc.says) || !strings.Contains(hint.Of(err), tc.next) {
+		if !errors.Is(err, tc.want) || (err != nil && !strings.Contains(err.Error(), tc.says)) || !strings.Contains(hint.Of(err), tc.next) {
 			t.Errorf("%s: got %v (%s), want %v, %q and %q", name, err, hint.Of(err), tc.want, tc.says, tc.next)
 		}
 	}
@@ -216,7 +216,7 @@ func TestWhenKeysAreCompared(t *testing.T) {
 					return nil, nil
 				},
 			}, tc.endpoints, ConsistencyOptions{})
-			if tc.want != nil && !errors.Is(err, tc.want) || (err == nil) != (tc.says == "") || err != nil && !strings.HasSuffix(err.Error(), tc.says) {
+			if (tc.want != nil && !errors.Is(err, tc.want)) || (err == nil) != (tc.says == "") || (err != nil && !strings.HasSuffix(err.Error(), tc.says)) {
 				t.Errorf("got %v, want %v with %q", err, tc.want, tc.says)
 			}
 			if got.Keys != tc.keys || len(got.Differences) != tc.differ || got.Differences == nil {
@@ -261,7 +261,7 @@ func TestKeysAreComparedAtTheNewestRevisions(t *testing.T) {
 			return paged{id: 2, at: 10, kvs: []*mvccpb.KeyValue{{Key: []byte("a")}}}, tc.dial
 		}}
 		err := c.narrow(t.Context(), doors, ConsistencyOptions{})
-		if (err == nil) != tc.works || tc.works && (len(c.Differences) != 1 || c.ComparedAt != 0) {
+		if (err == nil) != tc.works || (tc.works && (len(c.Differences) != 1 || c.ComparedAt != 0)) {
 			t.Errorf("%s: got %v, %+v", name, err, c)
 		}
 	}

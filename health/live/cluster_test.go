@@ -173,7 +173,8 @@ func TestAMemberBehindASlowLinkIsNotSilent(t *testing.T) {
 		if !tick.Answered() {
 			return errors.New(tick.Members[0].Error)
 		}
-		if ticks++; ticks == 2 {
+		ticks++
+		if ticks == 2 {
 			return done
 		}
 		return nil

@@ -67,7 +67,8 @@ func (t *Tick) continueFrom(before *Tick) {
 	}
 	t.Course = append(slices.DeleteFunc(slices.Clone(before.Course), func(m Moment) bool { return t.Time.Sub(m.Time) > Window }), now)
 	t.Events = slices.Clip(before.Events)
-	if t.clusterID = cmp.Or(t.clusterID, before.clusterID); before.clusterID != 0 && t.clusterID != before.clusterID {
+	t.clusterID = cmp.Or(t.clusterID, before.clusterID)
+	if before.clusterID != 0 && t.clusterID != before.clusterID {
 		t.Course = []Moment{now}
 		if t.IsFirstCluster() {
 			t.note(health.Info, "the first cluster answers again")
@@ -146,7 +147,7 @@ func (t *Tick) noteMembers(before *Tick) {
 func (t *Tick) noteRevisions(before *Tick) {
 	for _, m := range t.Members {
 		old := before.revisions[m.ID]
-		if now, known := t.revisions[m.ID]; !known || now < old && !m.Life().Alive { // it may still be applying its log
+		if now, known := t.revisions[m.ID]; !known || (now < old && !m.Life().Alive) { // it may still be applying its log
 			t.revisions[m.ID] = old
 		} else if now < old {
 			t.note(health.Critical, fmt.Sprintf("the revision of %s went back from %d to %d", m.Label(), old, now))

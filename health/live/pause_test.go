@@ -20,7 +20,8 @@ func TestASlowMeasurementIsFollowedByAPause(t *testing.T) {
 		m := &live.Monitor{Doors: health.Doors{Dial: refuse}, Endpoints: []string{"a:2379"}}
 		began, enough, got := time.Now(), errors.New("enough"), []time.Duration(nil)
 		err := m.Run(t.Context(), 2*time.Second, func(*live.Tick) error {
-			switch got = append(got, time.Since(began)); len(got) {
+			got = append(got, time.Since(began))
+			switch len(got) {
 			case 2:
 				time.Sleep(5 * time.Second)
 			case 3:

@@ -14,7 +14,7 @@ func TestAnotherClusterIsReportedAfterAnOutage(t *testing.T) {
 		tick := &Tick{}
 		tick.Cluster.ID = id
 		tick.continueFrom(before)
-		if reported := strings.Contains(tick.Events[len(tick.Events)-1].Text, "ANOTHER CLUSTER"); reported != (id == 2) || reported && len(tick.Course) != 1 {
+		if reported := strings.Contains(tick.Events[len(tick.Events)-1].Text, "ANOTHER CLUSTER"); reported != (id == 2) || (reported && len(tick.Course) != 1) {
 			t.Errorf("cluster %d: %+v", id, tick.Events)
 		}
 		before = tick

@@ -48,7 +48,8 @@ func (m *Monitor) steady(r *health.Report) {
 			s.ticks += known[at].ticks
 			known = slices.Delete(known, at, at+1)
 		}
-		if m.sightings = append(m.sightings, s); s.ticks < steadyTicks {
+		m.sightings = append(m.sightings, s)
+		if s.ticks < steadyTicks {
 			r.Problems[i].Severity = health.Info
 		}
 	}
@@ -70,7 +71,8 @@ func (m *Monitor) steady(r *health.Report) {
 // measurements in a row are without it.
 func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem) {
 	for _, old := range known {
-		if old.missing++; old.ticks < steadyTicks || old.missing >= steadyTicks {
+		old.missing++
+		if old.ticks < steadyTicks || old.missing >= steadyTicks {
 			old.ticks = 0
 		}
 		if old.ticks == 0 && now.Sub(old.last) > recentTime {
@@ -78,7 +80,8 @@ func (m *Monitor) recent(known []sighting, now time.Time) (all []health.Problem)
 		}
 		m.sightings = append(m.sightings, old)
 		p := old.problem
-		if p.Evidence = Recently + p.Evidence; old.ticks == 0 {
+		p.Evidence = Recently + p.Evidence
+		if old.ticks == 0 {
 			p.Severity = health.Info
 		}
 		all = append(all, p)

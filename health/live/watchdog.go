@@ -183,7 +183,8 @@ func watched[T any](ctx context.Context, w *watchdog, endpoint string, needsLead
 			abort(reason)
 		}
 	}()
-	if result, err = request(ctx); err != nil && errors.Is(ctx.Err(), context.Canceled) {
+	result, err = request(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 		err = context.Cause(ctx)
 	}
 	return result, err

@@ -52,7 +52,7 @@ func TestALongRequestContinuesWhileTheMemberResponds(t *testing.T) {
 						return ctx.Err()
 					}
 				})
-				if (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+				if (err == nil) != (tc.want == "") || (err != nil && !strings.Contains(err.Error(), tc.want)) {
 					t.Errorf("got %v, want %q", err, tc.want)
 				}
 			})

@@ -150,7 +150,8 @@ func BenchmarkStall(b *testing.B) {
 		var out *maintain.Outcome
 		writers := during(b, servers, func() {
 			var err error
-			if out, err = maintain.Defrag(b.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true}); err != nil {
+			out, err = maintain.Defrag(b.Context(), tools, servers.Endpoints(), maintain.DefragOptions{All: true})
+			if err != nil {
 				b.Errorf("defrag-all: %v", err)
 			}
 		})

@@ -42,7 +42,7 @@ func TestWhatLetsMaintenanceGoOn(t *testing.T) {
 			now := sound()
 			tc.change(&now)
 			err := checkNotWorse(sound(), now, tc.opts)
-			if (err != nil) != (tc.want != nil) || tc.want != errAny && !errors.Is(err, tc.want) { //nolint:errorlint // the table's own value
+			if (err != nil) != (tc.want != nil) || (tc.want != errAny && !errors.Is(err, tc.want)) { //nolint:errorlint // the table's own value
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})

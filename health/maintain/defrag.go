@@ -105,7 +105,8 @@ func (r *maintenance) execute(ctx context.Context) error {
 		return err
 	}
 	if r.opts.Compact {
-		if facts, err = r.compactFirst(ctx, facts); err != nil {
+		facts, err = r.compactFirst(ctx, facts)
+		if err != nil {
 			return err
 		}
 		if !hasDefrag(r.out.Plan) {

@@ -201,7 +201,8 @@ func TestASuspendedRunThatLostTheLockChangesNothing(t *testing.T) {
 	tools := toolsFor(t, cluster)
 	steps := 0
 	tools.Starting = func(string, string) {
-		if steps++; steps != 2 {
+		steps++
+		if steps != 2 {
 			return
 		}
 		lock, err := client.Get(t.Context(), maintain.LockKey, clientv3.WithPrefix())

@@ -42,7 +42,7 @@ func TestReplaceRemovesNothingIfEtcdWouldRefuseTheNewMember(t *testing.T) {
 			opts.Added = func(command string) { w.join(opts, command) }
 			for _, opts.DryRun = range []bool{true, false} {
 				_, err := Replace(t.Context(), w.tools(), endpoints[:1], opts)
-				if !errors.Is(err, tc.want) || len(w.harm) > 0 || err != nil && w.changes > 0 {
+				if !errors.Is(err, tc.want) || len(w.harm) > 0 || (err != nil && w.changes > 0) {
 					t.Errorf("%s, dry run %v: %v, %v; want %v", name, opts.DryRun, err, w.harm, tc.want)
 				}
 				if tc.want != nil && !strings.Contains(hint.Of(err), "member remove") {
@@ -50,7 +50,7 @@ func TestReplaceRemovesNothingIfEtcdWouldRefuseTheNewMember(t *testing.T) {
 				}
 			}
 			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
-			if _, refused := GuardAdd(facts, true); err != nil || tc.want != nil && !errors.Is(refused, tc.want) {
+			if _, refused := GuardAdd(facts, true); err != nil || (tc.want != nil && !errors.Is(refused, tc.want)) {
 				t.Errorf("%s: a learner: %v, %v; want %v", name, err, refused, tc.want)
 			}
 		})

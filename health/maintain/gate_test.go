@@ -40,7 +40,8 @@ func checkGate(t *testing.T, step func(context.Context, *gateRun) error, cases m
 			w, endpoints := soundWorld(3)
 			g := &gateRun{maintenance: newMaintenance(w.tools(), endpoints, DefragOptions{All: true}), w: w, cancel: cancel}
 			var err error
-			if g.facts, err = g.plan(ctx); err != nil {
+			g.facts, err = g.plan(ctx)
+			if err != nil {
 				t.Fatal(err)
 			}
 			if tc.change != nil {

@@ -168,7 +168,7 @@ func TestAnArmedCORRUPTIsExplained(t *testing.T) {
 			facts.Members[0].Status.Alarms = append(facts.Members[0].Status.Alarms, health.Alarm{Kind: health.AlarmCorrupt, MemberID: id})
 		}
 		err := refuseIfCorrupt(facts)
-		if errors.Is(err, ErrCorrupt) != (tc.members != nil) || err != nil && !strings.Contains(err.Error(), tc.says) {
+		if errors.Is(err, ErrCorrupt) != (tc.members != nil) || (err != nil && !strings.Contains(err.Error(), tc.says)) {
 			t.Errorf("%s: got %v, want %q", name, err, tc.says)
 		}
 		if next := hint.Of(err); !strings.Contains(next, tc.next) || strings.Count(next, "member replace") != tc.replaced {

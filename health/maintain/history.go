@@ -71,7 +71,8 @@ func revisionsThatFit(ctx context.Context, client Operator, newest, most, room i
 			return 0, err
 		}
 		for ; newest-keep >= from; keep++ {
-			if room -= sizes[newest-keep]; room < 0 {
+			room -= sizes[newest-keep]
+			if room < 0 {
 				return keep, nil
 			}
 		}

@@ -73,7 +73,7 @@ func (c *fakeClient) Get(ctx context.Context, key string, opts ...clientv3.OpOpt
 	resp := &clientv3.GetResponse{Header: c.header()}
 	op := clientv3.OpGet(key, opts...)
 	for k, v := range c.w.keys {
-		if k == key || len(op.RangeBytes()) > 0 && k >= key && k < string(op.RangeBytes()) {
+		if k == key || (len(op.RangeBytes()) > 0 && k >= key && k < string(op.RangeBytes())) {
 			resp.Kvs = append(resp.Kvs, &mvccpb.KeyValue{Key: []byte(k), Value: []byte(v)})
 			resp.Count++
 		}

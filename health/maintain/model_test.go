@@ -136,7 +136,7 @@ func TestLongModelOfBrokenClusters(t *testing.T) {
 			w, endpoints := newWorld(seed)
 			facts, err := health.Gather(t.Context(), w.tools().Doors, endpoints, health.Options{Reads: 1})
 			may, must := w.mixed(endpoints)
-			if errors.Is(err, health.ErrTwoClusters) && !may || err != nil && !errors.Is(err, health.ErrTwoClusters) || err == nil && must {
+			if (errors.Is(err, health.ErrTwoClusters) && !may) || (err != nil && !errors.Is(err, health.ErrTwoClusters)) || (err == nil && must) {
 				t.Fatalf("seed %d: %v with the endpoints %v", seed, err, endpoints)
 			}
 			if err == nil && facts.Cluster.ID != 0xc2 { // otherwise only the other cluster answered
@@ -169,8 +169,8 @@ func (w *world) mixed(endpoints []string) (may, must bool) {
 	for _, ep := range endpoints {
 		behind := w.urls[health.WithoutScheme(ep)]
 		answers := func(s *fakeServer) bool { return s.cluster == w.id && !s.dead && !s.stopped }
-		may = may || len(w.others) > 0 && slices.ContainsFunc(behind, answers)
-		must = must || len(w.others) > 0 && len(behind) == 1 && answers(behind[0])
+		may = may || (len(w.others) > 0 && slices.ContainsFunc(behind, answers))
+		must = must || (len(w.others) > 0 && len(behind) == 1 && answers(behind[0]))
 	}
 	return may, must
 }
@@ -203,7 +203,7 @@ func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 		w.hurt("verdict %s without quorum", report.Verdict)
 	}
 	for _, s := range w.members {
-		if report.Verdict == health.Healthy && (!s.m.IsLearner && !w.alive(s.m.ID) || len(s.alarms) > 0) {
+		if report.Verdict == health.Healthy && ((!s.m.IsLearner && !w.alive(s.m.ID)) || len(s.alarms) > 0) {
 			w.hurt("healthy, but %x is not", s.m.ID)
 		}
 		if m, err := health.Resolve(facts.Listed(), fmt.Sprintf("%016x", s.m.ID)); len(facts.Listed()) > 0 && (err != nil || m.ID != s.m.ID) {

@@ -219,5 +219,5 @@ func (w *world) acceptsMember() bool {
 		return !slices.ContainsFunc(voters, func(s *fakeServer) bool { return !s.connected() })
 	}
 	after, err := w.change(raftpb.ConfChangeAddNode, 0xabc)
-	return len(voters) == 1 || err == nil && w.serves(after)
+	return len(voters) == 1 || (err == nil && w.serves(after))
 }

@@ -168,7 +168,7 @@ func TestDefragmentationOverACutNetwork(t *testing.T) {
 			}
 			opts := maintain.DefragOptions{All: true, Pause: 5 * time.Second, GateTimeout: 10 * time.Second, StallTimeout: 10 * time.Second}
 			out, err := maintain.Defrag(t.Context(), tools, f.endpoints(), opts)
-			if err == nil || tc.want != nil && !errors.Is(err, tc.want) || !slices.Contains(out.Leftover, f.name(alone)) {
+			if err == nil || (tc.want != nil && !errors.Is(err, tc.want)) || !slices.Contains(out.Leftover, f.name(alone)) {
 				t.Errorf("%v, steps %s, left %v; want a stop before %s", err, done(out), out.Leftover, f.name(alone))
 			}
 			f.writes(alone)
@@ -201,7 +201,8 @@ func TestReplacementOverACutNetwork(t *testing.T) {
 			f.start(added, "existing", initial)
 		},
 		Progress: func(maintain.Promotion) {
-			if waited++; waited == 5 {
+			waited++
+			if waited == 5 {
 				f.Mend(added)
 				f.start(added, "existing", initial)
 			}

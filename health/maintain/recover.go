@@ -128,7 +128,7 @@ func (r *recovery) execute(ctx context.Context) error {
 // reportUncompacted names the cause if nobody compacts, because the quota would fill again.
 func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
 	for _, m := range facts.Members {
-		if !m.Speaks() || m.Status != nil && m.Status.QuotaAssumed { // its metrics are hidden
+		if !m.Speaks() || (m.Status != nil && m.Status.QuotaAssumed) { // its metrics are hidden
 			continue
 		}
 		page := r.scrape(ctx, m.Endpoint)
@@ -158,13 +158,15 @@ func splitAlarms(facts health.Facts) (here, elsewhere []uint64) {
 // compaction cannot be undone.
 func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint64) (health.Facts, error) {
 	var err error
-	if r.out.Plan, err = r.describe(facts, armed); err != nil {
+	r.out.Plan, err = r.describe(facts, armed)
+	if err != nil {
 		return facts, err
 	}
 	if err := r.checkClearable(facts, armed); err != nil {
 		return facts, err
 	}
-	if facts, err = r.checkReady(ctx, facts); err != nil {
+	facts, err = r.checkReady(ctx, facts)
+	if err != nil {
 		return facts, err
 	}
 	if r.request.Survey {
@@ -226,7 +228,8 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	if err := r.defragmentAll(ctx, facts, plan); err != nil {
 		return err
 	}
-	if facts, err = r.disarmAll(ctx); err != nil {
+	facts, err = r.disarmAll(ctx)
+	if err != nil {
 		return err
 	}
 	if _, elsewhere := splitAlarms(facts); len(elsewhere) > 0 {
@@ -297,7 +300,7 @@ func (r *recovery) armed(ctx context.Context, disarmed []uint64) (health.Facts, 
 func (r *recovery) defragOptions(facts health.Facts, armed []uint64) DefragOptions {
 	opts := r.opts
 	for _, m := range facts.Members {
-		if m.Status != nil && !m.Learner && (m.Status.QuotaUsed() >= fullEnough || slices.Contains(armed, m.ID) && !r.room(m)) {
+		if m.Status != nil && !m.Learner && (m.Status.QuotaUsed() >= fullEnough || (slices.Contains(armed, m.ID) && !r.room(m))) {
 			opts.Members = append(opts.Members, m.IDHex)
 		}
 	}

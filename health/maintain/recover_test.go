@@ -110,7 +110,8 @@ func TestRecoverResumesAfterAnInterruption(t *testing.T) {
 		tools := recoverTools(t, cluster)
 		steps := 0
 		tools.Done = func(maintain.Step) {
-			if steps++; steps == runs {
+			steps++
+			if steps == runs {
 				cancel(stopped)
 			}
 		}

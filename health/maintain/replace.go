@@ -206,7 +206,7 @@ func (r *replacement) unclaimed(facts health.Facts, old health.Member) error {
 		if !m.Listed || m.ID == old.ID || !health.SharesURL(m.PeerURLs, r.request.PeerURLs) {
 			continue
 		}
-		if !m.Learner || m.Name != "" && m.Name != r.request.Name {
+		if !m.Learner || (m.Name != "" && m.Name != r.request.Name) {
 			return hint.With(fmt.Errorf("%w: peer URL %s belongs to member %s", ErrRefused, strings.Join(r.request.PeerURLs, ","), m.Named()),
 				"pass the peer URL of the new member with --peer-urls")
 		}

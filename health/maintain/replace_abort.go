@@ -47,7 +47,8 @@ func (r *replacement) abort(ctx context.Context, opts AbortOptions) error {
 	if err != nil {
 		return err
 	}
-	if r.note, err = onlyNote(notes, opts.Old); err != nil {
+	r.note, err = onlyNote(notes, opts.Old)
+	if err != nil {
 		return err
 	}
 	r.noted, r.request.PeerURLs, r.request.Name = true, r.note.PeerURLs, r.note.Name

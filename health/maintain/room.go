@@ -36,7 +36,7 @@ func roomForLearner(members []health.Member) error {
 func roomForMember(facts health.Facts) error {
 	voting := health.VotingOf(facts.Members)
 	all := slices.ContainsFunc(facts.Members, func(m health.Member) bool { return m.Status != nil && wantsAllVoters(m.Status.Version) })
-	if voting.Alive == voting.Voters || !all && voting.With(false).Serves() {
+	if voting.Alive == voting.Voters || (!all && voting.With(false).Serves()) {
 		return nil
 	}
 	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.Listed && !m.Learner && !m.Life().Alive })
@@ -57,5 +57,5 @@ func wantsAllVoters(version string) bool {
 	if err != nil {
 		return false
 	}
-	return v.LessThan(*semver.New("3.5.30")) || !v.LessThan(*semver.New("3.6.0")) && v.LessThan(*semver.New("3.6.11"))
+	return v.LessThan(*semver.New("3.5.30")) || (!v.LessThan(*semver.New("3.6.0")) && v.LessThan(*semver.New("3.6.11")))
 }

@@ -120,7 +120,8 @@ func TestAClusterThatIsOnlyReachedThroughALoadBalancer(t *testing.T) {
 						t.Fatalf("%s is seen, counts as dead, or may be removed: %+v", m.Name, m)
 					}
 				}
-				if opts.Previous = nil; i%10 > 0 {
+				opts.Previous = nil
+				if i%10 > 0 {
 					opts.Previous = &report.Facts
 				}
 			}

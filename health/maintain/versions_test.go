@@ -113,7 +113,8 @@ func TestDefragWaitsForSnapshots(t *testing.T) {
 	}
 	cancel()
 	_ = stream.Close()
-	if out, err = maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true}); err != nil {
+	out, err = maintain.Defrag(t.Context(), tools, endpoints, maintain.DefragOptions{All: true})
+	if err != nil {
 		t.Errorf("afterwards: %v, steps %s", err, done(out))
 	}
 }

@@ -43,7 +43,7 @@ func (tc upgradeCase) check(t *testing.T) {
 	tc.change(&report, &evidence)
 	err := Judge(&report, tc.to, evidence)
 	ready := tc.want == ""
-	if (err == nil) != ready || report.Upgrade.Ready != ready || !ready && (!errors.Is(err, health.ErrUnhealthy) || report.Verdict != health.Unhealthy) {
+	if (err == nil) != ready || report.Upgrade.Ready != ready || (!ready && (!errors.Is(err, health.ErrUnhealthy) || report.Verdict != health.Unhealthy)) {
 		t.Fatalf("got %v, %+v, %s; want ready %t", err, report.Upgrade, report.Verdict, ready)
 	}
 	found := tc.want == "" || tc.want == "-"
@@ -54,7 +54,7 @@ func (tc upgradeCase) check(t *testing.T) {
 		if p.Next == "" {
 			t.Errorf("no next step for %q", p.Evidence)
 		}
-		found = found || p.Severity == health.Critical && strings.Contains(p.Evidence, tc.want)
+		found = found || (p.Severity == health.Critical && strings.Contains(p.Evidence, tc.want))
 	}
 	if !found {
 		t.Errorf("no blocker with %q: %+v", tc.want, report.Problems)

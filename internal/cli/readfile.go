@@ -40,7 +40,8 @@ type limitedInput struct {
 
 func (l *limitedInput) Read(p []byte) (int, error) {
 	n, err := l.in.Read(p)
-	if l.read += int64(n); l.read > l.limit {
+	l.read += int64(n)
+	if l.read > l.limit {
 		return 0, Usage(text.Fault(fmt.Errorf("%w: the limit is %d bytes", ErrInputTooLarge, l.limit)))
 	}
 	return n, err

@@ -26,7 +26,7 @@ func (e *Env) StateDir() string {
 		return systemState
 	}
 	info, err := os.Stat(home)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && !info.IsDir() {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || (err == nil && !info.IsDir()) {
 		return systemState // etcdkit never creates a home directory
 	}
 	return filepath.Join(home, ".local", "state", "etcdkit")

@@ -50,7 +50,8 @@ func ParseCompression(s string) (level int, err error) {
 	case name == "zstd" && !has:
 		return zstdDefault, nil
 	case name == "zstd":
-		if level, err = strconv.Atoi(arg); err == nil && level >= 1 && level <= zstdMax {
+		level, err = strconv.Atoi(arg)
+		if err == nil && level >= 1 && level <= zstdMax {
 			return level, nil
 		}
 	}
@@ -224,7 +225,8 @@ func Decode(src io.Reader, identities []age.Identity) (plain io.ReadCloser, enco
 	}
 	plain, encrypted := io.NopCloser(buffered), encoded
 	if head, _ := buffered.Peek(len(zstdMagic)); string(head) == zstdMagic {
-		if plain, err = decompress(buffered); err != nil {
+		plain, err = decompress(buffered)
+		if err != nil {
 			return nil, true, err
 		}
 		encoded = true
@@ -325,7 +327,8 @@ type shortLines struct {
 func (l *shortLines) Read(p []byte) (int, error) {
 	n, err := l.src.Read(p)
 	for _, b := range p[:n] {
-		if l.size++; b == '\n' {
+		l.size++
+		if b == '\n' {
 			l.size = 0
 		}
 		if l.size > maxLine {

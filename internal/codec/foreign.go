@@ -137,7 +137,7 @@ func (u *unpacker) unpack() (*bufio.Reader, error) {
 			return nil, fmt.Errorf("%w: the data is packed more than %d times", ErrFormat, mostLayers)
 		}
 		u.formats = append(u.formats, format)
-		foreign = foreign || format != Age && format != Zstd
+		foreign = foreign || (format != Age && format != Zstd)
 		inner, err := u.open(format, r, head)
 		if err != nil {
 			return nil, err
@@ -191,7 +191,8 @@ func (u *unpacker) findDatabase(next func() (io.Reader, error)) (io.Reader, erro
 		if err != nil {
 			return nil, err
 		}
-		if u.skippable -= skipped; u.skippable == 0 {
+		u.skippable -= skipped
+		if u.skippable == 0 {
 			break
 		}
 	}

@@ -74,7 +74,7 @@ func afterColon(text string, from, arg int) []secret {
 type userAdd struct{ user, add bool }
 
 func (u *userAdd) see(word string) {
-	u.add = u.add || u.user && strings.HasPrefix("add", word)
+	u.add = u.add || (u.user && strings.HasPrefix("add", word))
 	u.user = u.user || strings.HasPrefix("user", word)
 }
 

@@ -34,7 +34,8 @@ func (f *Flags) Changes(isNew bool) (Context, error) {
 			continue
 		}
 		var err error
-		if changes[name], err = f.storable(name); err != nil {
+		changes[name], err = f.storable(name)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -140,7 +141,7 @@ func (c Context) first(name string) string {
 func (c Context) Files() (paths []string) {
 	for _, name := range ContextSettings() {
 		path, isFile := strings.CutPrefix(c.first(name), "file:")
-		if path != "" && (isFile && Secret(name) || slices.Contains(fileSettings(), name)) {
+		if path != "" && ((isFile && Secret(name)) || slices.Contains(fileSettings(), name)) {
 			paths = append(paths, path)
 		}
 	}
@@ -151,7 +152,8 @@ func (c Context) Files() (paths []string) {
 func (c Context) Shown() map[string]string {
 	shown := map[string]string{}
 	for name, s := range c {
-		if shown[name] = strings.Join(s.Values, ","); !refersElsewhere(s) {
+		shown[name] = strings.Join(s.Values, ",")
+		if !refersElsewhere(s) {
 			shown[name] = redactValue(name, shown[name])
 		}
 	}

@@ -84,7 +84,8 @@ func (f *File) decodeContexts(node *yaml.Node) error {
 		}
 		context := Context{}
 		for _, s := range settings {
-			if context[strings.ToLower(s.name)], err = setting(s.value, "context "+c.name+": "+s.name); err != nil {
+			context[strings.ToLower(s.name)], err = setting(s.value, "context "+c.name+": "+s.name)
+			if err != nil {
 				return err
 			}
 		}
@@ -116,7 +117,8 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 		repository := Repository{Settings: map[string]FileSetting{}, Line: r.line()}
 		for _, s := range settings {
 			if strings.EqualFold(s.name, "url") {
-				if repository.URL, err = nonEmptyScalar(s.value, name+": url"); err != nil {
+				repository.URL, err = nonEmptyScalar(s.value, name+": url")
+				if err != nil {
 					return err
 				}
 				continue
@@ -126,7 +128,8 @@ func (f *File) decodeRepositories(node *yaml.Node) error {
 			if !ok {
 				return unknownRepositoryKey(name, s)
 			}
-			if repository.Settings[flag], err = setting(s.value, name+": "+s.name); err != nil {
+			repository.Settings[flag], err = setting(s.value, name+": "+s.name)
+			if err != nil {
 				return err
 			}
 		}

@@ -36,7 +36,7 @@ func (f *Flags) DefaultRepository(env *cli.Env) (DefaultRepository, error) {
 	own, err := f.repositoryInFile()
 	location := strings.TrimSpace(env.Getenv(repositoryVariable)) // a file with variables may have the line ends of Windows
 	typed := f.sources["context"] == sourceFlag
-	if location == "" || typed && own.OfContext { // a typed context overrides the variables for a cluster
+	if location == "" || (typed && own.OfContext) { // a typed context overrides the variables for a cluster
 		return own, err
 	}
 	if before, _, found := strings.Cut(location, "@"); found && strings.Contains(before, ":") {
@@ -146,7 +146,7 @@ func (f *File) otherClusterAt(location string, c Context) string {
 func (r Repository) IsAt(location string) bool {
 	own, ownErr := filepath.Abs(r.URL)
 	other, otherErr := filepath.Abs(location)
-	return r.URL != "" && (r.URL == location || ownErr == nil && otherErr == nil && own == other)
+	return r.URL != "" && (r.URL == location || (ownErr == nil && otherErr == nil && own == other))
 }
 
 // repository returns the name of the context's repository, or "".

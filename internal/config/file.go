@@ -193,7 +193,8 @@ type boundedFile struct {
 
 func (f *boundedFile) Read(b []byte) (int, error) {
 	n, err := f.File.Read(b)
-	if f.left -= n; f.left < 0 {
+	f.left -= n
+	if f.left < 0 {
 		return 0, &fs.PathError{Op: "read", Path: f.Name(), Err: fmt.Errorf("the file is larger than %d bytes", MaxFileSize)}
 	}
 	return n, err

@@ -122,7 +122,8 @@ func (f *Flags) fillFlag(flag *pflag.Flag, env *cli.Env, choice contextChoice) e
 	if !ok {
 		return nil
 	}
-	if f.sources[flag.Name] = sourceFile; f.outer != nil && isReferable(flag.Name) { // the login is already known
+	f.sources[flag.Name] = sourceFile
+	if f.outer != nil && isReferable(flag.Name) { // the login is already known
 		return nil
 	}
 	if err := setFromFile(flag, value, env); err != nil {

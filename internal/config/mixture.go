@@ -28,7 +28,7 @@ func (c contextChoice) overrides(flag string) bool {
 // wantsPassword reports whether flag sets the password that the context does not
 // contain for its user.
 func (c contextChoice) wantsPassword(flag string) bool {
-	if c.foreign || flag != "password" && flag != "password-file" {
+	if c.foreign || (flag != "password" && flag != "password-file") {
 		return false
 	}
 	user, ok := c.settings["user"]
@@ -50,7 +50,7 @@ func (c contextChoice) differsFromVariables(env *cli.Env) bool {
 		return value != "" && !containsAll(own, splitList(value))
 	}
 	_, contexts := variableOf("context", env)
-	return contexts != "" && !slices.Contains(splitList(contexts), c.name) || differs("endpoints", c.settings.endpoints()...) ||
+	return (contexts != "" && !slices.Contains(splitList(contexts), c.name)) || differs("endpoints", c.settings.endpoints()...) ||
 		differs("user", c.settings.first("user")) || differs("discovery-srv", c.settings.first("discovery-srv"))
 }
 

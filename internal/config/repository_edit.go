@@ -34,7 +34,8 @@ func RepositoryChanges(fs *pflag.FlagSet, unset []string) (map[string]FileSettin
 		}
 		for i, text := range s.Values {
 			var err error
-			if s.Values[i], err = storableInRepository(name, text); err != nil {
+			s.Values[i], err = storableInRepository(name, text)
+			if err != nil {
 				return nil, fmt.Errorf("--%s: %w", name, err)
 			}
 		}

@@ -40,7 +40,7 @@ func (f *Flags) selectSeveral(file *File) error {
 
 // ContextInUse returns the name of the context whose endpoints the command uses, or "".
 func (f *Flags) ContextInUse() string {
-	if f.File == nil || f.sources["endpoints"] != sourceFile && f.sources["discovery-srv"] != sourceFile {
+	if f.File == nil || (f.sources["endpoints"] != sourceFile && f.sources["discovery-srv"] != sourceFile) {
 		return ""
 	}
 	return f.SelectedContext()

@@ -134,7 +134,8 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	var err error
 	hasCerts := len(d.cas) > 0
 	if hasCerts {
-		if n.TLS, err = h.firstTLS(d.cas, d.clients); err != nil {
+		n.TLS, err = h.firstTLS(d.cas, d.clients)
+		if err != nil {
 			return n, err
 		}
 	}
@@ -162,7 +163,8 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 		return Node{}, fs.ErrNotExist
 	}
 	if !hasCerts {
-		if n.TLS, err = h.listedTLS(member, api); err != nil {
+		n.TLS, err = h.listedTLS(member, api)
+		if err != nil {
 			return n, err
 		}
 	}

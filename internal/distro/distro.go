@@ -109,7 +109,8 @@ func (n Node) MetricsOf(clientURL string) []string {
 	}
 	var moved []string
 	for _, page := range pages {
-		if page = withHost(page, host); !slices.Contains(moved, page) {
+		page = withHost(page, host)
+		if !slices.Contains(moved, page) {
 			moved = append(moved, page)
 		}
 	}

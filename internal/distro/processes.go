@@ -30,7 +30,7 @@ func (h *host) running() []process {
 		}
 		dir := "/proc/" + entry.Name()
 		program := strings.TrimSpace(h.text(dir + "/comm"))
-		if program != programEtcd && program != programAPIServer || !h.isService(dir) {
+		if (program != programEtcd && program != programAPIServer) || !h.isService(dir) {
 			continue
 		}
 		if flags := h.flagsOf(dir, program); flags != nil {
@@ -60,7 +60,7 @@ func (h *host) isService(dir string) bool {
 	_, ids, _ := strings.Cut(h.text(dir+"/status"), "\nUid:\t")
 	owner, _, _ := strings.Cut(ids, "\t")
 	uid, err := strconv.Atoi(owner)
-	ofSystem := err == nil && uid < firstHumanUID || strings.Contains(h.text(dir+"/cgroup"), "::/system.slice/etcd")
+	ofSystem := (err == nil && uid < firstHumanUID) || strings.Contains(h.text(dir+"/cgroup"), "::/system.slice/etcd")
 	network := h.link(dir + "/ns/net")
 	return ofSystem && network != "" && network == h.link("/proc/self/ns/net")
 }
@@ -82,7 +82,8 @@ func (h *host) flagsOf(dir, program string) settings {
 	all := parseVariables(strings.Split(h.text(dir+"/environ"), "\x00"))
 	maps.Copy(all, flags)
 	if file := all["config-file"]; file != "" {
-		if all, _ = h.readYAML(onNode(file)); all == nil {
+		all, _ = h.readYAML(onNode(file))
+		if all == nil {
 			return nil
 		}
 	}
@@ -140,7 +141,7 @@ func (h *host) runningEtcd(endpoints []string) settings {
 	}
 	isWanted := func(own string) bool {
 		return slices.ContainsFunc(endpoints, func(e string) bool {
-			return e == own || isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own)
+			return e == own || (isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own))
 		})
 	}
 	return h.only(func(p process) bool {

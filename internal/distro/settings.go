@@ -25,7 +25,8 @@ type settings map[string]string
 // list returns the items of a flag that separates them with commas, or nil.
 func (s settings) list(name string) (items []string) {
 	for item := range strings.SplitSeq(s[name], ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}
@@ -36,7 +37,8 @@ func (s settings) list(name string) (items []string) {
 func (s settings) clientURLs() []string {
 	var loopback, others []string
 	for _, listen := range s.list("listen-client-urls") {
-		if listen = dialable(listen); isLoopback(listen) {
+		listen = dialable(listen)
+		if isLoopback(listen) {
 			loopback = append(loopback, listen)
 		} else {
 			others = append(others, listen)

@@ -42,7 +42,7 @@ func TestTheDamagedCertificateFileIsNamed(t *testing.T) {
 	} {
 		c := config("https://127.0.0.1:1")
 		c.TLS = tc.files
-		if err := c.CheckFiles(); (err == nil) != (tc.want == "") || err != nil && !strings.Contains(err.Error(), tc.want) {
+		if err := c.CheckFiles(); (err == nil) != (tc.want == "") || (err != nil && !strings.Contains(err.Error(), tc.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, tc.want)
 		}
 	}

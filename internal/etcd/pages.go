@@ -28,7 +28,8 @@ func (r *reading) pages(ctx context.Context) error {
 		if failed != nil {
 			continue // drain until fetch has stopped
 		}
-		if failed = r.sink.Pairs(kvs); failed != nil {
+		failed = r.sink.Pairs(kvs)
+		if failed != nil {
 			cancel()
 		}
 	}

@@ -49,7 +49,8 @@ type brokenStream struct {
 }
 
 func (s *brokenStream) RecvMsg(m any) error {
-	if s.received++; s.received > 2 {
+	s.received++
+	if s.received > 2 {
 		return status.Error(codes.Unavailable, "connection lost")
 	}
 	return s.ClientStream.RecvMsg(m)
@@ -139,7 +140,8 @@ func TestReaderEndsAtTheFirstErrorOfItsSink(t *testing.T) {
 		err := r.Read(t.Context(), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, etcd.Sink{
 			Head: func(*pb.RangeResponse) error { return nil },
 			Pairs: func([]*mvccpb.KeyValue) error {
-				if calls++; calls == 2 {
+				calls++
+				if calls == 2 {
 					return full
 				}
 				return nil

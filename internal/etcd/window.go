@@ -49,7 +49,8 @@ func (w *window) next(from []byte) []byte {
 // held learns from a window that held count keys, when a page takes limit.
 func (w *window) held(count, limit int64) {
 	w.note(count)
-	if w.empty++; count > 0 {
+	w.empty++
+	if count > 0 {
 		w.empty = 0
 	}
 	switch {

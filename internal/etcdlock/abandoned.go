@@ -46,7 +46,7 @@ func AwaitAbandoned(ctx context.Context, client *clientv3.Client, key string, no
 			note("the lock %s/ is not being renewed: its process was killed, or the cluster was restored from a backup; waiting %d s until it expires",
 				key, max(0, int(now.left.Seconds()))+1)
 		}
-		if now.lease != last.lease || now.left >= 0 && now.left < last.left {
+		if now.lease != last.lease || (now.left >= 0 && now.left < last.left) {
 			last = now
 		}
 		if err := sleep.For(ctx, pollEvery); err != nil {

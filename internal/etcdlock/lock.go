@@ -105,7 +105,8 @@ func (l *Lock) awaitTurn(ctx context.Context, key, value string) error {
 	for timeout := 2 * every; sleep.For(ctx, every) == nil; {
 		asking, cancel := context.WithTimeout(ctx, timeout) // the next request goes to the next member
 		first, err := l.Client().Get(asking, key+"/", clientv3.WithFirstCreate()...)
-		switch cancel(); {
+		cancel()
+		switch {
 		case err != nil && timeout > requestTimeout: // this process would not see its turn, so it leaves the queue
 			return err
 		case err != nil:

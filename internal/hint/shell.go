@@ -18,7 +18,7 @@ func ShellLine(args ...string) string {
 func quote(text string) string {
 	quoted := []byte{'\''}
 	for i, c := range []byte(text) {
-		if c == '\'' || c == '\\' && (i == len(text)-1 || text[i+1] == '\'' || text[i+1] == '\\') {
+		if c == '\'' || (c == '\\' && (i == len(text)-1 || text[i+1] == '\'' || text[i+1] == '\\')) {
 			quoted = append(quoted, '\'', '\\', c, '\'')
 		} else {
 			quoted = append(quoted, c)

@@ -45,7 +45,8 @@ func wordingCheck(t *testing.T) func(position, text string) {
 	list := unclear()
 	found := make([]*regexp.Regexp, len(list))
 	for i, u := range list {
-		if found[i] = regexp.MustCompile(u.expression); !found[i].MatchString(u.example) {
+		found[i] = regexp.MustCompile(u.expression)
+		if !found[i].MatchString(u.example) {
 			t.Errorf("%s does not find %q", u.expression, u.example)
 		}
 	}

@@ -55,7 +55,7 @@ func (c *Cluster) Each(ctx context.Context, r Range, fn func(*Record) error) (re
 			tries = 1 // it made progress
 			req.Key = append(slices.Clip(last), 0)
 		}
-		if r.Revision != 0 && !r.Newer || !errors.Is(err, ErrCompacted) || tries == maxRestarts {
+		if (r.Revision != 0 && !r.Newer) || !errors.Is(err, ErrCompacted) || tries == maxRestarts {
 			return revision, err
 		}
 		req.Revision = 0
@@ -186,7 +186,8 @@ func (c *Cluster) Kubernetes(ctx context.Context) (prefixes []string, unjudged s
 // the first revision fails with the revision of the compaction, but makes a member read its
 // complete history if there was none.
 func (c *Cluster) Bounds(ctx context.Context, r Range) (compacted, newest int64, err error) {
-	if newest, err = c.newest(ctx, r); err != nil {
+	newest, err = c.newest(ctx, r)
+	if err != nil {
 		return 0, 0, err
 	}
 	first, last := int64(1), newest // the oldest readable revision is between them

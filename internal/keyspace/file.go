@@ -103,7 +103,8 @@ var errPast = errors.New("past the last wanted revision")
 
 // History implements [Source].
 func (f *File) History(ctx context.Context, r Range, fn func(*Record) error) (compacted int64, err error) {
-	if compacted, err = f.compacted(ctx, r.Revision); err != nil {
+	compacted, err = f.compacted(ctx, r.Revision)
+	if err != nil {
 		return compacted, err
 	}
 	type found struct {

@@ -85,5 +85,5 @@ func (k Key) NameIsSecret() bool {
 	const hashed = "sha256~"
 	tokens := []string{"oauthaccesstokens", "oauthauthorizetokens"}
 	// Below another prefix than OpenShift's, oauth/accesstokens/ looks like a resource and a namespace.
-	return (slices.Contains(tokens, k.Resource) || k.Resource == "oauth" && slices.Contains(tokens, k.Resource+k.Namespace)) && (len(k.Name) < len(hashed) || k.Name[:len(hashed)] != hashed)
+	return (slices.Contains(tokens, k.Resource) || (k.Resource == "oauth" && slices.Contains(tokens, k.Resource+k.Namespace))) && (len(k.Name) < len(hashed) || k.Name[:len(hashed)] != hashed)
 }

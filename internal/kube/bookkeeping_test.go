@@ -46,7 +46,7 @@ func TestLocate(t *testing.T) {
 		if k.NameIsSecret() {
 			got += " secret"
 		}
-		if ok != (want != "") || ok && got != want {
+		if ok != (want != "") || (ok && got != want) {
 			t.Errorf("%s: got %q, %v, want %q", key, got, ok, want)
 		}
 	}

@@ -164,7 +164,8 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 	}
 	k.APIVersion = cmp.Or(k.APIVersion, "v1")
 	if timeout != "" {
-		if k.Timeout, err = time.ParseDuration(timeout); err != nil || k.Timeout <= 0 {
+		k.Timeout, err = time.ParseDuration(timeout)
+		if err != nil || k.Timeout <= 0 {
 			return nil, problem(n, "the timeout of a kms provider must be a positive duration such as 3s")
 		}
 	}
@@ -187,7 +188,8 @@ func parseKMS(n *yaml.Node) (*KMSConfig, error) {
 // fields calls the reader of each field in the mapping n, and skips fields that
 // are unknown or null. what names n in messages.
 func fields(n *yaml.Node, what string, readers map[string]func(*yaml.Node) error) error {
-	if n = resolve(n); n.Kind != yaml.MappingNode {
+	n = resolve(n)
+	if n.Kind != yaml.MappingNode {
 		return problem(n, "%s must be a mapping", what)
 	}
 	seen := make(map[string]bool)
@@ -216,7 +218,8 @@ func entries(n *yaml.Node) []*yaml.Node {
 			sources = entry[1].Content
 		}
 		for _, source := range sources {
-			if source = resolve(source); source.Kind == yaml.MappingNode {
+			source = resolve(source)
+			if source.Kind == yaml.MappingNode {
 				merged = append(merged, entries(source)...)
 			}
 		}

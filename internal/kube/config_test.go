@@ -97,7 +97,7 @@ func TestInvalidEncryptionConfigs(t *testing.T) {
 			if !errors.As(err, &bad) {
 				t.Fatalf("got %+v, %v; want a ConfigError", c, err)
 			}
-			if tc.line != 0 && bad.Line != tc.line || !strings.Contains(bad.Problem, tc.want) || strings.Contains(err.Error(), theSecret[:8]) {
+			if (tc.line != 0 && bad.Line != tc.line) || !strings.Contains(bad.Problem, tc.want) || strings.Contains(err.Error(), theSecret[:8]) {
 				t.Errorf("line %d, %q; want line %d, %q", bad.Line, err, tc.line, tc.want)
 			}
 		})

@@ -198,7 +198,8 @@ func (d *discovery) eachKey(ctx context.Context, from, end string, visit func(ke
 				continue // in a directory that was already visited
 			}
 			visited++
-			if from, err = visit(kv.Key); err != nil || from == "" {
+			from, err = visit(kv.Key)
+			if err != nil || from == "" {
 				return err
 			}
 		}
@@ -247,7 +248,7 @@ func (d *discovery) findSecrets(ctx context.Context, prefix, outer string) error
 	secrets := prefix + "/secrets/"
 	return d.eachKey(ctx, secrets, clientv3.GetPrefixRangeEnd(secrets), func(key []byte) (next string, err error) {
 		next = string(key) + "\x00"
-		if !IsBuiltInObject(prefix, key) || prefix != outer && IsBuiltInObject(outer, key) {
+		if !IsBuiltInObject(prefix, key) || (prefix != outer && IsBuiltInObject(outer, key)) {
 			return next, nil
 		}
 		if err := d.addFirst(ctx, string(key)); err != nil || d.found(prefix) {

@@ -125,7 +125,8 @@ type rounds struct {
 func (r *rounds) Get(ctx context.Context, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	answered := make(chan struct{})
 	r.mu.Lock()
-	if r.waiting = append(r.waiting, answered); len(r.waiting) == 1 {
+	r.waiting = append(r.waiting, answered)
+	if len(r.waiting) == 1 {
 		r.count++
 		time.AfterFunc(100*time.Millisecond, func() {
 			r.mu.Lock()

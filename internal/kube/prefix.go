@@ -69,7 +69,7 @@ func (f *Finder) Add(key, value []byte) {
 		(*kinds)[kind] = true
 		if isCoreJSON(value) || isCoreYAML(value) {
 			secret := f.core.at(prefix)
-			*secret = *secret || fits && kind == "secrets"
+			*secret = *secret || (fits && kind == "secrets")
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (f *Finder) Prefixes() []string {
 	f.likely.shrink(maxCandidates)
 	found := slices.Collect(maps.Keys(f.certain.all))
 	for prefix, kinds := range f.likely.all {
-		if secret := f.core.all[prefix]; len(*kinds) >= 2 || secret != nil && *secret {
+		if secret := f.core.all[prefix]; len(*kinds) >= 2 || (secret != nil && *secret) {
 			found = append(found, prefix)
 		}
 	}
@@ -169,7 +169,7 @@ func (f *Finder) withoutGroups(prefixes []string) []string {
 	for _, p := range slices.Compact(prefixes) {
 		proof := f.certain.all[p]
 		group := func(o string) bool { return hasDir([]byte(p), o) && isGroup(p[len(o)+1:]) }
-		if proof != nil && proof.protobuf || f.core.all[p] != nil || !slices.ContainsFunc(kept, group) {
+		if (proof != nil && proof.protobuf) || f.core.all[p] != nil || !slices.ContainsFunc(kept, group) {
 			kept = append(kept, p)
 		}
 	}

@@ -56,7 +56,7 @@ func TestFindBuiltIn(t *testing.T) {
 		"deployments.apps": "deployments.apps", "secret": "secrets", "pods.apps": "", "widgets": "",
 	} {
 		r, ok := FindBuiltIn(name)
-		if got := r.GroupResource.String(); ok != (want != "") || ok && got != want {
+		if got := r.GroupResource.String(); ok != (want != "") || (ok && got != want) {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
 	}

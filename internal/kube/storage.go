@@ -94,7 +94,7 @@ func mayBegin(value []byte) bool {
 		}
 	}
 	value = trimSpace(value)
-	return len(value) == 0 || len(value) == 1 && value[0] == '{'
+	return len(value) == 0 || (len(value) == 1 && value[0] == '{')
 }
 
 // isStorage reports whether value has a format that only API servers write.
@@ -215,7 +215,7 @@ func ProtobufName(value []byte) (namespace, name string) {
 	raw := firstField(value[len(protobufMagic):], 2) // runtime.Unknown.raw
 	meta := firstField(raw, 1)                       // metadata, in every kind
 	ns, n := firstField(meta, 3), firstField(meta, 1)
-	if !isName(n) || len(ns) > 0 && !isName(ns) {
+	if !isName(n) || (len(ns) > 0 && !isName(ns)) {
 		return "", ""
 	}
 	return string(ns), string(n)

@@ -121,7 +121,7 @@ func TestClassifyTruncatedValues(t *testing.T) {
 		whole := Classify(v.Value)
 		for n := range v.Value {
 			got := (*EncryptionConfig)(nil).Classify(v.Value[:n], false)
-			if got.Format == Unknown && !got.Cut || got.Format == Encrypted && got.Provider != whole.Provider || got.Format.Plain() {
+			if (got.Format == Unknown && !got.Cut) || (got.Format == Encrypted && got.Provider != whole.Provider) || got.Format.Plain() {
 				t.Errorf("%s: the first %d bytes are %+v", name, n, got)
 			}
 		}

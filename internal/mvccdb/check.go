@@ -195,7 +195,8 @@ func (c *checker) digest(b *Batch) (*batchDigest, error) {
 	}
 	if b.Bucket == KeyBucket {
 		var err error
-		if d.history, err = c.history.digest(b); err != nil {
+		d.history, err = c.history.digest(b)
+		if err != nil {
 			return nil, err
 		}
 		if d.history.recent.len == d.Bytes { // the history has hashed the same bytes

@@ -101,7 +101,8 @@ func (t *originTable) shrink() {
 			}
 			same, last = 0, r.CreateRevision
 		}
-		if same++; same <= originPages {
+		same++
+		if same <= originPages {
 			kept = append(kept, r)
 		}
 	}

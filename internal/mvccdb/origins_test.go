@@ -57,7 +57,7 @@ func TestTheOldestKeysAreFoundInAStreamAndInAFile(t *testing.T) {
 				continue
 			}
 			for i, o := range got.Oldest {
-				if w := want[i]; o.CreateRevision != w.CreateRevision || !o.Shared && (o.ModRevision != w.ModRevision || o.Version != w.Version || !bytes.Equal(o.Key, w.Key)) {
+				if w := want[i]; o.CreateRevision != w.CreateRevision || (!o.Shared && (o.ModRevision != w.ModRevision || o.Version != w.Version || !bytes.Equal(o.Key, w.Key))) {
 					t.Errorf("%s, %s: key %d is %+v, want %+v", name, how, i, o, w)
 				}
 			}

@@ -181,7 +181,8 @@ func (p *page) checkKeys(lower, upper []byte) (warning *fault) {
 		e := p.element(i)
 		switch {
 		case i == 0 && lower != nil && !bytes.Equal(e.key, lower):
-			if warning = firstKeyFault(e.at, e.key, lower); warning.isFatal() {
+			warning = firstKeyFault(e.at, e.key, lower)
+			if warning.isFatal() {
 				return warning
 			}
 		case i > 0 && bytes.Compare(last, e.key) >= 0:

@@ -84,7 +84,8 @@ const (
 func DecodeRecord(e Element) (Record, error) {
 	r := Record{Element: e}
 	var err error
-	if r.Rev, r.Tombstone, err = ParseRevision(e.RawKey); err != nil {
+	r.Rev, r.Tombstone, err = ParseRevision(e.RawKey)
+	if err != nil {
 		return r, err
 	}
 	if err := r.decodeFields(e.RawValue); err != nil {
@@ -138,12 +139,14 @@ func (r *Record) decodeField(num protowire.Number, typ protowire.Type, b []byte)
 	}
 	if typ == protowire.BytesType {
 		var v []byte
-		if v, n = protowire.ConsumeBytes(b); n >= 0 {
+		v, n = protowire.ConsumeBytes(b)
+		if n >= 0 {
 			r.setBytes(num, v)
 		}
 	} else {
 		var v uint64
-		if v, n = protowire.ConsumeVarint(b); n >= 0 {
+		v, n = protowire.ConsumeVarint(b)
+		if n >= 0 {
 			r.setNumber(num, int64(v))
 		}
 	}

@@ -16,7 +16,7 @@ func (db *DB) RecordAt(offset int64, rev Revision) (Record, error) {
 	}
 	order := binary.NativeEndian
 	pos, ksize, vsize := int64(order.Uint32(h[4:])), int64(order.Uint32(h[8:])), int64(order.Uint32(h[12:]))
-	if ksize != revisionSize && ksize != tombstoneSize || offset+pos+ksize+vsize > db.size || vsize > maxOverflow {
+	if (ksize != revisionSize && ksize != tombstoneSize) || offset+pos+ksize+vsize > db.size || vsize > maxOverflow {
 		at.What = fmt.Sprintf("the file was changed: revision %d/%d has moved", rev.Main, rev.Sub)
 		return Record{}, at
 	}

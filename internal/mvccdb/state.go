@@ -53,7 +53,7 @@ type Auth struct {
 // ChangedSince reports whether a is a later state. etcd raises the revision for every change, except when
 // authentication is enabled (source: authStore.AuthEnable).
 func (a Auth) ChangedSince(before Auth) bool {
-	return a.AuthRevision > before.AuthRevision || a.AuthRevision == before.AuthRevision && a.AuthEnabled && !before.AuthEnabled
+	return a.AuthRevision > before.AuthRevision || (a.AuthRevision == before.AuthRevision && a.AuthEnabled && !before.AuthEnabled)
 }
 
 // MemberIDs returns the IDs of the present and the removed members.

@@ -215,7 +215,8 @@ func deleteDone(list []*openPage, done func(*openPage) bool) []*openPage {
 // countMemory adds n bytes to the stored data. If this exceeds the limit, it
 // ends the examination.
 func (s *pageStream) countMemory(n int64) {
-	if s.kept += n; s.kept > streamMemory {
+	s.kept += n
+	if s.kept > streamMemory {
 		s.unexamined, s.tooLarge = "the database is too large to check while it is streamed", true
 		s.raw, s.spans, s.wrong, s.open = nil, spanTable{}, nil, nil
 	}
@@ -267,7 +268,7 @@ func (s *pageStream) addOldest(id uint64, b []byte) {
 	}
 	for key := range Salvage(b) {
 		rev, _, err := ParseRevision(key)
-		if cut := s.origins.cut.Load(); err != nil || cut > 0 && rev.Main >= cut {
+		if cut := s.origins.cut.Load(); err != nil || (cut > 0 && rev.Main >= cut) {
 			return
 		}
 		break

@@ -67,7 +67,7 @@ func TestAStreamIsExaminedLikeAFile(t *testing.T) {
 				report, err := checkBytes(t, bad)
 				// The stream does not check the trailer or the order of the
 				// versions of a key.
-				alone := err != nil || report.DamageCount > 1 || report.DamageCount == 1 && !lineOnly(report.Damage[0])
+				alone := err != nil || report.DamageCount > 1 || (report.DamageCount == 1 && !lineOnly(report.Damage[0]))
 				got := stream(t, bad, 32<<10)
 				if found := got.Unexamined != "" || got.DamageCount > 0; found != alone {
 					t.Errorf("byte %d: damage found in the stream: %t (%q, %v), in the file: %t (%v, %v)", at, found, got.Unexamined, got.Damage, alone, report, err)

@@ -56,7 +56,8 @@ func (w *streamWalk) damage(err error) error {
 			d = &Damage{Page: d.Page, Offset: int64(d.Page)*int64(w.page) + int64(f.at), Bucket: d.Bucket, What: f.what}
 		}
 	}
-	if w.report.DamageCount++; w.report.DamageCount <= defaultMaxDamage {
+	w.report.DamageCount++
+	if w.report.DamageCount <= defaultMaxDamage {
 		w.report.Damage = append(w.report.Damage, d)
 	}
 	return nil

@@ -25,7 +25,8 @@ func TestWhatBoltReadsIsAtMostAWarning(t *testing.T) {
 		return edit(t, func(tx *bolt.Tx) error {
 			b := tx.Bucket([]byte(mvccdb.KeyBucket))
 			key, value := b.Cursor().First()
-			if value = change(bytes.Clone(value)); value == nil {
+			value = change(bytes.Clone(value))
+			if value == nil {
 				key, _ = b.Cursor().Last()
 				c := b.Cursor()
 				c.Seek(key)

@@ -44,11 +44,13 @@ func (w *worker) process() error {
 		if err != nil {
 			return cmp.Or(w.flush(), err) // the pages before the error still count
 		}
-		if rest = rest[n:]; len(rest) > 0 && max(w.batch.Pages, len(w.buf)/w.db.PageSize()) < smallBatch {
+		rest = rest[n:]
+		if len(rest) > 0 && max(w.batch.Pages, len(w.buf)/w.db.PageSize()) < smallBatch {
 			continue
 		}
 		err = w.flush()
-		if w.buf = w.buf[:0]; err != nil {
+		w.buf = w.buf[:0]
+		if err != nil {
 			return err
 		}
 	}

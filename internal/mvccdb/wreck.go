@@ -95,7 +95,8 @@ func (w *Wreck) eachPage(ctx context.Context, visit func(*page)) (err error) {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if buf, err = w.pages.ReadPages(run, buf); err != nil {
+		buf, err = w.pages.ReadPages(run, buf)
+		if err != nil {
 			return err
 		}
 		for i := range run.Count {

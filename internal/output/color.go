@@ -109,7 +109,8 @@ func leadingState(line string) string {
 
 // toneOfCell returns the tone of a cell in the column with this title.
 func toneOfCell(title, cell string) Tone {
-	switch title, cell = strings.ToLower(title), strings.TrimSpace(cell); {
+	title, cell = strings.ToLower(title), strings.TrimSpace(cell)
+	switch {
 	case title == "role" && cell == "leader", title == "is leader" && cell == "true":
 		return Strong
 	case title == "verified" && cell == "never":

@@ -51,8 +51,9 @@ func SplitWords(command string, width int) (lines []string) {
 					lines, part = append(lines, part+`\`), ""
 				}
 			}
-			switch part += string(r); {
-			case escaped || r == '\\' && quote != '\'':
+			part += string(r)
+			switch {
+			case escaped || (r == '\\' && quote != '\''):
 				escaped = !escaped
 			case r == quote:
 				quote = 0

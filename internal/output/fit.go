@@ -67,7 +67,8 @@ func stateOnce(w io.Writer, header []string, rows [][]string, shared map[string]
 	for i, title := range header {
 		value, same := commonValue(rows, i)
 		label := shared[title]
-		if kept[i] = !same || label == ""; !kept[i] && value != "" && value != "-" {
+		kept[i] = !same || label == ""
+		if !kept[i] && value != "" && value != "-" {
 			facts = append(facts, label+" "+value)
 		}
 	}

@@ -14,7 +14,8 @@ func HelpPage(w io.Writer, page string) error {
 	examples := false
 	for i := 1; i < len(lines)-1; i++ {
 		line := lines[i]
-		switch examples = line != "" && (examples || lines[i-1] == "Examples:"); {
+		examples = line != "" && (examples || lines[i-1] == "Examples:")
+		switch {
 		case examples:
 			Commands(out, line)
 		case isHeading(lines[i-1], line, lines[i+1]):
@@ -44,8 +45,8 @@ func helpLine(w io.Writer, line string) {
 	words := strings.TrimLeft(line, " ")
 	indent := len(line) - len(words)
 	name, description, found := strings.Cut(words, "  ")
-	alone := strings.HasPrefix(words, "-") && !strings.HasPrefix(words, "- ") || words == strings.ToUpper(words) // a long flag or variable
-	if !found && !alone || indent == 0 || indent > flagIndent {
+	alone := (strings.HasPrefix(words, "-") && !strings.HasPrefix(words, "- ")) || words == strings.ToUpper(words) // a long flag or variable
+	if (!found && !alone) || indent == 0 || indent > flagIndent {
 		Lead(w, indent, Neutral, "", line)
 		return
 	}

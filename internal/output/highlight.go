@@ -62,7 +62,7 @@ func paintLines(w io.Writer, text string, toneOf func(line string) Tone) {
 // Document returns a writer for whole lines of JSON or YAML, which colours the names of fields on a terminal. For
 // other formats and for pipes it returns w: a program must be able to parse the document, whatever --color says.
 func (f Format) Document(w io.Writer) io.Writer {
-	if s := screenOf(w); !s.terminal || !s.colors || f != JSON && f != YAML {
+	if s := screenOf(w); !s.terminal || !s.colors || (f != JSON && f != YAML) {
 		return w
 	}
 	return &document{out: sticky{w: w}, format: f}
@@ -78,7 +78,8 @@ type document struct {
 func (d *document) Write(p []byte) (int, error) {
 	var c canvas
 	for part := range bytes.Lines(p) {
-		if d.line = append(d.line, part...); part[len(part)-1] != '\n' {
+		d.line = append(d.line, part...)
+		if part[len(part)-1] != '\n' {
 			break
 		}
 		if d.format == JSON {
@@ -124,7 +125,7 @@ func quotedLength(text string) int {
 
 func (d *document) yamlLine(c *canvas, line string) {
 	rest := strings.TrimLeft(line, " ")
-	if rest == "\n" || d.scalar > 0 && len(line)-len(rest) >= d.scalar {
+	if rest == "\n" || (d.scalar > 0 && len(line)-len(rest) >= d.scalar) {
 		c.WriteString(line)
 		return
 	}
@@ -139,13 +140,14 @@ func (d *document) yamlLine(c *canvas, line string) {
 	switch {
 	case strings.HasPrefix(rest, "#"):
 		c.paint(Faint, rest)
-	case !isField || strings.IndexAny(rest, `"'`) == 0 && quotedLength(rest) > len(name):
+	case !isField || (strings.IndexAny(rest, `"'`) == 0 && quotedLength(rest) > len(name)):
 		c.WriteString(rest)
 		d.scalar = indent
 	default:
 		c.paint(Advised, name)
 		c.WriteString(rest[len(name):])
-		if value = strings.TrimSpace(value); value != "" && value[0] != '#' {
+		value = strings.TrimSpace(value)
+		if value != "" && value[0] != '#' {
 			d.scalar = indent + 1
 		}
 	}

@@ -40,7 +40,8 @@ func Parse(name string, allowed []Format) (Format, error) {
 	}
 	names := make([]string, len(allowed))
 	for i, f := range allowed {
-		if names[i] = string(f); strings.HasSuffix(names[i], "=") && strings.HasPrefix(name, names[i]) {
+		names[i] = string(f)
+		if strings.HasSuffix(names[i], "=") && strings.HasPrefix(name, names[i]) {
 			return Format(name), nil // with a template
 		}
 	}

@@ -47,7 +47,7 @@ func NewRows(w io.Writer, header ...string) *Rows { return &Rows{w: w, header: p
 // Add adds a row. The error is that of the writer.
 func (r *Rows) Add(row []string) error {
 	r.waiting = append(r.waiting, row)
-	if n := len(r.waiting); n < rowsAtOnce || n < rowsAtOnceOnScreen && roomOf(r.w) > 0 {
+	if n := len(r.waiting); n < rowsAtOnce || (n < rowsAtOnceOnScreen && roomOf(r.w) > 0) {
 		return nil
 	}
 	return r.Flush()
@@ -83,7 +83,8 @@ func (r *Rows) print(rows [][]string) error {
 	if i := slices.Index(r.header, r.Remarked); first && i >= 0 && r.Remarked != "" && room > 0 && columnsWidth(widths(r.header, rows)) > room {
 		r.brief, r.remarked = true, i
 	}
-	if r.cutRemarks(rows); first {
+	r.cutRemarks(rows)
+	if first {
 		r.squeeze(rows, room)
 		r.layOut(rows, room+r.savedWidth())
 	}
@@ -93,7 +94,8 @@ func (r *Rows) print(rows [][]string) error {
 		r.line(&text, nil, upper(r.header), room)
 	}
 	for i, row := range rows {
-		if r.line(&text, r.header, row, room); (i+1)%rowsAtOnce == 0 {
+		r.line(&text, r.header, row, room)
+		if (i+1)%rowsAtOnce == 0 {
 			text.flush(out)
 		}
 	}
@@ -153,14 +155,15 @@ func (r *Rows) arrange(rows [][]string, last, room int) bool {
 	if room == 0 || excess <= 0 {
 		return true
 	}
-	r.text = hasText(rows, last) || n == 1 && r.columns[0] < room/2 // a table of fields and values keeps each value whole
+	r.text = hasText(rows, last) || (n == 1 && r.columns[0] < room/2) // a table of fields and values keeps each value whole
 	longestWord := 0
 	for _, row := range rows {
 		for _, word := range wrapCell(row[last], narrowestText) {
 			longestWord = max(longestWord, displaywidth.String(word))
 		}
 	}
-	if r.below = r.text && n > 1 && r.columns[n]-excess < max(narrowestText, longestWord); r.below {
+	r.below = r.text && n > 1 && r.columns[n]-excess < max(narrowestText, longestWord)
+	if r.below {
 		r.columns = r.columns[:n]
 	}
 	return r.narrow(r.columns, room)
@@ -223,7 +226,8 @@ func (r *Rows) shorten(text string, width int) string {
 
 // Abridge removes the middle of a text that is too wide, because generated names differ at their end.
 func Abridge(text string, width int) string {
-	if width = max(width, 1); displaywidth.String(text) <= width {
+	width = max(width, 1)
+	if displaywidth.String(text) <= width {
 		return text
 	}
 	head, tail := displaywidth.TruncateString(text, width/2, "")+"…", []rune(text)
@@ -259,7 +263,8 @@ func (r *Rows) line(c *canvas, header, row []string, room int) {
 			if room > 0 {
 				cell = r.shorten(cell, r.columns[i])
 			}
-			if c.paint(tone, cell); i < len(r.columns)-1 {
+			c.paint(tone, cell)
+			if i < len(r.columns)-1 {
 				fmt.Fprintf(c, "%*s", r.columns[i]+gap-r.squeezed-displaywidth.String(cell), "")
 			}
 			start += r.columns[i] + gap - r.squeezed

@@ -35,7 +35,7 @@ func templateFunctions() template.FuncMap {
 func equalsAny(value any, others ...any) bool {
 	return slices.ContainsFunc(others, func(other any) bool {
 		order, err := compareValues(value, other)
-		return err == nil && order == 0 || value == other
+		return (err == nil && order == 0) || value == other
 	})
 }
 

@@ -58,5 +58,5 @@ func EscapeForYAML(text []byte) []byte {
 }
 
 func isControlOfYAML(r rune) bool {
-	return r >= 0x7f && r <= 0x9f || r == '\ufeff' || r == '\ufffe' || r == '\uffff'
+	return (r >= 0x7f && r <= 0x9f) || r == '\ufeff' || r == '\ufffe' || r == '\uffff'
 }

@@ -244,7 +244,7 @@ func (r *reader) add(rec record, data []byte, at int64) bool {
 // addState adds a hard state. The first one of a restored member has a vote in the first term, which has no election.
 func (r *reader) addState(s *raftpb.HardState) {
 	if !r.begun {
-		r.begun, r.Founded = true, s.GetTerm() == 1 && s.GetVote() == 0 || s.GetTerm() > 1 && len(r.Faults) == 0
+		r.begun, r.Founded = true, (s.GetTerm() == 1 && s.GetVote() == 0) || (s.GetTerm() > 1 && len(r.Faults) == 0)
 	}
 	r.Term = max(r.Term, s.GetTerm())
 	r.Commits[s.GetTerm()] = max(r.Commits[s.GetTerm()], s.GetCommit())
@@ -266,7 +266,7 @@ func (r *reader) parseEntry(rec record, data []byte) (e Entry, ok bool) {
 			e.offset, e.Size, e.Sum = rec.data+int64(end-len(content)), uint32(len(content)), checksum(0, content)
 		}
 	})
-	isKnown := e.Type == raftpb.EntryNormal || e.Type == raftpb.EntryConfChange && e.Size > 0
+	isKnown := e.Type == raftpb.EntryNormal || (e.Type == raftpb.EntryConfChange && e.Size > 0)
 	return e, ok && isKnown && e.Term > 0 && e.Index > 0
 }
 
@@ -291,7 +291,7 @@ func (r *reader) addEntry(e Entry, at int64) {
 	case before.Index+1 < e.Index && len(r.Entries) > r.run && !replaces:
 		r.fault(at, Uncounted, fmt.Sprintf("entries %d to %d are missing", before.Index+1, e.Index-1))
 	}
-	if e.Compare(r.Last) > 0 || replaces && r.Hidden == 0 {
+	if e.Compare(r.Last) > 0 || (replaces && r.Hidden == 0) {
 		r.Last, r.Hidden = e.Position, 0
 	}
 	r.Entries = append(r.Entries, e)

@@ -97,7 +97,7 @@ func TestAChangedBitHidesNoEntryUnnoticed(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[at] ^= 1 << (at / 8 % 8)
 		l := read(t, dir, bad)
-		if len(l.Entries) < 8 || len(l.Entries) < 10 && len(l.Faults) == 0 || l.Last.Index+uint64(l.Hidden) < 8 {
+		if len(l.Entries) < 8 || (len(l.Entries) < 10 && len(l.Faults) == 0) || l.Last.Index+uint64(l.Hidden) < 8 {
 			t.Errorf("byte %d: %d entries up to %d, %d hidden, torn %t, faults %v", at, len(l.Entries), l.Last.Index, l.Hidden, l.Torn, l.Faults)
 		}
 	}

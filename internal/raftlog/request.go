@@ -44,7 +44,8 @@ func Decode(e *raftpb.Entry) (r Request, err error) {
 	if v3 := new(pb.InternalRaftRequest); proto.Unmarshal(e.GetData(), v3) == nil {
 		return Request{V3: v3}, nil
 	}
-	if r.V2 = decodeV2(e.GetData()); r.V2 == nil {
+	r.V2 = decodeV2(e.GetData())
+	if r.V2 == nil {
 		return r, fmt.Errorf("cannot decode entry %d", e.GetIndex())
 	}
 	return r, nil

@@ -90,7 +90,7 @@ func (s *segment) recordAt(at int64) (r record) {
 		used, r.size = used+1+max(m, 0), int64(min(size, largestData))
 	}
 	r.data = at + frameSize + int64(max(used, 0))
-	isPadded := padding == 0 && frame>>56 == 0 || frame>>56 == uint64(0x80|padding)
+	isPadded := (padding == 0 && frame>>56 == 0) || frame>>56 == uint64(0x80|padding)
 	r.wellFormed = tagged && isPadded && length == int64(used)+r.size
 	return r
 }
@@ -132,5 +132,5 @@ func (s *segment) isTorn(r record, at int64) bool {
 	if r.frameEnd > s.size && s.size < segmentSize {
 		return false
 	}
-	return written < at+frameSize+headerSize && written < r.frameEnd || r.wellFormed && written < r.data+r.size
+	return (written < at+frameSize+headerSize && written < r.frameEnd) || (r.wellFormed && written < r.data+r.size)
 }

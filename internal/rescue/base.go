@@ -79,7 +79,8 @@ func (r *rescue) basesOf(ctx context.Context, f *file) (bases []*base, err error
 		if b.isSpare {
 			b.name = "the previous commit of " + f.path
 		}
-		if bases, err = r.addIfUsable(ctx, bases, b); err != nil {
+		bases, err = r.addIfUsable(ctx, bases, b)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -104,7 +105,7 @@ func (r *rescue) checkOrder(bases []*base) []*base {
 	if len(bases) == 2 && bases[0].isConfirmed && !bases[1].isConfirmed && bases[1].index > bases[0].index {
 		return bases[:1] // its index is not one of this WAL
 	}
-	if len(bases) < 2 || bases[0].isConfirmed || bases[0].revision >= bases[1].revision && bases[0].index >= bases[1].index {
+	if len(bases) < 2 || bases[0].isConfirmed || (bases[0].revision >= bases[1].revision && bases[0].index >= bases[1].index) {
 		return bases
 	}
 	const what = "the last commit contains less than the previous one: a page is stale"
@@ -142,7 +143,8 @@ func (r *rescue) reject(b *base, faults ...string) {
 // examine checks a tree and compares it with the history. It fills in b, and returns its faults.
 func (r *rescue) examine(ctx context.Context, b *base) (faults []string, err error) {
 	const mostFaults = 10
-	if b.state, err = b.tree.State(ctx); err == nil {
+	b.state, err = b.tree.State(ctx)
+	if err == nil {
 		b.index, b.term = b.state.ConsistentIndex, b.state.Term
 		if version := b.state.ClusterVersion; version == "" || strings.HasPrefix(version, "3.4.") {
 			b.term = 0 // etcd 3.4 does not update the one that a restore has written
@@ -210,7 +212,7 @@ func (r *rescue) checkBelonging(ctx context.Context, b *base, w *window, c *cont
 		return "its last writes are not those in the WAL, so it has another history", nil
 	}
 	upTo, after := r.history.split(b.index)
-	isBeforeAllWrites := len(upTo) == len(w.entries) && len(upTo) > 0 || len(upTo) == 0 && len(after) > 0 && after[0].Index == b.index+1
+	isBeforeAllWrites := (len(upTo) == len(w.entries) && len(upTo) > 0) || (len(upTo) == 0 && len(after) > 0 && after[0].Index == b.index+1)
 	if b.isMatched || isBeforeAllWrites {
 		return "", nil
 	}
@@ -229,7 +231,8 @@ func (r *rescue) checkBelonging(ctx context.Context, b *base, w *window, c *cont
 		isKnown = c.hasAny(logged) && (isKnown || len(after) > 0)
 	}
 	if !isKnown && len(upTo) == 0 {
-		if isKnown, err = r.history.refersTo(ctx, other.records, b.revision); err != nil {
+		isKnown, err = r.history.refersTo(ctx, other.records, b.revision)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -260,7 +263,8 @@ func (r *rescue) sharesMember(b *base) (bool, error) {
 	_, after := r.history.split(b.index)
 	later := *b.state
 	var err error
-	if later.Members, err = membersAfter(b.state.Members, after); err != nil {
+	later.Members, err = membersAfter(b.state.Members, after)
+	if err != nil {
 		return false, err
 	}
 	ids := append(later.MemberIDs(), b.state.MemberIDs()...)

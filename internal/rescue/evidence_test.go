@@ -26,7 +26,8 @@ func testSnapFile(t *testing.T, w *twin) {
 		dir := k.write(filepath.Join(t.TempDir(), "data"))
 		check(os.WriteFile(filepath.Join(dir, "member", "snap", fmt.Sprintf("%016x-%016x.snap", 2, index)), nil, 0o600))
 		r := must(rescue.Run(t.Context(), []rescue.Source{{Path: dir}}, rescue.Options{Scratch: t.TempDir()}))
-		if check(r.Close()); r.Result != want {
+		check(r.Close())
+		if r.Result != want {
 			t.Errorf("with a snap file of entry %d, the result is %s, want %s", index, r.Result, want)
 		}
 	}
@@ -52,7 +53,8 @@ func testCopies(t *testing.T, w *twin) {
 			check(os.WriteFile(sources[i].Path, content, 0o600))
 		}
 		r := must(rescue.Run(t.Context(), sources, rescue.Options{Scratch: dir}))
-		if check(r.Close()); r.Result != c.want {
+		check(r.Close())
+		if r.Result != c.want {
 			t.Errorf("%s: the result is %s, want %s", c.name, r.Result, c.want)
 		}
 	}

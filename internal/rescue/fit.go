@@ -59,7 +59,7 @@ func (h *history) windowOf(ctx context.Context, b *base) (*window, error) {
 	upTo, after := h.split(b.index)
 	w := &window{history: h, after: after[:min(len(after), entriesAhead)], ids: mvccdb.NewKeys()}
 	last := h.at(b.index)
-	if last == nil || b.term != 0 && last.Term != b.term {
+	if last == nil || (b.term != 0 && last.Term != b.term) {
 		if last != nil && last.committed {
 			w.fault = fmt.Sprintf("its last entry, %d, has term %d, but term %d in the WAL", b.index, b.term, last.Term)
 		}
@@ -136,14 +136,14 @@ func isPlain(r *pb.InternalRaftRequest) bool {
 		return p != nil && p.GetLease() == 0 && !p.GetIgnoreValue() && !p.GetIgnoreLease()
 	}
 	ops := r.GetTxn().GetSuccess()
-	return isPlainPut(r.GetPut()) || len(ops) > 0 && len(r.GetTxn().GetCompare()) == 0 &&
-		!slices.ContainsFunc(ops, func(op *pb.RequestOp) bool { return !isPlainPut(op.GetRequestPut()) })
+	return isPlainPut(r.GetPut()) || (len(ops) > 0 && len(r.GetTxn().GetCompare()) == 0 &&
+		!slices.ContainsFunc(ops, func(op *pb.RequestOp) bool { return !isPlainPut(op.GetRequestPut()) }))
 }
 
 // wrote reports whether the entry can have made a change.
 func (e *entry) wrote(c *change) bool {
 	if len(c.puts) == 0 {
-		return e.revoked != 0 && e.revoked == c.lease || slices.ContainsFunc(e.deletions, func(w raftlog.Write) bool { return w.Covers(c.deleted) })
+		return (e.revoked != 0 && e.revoked == c.lease) || slices.ContainsFunc(e.deletions, func(w raftlog.Write) bool { return w.Covers(c.deleted) })
 	}
 	return e.putsAll(c, func(own, stored put) bool { return own.hash == 0 || own.hash == stored.hash })
 }
@@ -176,7 +176,8 @@ func (w *window) check(ctx context.Context, b *base, c *content) (fault string, 
 		return "", err
 	}
 	a := alignment{window: w, ahead: ahead, compact: b.state.CompactRevision(), newest: -1}
-	if fault = a.align(c.changes, b.revision); fault == "" {
+	fault = a.align(c.changes, b.revision)
+	if fault == "" {
 		fault = a.checkCertain(c.changes)
 	}
 	if fault == "" {
@@ -189,7 +190,7 @@ func (w *window) check(ctx context.Context, b *base, c *content) (fault string, 
 			a.newest = len(w.entries) - 1
 		}
 	}
-	b.isMatched, b.isConfirmed = a.isMatched, a.newest >= 0 || w.isWhole && (!a.isMatched || b.revision <= a.compact)
+	b.isMatched, b.isConfirmed = a.isMatched, a.newest >= 0 || (w.isWhole && (!a.isMatched || b.revision <= a.compact))
 	for _, e := range w.entries[max(a.newest+1, w.lastRefusal()):] {
 		if len(e.puts)+len(e.deletions) > 0 || e.revoked != 0 {
 			b.idle = append(b.idle, e.step)
@@ -341,7 +342,8 @@ func probe(ctx context.Context, a *replay.Applier, idle []step) (fault string, e
 		if header := request.V3.GetHeader(); header.GetUsername() == "root" { // its permissions never change
 			header.AuthRevision = math.MaxUint64
 		}
-		if a.Execute(request.V3); a.Revision() != before {
+		a.Execute(request.V3)
+		if a.Revision() != before {
 			fault = lacksWrite(s.Index)
 		}
 		return nil

@@ -32,7 +32,7 @@ func (s *salvage) newGuess(ctx context.Context, records []record, applied uint64
 			newest = rec.hash
 		}
 	}
-	isAhead := applied == 0 || len(records) > 0 && records[len(records)-1].isLoose
+	isAhead := applied == 0 || (len(records) > 0 && records[len(records)-1].isLoose)
 	start, granted := applied, map[int64]bool{}
 	if len(records) == 0 {
 		start = 0
@@ -85,12 +85,12 @@ func (g *guess) compareEarlier(ctx context.Context, steps []step) error {
 	for key, l := range last {
 		rec, isStored := g.last[key]
 		isLive := isStored && !rec.isDeletion
-		if l.hash == 0 && !isLive || isLive && l.hash == rec.hash {
+		if (l.hash == 0 && !isLive) || (isLive && l.hash == rec.hash) {
 			continue
 		}
 		g.lose(Doubtful, key)
 		isNewer := (l.isNewer || l.expected >= rec.rev.Main) && g.main.hasHoleAfter(rec.rev)
-		if l.hash == 0 || isStored && !isNewer {
+		if l.hash == 0 || (isStored && !isNewer) {
 			continue
 		}
 		request, err := l.Request()
@@ -123,7 +123,7 @@ func (g *guess) noteWrites(last map[string]logged, s step, request raftlog.Reque
 	for _, w := range request.Writes() {
 		key := string(w.Key)
 		before, isKnown := last[key]
-		hasFailed := w.Expected == 0 && before.hash != 0 || w.Expected > 0 && w.Expected <= before.expected
+		hasFailed := (w.Expected == 0 && before.hash != 0) || (w.Expected > 0 && w.Expected <= before.expected)
 		switch {
 		case hasFailed:
 		case len(w.End) > 0:
@@ -145,7 +145,7 @@ func (g *guess) apply(ctx context.Context, a *replay.Applier) error {
 	return eachRequest(ctx, g.steps, func(s step, request raftlog.Request) error {
 		writes := request.Writes()
 		if len(writes) == 0 {
-			if s.Index <= g.applied && request.V3.GetLeaseRevoke() == nil || request.V3.GetCompaction() != nil {
+			if (s.Index <= g.applied && request.V3.GetLeaseRevoke() == nil) || request.V3.GetCompaction() != nil {
 				return nil
 			}
 			e, err := s.Load()
@@ -160,7 +160,7 @@ func (g *guess) apply(ctx context.Context, a *replay.Applier) error {
 		before := a.Revision()
 		a.Execute(request.V3)
 		for _, w := range writes {
-			if w.Conditional || a.Revision() == before && w.Put != nil {
+			if w.Conditional || (a.Revision() == before && w.Put != nil) {
 				g.lose(Doubtful, string(w.Key))
 			}
 			if key := string(w.Key); a.Revision() > before {

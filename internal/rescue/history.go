@@ -76,7 +76,7 @@ func (s *source) hasForeignLog() (bool, error) {
 		if id == 0 || slices.Contains(f.state.MemberIDs(), id) {
 			return false, nil
 		}
-		unknown = unknown || len(f.state.Members) > 0 && len(f.state.Damage) == 0
+		unknown = unknown || (len(f.state.Members) > 0 && len(f.state.Damage) == 0)
 	}
 	for i := range s.log.Entries {
 		if e := &s.log.Entries[i]; unknown && e.Type == raftpb.EntryConfChange && e.Index > s.appliedIndex() {

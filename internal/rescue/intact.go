@@ -76,7 +76,8 @@ func (r *rescue) ownRecords(ctx context.Context) ([]record, error) {
 // intactRecords reads the file at the first call.
 func (f *file) intactRecords(ctx context.Context) (_ *intact, err error) {
 	if f.intact == nil {
-		if f.intact, err = f.readIntact(ctx); err != nil {
+		f.intact, err = f.readIntact(ctx)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.path, err)
 		}
 	}
@@ -87,13 +88,14 @@ func (f *file) readIntact(ctx context.Context) (*intact, error) {
 	in := new(intact)
 	for i, tree := range slices.Concat(f.Trees, f.found) {
 		var err error
-		if in, err = f.readTree(ctx, tree); err != nil {
+		in, err = f.readTree(ctx, tree)
+		if err != nil {
 			return nil, err
 		}
 		if n := len(in.records); n > 0 && (i > 0 || len(f.Damage) > 0) && !in.inHole(mvccdb.Revision{Main: math.MaxInt64 - 1}) {
 			in.holes = append(in.holes, hole{mvccdb.Revision{Main: in.records[n-1].rev.Main + 1}, endless()}) // a later commit is lost
 		}
-		if len(in.records) > 0 || len(in.holes) == 0 && i == 0 {
+		if len(in.records) > 0 || (len(in.holes) == 0 && i == 0) {
 			break
 		}
 	}
@@ -166,7 +168,7 @@ func (f *file) readTree(ctx context.Context, tree *mvccdb.DB) (*intact, error) {
 				cut[e.rev], zeros.zeroed = string(e.cut), append(zeros.zeroed, nil)
 			}
 			isNext := e.rev == mvccdb.Revision{Main: previous.rev.Main, Sub: previous.rev.Sub + 1} || e.rev == mvccdb.Revision{Main: max(previous.rev.Main, compact, 1) + 1}
-			if odd[page] && page != e.page || !isNext && e.rev.Main > compact {
+			if (odd[page] && page != e.page) || (!isNext && e.rev.Main > compact) {
 				lose(mvccdb.Revision{})
 			}
 			if open != nil {

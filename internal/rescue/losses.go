@@ -78,7 +78,7 @@ func (r *rescue) listHoles(index uint64, steps []step) {
 // listLaterRecords adds the records of the damaged database that are newer than an outcome.
 func (r *rescue) listLaterRecords(ctx context.Context, o *outcome) error {
 	first := r.sources[0]
-	if len(first.files) == 0 || o.base.file == first.files[0] && !o.base.isSpare {
+	if len(first.files) == 0 || (o.base.file == first.files[0] && !o.base.isSpare) {
 		return nil
 	}
 	in, err := first.files[0].intactRecords(ctx)

@@ -108,7 +108,7 @@ func (r *rescue) follow(b *base) error {
 	}
 	b.reach, b.steps = b.index, nil
 	for i, s := range after {
-		if s.Index != b.reach+1 || !s.committed && !b.hasMajority && !isAlone {
+		if s.Index != b.reach+1 || (!s.committed && !b.hasMajority && !isAlone) {
 			break
 		}
 		b.reach, b.steps = s.Index, after[:i+1]
@@ -119,7 +119,7 @@ func (r *rescue) follow(b *base) error {
 
 // isOf reports whether a source has the WAL of one of these members.
 func (s *source) isOf(m mvccdb.Member, all []mvccdb.Member) bool {
-	return s.log != nil && (s.log.MemberID == m.ID || s.log.MemberID == 0 && len(all) == 1)
+	return s.log != nil && (s.log.MemberID == m.ID || (s.log.MemberID == 0 && len(all) == 1))
 }
 
 // knowsEnd reports whether the WAL of a source can have no entry that is newer than the history and than a base.
@@ -134,5 +134,5 @@ func (r *rescue) knowsEnd(s *source, b *base) bool {
 	case max(s.appliedIndex(), l.Commit()) > end:
 		return false
 	}
-	return l.Hidden == 0 || end <= max(tip.Index, b.index) && l.Term <= max(tip.Term, b.term)
+	return l.Hidden == 0 || (end <= max(tip.Index, b.index) && l.Term <= max(tip.Term, b.term))
 }

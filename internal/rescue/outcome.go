@@ -46,7 +46,7 @@ func (r *rescue) bestOutcome(ctx context.Context, bases []*base) (exact, doubtfu
 			n++
 		}
 		best, err := r.elect(ctx, bases[:n])
-		if err != nil || best != nil && best.doubt == "" {
+		if err != nil || (best != nil && best.doubt == "") {
 			return best, doubtful, err
 		}
 		doubtful, bases = cmp.Or(doubtful, best), bases[n:]
@@ -86,7 +86,7 @@ func (r *rescue) elect(ctx context.Context, bases []*base) (*outcome, error) {
 	for _, other := range rivals[1:] {
 		// A tree that fits the WAL and has more revisions than a replay shows that this etcd applies entries differently.
 		isAhead := other.doubt == "" && other.report.Revision > best.report.Revision
-		if len(best.witnesses) > len(other.witnesses) || best.isProven && !isAhead {
+		if len(best.witnesses) > len(other.witnesses) || (best.isProven && !isAhead) {
 			r.reject(other.base, "its content differs from the result of "+best.base.name+", which has better evidence")
 		} else if err := r.doubt(ctx, best, other); err != nil {
 			return nil, err
@@ -224,7 +224,7 @@ func (r *rescue) confront(ctx context.Context, o *outcome) (*outcome, error) {
 		return o, err
 	}
 	what := fmt.Sprintf("it leads to another revision %d than the one in %s", first, r.sources[0].path)
-	if b := o.base; b.file == nil || !b.isMatched && !b.file.source.isMember {
+	if b := o.base; b.file == nil || (!b.isMatched && !b.file.source.isMember) {
 		r.reject(b, what+", so it has another history")
 		r.discard(o)
 		return nil, nil
@@ -255,7 +255,7 @@ func (r *rescue) contradictions(ctx context.Context, o *outcome, stored []record
 	logged, err := r.history.putHashes(ctx)
 	for _, d := range all {
 		isOwnLogged := d.own.rev.Main > o.base.revision || logged[d.own.hash]
-		if logged[d.stored.hash] && !d.stored.isDeletion || !isOwnLogged {
+		if (logged[d.stored.hash] && !d.stored.isDeletion) || !isOwnLogged {
 			first, keys = cmp.Or(first, d.own.rev.Main), append(keys, d.key)
 		}
 	}

@@ -109,7 +109,7 @@ func (k *wreck) combine() bool {
 
 func damagesOfOne() []damage {
 	combination := damage{"random combination", "", func(c *trial) bool {
-		isReady := c.random.IntN(3) == 0 && c.addBackup() || c.maybePurged()
+		isReady := (c.random.IntN(3) == 0 && c.addBackup()) || c.maybePurged()
 		return isReady && (c.random.IntN(4) > 0 || c.addForeignBackup()) && c.combine()
 	}}
 	return []damage{
@@ -239,7 +239,8 @@ func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]by
 		t.Fatal(err)
 	}
 	defer func() {
-		if check(r.Close()); t.Failed() {
+		check(r.Close())
+		if t.Failed() {
 			r.Losses = r.Losses[:min(len(r.Losses), 3)]
 			t.Logf("moment %d, index %d, purged %t: %s", c.moment, c.tree.index, c.isPurged, strings.ReplaceAll(fmt.Sprintf("%+v", r.Report), dir, ""))
 		}
@@ -282,7 +283,8 @@ func (c *trial) compare(r rescue.Report, got state) string {
 		untrue := "the twin never had this revision"
 		for _, m := range c.moments {
 			if m.revision == got.revision {
-				if untrue = got.difference(m.state); untrue == "" {
+				untrue = got.difference(m.state)
+				if untrue == "" {
 					break
 				}
 			}

@@ -140,7 +140,8 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	}
 	kind := scratch.Kind{Prefix: ".etcdkit-rescue-", Marker: "in-use"}
 	_, _ = kind.Sweep(cmp.Or(opts.Scratch, os.TempDir())) // New reports a folder that cannot be used
-	if r.folder, err = kind.New(opts.Scratch); err != nil {
+	r.folder, err = kind.New(opts.Scratch)
+	if err != nil {
 		return nil, fmt.Errorf("create a folder for the rescued database: %w", err)
 	}
 	best, err := r.recover(ctx)

@@ -181,8 +181,8 @@ func (s *salvage) listLostRevisions(h hole, records []record, compact int64) {
 		switch n := len(s.LostRevisions); {
 		case end == endless():
 			s.LostRevisions = append(s.LostRevisions, Range{First: lost.First})
-		case missing == end || lost.First > lost.Last && end.Sub == 0:
-		case n > 0 && (s.LostRevisions[n-1].Last+1 >= lost.First || missing.Main <= compact && missing != h.first):
+		case missing == end || (lost.First > lost.Last && end.Sub == 0):
+		case n > 0 && (s.LostRevisions[n-1].Last+1 >= lost.First || (missing.Main <= compact && missing != h.first)):
 			s.LostRevisions[n-1].Last = lost.Last
 		default:
 			s.LostRevisions = append(s.LostRevisions, Range{min(lost.First, lost.Last), lost.Last})
@@ -296,7 +296,8 @@ func (s *salvage) write(out io.Writer) (meta []byte, err error) {
 			buckets[i].Elements = func(yield func(key, value []byte) bool) {
 				for _, rec := range sortRecords(live) {
 					stored, err := rec.file.RecordAt(rec.offset, rec.rev)
-					if failed = err; err != nil || !yield(stored.RawKey, stored.RawValue) {
+					failed = err
+					if err != nil || !yield(stored.RawKey, stored.RawValue) {
 						return
 					}
 				}

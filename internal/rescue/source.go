@@ -57,7 +57,7 @@ type file struct {
 func MemberDir(dir string) string {
 	for _, member := range []string{filepath.Join(dir, "member"), dir} {
 		for _, name := range []string{"snap", "wal"} {
-			if info, err := os.Stat(filepath.Join(member, name)); err == nil && info.IsDir() || errors.Is(err, fs.ErrPermission) {
+			if info, err := os.Stat(filepath.Join(member, name)); (err == nil && info.IsDir()) || errors.Is(err, fs.ErrPermission) {
 				return member
 			}
 		}
@@ -81,7 +81,7 @@ func (r *rescue) open(ctx context.Context, from Source) error {
 	default:
 		err = r.openFile(ctx, s, from.Path)
 	}
-	if err != nil || !info.IsDir() && from.WALDir == "" {
+	if err != nil || (!info.IsDir() && from.WALDir == "") {
 		return err
 	}
 	dir := cmp.Or(from.WALDir, filepath.Join(MemberDir(from.Path), "wal"))
@@ -159,7 +159,8 @@ func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os
 		return err
 	}
 	f := &file{path: path, source: s, handle: handle, size: info.Size(), state: new(mvccdb.State)}
-	if f.Wreck, err = mvccdb.OpenWreck(handle, f.size); err != nil {
+	f.Wreck, err = mvccdb.OpenWreck(handle, f.size)
+	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	s.files = append(s.files, f)

@@ -101,7 +101,8 @@ func stateOf(ctx context.Context, c *clientv3.Client, before *state) state {
 	all := must(c.Get(ctx, "/", clientv3.WithPrefix()))
 	s := state{revision: all.Header.Revision, keys: map[string]*mvccpb.KeyValue{}}
 	for _, kv := range all.Kvs {
-		if s.keys[string(kv.Key)] = kv; before != nil && before.keys[string(kv.Key)].GetModRevision() == kv.ModRevision {
+		s.keys[string(kv.Key)] = kv
+		if before != nil && before.keys[string(kv.Key)].GetModRevision() == kv.ModRevision {
 			s.keys[string(kv.Key)] = before.keys[string(kv.Key)] // saves memory
 		}
 	}
@@ -110,7 +111,8 @@ func stateOf(ctx context.Context, c *clientv3.Client, before *state) state {
 		leases = append(leases, l.ID)
 	}
 	slices.Sort(leases)
-	if s.leases = fmt.Sprint(leases); before != nil {
+	s.leases = fmt.Sprint(leases)
+	if before != nil {
 		s.auth = before.auth
 		return s
 	}

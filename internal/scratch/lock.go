@@ -141,7 +141,8 @@ func (l *Lock) Remove() error {
 	}
 	if err == nil {
 		var named dirfd.Info
-		if named, err = l.dir.Lstat(l.name); err == nil && named.Same(own) {
+		named, err = l.dir.Lstat(l.name)
+		if err == nil && named.Same(own) {
 			err = l.dir.Unlink(l.name)
 		}
 	}

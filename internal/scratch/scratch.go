@@ -105,7 +105,8 @@ func (f *Folder) make(marker string) (err error) {
 	if err := f.parent.Mkdir(f.name, private); err != nil {
 		return err
 	}
-	if f.dir, err = f.parent.Enter(f.name); err != nil {
+	f.dir, err = f.parent.Enter(f.name)
+	if err != nil {
 		return err
 	}
 	defer func() {
@@ -282,7 +283,8 @@ func (k Kind) sweepOne(parent *dirfd.Dir, name string) error {
 			_ = dir.Close()
 		}
 	}()
-	if info, err = dir.Stat(); err != nil {
+	info, err = dir.Stat()
+	if err != nil {
 		return err
 	}
 	if err := CheckOwner(info); err != nil {
@@ -296,7 +298,8 @@ func (k Kind) sweepOne(parent *dirfd.Dir, name string) error {
 		return err
 	}
 	f.lock = lock
-	if f.parent, err = parent.Dup(); err != nil {
+	f.parent, err = parent.Dup()
+	if err != nil {
 		return errors.Join(err, lock.Close())
 	}
 	keep = true

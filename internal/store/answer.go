@@ -61,7 +61,7 @@ var errIgnoresLocks = errors.New("the store does not support object lock")
 // ignoresLockRequest reports whether a request for a lock is answered with the object. No object of a repository is XML.
 func ignoresLockRequest(req *http.Request, resp *http.Response) bool {
 	query := req.URL.Query()
-	if req.Method != http.MethodGet || resp.StatusCode != http.StatusOK || !query.Has("retention") && !query.Has("legal-hold") {
+	if req.Method != http.MethodGet || resp.StatusCode != http.StatusOK || (!query.Has("retention") && !query.Has("legal-hold")) {
 		return false
 	}
 	begin, _ := beginning(resp)

@@ -162,7 +162,7 @@ func TestAListingOfOtherThings(t *testing.T) {
 				t.Fatal(err)
 			}
 			objects, err := s.List(t.Context(), "")
-			if (err != nil) != (tc.want < 0) || err == nil && len(objects) != tc.want {
+			if (err != nil) != (tc.want < 0) || (err == nil && len(objects) != tc.want) {
 				t.Errorf("%v, %v; want %d objects", objects, err, tc.want)
 			}
 			if uploads, err := s.Uploads(t.Context(), ""); err != nil || len(uploads) != 0 {

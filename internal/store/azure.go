@@ -56,7 +56,8 @@ func openAzure(ctx context.Context, l Location, opts Options) (Store, error) {
 		return nil, opts.withFlagPrefix(err)
 	}
 	s := &Azure{source: account.source}
-	if s.remote, err = newRemote(l, opts); err != nil {
+	s.remote, err = newRemote(l, opts)
+	if err != nil {
 		return nil, err
 	}
 	s.reason, s.endpoint, s.endpointFlag = s.explainResponse, account.endpoint, "--azure-endpoint"
@@ -67,7 +68,8 @@ func openAzure(ctx context.Context, l Location, opts Options) (Store, error) {
 		Telemetry:       policy.TelemetryOptions{ApplicationID: "etcdkit"},
 	}}
 	client.ExpectContinueBehavior.Mode = azblob.ExpectContinueModeOff // transport would not wait for the answer
-	if s.container, err = account.connect(ctx, s.remote, client); err != nil {
+	s.container, err = account.connect(ctx, s.remote, client)
+	if err != nil {
 		return nil, opts.withFlagPrefix(err)
 	}
 	return s, nil

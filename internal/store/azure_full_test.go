@@ -63,7 +63,7 @@ func testAzureCredentials(t *testing.T, server *azuretest.Server, container stri
 		if err == nil {
 			_, err = s.List(t.Context(), "")
 		}
-		if tc.hint == "" && err != nil || tc.hint != "" && (!errors.Is(err, store.ErrDenied) || !strings.Contains(hint.Of(err), tc.hint) || strings.Contains(err.Error(), "sig=")) {
+		if (tc.hint == "" && err != nil) || (tc.hint != "" && (!errors.Is(err, store.ErrDenied) || !strings.Contains(hint.Of(err), tc.hint) || strings.Contains(err.Error(), "sig="))) {
 			t.Errorf("%s: %v; hint %q", name, err, hint.Of(err))
 		}
 	}

@@ -110,7 +110,7 @@ func TestAzureErrorsNameTheCause(t *testing.T) {
 				fmt.Fprintf(w, "\ufeff<Error><Code>%s</Code><Message>No.\nRequestId:1</Message><Detail>%s</Detail></Error>", tc.code, r.URL.Query().Get("sig"))
 			}
 		}).Delete(t.Context(), "x")
-		if err == nil || tc.is != nil && !errors.Is(err, tc.is) || !strings.Contains(hint.Of(err), tc.hint) || store.IsTransient(err) != (tc.is == nil) {
+		if err == nil || (tc.is != nil && !errors.Is(err, tc.is)) || !strings.Contains(hint.Of(err), tc.hint) || store.IsTransient(err) != (tc.is == nil) {
 			t.Errorf("%d %s: %v; hint %q", tc.status, tc.code, err, hint.Of(err))
 		} else if strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s shows too much: %v", tc.code, err)
@@ -191,7 +191,7 @@ func TestAzureIdentities(t *testing.T) {
 			text := fmt.Sprint(err)
 			t.Log(text)
 			isExplained := errors.Is(err, store.ErrConfig) && strings.Contains(text, kind) && !strings.Contains(text, "\n") && !strings.Contains(text, "hunter2")
-			if client == "known" && err != nil || client != "known" && !isExplained {
+			if (client == "known" && err != nil) || (client != "known" && !isExplained) {
 				t.Errorf("%s of client %s: %v", kind, client, err)
 			}
 		}

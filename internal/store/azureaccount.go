@@ -66,7 +66,8 @@ func readAzureAccount(opts Options) (*azureAccount, error) {
 		return nil, fmt.Errorf("%w: invalid name of the Azure storage account: want 3 to 24 lowercase letters and digits", ErrConfig)
 	}
 	var err error
-	if a.endpoint, err = parseAzureEndpoint(cmp.Or(endpoint, protocol+"://"+a.name+".blob."+suffix)); err != nil {
+	a.endpoint, err = parseAzureEndpoint(cmp.Or(endpoint, protocol+"://"+a.name+".blob."+suffix))
+	if err != nil {
 		return nil, err
 	}
 	if a.endpoint.Path == "" && a.name != "" && isOwn(a.endpoint.Hostname()) { // an emulator has the account in the path
@@ -90,7 +91,7 @@ func parseAzureEndpoint(text string) (*url.URL, error) {
 		text = "https://" + text
 	}
 	u, err := url.Parse(strings.TrimRight(text, "/"))
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.ContainsAny(text, "@?#") {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.ContainsAny(text, "@?#") {
 		return nil, hint.With(fmt.Errorf("%w: the Azure endpoint is not an http:// or https:// URL without credentials", ErrConfig),
 			"use https://ACCOUNT.blob.DOMAIN; the container belongs in azblob://CONTAINER/PREFIX/, and a token in AZURE_STORAGE_SAS_TOKEN")
 	}

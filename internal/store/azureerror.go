@@ -35,7 +35,7 @@ func asAzureError(err error) error {
 	if !ok {
 		return err
 	}
-	if resp.ErrorCode == "" && resp.StatusCode == http.StatusNotFound || resp.StatusCode < http.StatusBadRequest {
+	if (resp.ErrorCode == "" && resp.StatusCode == http.StatusNotFound) || resp.StatusCode < http.StatusBadRequest {
 		return fmt.Errorf("%w: HTTP %d, %s", ErrForeign, resp.StatusCode, kindOf(resp.RawResponse))
 	}
 	var document struct{ Message string }

@@ -75,7 +75,7 @@ func TestWhoRefusesIsNamed(t *testing.T) {
 				}
 				cancel()
 				text := fmt.Sprint(err, " ", hint.Of(err))
-				if !errors.Is(err, tc.is) || !strings.Contains(text, tc.says) || !strings.Contains(hint.Of(err), tc.hint) || tc.quiet != "" && strings.Contains(hint.Of(err), tc.quiet) {
+				if !errors.Is(err, tc.is) || !strings.Contains(text, tc.says) || !strings.Contains(hint.Of(err), tc.hint) || (tc.quiet != "" && strings.Contains(hint.Of(err), tc.quiet)) {
 					t.Errorf("%s: %v, hint %q; want %q and a hint with %q", what, err, hint.Of(err), tc.says, tc.hint)
 				}
 			}
@@ -227,7 +227,7 @@ func TestAKeyOfOnesOwnIsKeptFromPlainHTTP(t *testing.T) {
 		"a pipe as the authority": {store.S3Options{Endpoint: "https://h", CAFile: pipe}, "not a regular file"},
 	} {
 		_, err := store.Open(t.Context(), "s3://bkt/", tc.opts)
-		if tc.says == "" && err != nil || tc.says != "" && (!errors.Is(err, store.ErrConfig) || !strings.Contains(err.Error(), tc.says)) {
+		if (tc.says == "" && err != nil) || (tc.says != "" && (!errors.Is(err, store.ErrConfig) || !strings.Contains(err.Error(), tc.says))) {
 			t.Errorf("%s: %v, want %q", name, err, tc.says)
 		}
 	}

@@ -45,7 +45,7 @@ func (d *download) Read(p []byte) (int, error) {
 		if n > 0 {
 			d.since = time.Time{}
 		}
-		if err == nil || d.off >= d.size && err == io.EOF { // the bare EOF is the end
+		if err == nil || (d.off >= d.size && err == io.EOF) { // the bare EOF is the end
 			return n, err
 		}
 		if n > 0 { // the next read returns the error

@@ -24,11 +24,13 @@ type place struct {
 // place opens the folder of a key. With create it is made if it is missing.
 func (f *Folder) place(key string, create bool) (p place, err error) {
 	if create {
-		if p.made, err = makeDir(f.root); err != nil {
+		p.made, err = makeDir(f.root)
+		if err != nil {
 			return p, err
 		}
 	}
-	if p.Dir, err = dirfd.Open(f.root); err != nil {
+	p.Dir, err = dirfd.Open(f.root)
+	if err != nil {
 		return p, err
 	}
 	folders, name := path.Split(key)

@@ -97,7 +97,8 @@ func Parse(location string) (Location, error) {
 	case root == "":
 		return Location{}, fmt.Errorf("%w: %q has no %s, want %s", ErrConfig, location, s.root, s.form())
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix == "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix == "" {
 		return Location{s.scheme, root, ""}, nil
 	}
 	for part := range strings.SplitSeq(prefix, "/") {

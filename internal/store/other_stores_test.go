@@ -168,7 +168,7 @@ func TestAnUnknownAnswerAboutALockIsNeverUnlocked(t *testing.T) {
 		proxy := faultproxy.NewHTTP(t, server.URL)
 		proxy.Add(rule)
 		lock, err := open(t, location, quick(proxy.URL)).Locked(t.Context(), "x")
-		if isKnown && (err != nil || !lock.Until.Equal(until)) || !isKnown && (err == nil || errors.Is(err, store.ErrNotExist)) {
+		if (isKnown && (err != nil || !lock.Until.Equal(until))) || (!isKnown && (err == nil || errors.Is(err, store.ErrNotExist))) {
 			t.Errorf("%+v: got %+v, %v", rule, lock, err)
 		}
 	}

@@ -32,7 +32,8 @@ func (p *pages) turn(token string) error {
 		return fmt.Errorf("%w: the listing repeats itself", ErrForeign)
 	}
 	p.turned[token] = true
-	if p.empty++; p.empty > maxEmptyPages {
+	p.empty++
+	if p.empty > maxEmptyPages {
 		return fmt.Errorf("%w: the listing has %d empty pages in a row", ErrForeign, maxEmptyPages)
 	}
 	return nil

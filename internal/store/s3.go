@@ -70,7 +70,8 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 	isRegionChosen := opts.Region != ""
 	opts = account.complete(ctx, opts)
 	s := &S3{bucket: bucket, prefix: prefix, creds: credentials.New(account)}
-	if s.remote, err = newRemote(Location{s3Scheme, bucket, prefix}, opts); err != nil {
+	s.remote, err = newRemote(Location{s3Scheme, bucket, prefix}, opts)
+	if err != nil {
 		return nil, err
 	}
 	s.reason, s.endpointFlag = s.explainResponse, "--s3-endpoint"
@@ -79,7 +80,8 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 	}
 	first, _ := firstChecksum(opts.Checksum) // it was checked
 	s.checker.Store(int32(first))
-	if s.sse, err = opts.sse(); err != nil {
+	s.sse, err = opts.sse()
+	if err != nil {
 		return nil, err
 	}
 	if err := s.connect(opts.region()); err != nil {

@@ -194,7 +194,7 @@ func (a *awsAccount) profileHasSource() bool {
 
 // check returns an error with the reason if there are no credentials.
 func (a *awsAccount) check(ctx context.Context) error {
-	usesProfile := a.named != "" || !a.hasVariables() && a.env.WebIdentityTokenFilePath == ""
+	usesProfile := a.named != "" || (!a.hasVariables() && a.env.WebIdentityTokenFilePath == "")
 	if usesProfile && !a.profileHasSource() && cmp.Or(a.named, a.profile.RoleARN) != "" {
 		return hint.With(fmt.Errorf("%w: the AWS profile %q has no credentials%s", ErrConfig, a.profile.Profile, a.unread),
 			"add access keys, credential_process, or role_arn with source_profile or credential_source; for the role of this machine, name no profile")

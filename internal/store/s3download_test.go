@@ -138,7 +138,7 @@ func TestARestThatIsNotTheRestIsRefused(t *testing.T) {
 			}))
 			defer srv.Close()
 			got, err := get(open(t, "s3://bkt/", quick(srv.URL)), t.Context(), "x")
-			if !errors.Is(err, tc.want) || !bytes.HasPrefix(data, got) || tc.want == nil && len(got) != len(data) {
+			if !errors.Is(err, tc.want) || !bytes.HasPrefix(data, got) || (tc.want == nil && len(got) != len(data)) {
 				t.Errorf("got %d bytes, %v; want %v", len(got), err, tc.want)
 			}
 		})
@@ -168,7 +168,8 @@ func TestADownloadWithoutAnETagResumesOnlyInTheSameFile(t *testing.T) {
 			_, _ = w.Write(data[:400])
 		}))
 		got, err := get(open(t, "s3://bkt/", store.S3Options{Endpoint: srv.URL, Region: "r", RetryFor: time.Minute}), t.Context(), "x")
-		if srv.Close(); !errors.Is(err, tc.want) || err == nil && !bytes.Equal(got, data) {
+		srv.Close()
+		if !errors.Is(err, tc.want) || (err == nil && !bytes.Equal(got, data)) {
 			t.Errorf("%s: %d bytes, %v; want %v", name, len(got), err, tc.want)
 		}
 	}

@@ -205,7 +205,7 @@ func IsTransient(err error) bool {
 		return true
 	}
 	resp, answered := errors.AsType[minio.ErrorResponse](err)
-	return errors.Is(err, ErrUnreachable) || answered && isTransient(resp)
+	return errors.Is(err, ErrUnreachable) || (answered && isTransient(resp))
 }
 
 func regionHint(resp minio.ErrorResponse) string {

@@ -98,7 +98,8 @@ func (s *S3) putParts(ctx context.Context, key string, first []byte, src io.Read
 				return err
 			}
 		}
-		if u, err = s.begin(ctx, key, c, opts); err != nil {
+		u, err = s.begin(ctx, key, c, opts)
+		if err != nil {
 			return err
 		}
 		return u.put(ctx, 1, first)

@@ -160,7 +160,8 @@ func fill(r io.Reader, buf []byte) (n int, ended bool, err error) {
 		case m > 0:
 			empty = 0
 		default:
-			if empty++; empty == maxEmptyReads {
+			empty++
+			if empty == maxEmptyReads {
 				return n, false, io.ErrNoProgress
 			}
 		}

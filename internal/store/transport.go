@@ -52,7 +52,8 @@ func newTransport(opts Options) (*transport, error) {
 	}
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: opts.InsecureSkipVerify} // only when asked for by name
 	if opts.CAFile != "" {
-		if tlsConfig.RootCAs, err = readCA(opts.CAFile); err != nil {
+		tlsConfig.RootCAs, err = readCA(opts.CAFile)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -249,7 +250,7 @@ func (t *transport) metadataClient(endpoint string) *http.Client {
 	next := t.next.Clone()
 	proxy := next.Proxy
 	next.Proxy = func(req *http.Request) (*url.URL, error) {
-		if proxy == nil || isOwn(req.URL.Hostname()) || endpoint != "" && strings.Contains(endpoint, req.URL.Host) {
+		if proxy == nil || isOwn(req.URL.Hostname()) || (endpoint != "" && strings.Contains(endpoint, req.URL.Host)) {
 			return nil, nil
 		}
 		return proxy(req)

@@ -131,7 +131,7 @@ func (h *History) unknownLogs(revision int64) []*Log {
 // complete up to a revision and a time.
 func (t *Timeline) DamagedAfter(latest *Backup, revision int64, until time.Time) (newer []*Backup) {
 	for _, b := range t.Backups {
-		isCovered := b.Known && b.History() == latest.History() && b.Latest <= revision || !b.Known && b.Created.Unix() < until.Unix()
+		isCovered := (b.Known && b.History() == latest.History() && b.Latest <= revision) || (!b.Known && b.Created.Unix() < until.Unix())
 		if b.IsDamaged() && !b.IsOlder(latest) && !isCovered {
 			newer = append(newer, b)
 		}
@@ -167,7 +167,8 @@ func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 func LeadingTo(bases []*Backup, revision int64) (leading []*Backup, broken bool) {
 	before := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return b.Latest >= revision })
 	logged := slices.DeleteFunc(slices.Clone(before), func(b *Backup) bool { return b.log() == nil || b.log().Last < revision })
-	switch leading = slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.Reach() < revision }); {
+	leading = slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.Reach() < revision })
+	switch {
 	case len(leading) > 0:
 		return leading, false
 	case len(logged) > 0:
@@ -246,7 +247,7 @@ const lockRevisions = 10
 // IsEmptied reports whether the newest state is empty, or has only the locks of an archiver.
 func (s *Setback) IsEmptied() bool {
 	hasLog := len(s.Own.Latest.History().t.facts.Logs) > 0
-	return s.Own.Revision == 1 || s.Own.Revision <= lockRevisions && hasLog && s.Own.Latest.Keys.mayBeLocks()
+	return s.Own.Revision == 1 || (s.Own.Revision <= lockRevisions && hasLog && s.Own.Latest.Keys.mayBeLocks())
 }
 
 // supersededBy returns the backups that say that an operator has replaced the history: later ones, and those of its successor.

@@ -167,7 +167,7 @@ func (t *Timeline) findConflictsOfNeighbors() {
 		}
 		compared := 0
 		for _, next := range t.Backups[i+1:] {
-			if !next.Known || !next.Quorum && !b.Quorum {
+			if !next.Known || (!next.Quorum && !b.Quorum) {
 				continue
 			}
 			if next.lineage != b.lineage && contradict(b, next) {
@@ -176,7 +176,7 @@ func (t *Timeline) findConflictsOfNeighbors() {
 			if next.Quorum {
 				compared++
 			}
-			if next.Quorum && b.precedes(next) || compared == maxNeighbors {
+			if (next.Quorum && b.precedes(next)) || compared == maxNeighbors {
 				break
 			}
 		}
@@ -194,7 +194,7 @@ func (b *Backup) wentBackTo(next *Backup) bool {
 	if !next.Quorum || !b.precedes(next) {
 		return false
 	}
-	return next.isBelow(b.Earliest) || 0 < next.RaftIndex && next.RaftIndex < b.RaftIndex
+	return next.isBelow(b.Earliest) || (0 < next.RaftIndex && next.RaftIndex < b.RaftIndex)
 }
 
 // isBelow reports whether the cluster had certainly not reached a revision when the backup was complete.
@@ -219,7 +219,7 @@ func (t *Timeline) findConflictsWithLogs() {
 			continue
 		}
 		// The order of the objects must confirm a short pause. A copy or a spool changes this order.
-		if pause := s.pause(); pause > LogSkew || pause > 0 && !s.log.Stored.After(s.backup.Arrived) {
+		if pause := s.pause(); pause > LogSkew || (pause > 0 && !s.log.Stored.After(s.backup.Arrived)) {
 			conflict{s.lineage.last, s.backup, false}.add()
 		}
 	}

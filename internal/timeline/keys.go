@@ -133,7 +133,7 @@ func CompareKeys(before, after *Backup, logged bool) Comparison {
 	if allUIDsChanged && certain && !logged {
 		return Comparison{Difference: OtherUIDs}
 	}
-	return Comparison{Same: sameUIDs > 0 || changed >= enoughChanged && names >= enoughNames}
+	return Comparison{Same: sameUIDs > 0 || (changed >= enoughChanged && names >= enoughNames)}
 }
 
 // differenceTo says why a key cannot have become another one. Each change increases both the revision and the version.

@@ -138,7 +138,7 @@ func (n *planner) keepDoubtful() {
 			unread = unread || b.Unread
 			continue
 		}
-		if b.lineage.doubtful || unread && (before == nil || before.lineage != b.lineage) {
+		if b.lineage.doubtful || (unread && (before == nil || before.lineage != b.lineage)) {
 			n.spare(InDoubt, b)
 		}
 		before, unread = b, false
@@ -305,7 +305,7 @@ func (n *planner) basesOf(w Window) *windowBases {
 // canBeginLog reports whether the log before a backup in byAge may be deleted one day. An ordinary backup can have other keys than
 // the log. It can also belong to a history that was rolled back, but then the archiver has saved a later base.
 func (w *windowBases) canBeginLog(i int) bool {
-	return w.byAge[i].FromArchiver || i >= w.lastOwn && w.HaveSameKeys(w.byAge[i], w.byAge[w.lastOwn])
+	return w.byAge[i].FromArchiver || (i >= w.lastOwn && w.HaveSameKeys(w.byAge[i], w.byAge[w.lastOwn]))
 }
 
 // beginning returns the newest old backup with which the log can begin, or else the first one.

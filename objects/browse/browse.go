@@ -130,7 +130,8 @@ func Members(ctx context.Context, r *objects.Reader, q Query, now time.Time) (*L
 	} else {
 		err = list.addObjects(ctx, r, now)
 	}
-	if list.More = errors.Is(err, errFull); err != nil && !list.More {
+	list.More = errors.Is(err, errFull)
+	if err != nil && !list.More {
 		return nil, fmt.Errorf("list %s: %w", group, err)
 	}
 	return list, nil
@@ -174,7 +175,8 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		return err
 	}
 	selection := objects.Selection{Resource: resource}
-	if l.Title = resource.GroupResource.String(); resource.Namespaced && l.Namespace != "" {
+	l.Title = resource.GroupResource.String()
+	if resource.Namespaced && l.Namespace != "" {
 		l.Title, selection.Namespace = l.Title+" in "+l.Namespace, l.Namespace
 	}
 	if l.Parent != "" {
@@ -198,7 +200,8 @@ func (l *List) addObjects(ctx context.Context, r *objects.Reader, now time.Time)
 		unchecked := false // an unreadable object may match, so it is listed
 		if l.Failing || len(labels) > 0 {
 			meta, err := i.Meta()
-			if unchecked = err != nil; !unchecked && !labels.Matches(meta.Labels) {
+			unchecked = err != nil
+			if !unchecked && !labels.Matches(meta.Labels) {
 				return nil
 			}
 		}
@@ -285,7 +288,7 @@ func isFailing(resource string, all []columns.Column, cells []Cell) bool {
 			state, _, _ := strings.Cut(strings.TrimPrefix(text, "Init:"), ",")
 			// A pod has few regular states. Every other word is the reason why it has failed, which the kubelet chooses freely.
 			isReason := resource == "pods" && state != "SchedulingGated" && strings.IndexFunc(state, unicode.IsUpper) == 0
-			if tone := output.ToneOf(state); tone == output.Bad || tone == output.Neutral && isReason {
+			if tone := output.ToneOf(state); tone == output.Bad || (tone == output.Neutral && isReason) {
 				return true
 			}
 		}

@@ -23,7 +23,8 @@ func readerOf(t *testing.T, pairs map[string]string) *objects.Reader {
 	left := len(pairs)
 	for key, value := range pairs {
 		puts = append(puts, clientv3.OpPut(key, value))
-		if left--; left%keyspace.MaxVersions == 0 {
+		left--
+		if left%keyspace.MaxVersions == 0 {
 			if _, err := client.Txn(t.Context()).Then(puts...).Commit(); err != nil {
 				t.Fatal(err)
 			}
@@ -63,7 +64,8 @@ func TestEveryKeyIsInOneList(t *testing.T) {
 			t.Fatalf("%s: %v, %+v", group.Name, err, list)
 		}
 		all += textOf(list)
-		if list, err = browse.Members(t.Context(), r, browse.Query{Group: group.Name, Filter: "hunter"}, time.Time{}); err != nil || len(list.Rows) > 0 {
+		list, err = browse.Members(t.Context(), r, browse.Query{Group: group.Name, Filter: "hunter"}, time.Time{})
+		if err != nil || len(list.Rows) > 0 {
 			t.Errorf("%s: a filter can confirm a secret: %v", group.Name, err)
 		}
 	}

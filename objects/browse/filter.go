@@ -53,9 +53,9 @@ func (f Filter) Selects(cells ...string) bool {
 	row := strings.ToLower(output.Printable(strings.Join(cells, " ")))
 	inRow := func(choice string) bool { return strings.Contains(row, choice) }
 	return !slices.ContainsFunc(f, func(t term) bool {
-		found := slices.ContainsFunc(t.choices, inRow) || t.pattern != nil && slices.ContainsFunc(cells, func(cell string) bool {
+		found := slices.ContainsFunc(t.choices, inRow) || (t.pattern != nil && slices.ContainsFunc(cells, func(cell string) bool {
 			return t.pattern.MatchString(output.Printable(cell))
-		})
+		}))
 		return found == t.hides
 	})
 }

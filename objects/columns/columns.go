@@ -65,11 +65,13 @@ func NewTable(r objects.Resource, wide bool) *Table {
 			continue
 		}
 		t.Columns = append(t.Columns, c)
-		if paths = append(paths, c.needs...); c.path != "" {
+		paths = append(paths, c.needs...)
+		if c.path != "" {
 			paths = append(paths, c.path)
 		}
 	}
-	if t.decodes = len(paths) > 0; !slices.Contains(paths, everything) {
+	t.decodes = len(paths) > 0
+	if !slices.Contains(paths, everything) {
 		t.part = objects.PartOf(paths...)
 	}
 	return t

@@ -39,7 +39,7 @@ func rootOf(path string) string {
 	if end := strings.IndexAny(name, ".["); end >= 0 {
 		name = name[:end]
 	}
-	isLetter := func(r rune) bool { return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' }
+	isLetter := func(r rune) bool { return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') }
 	if !found || name == "" || strings.TrimFunc(name, isLetter) != "" || strings.ContainsAny(path, "{}$") {
 		return everything
 	}

@@ -115,7 +115,8 @@ func (p *podState) addInitContainers(r *Row) (sidecars podState, finished bool) 
 	}
 	for i, c := range itemsAt(r.fields, "status", "initContainerStatuses") {
 		isSidecar := runsOn[textAt(c, "name")]
-		if p.addRestarts(c); isSidecar {
+		p.addRestarts(c)
+		if isSidecar {
 			sidecars.addRestarts(c)
 		}
 		ended, _ := c.Get("state", "terminated").(objects.Fields)
@@ -153,7 +154,8 @@ func (p *podState) addContainers(r *Row) {
 		case waiting != "":
 			p.status = waiting
 		case ended != nil:
-			if p.status = ending(ended); numberAt(ended, "exitCode") != 0 {
+			p.status = ending(ended)
+			if numberAt(ended, "exitCode") != 0 {
 				failure = p.status
 			}
 		case c.Get("ready") == true && c.Get("state", "running") != nil:

@@ -39,7 +39,8 @@ func remove(f *objects.Fields, path ...string) {
 			return
 		}
 		remove(&inner, path[1:]...)
-		if (*f)[i].Value = inner; len(inner) > 0 {
+		(*f)[i].Value = inner
+		if len(inner) > 0 {
 			return
 		}
 	}

@@ -90,14 +90,16 @@ func Run(ctx context.Context, reader *objects.Reader, catalog *objects.Catalog, 
 	for _, r := range catalog.Resources() {
 		x.catalog[r.GroupResource.String()] = r
 	}
-	if x.source, err = openSource(ctx, reader); err != nil {
+	x.source, err = openSource(ctx, reader)
+	if err != nil {
 		return nil, err
 	}
 	perm := fs.FileMode(0o644)
 	if opts.IncludeSecrets || reader.Opener != nil { // what is encrypted in etcd stays private
 		perm = 0o600
 	}
-	if x.folder, err = openFolder(dir, perm); err != nil {
+	x.folder, err = openFolder(dir, perm)
+	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, x.folder.close(err != nil)) }()
@@ -178,7 +180,7 @@ func (x *extraction) extract(item *objects.Item, needed bool) error {
 	if item.Err != nil {
 		x.report.problem(item.Key, strings.ReplaceAll(item.Err.Error(), "\n", ": "))
 		x.report.KeysMissing = x.report.KeysMissing || x.source.Opener == nil
-		x.report.SecretsMissing = x.report.SecretsMissing || gr == "secrets" && !x.IncludeSecrets
+		x.report.SecretsMissing = x.report.SecretsMissing || (gr == "secrets" && !x.IncludeSecrets)
 		return nil
 	}
 	o, err := x.decoder.Decode("", item.Value)

@@ -188,7 +188,8 @@ func TestANamespace(t *testing.T) {
 	for name := range files {
 		names = append(names, name)
 	}
-	if slices.Sort(names); !slices.Equal(names, shopFiles) {
+	slices.Sort(names)
+	if !slices.Equal(names, shopFiles) {
 		t.Errorf("wrote\n%s\nwant\n%s", strings.Join(names, "\n"), strings.Join(shopFiles, "\n"))
 	}
 	if report.Written != len(shopFiles) || report.Owned != 2 || len(report.Volumes) != 1 || report.Revision != 7 {

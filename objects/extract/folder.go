@@ -46,7 +46,8 @@ func openFolder(path string, perm fs.FileMode) (*folder, error) {
 		return nil, err
 	}
 	f := &folder{path: path, perm: perm, created: err == nil, made: make(map[string]bool)}
-	if f.dir, err = dirfd.Open(path); err != nil {
+	f.dir, err = dirfd.Open(path)
+	if err != nil {
 		return nil, err
 	}
 	names, err := f.dir.Names()
@@ -182,7 +183,7 @@ const maxFileName = 240
 // change the name, so that two names stay different. No unchanged name has an underscore.
 func fileName(name string) string {
 	safe := strings.Map(func(r rune) rune {
-		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '.' || r == '-' {
+		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r == '.' || r == '-' {
 			return r
 		}
 		return '-'

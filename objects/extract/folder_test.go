@@ -92,7 +92,8 @@ func TestAFailedRunKeepsTheFilesOfAnother(t *testing.T) {
 	}
 	var runs [2]*folder
 	for i := range runs {
-		if runs[i], err = openFolder(dir, 0o644); err != nil {
+		runs[i], err = openFolder(dir, 0o644)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,7 +131,8 @@ func TestOddTextsAreKept(t *testing.T) {
 		}
 		var got, want struct{ Data map[string]any }
 		if !bytes.HasPrefix(text, []byte("{")) { // as kubectl recognizes JSON
-			if text, err = yaml.YAMLToJSON(text); err != nil {
+			text, err = yaml.YAMLToJSON(text)
+			if err != nil {
 				t.Errorf("%s: %v", name, err)
 				continue
 			}
@@ -169,7 +171,8 @@ func TestSecretsAreReadableByTheirOwnerOnly(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v (%v), want 0600", info.Mode(), err)
 	}
-	if info, err = os.Stat(filepath.Join(dir, "10-a")); err != nil || info.Mode().Perm() != 0o700 {
+	info, err = os.Stat(filepath.Join(dir, "10-a"))
+	if err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("mode of the folder %v (%v), want 0700: names may be tokens", info.Mode(), err)
 	}
 }

@@ -32,7 +32,7 @@ func leftOutByName(k kube.Key) string {
 		return bySystem
 	case "configmaps":
 		ofSystem := k.Name == "extension-apiserver-authentication" || k.Name == "kube-apiserver-legacy-service-account-token-tracking"
-		if k.Name == "kube-root-ca.crt" || k.Namespace == "kube-system" && ofSystem {
+		if k.Name == "kube-root-ca.crt" || (k.Namespace == "kube-system" && ofSystem) {
 			return bySystem
 		}
 	case "servicecidrs.networking.k8s.io":

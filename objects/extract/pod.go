@@ -15,8 +15,8 @@ func cleanPod(f *objects.Fields) {
 	account := textAt(*f, "spec", "serviceAccountName")
 	for _, volume := range listAt(*f, "spec", "volumes") {
 		name := textAt(volume, "name")
-		isToken := volume.Get("projected") != nil && hasRandomEnd(name, "kube-api-access-") ||
-			volume.Get("secret") != nil && hasRandomEnd(name, account+"-token-") // before Kubernetes 1.21
+		isToken := (volume.Get("projected") != nil && hasRandomEnd(name, "kube-api-access-")) ||
+			(volume.Get("secret") != nil && hasRandomEnd(name, account+"-token-")) // before Kubernetes 1.21
 		injected[name] = isToken
 	}
 	isInjected := func(nameField string) func(any) bool {

@@ -20,7 +20,7 @@ func hasRepeatedKeys(value any) bool {
 		seen := make(map[string]bool)
 		for _, item := range items {
 			key := keyIn(f.Name, item)
-			if key != "" && seen[key] || hasRepeatedKeys(item) {
+			if (key != "" && seen[key]) || hasRepeatedKeys(item) {
 				return true
 			}
 			seen[key] = true

@@ -60,7 +60,7 @@ func (s *source) each(ctx context.Context, want func(kube.Key) bool, fn func(*ob
 		r := keyspace.Range{Prefix: p.path, Revision: s.Revision}
 		revision, err := s.Keys.Each(ctx, r, func(rec *keyspace.Record) error {
 			k, ok := s.parse(rec)
-			if !ok || !want(k) || p.Resource != "" && p.Namespace != k.Namespace {
+			if !ok || !want(k) || (p.Resource != "" && p.Namespace != k.Namespace) {
 				return nil
 			}
 			if item, ok := s.Item(ctx, rec); ok {
@@ -79,7 +79,8 @@ func (s *source) each(ctx context.Context, want func(kube.Key) bool, fn func(*ob
 // parse parses the key of a record, and records its namespace.
 func (s *source) parse(rec *keyspace.Record) (k kube.Key, ok bool) {
 	k, ok = kube.ParseKey(s.prefix, rec.Key)
-	if s.namespaces[k.Namespace] = true; k.GroupResource() == "namespaces" {
+	s.namespaces[k.Namespace] = true
+	if k.GroupResource() == "namespaces" {
 		s.namespaces[k.Name] = true
 	}
 	return k, ok

@@ -265,7 +265,7 @@ func TestATimeSelectsTheLastRevisionThatIsCertain(t *testing.T) {
 		11 * time.Second: {11, 12}, 20*time.Second + time.Millisecond: {20, 21}, 25 * time.Second: {25, 26}, 40 * time.Second: {40, 0},
 	} {
 		found, next, err := log.RevisionAt(t.Context(), segments, start.Add(after))
-		if err != nil || found.Revision != want[0] || (next == nil) != (want[1] == 0) || next != nil && next.Revision != want[1] {
+		if err != nil || found.Revision != want[0] || (next == nil) != (want[1] == 0) || (next != nil && next.Revision != want[1]) {
 			t.Errorf("after %s: %+v, %+v, %v; want revision %d, then %d", after, found, next, err, want[0], want[1])
 		}
 	}

@@ -56,7 +56,7 @@ func beginningOf(w *Window, log []*stretch) int64 {
 // one of its lineage. Nothing shows how many revisions are missing. oldest is the oldest base that an archiver has saved in this lineage,
 // or the zero value if none is left.
 func (w Window) LostBeginning(ctx context.Context, repo store.Store, oldest Base) bool {
-	hadOlderBase := oldest.Role == LaterBase || oldest.Role == "" && w.logBegins < w.First
+	hadOlderBase := oldest.Role == LaterBase || (oldest.Role == "" && w.logBegins < w.First)
 	if w.logBegins == 0 || w.MissingBefore > 0 || !hadOlderBase {
 		return false
 	}

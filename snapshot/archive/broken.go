@@ -13,7 +13,8 @@ func (f *windowFinder) brokenUpTo(ctx context.Context, w *Window, log []*stretch
 		return end
 	}
 	superseded := slices.ContainsFunc(f.bases, func(b Base) bool { return slices.Contains(b.Supersedes, w.Lineage) })
-	if end = max(end, f.idle.earlierEnd(w.Lineage)); end <= w.Last || superseded || f.prunedUpTo(ctx, w) > w.Last {
+	end = max(end, f.idle.earlierEnd(w.Lineage))
+	if end <= w.Last || superseded || f.prunedUpTo(ctx, w) > w.Last {
 		return 0
 	}
 	return end

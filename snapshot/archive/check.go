@@ -48,7 +48,7 @@ func (l *Log) Check(ctx context.Context, after, upTo int64) (*History, error) {
 		if m.pack != "" {
 			key = m.pack
 		}
-		fits := func(stored int64) bool { return stored == end || stored > end && m.pack != "" }
+		fits := func(stored int64) bool { return stored == end || (stored > end && m.pack != "") }
 		if fits(listed[key]) {
 			continue
 		}
@@ -169,8 +169,8 @@ func (l *Log) Contradicts(ctx context.Context, last *mvccdb.Record, base int64) 
 	}
 	found := false
 	err = l.Each(ctx, last.Rev.Main-1, last.Rev.Main, func(r *mvccdb.Record) error {
-		found = found || r.Rev == last.Rev && r.Tombstone == last.Tombstone && r.Version == last.Version && r.Lease == last.Lease &&
-			r.CreateRevision == last.CreateRevision && bytes.Equal(r.Key, last.Key) && bytes.Equal(r.Value, last.Value)
+		found = found || (r.Rev == last.Rev && r.Tombstone == last.Tombstone && r.Version == last.Version && r.Lease == last.Lease &&
+			r.CreateRevision == last.CreateRevision && bytes.Equal(r.Key, last.Key) && bytes.Equal(r.Value, last.Value))
 		return nil
 	}, func(int64, int64) error { return nil })
 	if IsDamage(err) || errors.Is(err, ErrGap) || errors.Is(err, codec.ErrNoIdentity) || errors.Is(err, store.ErrArchived) ||

@@ -66,7 +66,8 @@ type logCopier struct {
 
 // listSource lists the log. It reads the Idle first: a later one could be ahead of the copy, which would then seem to have lost its end.
 func (c *logCopier) listSource(ctx context.Context) (objects []store.Object, err error) {
-	if c.idle, err = c.readRecord(ctx, idleName); err != nil {
+	c.idle, err = c.readRecord(ctx, idleName)
+	if err != nil {
 		return nil, err
 	}
 	objects, err = c.From.List(ctx, Folder(c.ClusterID))
@@ -216,11 +217,12 @@ func (d *inspected) Read(p []byte) (int, error) {
 		p = p[:min(int64(len(p)), d.rest[0].StoredBytes-d.size)]
 	}
 	n, err := d.src.Read(p)
-	if n > 0 && len(d.rest) == 0 || err == io.EOF && len(d.rest) > 0 && d.size+int64(n) < d.rest[0].StoredBytes { // only the bare EOF is an end
+	if (n > 0 && len(d.rest) == 0) || (err == io.EOF && len(d.rest) > 0 && d.size+int64(n) < d.rest[0].StoredBytes) { // only the bare EOF is an end
 		return n, fmt.Errorf("%s: %w: its size does not match its manifest", d.name, ErrDamaged)
 	}
 	d.sum.Write(p[:n])
-	if d.size += int64(n); len(d.rest) == 0 || d.size < d.rest[0].StoredBytes {
+	d.size += int64(n)
+	if len(d.rest) == 0 || d.size < d.rest[0].StoredBytes {
 		return n, err
 	}
 	if m := d.rest[0]; hex.EncodeToString(d.sum.Sum(nil)) != m.StoredSHA256 {

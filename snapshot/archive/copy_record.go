@@ -62,7 +62,8 @@ func (c *logCopier) readUnchecked(ctx context.Context, keys []string) (record, e
 		if i == 0 {
 			r.attached = AttachedSignature(body)
 		}
-		if r.contents[i], err = readManifestBody(body, key); err != nil {
+		r.contents[i], err = readManifestBody(body, key)
+		if err != nil {
 			return r, err
 		}
 	}

@@ -129,7 +129,8 @@ func EndsBeyond(ctx context.Context, repo store.Store, clusterID string, objects
 		if isLost(err) {
 			continue
 		}
-		if found[s.tag] = true; err != nil {
+		found[s.tag] = true
+		if err != nil {
 			unread = append(unread, err)
 		} else {
 			ends = append(ends, segments[len(segments)-1])

@@ -175,7 +175,8 @@ func eventOf(b []byte) (r mvccdb.Record, err error) {
 		return r, errors.New("contains an incomplete change")
 	}
 	n := 1 + int(b[0])
-	if r, err = mvccdb.DecodeRecord(mvccdb.Element{RawKey: b[1:n:n], RawValue: b[n:]}); err != nil {
+	r, err = mvccdb.DecodeRecord(mvccdb.Element{RawKey: b[1:n:n], RawValue: b[n:]})
+	if err != nil {
 		return r, fmt.Errorf("contains an invalid change: %w", err)
 	}
 	return r, nil

@@ -49,7 +49,7 @@ func TestACopyNeverGetsASecondHistory(t *testing.T) {
 		stored(t, to, "l")
 		tc.store(from)
 		copied, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
-		if copied.Segments > 0 != tc.copied || tc.copied && err != nil || !tc.copied && !errors.Is(err, archive.ErrForked) {
+		if copied.Segments > 0 != tc.copied || (tc.copied && err != nil) || (!tc.copied && !errors.Is(err, archive.ErrForked)) {
 			t.Errorf("%s: %+v, %v", name, copied, err)
 		}
 	}
@@ -124,7 +124,8 @@ func TestAWindowEndsAtAFork(t *testing.T) {
 			t.Errorf("%s: the window ends at %s, after its last revision", name, w.To)
 		}
 		h, err := (&archive.Log{Repository: repo, ClusterID: cluster, Lineage: "l"}).History(t.Context(), tc.bases[0], archive.End)
-		if fail(t, err); h.Last != windows[0].Last {
+		fail(t, err)
+		if h.Last != windows[0].Last {
 			t.Errorf("%s: the window ends at %d, but a restore at %d", name, windows[0].Last, h.Last)
 		}
 	}

@@ -80,7 +80,8 @@ func (l *Log) history(ctx context.Context, spans []*span, after, upTo int64) (*H
 		}
 	}
 	h := &History{Broken: k.follow(), Last: after, overlapFrom: End}
-	if h.Segments = k.found; len(k.found) > 0 {
+	h.Segments = k.found
+	if len(k.found) > 0 {
 		h.Last = min(upTo, k.found[len(k.found)-1].Last)
 	}
 	c := cmp.Or(l.comparer, &comparer{})
@@ -236,7 +237,8 @@ func (l *Log) settle(ctx context.Context, c *comparer, h *History, d doubt) erro
 	differs, known := c.overlaps[pair]
 	if !known {
 		var err error
-		switch differs, err = c.firstDifference(ctx, l, d); {
+		differs, err = c.firstDifference(ctx, l, d)
+		switch {
 		case errors.Is(err, codec.ErrNoIdentity), errors.Is(err, ErrDamaged), errors.Is(err, ErrForeign), errors.Is(err, store.ErrNotExist):
 			h.Uncompared = true
 			return nil

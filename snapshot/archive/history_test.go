@@ -128,7 +128,8 @@ type forgetful struct {
 
 func (f *forgetful) List(ctx context.Context, prefix string) ([]store.Object, error) {
 	all, err := f.Store.List(ctx, prefix)
-	if f.listed++; f.listed == 1 {
+	f.listed++
+	if f.listed == 1 {
 		all = slices.DeleteFunc(all, func(o store.Object) bool { return strings.Contains(o.Key, f.lacks) })
 	}
 	return all, err
@@ -155,14 +156,16 @@ type dying struct {
 var errKilled = errors.New("killed")
 
 func (d *dying) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
-	if d.left--; d.left < 0 {
+	d.left--
+	if d.left < 0 {
 		return 0, errKilled
 	}
 	return d.Store.Put(ctx, key, src, opts)
 }
 
 func (d *dying) Delete(ctx context.Context, key string) error {
-	if d.left--; d.left < 0 {
+	d.left--
+	if d.left < 0 {
 		return errKilled
 	}
 	return d.Store.Delete(ctx, key)

@@ -171,7 +171,7 @@ func (e *SegmentError) Unwrap() error { return e.error }
 func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manifest, after, upTo int64, change func(*mvccdb.Record) error, lease func(id, ttl int64) error) error {
 	var last mvccdb.Revision
 	next := func(r *mvccdb.Record) error {
-		if r.Rev.Main < last.Main || r.Rev.Main == last.Main && r.Rev.Sub <= last.Sub && last.Main > 0 {
+		if r.Rev.Main < last.Main || (r.Rev.Main == last.Main && r.Rev.Sub <= last.Sub && last.Main > 0) {
 			return nil
 		}
 		last = r.Rev
@@ -180,13 +180,15 @@ func (l *Log) eachFrom(ctx context.Context, data *dataReader, segments []*Manife
 	var done []*Manifest
 	for try := 1; ; try++ {
 		n, err := l.eachOf(ctx, data, segments, after, upTo, next, lease)
-		if done = append(done, segments[:n]...); len(done) > 0 {
+		done = append(done, segments[:n]...)
+		if len(done) > 0 {
 			after = max(after, done[len(done)-1].Last)
 		}
 		switch {
 		case errors.Is(err, store.ErrNotExist) && try < listings:
 			// The segment was merged after the listing. next ignores the changes that were already passed on.
-			if segments, err = l.Segments(ctx, after, upTo); err != nil {
+			segments, err = l.Segments(ctx, after, upTo)
+			if err != nil {
 				return err
 			}
 			data.merged = mergedSegments{}
@@ -208,7 +210,8 @@ func (l *Log) eachOf(ctx context.Context, data *dataReader, segments []*Manifest
 		later := map[int64]bool{} // IDs that may have been granted again after upTo
 		pass := func(next *mvccdb.Record) error {
 			found := waiting
-			if waiting = nil; found == nil || later[found.ID] {
+			waiting = nil
+			if found == nil || later[found.ID] {
 				return nil
 			}
 			if next != nil && next.Lease == found.ID && next.Rev.Main > upTo {
@@ -219,7 +222,8 @@ func (l *Log) eachOf(ctx context.Context, data *dataReader, segments []*Manifest
 		}
 		err := l.read(ctx, data, m, func(e Entry) error {
 			err := pass(e.Event)
-			switch waiting = e.Lease; {
+			waiting = e.Lease
+			switch {
 			case err != nil:
 			case e.Mark != nil && l.mark != nil:
 				l.mark(*e.Mark)
@@ -251,7 +255,8 @@ func (l *Log) read(ctx context.Context, data *dataReader, m *Manifest, fn func(E
 	}
 	begun := false
 	err = m.Read(body, l.Identities, func(e Entry) error {
-		if begun = true; ctx.Err() != nil {
+		begun = true
+		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		return fn(e)
@@ -297,7 +302,8 @@ func (d *dataReader) segmentData(ctx context.Context, m *Manifest) (io.Reader, e
 		return d, nil
 	}
 	if err := store.Skip(d.body, m.offset-d.at); err != nil {
-		if d.close(); err == io.EOF { //nolint:errorlint // only the bare EOF is an end
+		d.close()
+		if err == io.EOF { //nolint:errorlint // only the bare EOF is an end
 			err = fmt.Errorf("%s: %w: it ends too early: %w", path.Base(key), ErrDamaged, err)
 		}
 		return nil, err

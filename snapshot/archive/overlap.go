@@ -36,8 +36,11 @@ func (c *comparer) firstDifference(ctx context.Context, l *Log, d doubt) (revisi
 		both[i].name = m.Name + m.StoredSHA256
 		if at := slices.IndexFunc(c.recent, func(h hashed) bool { return h.name == both[i].name }); at >= 0 {
 			both[i] = c.recent[at]
-		} else if both[i].sums, err = l.hashes(ctx, m, m.First, m.Last); err != nil {
-			return 0, err
+		} else {
+			both[i].sums, err = l.hashes(ctx, m, m.First, m.Last)
+			if err != nil {
+				return 0, err
+			}
 		}
 	}
 	c.recent = both[:]

@@ -86,7 +86,7 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 	}
 	spans = slices.DeleteFunc(spans, func(s *span) bool {
 		inDamagedPack := slices.ContainsFunc(damaged.packs, func(p *span) bool { return p.mayContain(s) })
-		return s.packed || len(s.keys) == 0 || l.CannotSign && s.isSigned() || inDamagedPack
+		return s.packed || len(s.keys) == 0 || (l.CannotSign && s.isSigned()) || inDamagedPack
 	})
 	all, _, err := l.manifests(ctx, spans, 0, End)
 	if err != nil {
@@ -108,7 +108,8 @@ func (l *Log) Merge(ctx context.Context, now time.Time, run string) (removed int
 			continue
 		}
 		n, err := l.removeSegments(ctx, spans, group)
-		if removed += n; err != nil {
+		removed += n
+		if err != nil {
 			return removed, err
 		}
 	}
@@ -260,7 +261,8 @@ func (l *Log) removePacked(ctx context.Context, spans []*span, now time.Time, da
 			return removed, err
 		}
 		n, err := l.removeSegments(ctx, spans, copied)
-		if removed += n; err != nil {
+		removed += n
+		if err != nil {
 			return removed, err
 		}
 	}
@@ -359,7 +361,8 @@ func (d *packedData) Read(p []byte) (int, error) {
 		if err := d.close(); err != nil {
 			return n, err
 		}
-		if d.rest = d.rest[1:]; n > 0 {
+		d.rest = d.rest[1:]
+		if n > 0 {
 			return n, nil
 		}
 	}

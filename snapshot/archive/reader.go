@@ -106,7 +106,8 @@ func (r *segmentReader) read(stored io.Reader, identities []age.Identity) error 
 
 // next reads a frame. The payload is valid until the next call.
 func (r *segmentReader) next() (kind byte, payload []byte, err error) {
-	if kind, err = r.in.ReadByte(); err != nil {
+	kind, err = r.in.ReadByte()
+	if err != nil {
 		return 0, nil, incomplete(err)
 	}
 	size, err := binary.ReadUvarint(r.in)
@@ -158,13 +159,15 @@ func (r *segmentReader) entry(kind byte, payload []byte) error {
 	var err error
 	switch kind {
 	case kindEvent:
-		if r.event, err = eventOf(payload); err == nil {
+		r.event, err = eventOf(payload)
+		if err == nil {
 			err = r.order.Event(&r.event)
 		}
 		e.Event = &r.event
 	case kindMark:
 		var m Mark
-		if m, err = decodeMark(payload); err == nil {
+		m, err = decodeMark(payload)
+		if err == nil {
 			err = r.order.mark(m)
 		}
 		e.Mark = &m

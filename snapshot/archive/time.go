@@ -52,7 +52,7 @@ func (l *Log) RevisionAt(ctx context.Context, segments []*Manifest, at time.Time
 	if errors.Is(err, ErrDamaged) {
 		err = fmt.Errorf("%w%s", err, l.lastGood(in.First-1, segments[:slices.Index(segments, in)]))
 	}
-	if next == nil || following != nil && following.To.Before(next.To) {
+	if next == nil || (following != nil && following.To.Before(next.To)) {
 		next = following
 	}
 	return found, next, err

@@ -74,7 +74,8 @@ func (t *Timing) untimedIn(w *Window) (some []Period) {
 		some = append(some, Period{w.From, t.First.To})
 	}
 	for _, p := range t.Untimed {
-		if p.From = Later(p.From, w.From); p.To.Sub(p.From) >= leastUntimed && p.From.Before(w.To) { // a later period is from a wrong clock
+		p.From = Later(p.From, w.From)
+		if p.To.Sub(p.From) >= leastUntimed && p.From.Before(w.To) { // a later period is from a wrong clock
 			some = append(some, p)
 		}
 	}

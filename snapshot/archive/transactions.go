@@ -37,12 +37,13 @@ func (l *Log) Transactions(ctx context.Context, w Window, f Filter) (all []Trans
 		since = m.From
 	}
 	err = marked.Each(ctx, w.First, w.Last, func(r *mvccdb.Record) error {
-		if !bytes.HasPrefix(r.Key, f.Prefix) || f.Except != nil && bytes.HasPrefix(r.Key, f.Except) || f.Deleted && !r.Tombstone {
+		if !bytes.HasPrefix(r.Key, f.Prefix) || (f.Except != nil && bytes.HasPrefix(r.Key, f.Except)) || (f.Deleted && !r.Tombstone) {
 			return nil
 		}
 		if len(all) == 0 || all[len(all)-1].Revision != r.Rev.Main {
 			all = append(all, Transaction{Revision: r.Rev.Main, Earliest: since, FirstKey: string(r.Key)})
-			if total++; f.Limit > 0 && len(all) > f.Limit {
+			total++
+			if f.Limit > 0 && len(all) > f.Limit {
 				all, dated = all[1:], max(0, dated-1)
 			}
 		}

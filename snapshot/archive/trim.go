@@ -65,7 +65,8 @@ func Trim(ctx context.Context, repo store.Store, clusterID string, objects []sto
 	if err := t.remove(ctx, repo, unlocked, opts.DryRun); err != nil {
 		return t, err
 	}
-	if t.Deleted = !opts.DryRun && t.Objects > 0; t.Deleted {
+	t.Deleted = !opts.DryRun && t.Objects > 0
+	if t.Deleted {
 		RecordPruned(ctx, repo, clusterID, opts.UpTo, opts.Lineages...)
 	}
 	return t, nil

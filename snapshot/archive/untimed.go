@@ -31,7 +31,8 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 	// A joint may have been merged after the listing, or may lack a time.
 	if errors.Is(err, store.ErrNotExist) || slices.ContainsFunc(segments, func(m *Manifest) bool { return m.FirstMark == nil }) {
 		var h *History
-		if h, err = log.History(ctx, w.First, w.Last); err == nil {
+		h, err = log.History(ctx, w.First, w.Last)
+		if err == nil {
 			segments = h.Segments
 		}
 	}
@@ -63,7 +64,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 func (w *Window) joints(objects []store.Object) (some []*span) {
 	all := slices.DeleteFunc(spansIn(w.Lineage, spansOf(w.ClusterID, objects)), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
 	for i, s := range all {
-		if i == 0 || s.runID() != all[i-1].runID() || i+1 < len(all) && s.runID() != all[i+1].runID() {
+		if i == 0 || s.runID() != all[i-1].runID() || (i+1 < len(all) && s.runID() != all[i+1].runID()) {
 			some = append(some, s)
 		}
 	}

@@ -98,7 +98,7 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 	for try := 1; ; try++ {
 		f := &windowFinder{repo: repo, clusterID: clusterID, bases: bases, damaged: damaged, overlaps: overlaps, restarts: map[string][]int64{}}
 		for _, s := range spansOf(clusterID, objects) {
-			if s.listed && (s.bytes == 0 || needsSignatures && !s.isSigned()) {
+			if s.listed && (s.bytes == 0 || (needsSignatures && !s.isSigned())) {
 				f.bad = append(f.bad, unreadable{s, store.ErrNotExist}) // its data or its signature is missing
 			} else {
 				f.spans = append(f.spans, s)
@@ -112,10 +112,11 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 			before = f.idle
 		}
 		addLostEnd(all, bases, before)
-		if err == nil && len(all) < 2 && !isBroken(all) || err != nil && !errors.Is(err, store.ErrNotExist) || try == 2 {
+		if (err == nil && len(all) < 2 && !isBroken(all)) || (err != nil && !errors.Is(err, store.ErrNotExist)) || try == 2 {
 			return all, err
 		}
-		if objects, err = repo.List(ctx, Folder(clusterID)); err != nil {
+		objects, err = repo.List(ctx, Folder(clusterID))
+		if err != nil {
 			return nil, fmt.Errorf("list the change log: %w", err)
 		}
 	}
@@ -262,7 +263,7 @@ func (f *windowFinder) addGapBetweenLineages(ctx context.Context, before, w *Win
 // stretchesOf joins parts that touch or overlap, except where the log begins anew after one of some revisions.
 func stretchesOf(parts []part, restarts []int64) (all []*stretch) {
 	for _, p := range parts { // sorted by their first revision
-		beginsAnew := len(all) == 0 || p.first > all[len(all)-1].last && slices.Contains(restarts, p.first-1)
+		beginsAnew := len(all) == 0 || (p.first > all[len(all)-1].last && slices.Contains(restarts, p.first-1))
 		if beginsAnew || p.first > all[len(all)-1].last+1 {
 			all = append(all, &stretch{first: p.first, last: p.last})
 		}
@@ -363,7 +364,8 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 	segments := []*Manifest{last.manifest}
 	if last.manifest == nil {
 		var err error
-		if segments, err = (&Log{Repository: f.repo, ClusterID: f.clusterID}).readSpan(ctx, last.name); err != nil {
+		segments, err = (&Log{Repository: f.repo, ClusterID: f.clusterID}).readSpan(ctx, last.name)
+		if err != nil {
 			return err
 		}
 	}
@@ -378,7 +380,8 @@ func (f *windowFinder) complete(ctx context.Context, w *Window, log []*stretch) 
 		if m.Lineage != w.Lineage {
 			return fmt.Errorf("%s: %w: it belongs to lineage %s", m.Name, ErrForeign, m.Lineage)
 		}
-		if w.timing = m.Timing; m.NewestMark() != nil && m.NewestMark().To.After(w.To) {
+		w.timing = m.Timing
+		if m.NewestMark() != nil && m.NewestMark().To.After(w.To) {
 			end = m.NewestMark()
 		}
 	}

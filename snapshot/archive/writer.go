@@ -35,7 +35,8 @@ func NewSegment(out io.Writer, at Origin, writer Writer, c codec.Codec) (*Segmen
 	}
 	w.manifest.Data = dataSuffix + c.Ending()
 	var err error
-	if w.encoder, err = c.NewWriter(&w.stored); err != nil {
+	w.encoder, err = c.NewWriter(&w.stored)
+	if err != nil {
 		return nil, err
 	}
 	raw, err := json.Marshal(at)

@@ -26,19 +26,22 @@ func (l *Log) Written(ctx context.Context, h *History, base Mark) Period {
 	for _, m := range h.Segments[:len(h.Segments)-1] {
 		add(m.LastMark)
 	}
-	if add(last.FirstMark); p.To.IsZero() && last.LastMark != nil && last.LastMark.Revision >= h.Last {
+	add(last.FirstMark)
+	if p.To.IsZero() && last.LastMark != nil && last.LastMark.Revision >= h.Last {
 		for _, m := range l.marksIn(ctx, last) {
 			add(&m)
 		}
 	}
-	if add(last.LastMark); p.To.IsZero() {
+	add(last.LastMark)
+	if p.To.IsZero() {
 		if next, err := l.History(ctx, last.Last, last.Last+1); err == nil && len(next.Segments) > 0 {
 			add(next.Segments[0].FirstMark)
 		}
 	}
 	if p.To.IsZero() {
 		i := readIdle(ctx, l.Repository, l.ClusterID)
-		if i = cmp.Or(i.endOf(l.Lineage, last.Last), i); i != nil && i.continues(l.Lineage, i.Since.Revision) {
+		i = cmp.Or(i.endOf(l.Lineage, last.Last), i)
+		if i != nil && i.continues(l.Lineage, i.Since.Revision) {
 			add(&i.Since)
 		}
 	}

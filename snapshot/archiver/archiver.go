@@ -167,7 +167,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	a.isStopped = func() bool { return ctx.Err() != nil }
 	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
-	if a.out, err = openOutbox(ctx, a); err != nil {
+	a.out, err = openOutbox(ctx, a)
+	if err != nil {
 		return err
 	}
 	defer func() {
@@ -200,7 +201,7 @@ func Run(ctx context.Context, o Options) (err error) {
 			a.updateIndex(ctx)
 		}
 		a.begun = a.begun || errors.Is(err, ErrLost) // the cluster has granted the lock, so the settings are right
-		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || err != nil && early || errors.Is(err, snapshot.ErrNotLocked) {
+		if early := !a.begun && time.Since(started) < steady; ctx.Err() != nil || a.Once || (err != nil && early) || errors.Is(err, snapshot.ErrNotLocked) {
 			return err
 		}
 		if err != nil {

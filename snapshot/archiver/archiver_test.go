@@ -202,7 +202,8 @@ func TestOnceEndsIfItsBasesAreNotListed(t *testing.T) {
 	opts, bases := r.Options, 0
 	opts.Once, opts.Repository, opts.Report = true, neverListed{r.Repository}, func(e archiver.Event) {
 		if strings.HasPrefix(e.Text, "saving a base") {
-			if bases++; bases > 3 {
+			bases++
+			if bases > 3 {
 				stop()
 			}
 		}
@@ -253,7 +254,7 @@ func TestSegmentsWaitInTheSpool(t *testing.T) {
 	end := r.write(10)
 	waiting := func(name string) (found bool) {
 		fail(t, filepath.WalkDir(r.Spool, func(path string, _ os.DirEntry, err error) error {
-			found = found || strings.Contains(path, name) && strings.HasSuffix(path, ".json")
+			found = found || (strings.Contains(path, name) && strings.HasSuffix(path, ".json"))
 			if errors.Is(err, os.ErrNotExist) { // uploaded meanwhile
 				return nil
 			}

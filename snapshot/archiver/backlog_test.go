@@ -75,7 +75,8 @@ func TestAnUploadLeavesNoBacklog(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, 1)
 			r.MaxBacklog, r.Connect = 10, nil
-			if r.write(3); tc.missed > 0 {
+			r.write(3)
+			if tc.missed > 0 {
 				r.once()
 				etcdtest.Fill(t, r.client, "missed/", 1, 1)
 				r.write(tc.missed)
@@ -123,7 +124,8 @@ func TestAWatchFromBeforeARestoreIsDropped(t *testing.T) {
 	rollBack := r.copyDisk()
 	var once sync.Once
 	r.Connect, r.Report = nil, func(e archiver.Event) {
-		if r.report(e); strings.HasPrefix(e.Text, "saving a base") {
+		r.report(e)
+		if strings.HasPrefix(e.Text, "saving a base") {
 			once.Do(func() {
 				r.write(20)
 				etcdtest.Until(t, "a watch that is up to date", func(context.Context) bool { return r.metric("etcd_debugging_mvcc_slow_watcher_total") == 0 })
@@ -170,7 +172,8 @@ func TestBasesBecomeRareIfTheLogCannotBeStored(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- archiver.Run(ctx, r.Options) }()
 	etcdtest.Until(t, "a longer pause", func(context.Context) bool { return r.reported("the next base follows in 2 s") || len(r.bases()) > 4 })
-	if stop(); <-done == nil || !r.reported("the next base follows in 2 s") {
+	stop()
+	if <-done == nil || !r.reported("the next base follows in 2 s") {
 		t.Errorf("want a pause that doubles, and an error at the end: %q", r.events)
 	}
 }

@@ -53,20 +53,22 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	opts := a.Save
 	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
 	opts.RequireQuorum, opts.Confirm = true, confirm
-	opts.Required = a.state.requiresBase() || copied != nil && a.baseFirst.required
+	opts.Required = a.state.requiresBase() || (copied != nil && a.baseFirst.required)
 	if copied != nil {
 		opts.Copy, opts.Continues = copied.create, func(string) string {
 			db, err := copied.openDatabase()
 			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
-			follows := err == nil && (afterOwnBase || a.end.IsIn(ctx, db)) || err != nil && a.watchProvesEnd(ctx)
-			if a.state.setFollowing(follows); !follows && err == nil && a.end.DiffersIn(ctx, db) {
+			follows := (err == nil && (afterOwnBase || a.end.IsIn(ctx, db))) || (err != nil && a.watchProvesEnd(ctx))
+			a.state.setFollowing(follows)
+			if !follows && err == nil && a.end.DiffersIn(ctx, db) {
 				a.state.setApart(a.end.Lineage) // the base may still continue an earlier backup
 			}
 			return a.state.continued("")
 		}
 	}
 	if a.Protect != nil {
-		if opts.Lock = a.Protect(); !opts.Lock.Until.IsZero() { // the segments that need this base are locked later
+		opts.Lock = a.Protect()
+		if !opts.Lock.Until.IsZero() { // the segments that need this base are locked later
 			opts.Lock.Until = opts.Lock.Until.Add(a.BaseEvery)
 		}
 	}
@@ -117,7 +119,7 @@ func (a *archiver) begin(ctx context.Context, reason string) error {
 		}
 		return err
 	}
-	if a.end == nil && role == archive.LaterBase || a.end != nil && base.Lineage != a.end.Lineage {
+	if (a.end == nil && role == archive.LaterBase) || (a.end != nil && base.Lineage != a.end.Lineage) {
 		a.reportRejoinedLog(ctx, base)
 	}
 	a.continueAfter(base)
@@ -185,7 +187,8 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 	case revisionOf(base)-a.end.First < a.MaxBacklog: // a watch can read these changes
 		return nil
 	}
-	if a.state.addGap(); errors.Is(err, follower.ErrCompacted) {
+	a.state.addGap()
+	if errors.Is(err, follower.ErrCompacted) {
 		a.reportCompacted(err)
 	} else {
 		a.skipped = true

@@ -86,7 +86,8 @@ func TestLongACorruptMemberIsAvoidedAndItsBaseReplaced(t *testing.T) {
 	}
 	r.Source.Endpoints = []string{usual.Endpoint}
 	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
-	if fail(t, err); !strings.Contains(strings.Join(saved.Warnings, " "), "CORRUPT") {
+	fail(t, err)
+	if !strings.Contains(strings.Join(saved.Warnings, " "), "CORRUPT") {
 		t.Errorf("no warning about the only endpoint: %q", saved.Warnings)
 	}
 	disarm()
@@ -192,7 +193,8 @@ func TestLongACompactedLastDeletionLeavesTheArchiveFreshAndGood(t *testing.T) {
 		return len(all) == 2 && r.endOf().After(all[1].CompletedAt())
 	})
 	links, err := verify.Log(t.Context(), r.Repository, "", verify.Options{Now: time.Now, Scratch: t.TempDir()})
-	if fail(t, err); links[0].To == "" || links[0].Result != repository.ResultOK {
+	fail(t, err)
+	if links[0].To == "" || links[0].Result != repository.ResultOK {
 		t.Errorf("%+v, want a good link between both bases", links[0])
 	}
 }

@@ -140,7 +140,8 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 	if err != nil || !lock.Until.Before(needed) { // a user may have the right to set locks, but not to read them
 		return nil //nolint:nilerr // the next regular base is locked
 	}
-	if a.state.renew("the last base is not locked for as long as new changes"); !lock.Until.IsZero() {
+	a.state.renew("the last base is not locked for as long as new changes")
+	if !lock.Until.IsZero() {
 		return nil
 	}
 	return lockError(ctx, "base "+repository.ShortID(base.Name), a.Repository.SetLock(ctx, key, store.Lock{Until: now.Add(time.Minute)}))

@@ -72,7 +72,8 @@ func TestOnlyALongSilenceRemovesAnEndpoint(t *testing.T) {
 		{forgetAfter + time.Second, "b", "b", "[a b]", "[a b]"},
 	} {
 		chosen, _, _ := e.update(answersOf(1, 1, step.members, step.answering))
-		if e.addMembers(chosen, now.Add(step.after)); fmt.Sprint(e.list()) != step.all || fmt.Sprint(e.own()) != step.used {
+		e.addMembers(chosen, now.Add(step.after))
+		if fmt.Sprint(e.list()) != step.all || fmt.Sprint(e.own()) != step.used {
 			t.Errorf("%+v: asking %q, using %q", step, e.list(), e.own())
 		}
 	}
@@ -93,7 +94,8 @@ func TestARegularBaseDoesNotEndAGap(t *testing.T) {
 	s := &state{lineage: "l"}
 	s.forget()
 	s.lose()
-	if s.setBase(&repository.Manifest{Lineage: "l"}); !s.awaitsBase() {
+	s.setBase(&repository.Manifest{Lineage: "l"})
+	if !s.awaitsBase() {
 		t.Error("the next base would count as the first one of the archive")
 	}
 }

@@ -36,7 +36,8 @@ func (c *clock) compare(there time.Time) (ahead time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.here, c.there = c.local(), there
-	if ahead = c.here.Round(0).Sub(there); ahead.Abs() <= archive.MaxSkew {
+	ahead = c.here.Round(0).Sub(there)
+	if ahead.Abs() <= archive.MaxSkew {
 		c.here, c.there, ahead = time.Time{}, time.Time{}, 0
 	}
 	return ahead

@@ -160,12 +160,14 @@ func (e *endpoints) choose(answers []answer) side {
 func (e *endpoints) update(answers []answer) (chosen side, replaced bool, events []Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if chosen = e.choose(answers); chosen != nil && chosen[0].cluster != e.cluster {
+	chosen = e.choose(answers)
+	if chosen != nil && chosen[0].cluster != e.cluster {
 		replaced, e.cluster, e.archived = e.cluster != 0, chosen[0].cluster, append(e.archived, chosen[0].cluster)
 	}
 	for _, p := range e.all {
 		i := slices.IndexFunc(answers, func(a answer) bool { return a.endpoint == p.url })
-		switch p.silent = i < 0; {
+		p.silent = i < 0
+		switch {
 		case p.silent && replaced:
 			p.standing = unanswered
 		case p.silent:

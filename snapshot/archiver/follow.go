@@ -71,7 +71,8 @@ func (a *archiver) archive(ctx context.Context) error {
 		}
 		if !a.repair(err) {
 			endpoints := len(a.endpoints.list())
-			if failures++; (a.Once || !a.begun) && failures > endpoints || errors.Is(err, snapshot.ErrNotLocked) {
+			failures++
+			if ((a.Once || !a.begun) && failures > endpoints) || errors.Is(err, snapshot.ErrNotLocked) {
 				return err
 			}
 			next := "retrying"
@@ -173,7 +174,8 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 		return false, a.out.checkRoom(size)
 	}
 	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
-		if a.secret, err = follower.ReadSecret(ctx, client, key, 0); err != nil {
+		a.secret, err = follower.ReadSecret(ctx, client, key, 0)
+		if err != nil {
 			return false, err
 		}
 	}
@@ -216,12 +218,14 @@ func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv
 		err = a.catchUp(saving, f, reason)
 	}
 	a.noteBacklog(a.state.reachedRevision())
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		return false, err
 	}
 	a.nextBase = time.Now().Add(min(time.Since(started), retryBase)) // reduces the load on the member if the watch keeps failing
 	from := a.Save.Now()
-	if now, err = readRevision(ctx, client); err != nil || now.Header.GetRevision() < a.end.First {
+	now, err = readRevision(ctx, client)
+	if err != nil || now.Header.GetRevision() < a.end.First {
 		a.leaveWatch(ctx, f, w, err != nil)
 		return false, nil // the next step connects again
 	}
@@ -243,7 +247,8 @@ func (a *archiver) leaveWatch(ctx context.Context, f *follower.Follower, w *foll
 	if w == nil || a.end.LastTransaction != "" {
 		return
 	}
-	if a.setEnd(f, w.Complete(ctx, *a.end)); failed && a.end.LastTransaction == "" {
+	a.setEnd(f, w.Complete(ctx, *a.end))
+	if failed && a.end.LastTransaction == "" {
 		a.unsure = true
 	}
 }
@@ -257,7 +262,8 @@ func (a *archiver) setEnd(f *follower.Follower, end follower.Position) {
 
 // watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
 func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.Watch, present archive.Mark) (done bool, err error) {
-	if a.fresh = false; a.Once {
+	a.fresh = false
+	if a.Once {
 		f.UpTo = present.Revision
 		if a.end.LastMark == nil || present.To.After(a.end.LastMark.To) { // else the clock is behind
 			a.state.seen(present, mvccdb.Auth{})

@@ -220,7 +220,8 @@ func TestLongALostBaseOfTheNewestHistoryIsReported(t *testing.T) {
 		t.Errorf("the verification returns %v, want ErrBase", err)
 	}
 	found, err := repository.ReadContents(t.Context(), r.Repository, "")
-	if fail(t, err); len(found.LostBases()) != 1 {
+	fail(t, err)
+	if len(found.LostBases()) != 1 {
 		t.Errorf("the listing reports %q, want the lost base", found.LostBases())
 	}
 }

@@ -140,7 +140,7 @@ func TestLongARolledBackDiskIsFoundByItsKeys(t *testing.T) {
 				return r.reported("differs from the same revision") || r.reported("may have another history")
 			}
 			etcdtest.Until(t, "a decision", func(context.Context) bool { return found() || len(r.segments()) > 2 })
-			if !found() || tc.encrypted && r.segments()[0].LastContent != "" {
+			if !found() || (tc.encrypted && r.segments()[0].LastContent != "") {
 				t.Errorf("want a new lineage, and no hash of encrypted content: %q", r.events)
 			}
 		})

@@ -96,7 +96,8 @@ func TestEncryptedSegmentsThatOverlapCauseABase(t *testing.T) {
 	r.checkBases("at first", 1)
 	r.checkBases("before the overlap", 1)
 	r.repeatLastSegment()
-	if r.checkBases("after the overlap", 2); !r.reported("two runs have archived") {
+	r.checkBases("after the overlap", 2)
+	if !r.reported("two runs have archived") {
 		t.Errorf("another reason: %q", r.events)
 	}
 	r.checkBases("after that", 2)
@@ -120,7 +121,8 @@ func TestAnEncryptedBaseWithoutALogIsNotContinuedSilently(t *testing.T) {
 	r := newEncryptedRig(t)
 	r.once()
 	r.Save.Recipients = nil
-	if r.once(); !r.reported("new changes are NOT ENCRYPTED") {
+	r.once()
+	if !r.reported("new changes are NOT ENCRYPTED") {
 		t.Errorf("no warning: %q", r.events)
 	}
 }
@@ -140,7 +142,8 @@ func TestLongARunThatSignsLeavesNothingUnsignedAfterItsBase(t *testing.T) {
 	r.checkBases("with the same key", 2)
 	signing := r.Repository
 	r.Repository = plain
-	if r.checkBases("without the key", 2); !r.reported("NOT SIGNED") {
+	r.checkBases("without the key", 2)
+	if !r.reported("NOT SIGNED") {
 		t.Errorf("no warning: %q", r.events)
 	}
 	r.Repository = signing
@@ -175,11 +178,13 @@ func TestABackupWithOtherKeysDoesNotReplaceTheLastBase(t *testing.T) {
 		fail(t, err)
 		return slices.ContainsFunc(pruned.Decisions, func(d *retention.Decision) bool { return d.Keep && d.Backup.IsFromArchiver() })
 	}
-	if r.saveBackup(); keepsBase(0) {
+	r.saveBackup()
+	if keepsBase(0) {
 		t.Error("the base is kept beside a backup with the same keys")
 	}
 	r.Save.Recipients = nil
-	if r.saveBackup(); !keepsBase(0) {
+	r.saveBackup()
+	if !keepsBase(0) {
 		t.Error("a backup with other keys replaces the base")
 	}
 	if keepsBase(72 * time.Hour) {

@@ -44,7 +44,7 @@ func (r *rig) checkTTL(revision int64, id clientv3.LeaseID, want int64) {
 	fail(r.t, db.View(func(tx *bolt.Tx) error {
 		return proto.Unmarshal(tx.Bucket([]byte("lease")).Get(binary.BigEndian.AppendUint64(nil, uint64(id))), &lease)
 	}))
-	if reported := restored.Rewound.UnknownLeases; want == unknown && (reported != 1 || lease.TTL != 60) || want != unknown && (reported > 0 || lease.TTL != want) {
+	if reported := restored.Rewound.UnknownLeases; (want == unknown && (reported != 1 || lease.TTL != 60)) || (want != unknown && (reported > 0 || lease.TTL != want)) {
 		r.t.Errorf("revision %d: the time to live is %d, and %d are reported as unknown; want %d", revision, lease.TTL, reported, want)
 	}
 }

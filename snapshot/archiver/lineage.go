@@ -41,7 +41,8 @@ func (s *state) setFollowing(following bool) {
 func (s *state) setApart(lineage string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.apart = lineage; s.onApart != nil {
+	s.apart = lineage
+	if s.onApart != nil {
 		s.onApart(follower.ErrHistory)
 	}
 }

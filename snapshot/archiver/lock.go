@@ -119,7 +119,8 @@ func awaitLoss(ctx context.Context, lock *etcdlock.Lock) {
 		}
 		asking, cancel := context.WithTimeout(ctx, time.Second)
 		found, err := lock.Client().Get(asking, lock.Key(), clientv3.WithCountOnly())
-		if cancel(); err == nil && found.Count == 0 {
+		cancel()
+		if err == nil && found.Count == 0 {
 			return
 		}
 	}
@@ -141,7 +142,8 @@ func (a *archiver) withoutLock(ctx context.Context, client *clientv3.Client, ref
 	var lock *etcdlock.Lock
 	go func() {
 		defer close(ended)
-		if lock = a.lockLater(running, client); lock != nil {
+		lock = a.lockLater(running, client)
+		if lock != nil {
 			awaitLoss(running, lock)
 		}
 		close(h.lost)

@@ -69,7 +69,8 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 	if err := checkPrivate(a.Spool, handle); err != nil {
 		return nil, fmt.Errorf("open the spool %s: %w", dir, err)
 	}
-	if o.lock, err = scratch.OpenOrCreate(handle, lockName); errors.Is(err, scratch.ErrLocked) {
+	o.lock, err = scratch.OpenOrCreate(handle, lockName)
+	if errors.Is(err, scratch.ErrLocked) {
 		return nil, fmt.Errorf("%w: it uses the spool %s", ErrActive, dir)
 	} else if err != nil {
 		return nil, fmt.Errorf("open the spool %s: %w", dir, err)
@@ -79,7 +80,8 @@ func openOutbox(ctx context.Context, a *archiver) (*outbox, error) {
 		return nil, errors.Join(fmt.Errorf("open the spool: %w", err), o.lock.Close())
 	}
 	o.reportOtherSpools()
-	if o.dropDamagedEnd(ctx); len(o.queued) > 0 {
+	o.dropDamagedEnd(ctx)
+	if len(o.queued) > 0 {
 		a.note("the spool contains %s from an earlier run; uploading", output.Count(len(o.queued), "segment"))
 		o.wake <- struct{}{}
 	}
@@ -98,7 +100,8 @@ func (o *outbox) put(ctx context.Context, m *archive.Manifest, data []byte) erro
 		o.warn("a write to the spool %s has not ended within %s; check its disk", o.dir, output.Duration(slowUpload))
 	})
 	err := m.Store(ctx, summingStore{o.spool}, bytes.NewReader(data))
-	if slow.Stop(); err != nil {
+	slow.Stop()
+	if err != nil {
 		return o.bypass(ctx, m, data, err)
 	}
 	o.bypassed = false

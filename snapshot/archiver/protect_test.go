@@ -178,7 +178,8 @@ func TestAPartlyLockedBaseIsReplaced(t *testing.T) {
 	base := r.bases()[0]
 	fail(t, r.Repository.SetLock(t.Context(), base.Key(base.Data), protectFor(48*time.Hour)()))
 	r.Protect = protectFor(time.Hour)
-	if r.once(); len(r.bases()) != 2 {
+	r.once()
+	if len(r.bases()) != 2 {
 		t.Errorf("no new base was saved: %q", r.events)
 	}
 }

@@ -330,11 +330,13 @@ func TestAnEncryptedLogContinuesWithoutATemporaryCopy(t *testing.T) {
 	}
 	_, err = snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
-	if r.once(); r.reported("gap") {
+	r.once()
+	if r.reported("gap") {
 		t.Errorf("a gap was reported: %q", r.events)
 	}
 	r.write(40)
-	if r.once(); !r.reported("copy the base") {
+	r.once()
+	if !r.reported("copy the base") {
 		t.Errorf("the cause of the gap was not reported: %q", r.events)
 	}
 }
@@ -356,11 +358,13 @@ func TestTheEndOfEncryptionIsReported(t *testing.T) {
 	r.Save.Recipients = nil
 	for _, want := range []bool{true, false} {
 		saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
-		if fail(t, err); strings.Contains(strings.Join(saved.Warnings, " "), "NOT ENCRYPTED") != want {
+		fail(t, err)
+		if strings.Contains(strings.Join(saved.Warnings, " "), "NOT ENCRYPTED") != want {
 			t.Errorf("a backup has the warnings %q; want one about encryption: %t", saved.Warnings, want)
 		}
 	}
-	if r.once(); !r.reported("NOT ENCRYPTED") {
+	r.once()
+	if !r.reported("NOT ENCRYPTED") {
 		t.Errorf("the log continues without a warning: %q", r.events)
 	}
 }
@@ -372,7 +376,8 @@ func TestABaseWithoutASegmentIsFollowedByAReportedGap(t *testing.T) {
 	r.once()
 	fail(t, os.RemoveAll(r.Repository.URL()+"/"+archive.Folder(r.bases()[0].ClusterID)))
 	r.write(5)
-	if r.once(); !r.reported("no segment follows the base") || !r.reported("the change log lacks revisions") {
+	r.once()
+	if !r.reported("no segment follows the base") || !r.reported("the change log lacks revisions") {
 		t.Errorf("the gap is not reported: %q", r.events)
 	}
 }
@@ -392,7 +397,8 @@ func TestABaseWithoutASegmentIsAGapBesideAnotherLineage(t *testing.T) {
 	r.once()
 	fail(t, errors.Join(os.RemoveAll(log), os.CopyFS(log, os.DirFS(before)))) // as if the run was killed after its base
 	r.create("new", 5)
-	if r.once(); !r.reported("no segment follows the base") {
+	r.once()
+	if !r.reported("no segment follows the base") {
 		t.Errorf("the gap is not reported: %q", r.events)
 	}
 }
@@ -436,7 +442,8 @@ func TestAPrunedLogIsContinuedWithItsLink(t *testing.T) {
 	r := newRig(t, 1)
 	r.pruneTheLog()
 	last := r.write(3)
-	if r.once(); r.reported("gap in the change log") || r.segments()[0].Previous == "" {
+	r.once()
+	if r.reported("gap in the change log") || r.segments()[0].Previous == "" {
 		t.Errorf("%+v, %q; want a link, and no gap", r.segments()[0], r.events)
 	}
 	r.checkEnd(last)
@@ -448,7 +455,8 @@ func TestPrunedRevisionsAreNoPartOfAGap(t *testing.T) {
 	backup := r.pruneTheLog()
 	_, err := r.client.Compact(t.Context(), r.write(5))
 	fail(t, err)
-	if r.once(); !r.reported(fmt.Sprintf("the change log lacks revisions %d to", backup+1)) {
+	r.once()
+	if !r.reported(fmt.Sprintf("the change log lacks revisions %d to", backup+1)) {
 		t.Errorf("no gap after revision %d: %q", backup, r.events)
 	}
 }

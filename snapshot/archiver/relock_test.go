@@ -36,7 +36,8 @@ func (a *absent) List(ctx context.Context, prefix string) ([]store.Object, error
 }
 
 func (a *absent) ListAfter(ctx context.Context, prefix, after string) ([]store.Object, error) {
-	if a.asked.Add(1); a.down.Load() {
+	a.asked.Add(1)
+	if a.down.Load() {
 		return nil, store.ErrUnreachable
 	}
 	return a.Store.ListAfter(ctx, prefix, after)
@@ -74,7 +75,8 @@ func TestLongTheSpoolIsUsedAfterALostLock(t *testing.T) {
 	repo.down.Store(false)
 	end := r.write(1)
 	r.awaitArchived(end)
-	if r.checkEnd(end); len(r.bases()) != 1 || r.reported("has no base") {
+	r.checkEnd(end)
+	if len(r.bases()) != 1 || r.reported("has no base") {
 		t.Errorf("the log did not continue without a new base: %q", r.events)
 	}
 }
@@ -139,7 +141,8 @@ func TestSegmentsWaitWhileTheFolderIsNotMounted(t *testing.T) {
 	folder, away := r.Repository.URL()+r.bases()[0].ClusterID, filepath.Join(t.TempDir(), "disk")
 	var unmount sync.Once
 	r.Report = func(e archiver.Event) {
-		if r.report(e); strings.HasPrefix(e.Text, "storing new changes") {
+		r.report(e)
+		if strings.HasPrefix(e.Text, "storing new changes") {
 			unmount.Do(func() { _ = os.Rename(folder, away) }) // the test fails without it
 		}
 	}
@@ -166,7 +169,8 @@ func TestAVanishedBaseIsNoticedBeforeTheHourlyCheck(t *testing.T) {
 	r := newRig(t, 1)
 	var losses atomic.Int32
 	r.Report = func(e archiver.Event) {
-		if r.report(e); strings.Contains(e.Text, "cannot be restored") {
+		r.report(e)
+		if strings.Contains(e.Text, "cannot be restored") {
 			losses.Add(1)
 		}
 	}
@@ -262,7 +266,8 @@ func TestLongALostMemberDoesNotContradictAFasterSave(t *testing.T) {
 		r.saveBackup()
 		r.servers.Members[0].Kill()
 	}}, r.Save)
-	if fail(t, err); len(saved.Manifest.Apart) > 0 {
+	fail(t, err)
+	if len(saved.Manifest.Apart) > 0 {
 		t.Errorf("the slower save reports another history: %q", saved.Warnings)
 	}
 }

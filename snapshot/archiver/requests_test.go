@@ -101,7 +101,8 @@ func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
 			resumed = requestsAfter(before)
 		}
 	}
-	if fail(t, archiver.Run(t.Context(), opts)); len(resumed) == 0 || len(resumed) > 3 {
+	fail(t, archiver.Run(t.Context(), opts))
+	if len(resumed) == 0 || len(resumed) > 3 {
 		t.Errorf("after another backup and pruning, resumed with %d requests, want at most 3: %q", len(resumed), resumed)
 	}
 }
@@ -324,7 +325,8 @@ func TestOneWrongAnswerMakesNoGap(t *testing.T) {
 	r.write(2)
 	garbled := garbledOnce{r.Repository, new(atomic.Bool)}
 	r.Repository = garbled
-	if r.once(); len(r.bases()) != 1 || !garbled.done.Load() {
+	r.once()
+	if len(r.bases()) != 1 || !garbled.done.Load() {
 		t.Errorf("%d bases, want 1; got the wrong answer: %t", len(r.bases()), garbled.done.Load())
 	}
 }

@@ -76,7 +76,7 @@ func (a *archiver) resume(ctx context.Context) error {
 	if base != nil {
 		a.resumeAtBase(ctx, repo, base, newest)
 	}
-	if damaged && (a.end == nil || a.unsure || base != nil && a.end.First <= revisionOf(base)) {
+	if damaged && (a.end == nil || a.unsure || (base != nil && a.end.First <= revisionOf(base))) {
 		a.warn("gap in the change log: %v", err)
 		a.state.lose()
 		a.end = nil
@@ -204,7 +204,8 @@ func findEnd(ctx context.Context, repo store.Store, cluster string, revision int
 		return nil, nil, fmt.Errorf("find the end of the change log: %w", err)
 	}
 	log := archive.Log{Repository: repo, ClusterID: cluster}
-	if base = listing.LatestBase(ctx); base != nil {
+	base = listing.LatestBase(ctx)
+	if base != nil {
 		log.Lineage = base.Lineage
 	}
 	newest, err = log.NewestIn(ctx, listing.Logs[cluster], revision)

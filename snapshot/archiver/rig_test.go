@@ -324,7 +324,7 @@ func (r *rig) restoreAs(revision int64, opts restore.Options) *restore.Restored 
 	all, err := repository.List(r.t.Context(), r.Repository, "")
 	fail(r.t, err)
 	all = slices.DeleteFunc(all, func(b *repository.Backup) bool {
-		return !b.Good() || b.Revision > revision || r.lineage != "" && b.Lineage != r.lineage
+		return !b.Good() || b.Revision > revision || (r.lineage != "" && b.Lineage != r.lineage)
 	})
 	if len(all) == 0 {
 		r.t.Fatalf("no base before revision %d", revision)

@@ -78,7 +78,8 @@ func TestLongARestartFindsARollbackOfAnEncryptedLog(t *testing.T) {
 				r.create("old", 3)
 			})
 			rollBack()
-			if r.create("new", 1); tc.compact {
+			r.create("new", 1)
+			if tc.compact {
 				_, err := r.client.Compact(t.Context(), r.revision())
 				fail(t, err)
 			}
@@ -134,7 +135,8 @@ func TestAnOverwrittenLockIsNotARollback(t *testing.T) {
 	fail(t, stop())
 	_, err = r.client.Compact(t.Context(), put.Header.GetRevision())
 	fail(t, err)
-	if r.once(); r.reported("lineage") {
+	r.once()
+	if r.reported("lineage") {
 		t.Errorf("want the same lineage: %q", r.events)
 	}
 }
@@ -191,7 +193,8 @@ func TestAReturnToAnEarlierHistoryReportsItsGap(t *testing.T) {
 	r.once()
 	toReal()
 	r.events = nil
-	if r.once(); !r.reported("gap in the change log") {
+	r.once()
+	if !r.reported("gap in the change log") {
 		t.Errorf("no gap was reported: %q", r.events)
 	}
 }

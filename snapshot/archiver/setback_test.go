@@ -37,7 +37,7 @@ func (r *rig) checkSetback(when string, want bool) (advice string) {
 	r.t.Helper()
 	_, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now())
 	lost, found := errors.AsType[*repository.SetbackError](err)
-	if found != want || !want && err != nil {
+	if found != want || (!want && err != nil) {
 		r.t.Fatalf("%s: age returns %v; want a setback: %t", when, err, want)
 	}
 	o, err := repository.OpenBackup(r.t.Context(), r.Repository, "", "latest", repository.OpenOptions{Moment: repository.Moment{Revision: archive.End}})
@@ -116,7 +116,8 @@ func TestAFallIntoAnEarlierLineageIsASetback(t *testing.T) {
 	r.create("second", 40)
 	r.saveBackup()
 	toFirst()
-	if r.once(); r.bases()[2].Lineage != first.Lineage {
+	r.once()
+	if r.bases()[2].Lineage != first.Lineage {
 		t.Fatal("the base does not continue the first lineage")
 	}
 	r.checkSetback("on the first disk", true)
@@ -222,7 +223,8 @@ func TestABacklogThatTheClusterHasLostIsReported(t *testing.T) {
 	rollBack := sync.OnceFunc(r.copyDisk())
 	r.create("lost", 30)
 	r.Report = func(e archiver.Event) {
-		if r.report(e); strings.HasPrefix(e.Text, "saving a base") {
+		r.report(e)
+		if strings.HasPrefix(e.Text, "saving a base") {
 			rollBack()
 		}
 	}

@@ -145,7 +145,7 @@ func (o *outbox) checkRoom(size int64) error {
 func (o *outbox) awaitRoom(ctx context.Context, size int64, patient bool) {
 	const poll = 20 * time.Millisecond
 	for o.checkRoom(size) != nil {
-		if !patient && o.stopped.Load() || sleep.For(ctx, poll) != nil {
+		if (!patient && o.stopped.Load()) || sleep.For(ctx, poll) != nil {
 			return
 		}
 	}
@@ -172,7 +172,7 @@ func (o *outbox) newest(ctx context.Context, cluster string) (last *archive.Mani
 		if !strings.HasSuffix(object.Key, manifestSuffix) {
 			continue
 		}
-		if m, err := readManifest(ctx, o.spool, object.Key); err == nil && (last == nil || m.Lineage == last.Lineage && m.Last > last.Last) {
+		if m, err := readManifest(ctx, o.spool, object.Key); err == nil && (last == nil || (m.Lineage == last.Lineage && m.Last > last.Last)) {
 			last = m
 		}
 	}

@@ -62,7 +62,8 @@ func TestLongADamagedSegmentInTheSpoolIsReportedOnce(t *testing.T) {
 			for _, want := range []bool{true, false} {
 				r.events = nil
 				end := r.write(3)
-				if r.once(); r.reported("gap in") != want || r.reported("saving a base") != want {
+				r.once()
+				if r.reported("gap in") != want || r.reported("saving a base") != want {
 					t.Errorf("%q; want a gap and a base: %t", r.events, want)
 				}
 				r.checkEnd(end)
@@ -79,7 +80,8 @@ func TestADamagedEndOfTheSpoolIsReadFromTheClusterAgain(t *testing.T) {
 	r := newRigWithSpool(t)
 	files, end := r.spoolChanges(5), r.revision()
 	fail(t, os.Truncate(files[len(files)-1], 1))
-	if r.once(); r.reported("gap") || !r.reported("does not match") {
+	r.once()
+	if r.reported("gap") || !r.reported("does not match") {
 		t.Errorf("%q; want the damage, but no gap", r.events)
 	}
 	r.checkComplete(r.bases()[0].Revision, end)
@@ -105,7 +107,8 @@ func TestLongTheSpoolOfAnEarlierHistoryDoesNotEndTheLog(t *testing.T) {
 	fail(t, err)
 	r.spoolChanges(3)
 	end := r.revision()
-	if r.once(); r.reported("gap") || r.reported("saving a base") {
+	r.once()
+	if r.reported("gap") || r.reported("saving a base") {
 		t.Errorf("the new log was not continued: %q", r.events)
 	}
 	r.checkEnd(end)
@@ -120,7 +123,8 @@ func TestLongALossInTheSpoolIsFoundAfterALateUpload(t *testing.T) {
 	repo.down.Store(true)
 	opts, reports := r.Options, 0
 	opts.Repository, opts.Observe = repo, func(archiver.Status) {
-		if reports++; reports == 80 { // one for each interval, so the first check of the archive is over
+		reports++
+		if reports == 80 { // one for each interval, so the first check of the archive is over
 			repo.down.Store(false)
 		}
 	}
@@ -137,7 +141,8 @@ func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
 	folder := r.Repository.URL()
 	r.spoolChanges(3)
 	r.Repository = store.NewFolder(t.TempDir())
-	if archiver.UploadSpool(t.Context(), r.Options); !r.reported("for another repository") || r.reported("uploading") {
+	archiver.UploadSpool(t.Context(), r.Options)
+	if !r.reported("for another repository") || r.reported("uploading") {
 		t.Errorf("%q; want only a warning", r.events)
 	}
 	here, err := os.Getwd()
@@ -145,7 +150,8 @@ func TestASpoolBelongsToAFolderInEverySpelling(t *testing.T) {
 	relative, err := filepath.Rel(here, folder)
 	fail(t, err)
 	r.Repository = store.NewFolder(relative)
-	if archiver.UploadSpool(t.Context(), r.Options); !r.reported("uploading") {
+	archiver.UploadSpool(t.Context(), r.Options)
+	if !r.reported("uploading") {
 		t.Errorf("%q; want an upload", r.events)
 	}
 }
@@ -165,7 +171,8 @@ func TestLongDamageThatAMergeFindsCausesOneBase(t *testing.T) {
 	r.Save.Now = time.Now
 	for range 2 {
 		end := r.write(2)
-		if r.once(); len(r.bases()) != 2 {
+		r.once()
+		if len(r.bases()) != 2 {
 			t.Errorf("want 2 bases: %q", r.events)
 		}
 		r.checkEnd(end)

@@ -69,7 +69,8 @@ func TestASmallSpoolDoesNotFailWithAWorkingRepository(t *testing.T) {
 	for source, maxBacklog := range map[string]int64{"a base": 10, "a watch": 1000} {
 		r, _ := newRigWithBacklog(t)
 		r.Saved, r.MaxBacklog = nil, maxBacklog
-		if r.once(); r.reported("is full") {
+		r.once()
+		if r.reported("is full") {
 			t.Errorf("changes from %s were refused: %q", source, r.events)
 		}
 		r.checkComplete(r.bases()[0].Revision, r.revision())

@@ -150,7 +150,7 @@ func (s *state) begin(end follower.Position) {
 func (s *state) setBase(base *repository.Manifest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.why != noBase || s.lineage != "" && revisionOf(base) >= s.lostUpTo {
+	if s.why != noBase || (s.lineage != "" && revisionOf(base) >= s.lostUpTo) {
 		s.why = ""
 	}
 	s.base, s.logBytes, s.baseAuth = base, 0, cmp.Or(base.Auth, s.auth)
@@ -192,7 +192,8 @@ func (s *state) stored(m *archive.Manifest) {
 func (s *state) seen(m archive.Mark, auth mvccdb.Auth) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.live = m; m.Revision != s.since.Revision || m.To.Before(s.since.To) {
+	s.live = m
+	if m.Revision != s.since.Revision || m.To.Before(s.since.To) {
 		s.since = m
 	}
 	if auth.AuthRevision != 0 { // else it is unknown

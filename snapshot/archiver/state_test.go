@@ -84,11 +84,13 @@ func TestALossDuringABaseRequiresAtMostOneMore(t *testing.T) {
 	for lost, want := range map[int64]bool{10: false, 11: true} {
 		s, base := &state{lineage: "l"}, &repository.Manifest{Revision: 10}
 		s.loseUpTo(lost)
-		if s.setBase(base); s.awaitsBase() != want {
+		s.setBase(base)
+		if s.awaitsBase() != want {
 			t.Errorf("after the loss of revision %d, want another base: %t", lost, want)
 		}
 		s.startBase()
-		if s.setBase(base); s.awaitsBase() {
+		s.setBase(base)
+		if s.awaitsBase() {
 			t.Errorf("the loss of revision %d requires a third base", lost)
 		}
 	}
@@ -104,7 +106,8 @@ func TestSlowUploadsAreReportedOnce(t *testing.T) {
 			reports int64
 		}{{time.Second, 0}, {time.Minute, 1}, {time.Minute, 1}, {time.Second, 1}, {time.Minute, 2}} {
 			done := o.reportIfSlow(&archive.Manifest{})
-			if time.Sleep(upload.takes); reports.Load() != upload.reports {
+			time.Sleep(upload.takes)
+			if reports.Load() != upload.reports {
 				t.Errorf("%d reports during upload %d, want %d", reports.Load(), i, upload.reports)
 			}
 			done()

@@ -60,7 +60,8 @@ func (a *archiver) survey(ctx context.Context) {
 		a.Report(e)
 	}
 	if chosen != nil {
-		if s.ended = time.Now(); a.FollowMembers {
+		s.ended = time.Now()
+		if a.FollowMembers {
 			a.endpoints.addMembers(chosen, s.ended)
 		}
 	}
@@ -99,7 +100,8 @@ func (a *archiver) askAll(ctx context.Context) (answers []answer) {
 func (a *archiver) ask(ctx context.Context, url string, client Client) (_ Client, _ *answer) {
 	reused, err := client != nil, error(nil)
 	if !reused {
-		if client, err = a.Dial(ctx, url); err != nil {
+		client, err = a.Dial(ctx, url)
+		if err != nil {
 			return nil, nil
 		}
 	}
@@ -142,7 +144,8 @@ func (a *archiver) connectLock(ctx context.Context) (client *clientv3.Client, er
 	if len(own) == 0 {
 		return nil, a.noEndpoint()
 	}
-	if client, err = a.Connect(ctx, own...); err == nil {
+	client, err = a.Connect(ctx, own...)
+	if err == nil {
 		a.surveyor.locking = client
 	}
 	return client, err
@@ -157,7 +160,8 @@ func (a *archiver) noEndpoint() error {
 func (a *archiver) ownSource(ctx context.Context) (snapshot.Source, error) {
 	a.survey(ctx)
 	src := a.Source
-	if src.Endpoints = a.endpoints.serving(); len(src.Endpoints) == 0 {
+	src.Endpoints = a.endpoints.serving()
+	if len(src.Endpoints) == 0 {
 		return src, a.noEndpoint()
 	}
 	return src, context.Cause(ctx) // the survey may have ended this attempt

@@ -71,7 +71,8 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 		switch err := o.uploadOne(ctx, key); {
 		case errors.Is(err, errVanished), archive.IsDamage(err):
 			o.state.loseUpTo(archive.LastIn(key))
-			if o.warn("gap in the change log: %v", err); archive.IsDamage(err) {
+			o.warn("gap in the change log: %v", err)
+			if archive.IsDamage(err) {
 				o.setAside(ctx, key)
 			}
 		case err != nil:
@@ -138,7 +139,8 @@ func (o *outbox) flush(ctx context.Context) error {
 		return nil
 	}
 	err := o.uploadAll(ctx)
-	if o.gaveUp = err != nil && ctx.Err() == nil; err != nil {
+	o.gaveUp = err != nil && ctx.Err() == nil
+	if err != nil {
 		segments, _ := o.waiting()
 		return fmt.Errorf("the spool %s still contains %s for the next run: %w", o.spool.URL(), output.Count(segments, "segment"), err)
 	}

@@ -60,7 +60,7 @@ func (r *rig) boot(wrote reference.Program, revision int64, hash uint32) {
 		started++
 		got, err := etcdtest.Client(r.t, to.Endpoints()...).HashKV(r.t.Context(), to.Endpoints()[0], 0)
 		fail(r.t, err)
-		if got.Header.GetRevision() != revision || got.CompactRevision != revision || program == wrote && got.Hash != hash {
+		if got.Header.GetRevision() != revision || got.CompactRevision != revision || (program == wrote && got.Hash != hash) {
 			r.t.Errorf("%s, restored to %s: %v; want hash %d of revision %d", wrote, program, got, hash, revision)
 		}
 		to.Members[0].Stop()

@@ -174,7 +174,8 @@ func firstDifference(a, b *Candidate) (index uint64, differ bool) {
 // termOf returns the term of an entry from the log, or else from the database.
 func (c *Candidate) termOf(index uint64) (term uint64, known bool) {
 	if c.Log != nil {
-		if term, known = c.Log.termOf(index); known {
+		term, known = c.Log.termOf(index)
+		if known {
 			return term, true
 		}
 	}
@@ -224,7 +225,8 @@ func candidateOf(ctx context.Context, p Place, wait time.Duration) (c *Candidate
 		return c, nil
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	if c.Report, err = d.File.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true}); err != nil {
+	c.Report, err = d.File.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true})
+	if err != nil {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}

@@ -96,7 +96,8 @@ func openHandle(path string) (*File, error) {
 	if info.IsDir() {
 		f.DataDir, f.Path = path, PathIn(path)
 	}
-	if info, err = os.Stat(f.Path); errors.Is(err, fs.ErrNotExist) {
+	info, err = os.Stat(f.Path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, hint.With(err, "name the data directory of a member, as in etcd's --data-dir flag, or a snapshot file")
 	} else if err != nil {
 		return nil, err
@@ -114,7 +115,8 @@ func (f *File) read() error {
 		return err
 	}
 	f.Size = info.Size()
-	if f.DB, err = mvccdb.Open(f.Handle, f.Size); err != nil {
+	f.DB, err = mvccdb.Open(f.Handle, f.Size)
+	if err != nil {
 		return &FileError{f.Path, err}
 	}
 	return nil

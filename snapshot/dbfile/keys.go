@@ -124,7 +124,8 @@ func (l *keyListing) note(b *mvccdb.Batch) ([]noted, error) {
 	for i := range b.Records {
 		r := &b.Records[i]
 		all[i].rev = r.Rev.Main
-		if all[i].skip = !l.wanted(r); !all[i].skip {
+		all[i].skip = !l.wanted(r)
+		if !all[i].skip {
 			all[i].id, all[i].deleted = l.keys.ID(r.Key), r.Tombstone
 		}
 	}
@@ -159,7 +160,8 @@ func (l *keyListing) collect(b *mvccdb.Batch) ([]ordinalKey, error) {
 	all := make([]ordinalKey, len(b.Records))
 	for i := range b.Records {
 		r := &b.Records[i]
-		if all[i].skip = !l.wanted(r) || r.Tombstone; all[i].skip {
+		all[i].skip = !l.wanted(r) || r.Tombstone
+		if all[i].skip {
 			continue
 		}
 		all[i].id = l.keys.ID(r.Key)

@@ -223,7 +223,7 @@ func (l *LogState) Entries(ctx context.Context, after uint64, visit func(*raftpb
 		if err := proto.Unmarshal(rec.GetData(), &e); err != nil {
 			return w.damage(err)
 		}
-		if e.GetIndex() <= after || len(lowest) > 0 && e.GetIndex() >= lowest[0].index {
+		if e.GetIndex() <= after || (len(lowest) > 0 && e.GetIndex() >= lowest[0].index) {
 			return nil
 		}
 		if e.GetIndex() != expect {

@@ -201,7 +201,8 @@ func walVersion(opts MigrateOptions) (v wal.Version, err error) {
 		return nil, fmt.Errorf("failed to open wal: %w", err)
 	}
 	defer func() { _ = w.Close() }() // ignore the error that Close returns because the log was only read
-	if v, err = wal.ReadWALVersion(w); err != nil {
+	v, err = wal.ReadWALVersion(w)
+	if err != nil {
 		return nil, fmt.Errorf("failed to read wal: %w", err)
 	}
 	return v, nil

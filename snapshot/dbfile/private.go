@@ -36,7 +36,8 @@ type private struct {
 // openPrivate gives the database of a data directory its second name.
 func openPrivate(dataDir string) (_ *private, err error) {
 	p := &private{shown: PathIn(dataDir)}
-	if p.home, err = openHome(dataDir); err != nil {
+	p.home, err = openHome(dataDir)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -47,7 +48,8 @@ func openPrivate(dataDir string) (_ *private, err error) {
 	if _, err := privateFolders().SweepIn(p.home); err != nil { // foreign entries are ignored here
 		return nil, err
 	}
-	if p.folder, err = privateFolders().NewIn(p.home); err != nil {
+	p.folder, err = privateFolders().NewIn(p.home)
+	if err != nil {
 		return nil, fmt.Errorf("create a folder beside the database: %w", err)
 	}
 	if err := p.home.Link(databaseName, p.folder.Dir(), databaseName); err != nil {

@@ -27,7 +27,7 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, taken T
 		return at, err
 	}
 	last := at.First - 1
-	if compacted := state.CompactRevision(); compacted > last || compacted == last && at.LastTransaction != "" && !at.IsIn(ctx, db) {
+	if compacted := state.CompactRevision(); compacted > last || (compacted == last && at.LastTransaction != "" && !at.IsIn(ctx, db)) {
 		return at, &CompactedError{compacted} // a compaction at the last revision can remove a part of the proof
 	}
 	storing, cancel := withGrace(ctx)
@@ -37,7 +37,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, taken T
 	if s.auth.AuthRevision > 0 { // else it must stay unknown: etcd 3.4 would never report a later change
 		s.auth = state.Auth()
 	}
-	if s.stored, err = db.LeaseTTLs(ctx); err != nil {
+	s.stored, err = db.LeaseTTLs(ctx)
+	if err != nil {
 		return at, err
 	}
 	seen := archive.NewSequence(last)
@@ -48,7 +49,8 @@ func (f *Follower) Fill(ctx context.Context, at Position, db *mvccdb.DB, taken T
 			for ; n < len(some) && some[n].Rev.Main == last; n++ {
 				_ = seen.Event(some[n]) // an incomplete transaction has another fingerprint
 			}
-			if some = some[n:]; len(some) == 0 {
+			some = some[n:]
+			if len(some) == 0 {
 				return nil
 			}
 			if err := at.compare(seen); err != nil {

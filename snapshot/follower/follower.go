@@ -148,10 +148,12 @@ func (f *Follower) begin(at Position) *segments {
 	if at.unreadLeases == nil {
 		s.end.unreadLeases = make(map[int64]bool)
 	}
-	if s.timing.After = at.First - 1; at.Timing != nil {
+	s.timing.After = at.First - 1
+	if at.Timing != nil {
 		s.timing = *at.Timing
 	}
-	if s.times = at.times; s.times.readAt.IsZero() && at.LastMark != nil {
+	s.times = at.times
+	if s.times.readAt.IsZero() && at.LastMark != nil {
 		s.times = timeline{from: at.LastMark.From, to: at.LastMark.To, behind: at.BehindSince}
 	}
 	return s
@@ -189,8 +191,9 @@ func (s *segments) receive(ctx context.Context, w *Watch) (err error) {
 			ticks++
 		}
 		// After a slow upload, the next segment is already due. It first gets the changes that have waited.
-		if err == nil && (ticks > 1 || ticks == 1 && len(w.queue.ready) == 0) {
-			if err, ticks = s.awaitLastMark(ctx, w), 0; err == nil {
+		if err == nil && (ticks > 1 || (ticks == 1 && len(w.queue.ready) == 0)) {
+			err, ticks = s.awaitLastMark(ctx, w), 0
+			if err == nil {
 				err = s.seal(ctx)
 			}
 		}
@@ -274,7 +277,8 @@ func (s *segments) addChange(r *mvccdb.Record) (err error) {
 	if s.open == nil {
 		s.data.Reset()
 		s.markBefore = s.end.LastMark
-		if s.open, err = archive.NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec); err != nil {
+		s.open, err = archive.NewSegment(&s.data, s.end.Origin, s.Writer, s.Codec)
+		if err != nil {
 			return err
 		}
 		if err := s.writeMarks(); err != nil { // the last moment without this change
@@ -315,7 +319,8 @@ func (s *segments) writeMarks() error {
 		late++
 	}
 	s.pending = slices.Delete(s.pending, 0, late)
-	if n -= late; n > 2 {
+	n -= late
+	if n > 2 {
 		s.pending = slices.Delete(s.pending, 1, n-1)
 	}
 	return nil

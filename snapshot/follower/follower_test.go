@@ -111,7 +111,8 @@ func TestEveryRevisionOfAFollowedClusterIsRestored(t *testing.T) {
 	log, at := begin(t, c, base)
 	for range 2 {
 		var err error
-		if at, err = log.follow(at, func() { seen.MustWrite(t, c, random, 30) }); err != nil {
+		at, err = log.follow(at, func() { seen.MustWrite(t, c, random, 30) })
+		if err != nil {
 			t.Fatal(err)
 		}
 		seen.MustWrite(t, c, random, 10) // while no follower runs

@@ -44,7 +44,8 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
 	if len(ids) == 0 || s.silent {
 		return
 	}
-	if s.silent = s.readMembers(ctx) != nil; s.silent {
+	s.silent = s.readMembers(ctx) != nil
+	if s.silent {
 		return
 	}
 	slices.Sort(ids)
@@ -60,7 +61,8 @@ func (s *segments) readTTLs(ctx context.Context, ids []int64, received int64) {
 			return err
 		})
 	}
-	if s.silent = readers.Wait() != nil; s.watch != nil && s.watch.isBroken() { // the cluster may have been restored since
+	s.silent = readers.Wait() != nil
+	if s.watch != nil && s.watch.isBroken() { // the cluster may have been restored since
 		s.silent = true
 		return
 	}

@@ -35,7 +35,8 @@ func (k knownLeases) add(id int64, key []byte) {
 		clear(k.ids)
 		clear(k.leases)
 	}
-	if k.ids[id] = true; key != nil {
+	k.ids[id] = true
+	if key != nil {
 		k.note(key, id)
 		k.leases[xxh3.Hash(key)] = id
 	}

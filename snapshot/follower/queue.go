@@ -59,7 +59,8 @@ func (q *queue) push(r *etcdserverpb.WatchResponse) (err error) {
 		return nil
 	}
 	if q.file == nil {
-		if q.file, err = newQueueFile(q.dir, q.maxFile); err != nil {
+		q.file, err = newQueueFile(q.dir, q.maxFile)
+		if err != nil {
 			return err
 		}
 	}
@@ -143,10 +144,12 @@ func newQueueFile(dir string, limit int64) (*queueFile, error) {
 		f.limit = min(limit, int64(free/4))
 	}
 	var err error
-	if f.cipher, err = newCipher([]byte(rand.Text())); err != nil {
+	f.cipher, err = newCipher([]byte(rand.Text()))
+	if err != nil {
 		return nil, err
 	}
-	if f.File, err = scratch.NewFile(dir, "etcdkit-changes-"); err != nil {
+	f.File, err = scratch.NewFile(dir, "etcdkit-changes-")
+	if err != nil {
 		return nil, err
 	}
 	return f, nil

@@ -79,7 +79,8 @@ func (p Position) WithContent(ctx context.Context, c Client) (Position, error) {
 	}
 	secret, err := ReadSecret(ctx, c, e.Key, e.Revision)
 	if errors.Is(err, rpctypes.ErrCompacted) {
-		if secret, err = ReadSecret(ctx, c, e.Key, p.First-1); err == nil && secret.GetModRevision() != e.Revision {
+		secret, err = ReadSecret(ctx, c, e.Key, p.First-1)
+		if err == nil && secret.GetModRevision() != e.Revision {
 			return p, nil
 		}
 	}

@@ -317,7 +317,8 @@ func TestAnAnswerDoesNotApplyToChangesThatAreReceivedLater(t *testing.T) {
 	if s.leases.ids[7] {
 		t.Error("the answer was applied to a revision before the oldest key of the lease")
 	}
-	if s.addPuts(t, 6, 7); !s.leases.ids[7] || c.asked.Load() != 2 {
+	s.addPuts(t, 6, 7)
+	if !s.leases.ids[7] || c.asked.Load() != 2 {
 		t.Errorf("asked %d times, want 2, and the lease in the log", c.asked.Load())
 	}
 }
@@ -328,7 +329,8 @@ func TestNoLeaseIsReadAfterTheWatchHasLostItsMember(t *testing.T) {
 	s := newSegments(Follower{Client: &leaseClient{}})
 	s.watch = &Watch{queue: newQueue("", 0)}
 	s.watch.broken.Store(true)
-	if s.addPuts(t, 5, fromEtcd); s.leases.ids[fromEtcd] || !s.end.unreadLeases[fromEtcd] {
+	s.addPuts(t, 5, fromEtcd)
+	if s.leases.ids[fromEtcd] || !s.end.unreadLeases[fromEtcd] {
 		t.Error("the answer was used, or the next watch does not read the lease again")
 	}
 }
@@ -339,7 +341,8 @@ func TestTheLeasesOfABacklogComeFromItsSnapshot(t *testing.T) {
 	c := &leaseClient{err: context.DeadlineExceeded}
 	s := newSegments(Follower{Client: c})
 	s.members, s.stored = []uint64{1}, map[int64]int64{fromEtcd: 30}
-	if s.addPuts(t, 5, fromEtcd, fromEtcd+1); c.asked.Load() > 0 || s.ttls[fromEtcd].ttl != 30 || len(s.leases.ids) != 2 {
+	s.addPuts(t, 5, fromEtcd, fromEtcd+1)
+	if c.asked.Load() > 0 || s.ttls[fromEtcd].ttl != 30 || len(s.leases.ids) != 2 {
 		t.Errorf("asked %d times, and read %v", c.asked.Load(), s.ttls)
 	}
 }

@@ -69,7 +69,8 @@ func stallUpload(t *testing.T, during func(*observed)) (o *observed, all []*arch
 	defer stop()
 	f := follower.Follower{Client: o, Now: time.Now, Interval: 500 * time.Millisecond}
 	f.Store = func(_ context.Context, m *archive.Manifest, _ []byte) error {
-		if all = append(all, m); len(all) > 1 {
+		all = append(all, m)
+		if len(all) > 1 {
 			return nil
 		}
 		for range stalledWrites {

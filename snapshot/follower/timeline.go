@@ -28,7 +28,8 @@ func (t *timeline) add(m archive.Mark, readAt time.Time) (_ archive.Mark, behind
 	if !t.readAt.IsZero() {
 		continued = archive.Later(least, t.to.Add(readAt.Sub(t.readAt)))
 	}
-	switch behind = continued.Sub(m.To); {
+	behind = continued.Sub(m.To)
+	switch {
 	case behind <= markInterval:
 		t.behind, behind = time.Time{}, 0
 	case t.behind.IsZero() || m.To.Before(t.behind):

@@ -260,7 +260,8 @@ func (w *Watch) seek(ctx context.Context, c Client, at *Position) ([]*mvccdb.Rec
 // Complete ends a watch that is older than a new backup. It completes the position after this backup with its last transaction,
 // if the watch has received it.
 func (w *Watch) Complete(ctx context.Context, p Position) Position {
-	if w.cancel(nil); w.clusterID == p.ClusterID && p.LastTransaction == "" {
+	w.cancel(nil)
+	if w.clusterID == p.ClusterID && p.LastTransaction == "" {
 		_, _ = w.seek(ctx, nil, &p) // after an error, p is unchanged
 	}
 	return p
@@ -279,7 +280,8 @@ func (p Position) WithLastTransaction(ctx context.Context, c Client) Position {
 // Check returns ErrHistory if a cluster contradicts the end of a log.
 func (p Position) Check(ctx context.Context, c Client) (err error) {
 	if p.HasLockSecret() {
-		if p, err = p.WithContent(ctx, c); err != nil {
+		p, err = p.WithContent(ctx, c)
+		if err != nil {
 			return err
 		}
 	}

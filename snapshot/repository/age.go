@@ -90,7 +90,8 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 		}
 		logEnd := f.readLogEnd(ctx, v, newest)
 		lost = v.checkSetback(ctx, newest)
-		if good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now); err != nil {
+		good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now)
+		if err != nil {
 			return nil, err
 		}
 		good, unread = append(good, logEnd...), append(unread, unreadRecords(v.all)...)
@@ -120,7 +121,8 @@ func (v *View) stampsOf(ctx context.Context, newest *Backup, verifiedLimit time.
 	if err := v.loadProven(ctx, own, now.Add(-verifiedLimit)); err != nil {
 		return nil, nil, err
 	}
-	if _, proven = datedBackups(own(), seen); len(proven) == 0 {
+	_, proven = datedBackups(own(), seen)
+	if len(proven) == 0 {
 		_, proven = datedBackups(v.all, seen)
 	}
 	if len(proven) == 0 && verifiedLimit > 0 {
@@ -355,7 +357,7 @@ func (f *Freshness) judge(good, proven judged) (err error) {
 			continue
 		}
 		f.Problems = append(f.Problems, j.problem)
-		if err == nil || !errors.Is(err, ErrTooOld) && errors.Is(j.err, ErrTooOld) {
+		if err == nil || (!errors.Is(err, ErrTooOld) && errors.Is(j.err, ErrTooOld)) {
 			err = fmt.Errorf("%w: %s", j.err, j.problem)
 		}
 	}

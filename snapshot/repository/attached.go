@@ -34,7 +34,7 @@ func (s *attached) Get(ctx context.Context, key string) (io.ReadCloser, int64, e
 	if err != nil {
 		return nil, 0, err
 	}
-	if !archive.IsIdle(key) && !s.isListed(key, record, signature) || s.signing.check(path.Base(key), record, signature) != nil {
+	if (!archive.IsIdle(key) && !s.isListed(key, record, signature)) || s.signing.check(path.Base(key), record, signature) != nil {
 		signature = nil
 	}
 	s.mu.Lock()

@@ -71,7 +71,7 @@ func TestWhichBackupLatestSelects(t *testing.T) {
 		tc.choice.Name = "latest"
 		b, _, err := repository.Choose(t.Context(), repo, tc.choice)
 		next := hint.Of(err)
-		if !strings.Contains(fmt.Sprint(err), cmp.Or(tc.says, "<nil>")) || !strings.Contains(next, tc.next) || tc.next == "" && next != "" {
+		if !strings.Contains(fmt.Sprint(err), cmp.Or(tc.says, "<nil>")) || !strings.Contains(next, tc.next) || (tc.next == "" && next != "") {
 			t.Errorf("%s: got %v (%s), want %q (%s)", name, err, next, tc.says, tc.next)
 		} else if err == nil && b.Name != names[tc.want] {
 			t.Errorf("%s: got backup %d, want %d", name, slices.Index(names, b.Name), tc.want)
@@ -104,7 +104,7 @@ func TestBackupsAreListedAndFoundByName(t *testing.T) {
 		t.Fatalf("got the clusters %v, %v", got, err)
 	}
 	for name, want := range map[string]error{names[1]: nil, "unknown": repository.ErrNoBackup, "latest": repository.ErrAmbiguous} {
-		if b, err := repository.Find(all, name, false); !errors.Is(err, want) || err == nil && b.Name != name {
+		if b, err := repository.Find(all, name, false); !errors.Is(err, want) || (err == nil && b.Name != name) {
 			t.Errorf("%s: got %v, %v; want %v", name, b, err, want)
 		}
 	}

@@ -47,7 +47,8 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 		return nil
 	}
 	e := &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx)}
-	if e.alive = l.lastAlive(ctx, e.backups); e.alive != nil {
+	e.alive = l.lastAlive(ctx, e.backups)
+	if e.alive != nil {
 		e.first = l.firstOfEach(ctx)
 	}
 	return e
@@ -128,7 +129,7 @@ func (e *AmbiguousError) SavedFrom(endpoints []string, host string) (only *Backu
 		if !b.isFrom(endpoints) {
 			continue
 		}
-		if only != nil || isLocal(path.Base(b.Endpoint)) && b.Writer.Host != host {
+		if only != nil || (isLocal(path.Base(b.Endpoint)) && b.Writer.Host != host) {
 			return nil
 		}
 		only = b
@@ -175,7 +176,7 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 // InCluster inserts the folder of a cluster into REPO, REPO/latest or REPO/@MOMENT.
 func InCluster(source, cluster string) string {
 	repo, last := path.Split(source)
-	if isLatest(last) || repo != "" && strings.HasPrefix(last, "@") {
+	if isLatest(last) || (repo != "" && strings.HasPrefix(last, "@")) {
 		return repo + cluster + "/" + last
 	}
 	return store.WithSlash(source) + cluster + "/"

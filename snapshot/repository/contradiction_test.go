@@ -40,7 +40,7 @@ func TestWhatAManifestAndItsFileMustShare(t *testing.T) {
 		m := &Manifest{Revision: 10, Keys: &keys, HashKV: &hash, HashRevision: 10, MemberID: "0000000000000001"}
 		found := &mvccdb.Report{Revision: 10, LiveKeys: 3, HashKV: mvccdb.HashKV{Hash: 7}, State: mvccdb.State{Members: []mvccdb.Member{{ID: 1}, {ID: 2}}}}
 		tc.change(m, found)
-		if err := m.Agrees(found); (err == nil) != tc.agrees || err != nil && !errors.Is(err, stream.ErrIncomplete) {
+		if err := m.Agrees(found); (err == nil) != tc.agrees || (err != nil && !errors.Is(err, stream.ErrIncomplete)) {
 			t.Errorf("%s: got %v, want that it agrees: %t", name, err, tc.agrees)
 		}
 	}

@@ -89,7 +89,7 @@ func (d *decoded) check(c dbfile.Hashes) error {
 	if d.stored.Hash != nil {
 		storedSum = d.stored.Sum()
 	}
-	if m := d.manifest; m == nil || sum == m.SnapshotSHA256 && storedSum == m.StoredSHA256 {
+	if m := d.manifest; m == nil || (sum == m.SnapshotSHA256 && storedSum == m.StoredSHA256) {
 		return nil
 	}
 	err := fmt.Errorf("read %s: %w: %w", d.name, stream.ErrIncomplete, errOther)
@@ -161,7 +161,8 @@ func (b *bounded) Read(p []byte) (int, error) {
 		p = p[:b.left+1]
 	}
 	n, err := b.src.Read(p)
-	if b.left -= int64(n); b.left < 0 {
+	b.left -= int64(n)
+	if b.left < 0 {
 		b.left = 0
 		return n - 1, b.beyond
 	}

@@ -42,7 +42,8 @@ func parsePrint(s string) (p KeyPrint, ok bool) {
 	}
 	for i, into := range []*int64{&p.Created, &p.Modified, &p.Version} {
 		var err error
-		if *into, err = strconv.ParseInt(fields[i], 10, 64); err != nil {
+		*into, err = strconv.ParseInt(fields[i], 10, 64)
+		if err != nil {
 			return p, false
 		}
 	}

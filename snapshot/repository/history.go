@@ -63,7 +63,7 @@ func (f *routeFinder) resolveEnd(ctx context.Context, r *route) error {
 	log := f.logOf(base)
 	idle := log.LastIdle(ctx) // first, because the log grows
 	h, err := log.History(ctx, base.LatestRevision(), archive.End)
-	if err == nil && (h.Last < end.Archived || idle != nil && h.Last < idle.Revision) {
+	if err == nil && (h.Last < end.Archived || (idle != nil && h.Last < idle.Revision)) {
 		h, err = log.History(ctx, base.LatestRevision(), archive.End) // its listing may have been incomplete
 	}
 	if err != nil {
@@ -116,7 +116,7 @@ func (f *routeFinder) archiverResumed(w archive.Window, lineage string) bool {
 
 // noteOtherHistory adds a note if an earlier history has the revision of a route, too.
 func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
-	if len(r.base.Apart) == 0 && len(f.Timeline.Histories) == 1 || !isLatest(f.choice.Name) {
+	if (len(r.base.Apart) == 0 && len(f.Timeline.Histories) == 1) || !isLatest(f.choice.Name) {
 		return
 	}
 	_ = f.LoadAll(ctx) // the route does not need the earlier history
@@ -131,7 +131,7 @@ func (f *routeFinder) noteOtherHistory(ctx context.Context, r *route) {
 // lostBase returns the last backup before the moment if it is damaged, and if the log does not replace it. Otherwise it returns nil.
 func (f *routeFinder) lostBase(windows []archive.Window) (lost *Backup) {
 	for _, b := range f.all {
-		hasMoment := f.isBefore(b) || b.LatestRevision() == f.Revision && f.Time.IsZero()
+		hasMoment := f.isBefore(b) || (b.LatestRevision() == f.Revision && f.Time.IsZero())
 		switch {
 		case b.isDamaged() && hasMoment && f.indexOf(b, windows) < 0:
 			lost = b
@@ -158,21 +158,21 @@ func (c *Contents) LostBases() (lines []string) {
 // DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.
 func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) []*Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
-		mayBeBase := b.IsFromArchiver() || b.Schema == 0 && len(l.Logs[b.ClusterID]) > 0
+		mayBeBase := b.IsFromArchiver() || (b.Schema == 0 && len(l.Logs[b.ClusterID]) > 0)
 		return (!mayBeBase || !b.isDamaged()) && !b.isLostBase(windows, l.Logs[b.ClusterID])
 	})
 }
 
 // isLostBase reports whether a backup is damaged, and the log continues after it outside all windows.
 func (b *Backup) isLostBase(windows []archive.Window, log []store.Object) bool {
-	if !b.isDamaged() || b.Schema != 0 && !archive.HasLineage(b.ClusterID, log, b.Lineage) {
+	if !b.isDamaged() || (b.Schema != 0 && !archive.HasLineage(b.ClusterID, log, b.Lineage)) {
 		return false
 	}
 	if slices.ContainsFunc(windows, func(w archive.Window) bool { return (b.Schema == 0 || b.Lineage == w.Lineage) && b.isWithin(w) }) {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(windows), func(w archive.Window) bool {
-		return w.ClusterID != b.ClusterID || b.Schema != 0 && w.Lineage != b.Lineage
+		return w.ClusterID != b.ClusterID || (b.Schema != 0 && w.Lineage != b.Lineage)
 	})
 	return archive.LastOutside(b.ClusterID, log, own) > b.LatestRevision()
 }

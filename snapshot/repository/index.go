@@ -90,7 +90,7 @@ func (x *indexed) readIndex(ctx context.Context, index store.Object) (copies, er
 		} else if err != nil || n > 100*indexedBackups || !strings.HasPrefix(c.Key, cluster+"/") {
 			return nil, errBadIndex
 		}
-		if o := x.listed[c.Key]; !c.isOf(o) || !c.Unchecked && !matchesETag(c.Content, o) {
+		if o := x.listed[c.Key]; !c.isOf(o) || (!c.Unchecked && !matchesETag(c.Content, o)) {
 			c.Content = nil
 		}
 		all[c.Key] = c
@@ -108,7 +108,7 @@ func (x *indexed) dropForged(all copies) {
 	isProven := func(c copied) bool { return matchesETag(c.Content, x.listed[c.Key]) }
 	for key, record := range all {
 		signature := all[key+SignatureSuffix]
-		if _, isSigned := x.listed[key+SignatureSuffix]; !x.signing.Trusting() || !isSigned || isProven(record) && isProven(signature) {
+		if _, isSigned := x.listed[key+SignatureSuffix]; !x.signing.Trusting() || !isSigned || (isProven(record) && isProven(signature)) {
 			continue
 		}
 		if x.signing.check(path.Base(key), record.Content, signature.Content) != nil {
@@ -228,7 +228,7 @@ func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 		record := strings.TrimSuffix(key, SignatureSuffix)
 		line, err := json.Marshal(all[key])
 		if err == nil && all[key].isOf(x.listed[key]) && len(lines)+len(line) < maxIndex {
-			lines, news = append(append(lines, line...), '\n'), news || x.fetched[key].Content != nil && record != newest
+			lines, news = append(append(lines, line...), '\n'), news || (x.fetched[key].Content != nil && record != newest)
 		}
 		_, exists := x.listed[key]
 		news = news || !exists

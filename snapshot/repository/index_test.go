@@ -95,7 +95,8 @@ func (w *indexedWeek) forge(index, key string, unchecked bool) {
 			Content      []byte
 			Unchecked    bool
 		}
-		if w.must(lines.Decode(&line)); line.Key == key {
+		w.must(lines.Decode(&line))
+		if line.Key == key {
 			line.Content = regexp.MustCompile(`"revision": \d`).ReplaceAll(line.Content, []byte(`"revision": 9`))
 			line.Unchecked = unchecked
 		}
@@ -183,7 +184,8 @@ func TestLongTheIndexSavesRequestsAndChangesNoResult(t *testing.T) {
 		w.list(w.plain)
 		w.list(w.trusting)
 	}
-	if w.updateIndex(w.plain); w.list(w.plain) > 10 {
+	w.updateIndex(w.plain)
+	if w.list(w.plain) > 10 {
 		t.Error("a damaged index was not replaced")
 	}
 }
@@ -225,7 +227,8 @@ type withoutChecksums struct {
 func (s withoutChecksums) List(ctx context.Context, prefix string) ([]store.Object, error) {
 	all, err := s.Store.List(ctx, prefix)
 	for i := range all {
-		if all[i].ETag += "-1"; all[i].Key == s.late {
+		all[i].ETag += "-1"
+		if all[i].Key == s.late {
 			all[i].Modified = all[i].Modified.Add(time.Hour)
 		}
 	}
@@ -261,7 +264,8 @@ func TestResumingUsesTheIndexOfABucketWithoutChecksums(t *testing.T) {
 	w.updateIndex(repo)
 	before := len(w.proxy.Requests())
 	l, err := repository.ReadListing(t.Context(), repository.WithCurrentIndex(repo), indexedCluster)
-	if w.must(err); l.LatestBase(t.Context()) == nil || len(w.proxy.Requests())-before != 2 {
+	w.must(err)
+	if l.LatestBase(t.Context()) == nil || len(w.proxy.Requests())-before != 2 {
 		t.Errorf("%d requests, want the latest base after 2", len(w.proxy.Requests())-before)
 	}
 }

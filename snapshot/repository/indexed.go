@@ -93,11 +93,12 @@ func (x *indexed) Get(ctx context.Context, key string) (io.ReadCloser, int64, er
 	case absent:
 		return nil, 0, fmt.Errorf("read %s: %w", key, store.ErrNotExist)
 	case content != nil:
-	case o.Key == "" || x.resuming || o.Size > MaxManifest || !x.building && !strings.Contains(key, "/log/"): // a command reads a backup only once
+	case o.Key == "" || x.resuming || o.Size > MaxManifest || (!x.building && !strings.Contains(key, "/log/")): // a command reads a backup only once
 		return x.Store.Get(ctx, key)
 	default:
 		var err error
-		if content, err = x.fetch(ctx, o); err != nil {
+		content, err = x.fetch(ctx, o)
+		if err != nil {
 			return nil, 0, err
 		}
 	}
@@ -129,7 +130,7 @@ func (x *indexed) find(ctx context.Context, key string) (o store.Object, content
 	if !isListed {
 		record, isSignature := strings.CutSuffix(key, SignatureSuffix)
 		_, wasListed := x.stored[key]
-		return o, nil, loaded && !x.resuming && !wasListed && (archive.IsPrunedRecord(key) || isSignature && x.stored[record].isOf(x.listed[record]))
+		return o, nil, loaded && !x.resuming && !wasListed && (archive.IsPrunedRecord(key) || (isSignature && x.stored[record].isOf(x.listed[record])))
 	}
 	for _, c := range []copied{x.stored[key], x.fetched[key]} {
 		if c.isOf(o) {
@@ -178,7 +179,8 @@ func (x *indexed) fetch(ctx context.Context, o store.Object) ([]byte, error) {
 	certain := matchesETag(content, o)
 	c := copied{Key: o.Key, Version: versionOf(o), Content: content, Unchecked: !certain}
 	if !certain && c.isOf(o) {
-		if certain = true; x.building {
+		certain = true
+		if x.building {
 			again, err := readOnce(ctx, x.Store, o.Key)
 			certain = err == nil && bytes.Equal(again, content)
 		}

@@ -203,7 +203,7 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 			continue
 		}
 		hidden := l.Manifests[start].ahead(now) && len(all) < mostAhead
-		if enough(all) && !hidden || unread && len(part) > 0 {
+		if (enough(all) && !hidden) || (unread && len(part) > 0) {
 			break
 		}
 	}
@@ -258,7 +258,8 @@ func (l *Listing) ReadEach(ctx context.Context, manifests []Object) ([]*Backup, 
 	g.SetLimit(Readers)
 	for i, o := range manifests {
 		g.Go(func() (err error) {
-			if all[i], err = l.backup(gctx, o); all[i] != nil {
+			all[i], err = l.backup(gctx, o)
+			if all[i] != nil {
 				all[i].arrived = o.Arrived
 			}
 			return err

@@ -29,7 +29,7 @@ func (v *View) isWhole(end *timeline.End, w *archive.Window) bool {
 	if w != nil {
 		until = w.To
 	}
-	isBroken := end.Archived > end.Revision || w != nil && (w.BrokenUpTo > 0 || w.EndInDoubt)
+	isBroken := end.Archived > end.Revision || (w != nil && (w.BrokenUpTo > 0 || w.EndInDoubt))
 	s := end.Latest.History().Setback(false)
 	return !isBroken && len(v.Timeline.DamagedAfter(end.Latest, end.Revision, until)) == 0 && (s == nil || !s.IsEmptied())
 }
@@ -101,7 +101,8 @@ func (o *Opened) LaterChanges(ctx context.Context) (revision int64, last *archiv
 // leadToEnd selects the last revision of a history. idle, which can be nil, shows whether the log was once longer.
 func (r *route) leadToEnd(h *archive.History, idle *archive.Mark) {
 	end := completeUntil(lastMark(h), h.Last, idle)
-	if r.revision = h.Last; end != nil {
+	r.revision = h.Last
+	if end != nil {
 		r.at = end.To
 	}
 	r.notes = append(r.notes, "the change log ends at "+archive.Dated(h.Last, end))
@@ -135,7 +136,7 @@ func roundedToEnd(at time.Time, h *archive.History, idle *archive.Mark) time.Tim
 	if end := completeUntil(last, h.Last, idle); end != nil && at.After(end.To) && at.Sub(end.To) < time.Millisecond {
 		return end.To
 	}
-	if last != nil && h.Broken == nil && at.Equal(archive.RoundUp(last.To)) && (idle == nil || idle.Revision <= h.Last && idle.To.Before(at)) {
+	if last != nil && h.Broken == nil && at.Equal(archive.RoundUp(last.To)) && (idle == nil || (idle.Revision <= h.Last && idle.To.Before(at))) {
 		return last.To
 	}
 	return at

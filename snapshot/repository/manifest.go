@@ -230,7 +230,7 @@ func (m *Manifest) Contradiction(found *mvccdb.Report) string {
 		return ""
 	}
 	switch {
-	case found.Revision < m.EarliestRevision() || found.Revision > m.LatestRevision() && !m.OpenEnded():
+	case found.Revision < m.EarliestRevision() || (found.Revision > m.LatestRevision() && !m.OpenEnded()):
 		return fmt.Sprintf("the file has revision %d, but the manifest says %d to %d", found.Revision, m.EarliestRevision(), m.LatestRevision())
 	case m.Keys != nil && *m.Keys != int64(found.LiveKeys):
 		return fmt.Sprintf("the file has %s, but the manifest says %d", output.Count(found.LiveKeys, "key"), *m.Keys)

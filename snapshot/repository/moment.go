@@ -190,10 +190,12 @@ func (f *routeFinder) find(ctx context.Context, logOptional bool) (*route, error
 	if m.RequiresLog() && !logOptional {
 		f.followUsers(ctx, r, m)
 	}
-	if r.witness = r.log; r.log == nil && !m.Time.IsZero() { // the cluster may have been rolled back between the backup and that time
+	r.witness = r.log
+	if r.log == nil && !m.Time.IsZero() { // the cluster may have been rolled back between the backup and that time
 		r.witness = f.logOf(r.base)
 	}
-	if r.spare = f.spareBase(r); !m.RequiresLog() {
+	r.spare = f.spareBase(r)
+	if !m.RequiresLog() {
 		r.findTime(ctx)
 		f.noteUnconnected(ctx, r)
 		f.noteOtherHistory(ctx, r)
@@ -339,7 +341,7 @@ func (f *routeFinder) chooseAmong(ctx context.Context, r *route, bases []*Backup
 		return nil
 	}
 	for _, b := range slices.Backward(bases) {
-		if b.contains(r.revision) || b.EarliestRevision() >= r.revision && !isLatest(f.choice.Name) {
+		if b.contains(r.revision) || (b.EarliestRevision() >= r.revision && !isLatest(f.choice.Name)) {
 			r.base = b
 			r.notes = append(r.notes, fmt.Sprintf("using backup %s, which contains revision %d", ShortID(b.Name), r.revision))
 			return nil
@@ -360,7 +362,7 @@ func (f *routeFinder) leadingTo(bases []*Backup, revision int64) (_ []*Backup, b
 
 // contains reports whether the backup certainly has the state at a revision. It has its history back to the last compaction.
 func (b *Backup) contains(revision int64) bool {
-	return b.EarliestRevision() >= revision && (b.LatestRevision() == revision || b.CompactRevision != nil && *b.CompactRevision <= revision)
+	return b.EarliestRevision() >= revision && (b.LatestRevision() == revision || (b.CompactRevision != nil && *b.CompactRevision <= revision))
 }
 
 // bases returns the named backup, or the usable ones in the history of the moment, the highest revision first. A revision that

@@ -52,7 +52,7 @@ func (f *routeFinder) refuse(ctx context.Context, cause error) error {
 		}
 	}
 	last := windows[len(windows)-1]
-	isTooLate := f.Time.After(last.To) || f.Revision > last.Last && f.Revision != archive.End
+	isTooLate := f.Time.After(last.To) || (f.Revision > last.Last && f.Revision != archive.End)
 	if isTooLate && f.newestMoment(windows, f.listing.CheckOrphans(ctx, f.all) != nil) == "end" {
 		text += "\nfor the newest state, use " + f.location + "@end"
 	}

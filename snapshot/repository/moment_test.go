@@ -165,7 +165,7 @@ func (tc momentCase) check(t *testing.T) {
 			t.Errorf("revision %d from %s, with a log: %t; want %d from %s", o.Revision, o.Name, o.Changes != nil, revision, base.Name)
 		}
 	}
-	if !strings.Contains(text, tc.says) || tc.omits != "" && strings.Contains(text, tc.omits) {
+	if !strings.Contains(text, tc.says) || (tc.omits != "" && strings.Contains(text, tc.omits)) {
 		t.Errorf("got %q; want it with %q and without %q", text, tc.says, tc.omits)
 	}
 }

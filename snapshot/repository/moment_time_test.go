@@ -161,7 +161,8 @@ func TestOneIncompleteListingDoesNotShortenTheLog(t *testing.T) {
 		l := newTimeline(t)
 		o, err := repository.OpenBackup(t.Context(), &shortListing{timeline: l}, "", "latest", repository.OpenOptions{Moment: atRevision(archive.End)})
 		l.must(err)
-		if l.must(o.Close()); o.Revision != 40 {
+		l.must(o.Close())
+		if o.Revision != 40 {
 			t.Errorf("the log ends at revision %d, want 40", o.Revision)
 		}
 	})
@@ -193,7 +194,8 @@ func TestUsersThatChangedAfterTheLastRevision(t *testing.T) {
 			l.must(archive.Idle{ClusterID: repositorytest.ClusterID, Lineage: "l", Since: since, Until: until, Auth: mvccdb.Auth{AuthRevision: 7}}.Store(t.Context(), l))
 			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: tc.moment})
 			l.must(err)
-			if l.must(o.Close()); o.Name != l.backup(tc.base).Name || o.Revision != 40 || o.AuthRevision != tc.auth {
+			l.must(o.Close())
+			if o.Name != l.backup(tc.base).Name || o.Revision != 40 || o.AuthRevision != tc.auth {
 				t.Errorf("%s: revision %d of %s with the users of %d; want the backup of minute %d and %d", name, o.Revision, o.Name, o.AuthRevision, tc.base, tc.auth)
 			}
 		})
@@ -220,7 +222,8 @@ func TestWhenARevisionWasWritten(t *testing.T) {
 			l.apply(tc.change)
 			o, err := repository.OpenBackup(t.Context(), l, "", "latest", repository.OpenOptions{Moment: atRevision(tc.revision)})
 			l.must(err)
-			if l.must(o.Close()); int64(o.After.Minute()) != tc.after || int64(o.At.Minute()) != tc.at {
+			l.must(o.Close())
+			if int64(o.After.Minute()) != tc.after || int64(o.At.Minute()) != tc.at {
 				t.Errorf("%s: between %s and %s, want the minutes %d and %d", name, o.After, o.At, tc.after, tc.at)
 			}
 		})

@@ -61,13 +61,13 @@ type Object struct {
 // ahead reports whether the time in the name comes from a clock that was ahead. Such a name
 // sorts after those of later backups.
 func (o Object) ahead(now time.Time) bool {
-	return InFuture(o.At, now) || !o.Arrived.IsZero() && InFuture(o.At, o.Arrived)
+	return InFuture(o.At, now) || (!o.Arrived.IsZero() && InFuture(o.At, o.Arrived))
 }
 
 // mayFollow reports whether an object may be newer than one with a later name. Names contain the time in seconds, and
 // its clock can be ahead by less than maxSkew.
 func (o Object) mayFollow(next Object) bool {
-	return o.At.Equal(next.At) || next.At.After(next.Arrived) && o.Arrived.After(next.Arrived)
+	return o.At.Equal(next.At) || (next.At.After(next.Arrived) && o.Arrived.After(next.Arrived))
 }
 
 // Kind says what an object contains.
@@ -105,7 +105,8 @@ func ParseKey(key string) (Object, bool) {
 		return Object{}, false
 	}
 	o := Object{Cluster: cluster, Base: base, Member: strings.Split(base, "-")[1], Run: run, At: at}
-	switch ending = "." + ending; {
+	ending = "." + ending
+	switch {
 	case ending == ManifestSuffix:
 		o.Kind = KindManifest
 	case ending == SeenSuffix:
@@ -221,7 +222,7 @@ func isCalled(base, name string) bool {
 	if data == base+DataSuffix || name == base+ManifestSuffix {
 		return true
 	}
-	return base == name || IsShortID(name) && ShortID(base) == name
+	return base == name || (IsShortID(name) && ShortID(base) == name)
 }
 
 // NameAt returns the name of the backup at REPO/ID or REPO/CLUSTERID/ID. It returns "" if the location

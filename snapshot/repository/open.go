@@ -227,7 +227,7 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 
 // lacksBackup reports whether one more backup could avoid an error. It does not replace a damaged end of the log.
 func lacksBackup(err error, m Moment) bool {
-	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBase) || errors.Is(err, ErrMoment) || errors.Is(err, archive.ErrGap) && !m.RequiresLog()
+	return errors.Is(err, ErrNoBackup) || errors.Is(err, ErrBase) || errors.Is(err, ErrMoment) || (errors.Is(err, archive.ErrGap) && !m.RequiresLog())
 }
 
 func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts OpenOptions) (*Opened, error) {

@@ -55,7 +55,7 @@ func EarlierOrphans(logs map[string][]store.Object, all []*Backup) (lines []stri
 // MayHaveLineage reports whether a backup belongs to a lineage, or has a manifest that is too damaged to show that.
 func MayHaveLineage(all []*Backup, lineage string) bool {
 	return slices.ContainsFunc(all, func(b *Backup) bool {
-		return b.Lineage == lineage || b.Schema == 0 || b.Lineage == "" && b.IsFromArchiver()
+		return b.Lineage == lineage || b.Schema == 0 || (b.Lineage == "" && b.IsFromArchiver())
 	})
 }
 

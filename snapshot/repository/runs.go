@@ -152,7 +152,8 @@ func openDead(dir *dirfd.Dir, id string) (*DeadRun, error) {
 		return nil, err
 	}
 	d := &DeadRun{Run: &Run{ID: id, lock: lock}}
-	if d.Run.dir, err = dir.Dup(); err != nil {
+	d.Run.dir, err = dir.Dup()
+	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	if info, err := lock.Stat(); err == nil {

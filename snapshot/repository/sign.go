@@ -53,7 +53,7 @@ func (s Signing) Trusting() bool { return len(s.Trust) > 0 }
 // TrustsItself reports whether the signatures of Key are accepted.
 func (s Signing) TrustsItself() bool {
 	return !s.Trusting() ||
-		s.Key != nil && slices.ContainsFunc(s.Trust, func(key minisign.PublicKey) bool { return key.Equal(s.Key.Public()) })
+		(s.Key != nil && slices.ContainsFunc(s.Trust, func(key minisign.PublicKey) bool { return key.Equal(s.Key.Public()) }))
 }
 
 // ParseSigningKey parses a secret key in the format of minisign. password is only used if

@@ -165,7 +165,7 @@ func outlineOf(key string) *Verification {
 	if v.Level == noLevel {
 		v.Level = ""
 	}
-	if err != nil || v.Result != ResultOK && v.Result != ResultBad || v.Level != "" && v.Level.depth() == 0 {
+	if err != nil || (v.Result != ResultOK && v.Result != ResultBad) || (v.Level != "" && v.Level.depth() == 0) {
 		return nil
 	}
 	return v
@@ -232,7 +232,7 @@ func (r *recordSet) newestUnreadOK() (newest *Verification) {
 // signature are ignored.
 func (r *recordSet) read(ctx context.Context, repo store.Store, key string) error {
 	raw, err := readListed(ctx, repo, key)
-	if err == nil && raw == nil || errors.Is(err, ErrUntrusted) {
+	if (err == nil && raw == nil) || errors.Is(err, ErrUntrusted) {
 		return nil
 	}
 	if err != nil && isFatal(ctx, err) {

@@ -42,7 +42,8 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (
 		return nil, fmt.Errorf("create the database: %w", err)
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	if c, err = copyIntact(ctx, out, src, opts); err != nil {
+	c, err = copyIntact(ctx, out, src, opts)
+	if err != nil {
 		return nil, err
 	}
 	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
@@ -82,7 +83,8 @@ func copyAndCheck(ctx context.Context, out destination, src Source, opts Options
 			return copyAlongside(ctx, out, file, info, src, opts)
 		}
 	}
-	if c, err = copyHashed(ctx, out, src, opts.Progress); err != nil {
+	c, err = copyHashed(ctx, out, src, opts.Progress)
+	if err != nil {
 		return nil, nil, err
 	}
 	damage = c.checkSource(ctx, out, c.FileSize, src, opts)
@@ -142,7 +144,8 @@ func (c *Copied) check(ctx context.Context, r io.ReaderAt, size int64, opts mvcc
 	if err != nil {
 		return err
 	}
-	if opts.SkipTrailer = true; opts.Watch == nil {
+	opts.SkipTrailer = true
+	if opts.Watch == nil {
 		c.seen = newKeyWatch()
 		opts.Watch = c.seen.watch
 	}
@@ -182,7 +185,8 @@ func copyAndReplay(ctx context.Context, src Source, t *stagedDir, opts Options) 
 	if err != nil || src.Log == nil {
 		return c, err
 	}
-	if c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log); err != nil || c.Replayed.Entries == 0 {
+	c.Replayed, err = replayLog(ctx, src.Log, t.database(), opts.Log)
+	if err != nil || c.Replayed.Entries == 0 {
 		return c, err
 	}
 	return c, c.recheck(ctx, t.database(), "applying the write-ahead log", mvccdb.CheckOptions{Keys: c.Report.LiveKeys})

@@ -69,7 +69,7 @@ func TestWhichSourcesNeedAChecksum(t *testing.T) {
 			err := (&Copied{Hashes: dbfile.Hashes{Trailer: tc.trailer, DatabaseSHA256: sum}}).checkTrailer(Source{Name: "s", Database: tc.database}, tc.skip)
 			_, wrong := errors.AsType[*ChecksumError](err)
 			_, wantWrong := tc.want.(*ChecksumError) //nolint:errorlint // the table's own value
-			if wrong != wantWrong || !wantWrong && !errors.Is(err, tc.want) {
+			if wrong != wantWrong || (!wantWrong && !errors.Is(err, tc.want)) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}
 		})

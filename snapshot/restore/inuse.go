@@ -36,7 +36,7 @@ func refuseInUse(dir string) error {
 // etcd writes to it. The log may belong to another data directory.
 func mayMoveLog(dir string) error {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0 {
+	if errors.Is(err, os.ErrNotExist) || (err == nil && len(entries) == 0) {
 		return nil
 	}
 	if err != nil {

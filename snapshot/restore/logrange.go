@@ -70,7 +70,8 @@ func (s *survivors) addLog(ctx context.Context, log ChangeLog, after int64, writ
 	err := log.Backward(ctx, after, s.at, func(r *mvccdb.Record) error {
 		digest.add(r)
 		s.logHasPut = s.logHasPut || !r.Tombstone
-		if p.marks = append(p.marks, s.markOf(r)); write != nil {
+		p.marks = append(p.marks, s.markOf(r))
+		if write != nil {
 			p.changes = append(p.changes, [2][]byte{p.keep(r.RawKey), p.keep(r.RawValue)})
 		}
 		return nil

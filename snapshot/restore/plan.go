@@ -78,7 +78,8 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 		return f, err
 	}
 	if src.Log != nil {
-		if c.Replayed, err = unapplied(ctx, src.Log); err != nil {
+		c.Replayed, err = unapplied(ctx, src.Log)
+		if err != nil {
 			return f, err
 		}
 	}
@@ -100,7 +101,7 @@ func Plan(ctx context.Context, src Source, opts Options) (Facts, error) {
 
 // setBumpAndToken sets both values as far as they are known without a restore.
 func (f *Facts) setBumpAndToken(ctx context.Context, src Source, c *Copied, opts Options) (err error) {
-	onlyRestoreKnows := opts.ToRevision > 0 || src.At == nil || c.Replayed != nil && c.Replayed.Entries > 0
+	onlyRestoreKnows := opts.ToRevision > 0 || src.At == nil || (c.Replayed != nil && c.Replayed.Entries > 0)
 	var automatic Bump
 	switch {
 	case !f.Bump.Auto && f.Bump.By != 0 && f.Bump.By != KubernetesBump: // cannot be the automatic bump
@@ -109,7 +110,8 @@ func (f *Facts) setBumpAndToken(ctx context.Context, src Source, c *Copied, opts
 	case onlyRestoreKnows:
 		return c.checkTokenSource(opts)
 	default:
-		if automatic, err = planBump(ctx, src, c.FileSize); err != nil {
+		automatic, err = planBump(ctx, src, c.FileSize)
+		if err != nil {
 			return err
 		}
 	}
@@ -172,7 +174,7 @@ type planCopy struct{ *scratch.File }
 // newPlanCopy creates a copy if the plan must read the database, and src is a
 // stream.
 func (f Facts) newPlanCopy(src Source, opts Options) planCopy {
-	if !f.Bump.Auto && opts.ToRevision == 0 && !opts.PlanState || src.At != nil {
+	if (!f.Bump.Auto && opts.ToRevision == 0 && !opts.PlanState) || src.At != nil {
 		return planCopy{}
 	}
 	if _, lacks := freespace.Lacks(os.TempDir(), uint64(max(src.Size, 0))); lacks {

@@ -192,7 +192,7 @@ func TestWhichSourcesAPlanRefuses(t *testing.T) {
 		"a missing SHA-256":     {bytes.NewReader(b[:len(b)-32]), accept(nil), restore.ErrNoTrailer},
 		"only zeros":            {bytes.NewReader(make([]byte, 1<<14)), restore.Options{SkipHashCheck: true, Bump: restore.Bump{Auto: true}}, mvccdb.ErrDamaged},
 	} {
-		if f, err := restore.Plan(t.Context(), restore.Source{Reader: tc.reader}, tc.opts); !errors.Is(err, tc.want) || err == nil && !restore.IsToken(f.Token) {
+		if f, err := restore.Plan(t.Context(), restore.Source{Reader: tc.reader}, tc.opts); !errors.Is(err, tc.want) || (err == nil && !restore.IsToken(f.Token)) {
 			t.Errorf("%s: got %+v, %v; want %v", name, f, err, tc.want)
 		}
 	}

@@ -193,7 +193,8 @@ func TestLongTheTokenDependsOnTheLog(t *testing.T) {
 		fail(t, err)
 		r, err := restore.Run(t.Context(), restore.FromDataDir(d), snapshottest.Single(filepath.Join(t.TempDir(), "d")))
 		fail(t, errors.Join(err, d.Close()))
-		if tokens[i] = r.Token; facts.Token != r.Token {
+		tokens[i] = r.Token
+		if facts.Token != r.Token {
 			t.Errorf("the plan has token %s, the restore %s", facts.Token, r.Token)
 		}
 	}

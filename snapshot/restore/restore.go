@@ -190,7 +190,8 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err := r.setRevision(opts.Bump); err != nil {
 		return nil, err
 	}
-	if r.Token, err = copied.selectToken(opts, r.BumpedBy, automaticBump(r.Kubernetes).By); err != nil {
+	r.Token, err = copied.selectToken(opts, r.BumpedBy, automaticBump(r.Kubernetes).By)
+	if err != nil {
 		return nil, err
 	}
 	if err := m.build(t, r); err != nil {

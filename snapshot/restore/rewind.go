@@ -94,7 +94,8 @@ func (w *rewinder) run(ctx context.Context) (*Copied, error) {
 	if w.whole {
 		check = mvccdb.CheckOptions{Keys: w.keys.Len()}
 	}
-	if c.Rewound, err = w.writeSurvivors(ctx, db); err != nil {
+	c.Rewound, err = w.writeSurvivors(ctx, db)
+	if err != nil {
 		return nil, fmt.Errorf("restore revision %d: %w", w.at, err)
 	}
 	c.Rewound.OldUsers = w.src.oldUsers(c.Report)
@@ -208,7 +209,7 @@ func (b Bump) CheckPasses(rev, newest int64) error {
 // checks it.
 func (c *Copied) planRevision(ctx context.Context, src Source, opts Options) error {
 	c.toRevision, c.leaseTTL = opts.ToRevision, opts.UnknownLeaseTTL
-	if opts.ToRevision == 0 || c.Replayed != nil && c.Replayed.Entries > 0 {
+	if opts.ToRevision == 0 || (c.Replayed != nil && c.Replayed.Entries > 0) {
 		return nil
 	}
 	if src.At == nil {

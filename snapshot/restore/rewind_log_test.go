@@ -229,7 +229,8 @@ func TestTheTokenDependsOnTheChangesAndNotOnTheirParts(t *testing.T) {
 		}
 		src, opts := snapshottest.Source(snapshottest.Kubernetes()), restore.Options{ToRevision: 300, Bump: restore.Bump{By: 5}} // revisions up to 294
 		log := changesOf{t, database(t, slices.Concat(slices.Repeat(puts[:1], 293), puts))}
-		if src.Changes = log; !divided {
+		src.Changes = log
+		if !divided {
 			src.Changes = onePart{log}
 		}
 		plan, err := restore.Plan(t.Context(), src, opts)
@@ -247,7 +248,8 @@ func TestARestoreSaysIfUsersChangedAfterItsBase(t *testing.T) {
 		src, opts := baseWithLog(t, t.TempDir(), 1, 1)
 		src.AuthRevision = auth
 		r, err := restore.Run(t.Context(), src, opts)
-		if fail(t, err); r.Rewound.OldUsers != want {
+		fail(t, err)
+		if r.Rewound.OldUsers != want {
 			t.Errorf("revision %d of the users: got %d, want %d", auth, r.Rewound.OldUsers, want)
 		}
 	}
@@ -259,7 +261,7 @@ func TestAPlanWithoutRoomForACopyRefusesOnlyALog(t *testing.T) {
 	for _, log := range []restore.ChangeLog{nil, brokenLog{}} {
 		src := restore.Source{Reader: bytes.NewReader(snapshottest.Kubernetes()), Size: 1 << 60, Changes: log}
 		_, err := restore.Plan(t.Context(), src, restore.Options{ToRevision: 290})
-		if (err != nil) != (log != nil) || err != nil && !strings.Contains(err.Error(), "temporary copy") {
+		if (err != nil) != (log != nil) || (err != nil && !strings.Contains(err.Error(), "temporary copy")) {
 			t.Errorf("with the log %T: %v", log, err)
 		}
 	}

@@ -95,7 +95,8 @@ func TestARestoreToARevisionIsWhatACompactionLeaves(t *testing.T) {
 			t.Errorf("revision %d: restored with %+v, but the live cluster has %+v", rev, r.Report.HashKV, live)
 		}
 		keys, err := c.Get(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(rev), clientv3.WithCountOnly())
-		if fail(t, err); int64(r.Report.LiveKeys) != keys.Count {
+		fail(t, err)
+		if int64(r.Report.LiveKeys) != keys.Count {
 			t.Errorf("revision %d: restored %d keys, but the live cluster has %d", rev, r.Report.LiveKeys, keys.Count)
 		}
 		if want := storedUpTo(t, db, rev); r.Report.Revisions != want {
@@ -215,7 +216,8 @@ func TestTheTokenDependsOnTheRevision(t *testing.T) {
 		}
 		tokens = append(tokens, facts.Token)
 	}
-	if slices.Sort(tokens); len(slices.Compact(tokens)) != 3 {
+	slices.Sort(tokens)
+	if len(slices.Compact(tokens)) != 3 {
 		t.Errorf("tokens %v, want three different ones", tokens)
 	}
 }

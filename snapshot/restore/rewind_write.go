@@ -113,7 +113,7 @@ func (w *rewinder) writeState(tx *bolt.Tx) error {
 	for _, id := range slices.Sorted(maps.Keys(uses)) {
 		ttl, stored := w.ttls[id], new(leasepb.Lease)
 		raw := leases.Get(binary.BigEndian.AppendUint64(nil, uint64(id)))
-		if raw != nil && (proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl || uses[id].fromSnapshot) {
+		if raw != nil && ((proto.Unmarshal(raw, stored) == nil && stored.GetTTL() == ttl) || uses[id].fromSnapshot) {
 			if stored.GetRemainingTTL() == 0 || w.at == w.old.Revision {
 				continue
 			}

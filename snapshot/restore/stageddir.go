@@ -116,7 +116,8 @@ func (t *stagedDir) placeWAL() error {
 
 // openDirectories opens the target, and the parent of a WAL directory outside it.
 func (t *stagedDir) openDirectories() (err error) {
-	if t.at, err = dirfd.Open(t.dir); err != nil {
+	t.at, err = dirfd.Open(t.dir)
+	if err != nil {
 		return fmt.Errorf("open the data directory: %w", err)
 	}
 	if t.walInside() || t.walBeside {
@@ -126,7 +127,8 @@ func (t *stagedDir) openDirectories() (err error) {
 	if err := os.MkdirAll(parent, fileutil.PrivateDirMode); err != nil {
 		return fmt.Errorf("create the parent of the WAL directory: %w", err)
 	}
-	if t.walAt, err = dirfd.Open(parent); err != nil {
+	t.walAt, err = dirfd.Open(parent)
+	if err != nil {
 		return fmt.Errorf("open the parent of the WAL directory: %w", err)
 	}
 	return nil
@@ -134,12 +136,14 @@ func (t *stagedDir) openDirectories() (err error) {
 
 // makeStage creates the stages, and the member directory in them.
 func (t *stagedDir) makeStage() (err error) {
-	if t.folder, err = stages().NewIn(t.at); err != nil {
+	t.folder, err = stages().NewIn(t.at)
+	if err != nil {
 		return fmt.Errorf("create a temporary folder in the data directory: %w", err)
 	}
 	t.stage = t.folder.Through()
 	if t.walAt != nil {
-		if t.walFolder, err = stages().NewIn(t.walAt); err != nil {
+		t.walFolder, err = stages().NewIn(t.walAt)
+		if err != nil {
 			return fmt.Errorf("create a temporary folder beside the WAL directory: %w", err)
 		}
 	}
@@ -170,7 +174,7 @@ func (t *stagedDir) walInside() bool { return t.walBelow != "" }
 // be moved aside, or is one that was moved aside earlier.
 func (t *stagedDir) besideMember(name string, moveAside bool) bool {
 	wal := filepath.Base(t.wal)
-	return t.walBeside && (name == wal && moveAside || strings.HasPrefix(name, wal+asideInfix))
+	return t.walBeside && ((name == wal && moveAside) || strings.HasPrefix(name, wal+asideInfix))
 }
 
 // checkEmpty returns ErrNotEmpty if the target is not empty. It ignores

@@ -89,7 +89,8 @@ func (s *survivors) addAll(marks []recordMark) error {
 
 func (s *survivors) add(m recordMark) {
 	number := s.count
-	if s.count++; number%64 == 0 {
+	s.count++
+	if number%64 == 0 {
 		s.removed = append(s.removed, 0)
 	}
 	if m.rev > s.at {
@@ -166,7 +167,7 @@ func (s *survivors) unknownTTLs(ctx context.Context, db *mvccdb.DB, state *mvccd
 	stored, err := db.LeaseTTLs(ctx)
 	maps.DeleteFunc(uses, func(id int64, use leaseUse) bool {
 		_, inSnapshot := stored[id]
-		return s.ttls[id] > 0 || s.locks[id] || use.fromSnapshot && inSnapshot
+		return s.ttls[id] > 0 || s.locks[id] || (use.fromSnapshot && inSnapshot)
 	})
 	unknown := UnknownTTLs{UnknownLeases: len(uses)}
 	for _, use := range uses {

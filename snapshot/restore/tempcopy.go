@@ -135,7 +135,8 @@ func (t *tempCopy) beginRelease(pageSize int, cramped bool) (release func([]mvcc
 			if cramped {
 				releaseBlocks(f.file, at, size)
 			}
-			if f.needed -= size; f.needed == 0 {
+			f.needed -= size
+			if f.needed == 0 {
 				t.remove(f)
 			}
 		})

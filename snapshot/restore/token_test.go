@@ -40,7 +40,8 @@ func TestWhichTokensARestoreAccepts(t *testing.T) {
 			}
 			continue
 		}
-		if fail(t, err); r.Token != tc.want || plan.Token != tc.want {
+		fail(t, err)
+		if r.Token != tc.want || plan.Token != tc.want {
 			t.Errorf("%s: planned %q, restored %q; want %q", name, plan.Token, r.Token, tc.want)
 		}
 	}

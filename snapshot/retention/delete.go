@@ -53,7 +53,8 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	if err := p.refuseKept(); err != nil {
 		return nil, err
 	}
-	if p.Notes, err = losses(ctx, l, all, p.Backups()); err != nil {
+	p.Notes, err = losses(ctx, l, all, p.Backups())
+	if err != nil {
 		return nil, err
 	}
 	switch {

@@ -99,7 +99,8 @@ func TestTheLastBackupBeforeAllKeysVanishStaysForAMonth(t *testing.T) {
 			j.save(10+revision, old)
 		}
 		for days := range int64(31) {
-			if j.save(60+days, reinstalled); days == 28 {
+			j.save(60+days, reinstalled)
+			if days == 28 {
 				j.want(11, 12, 60, 87, 88)
 			}
 			time.Sleep(day)
@@ -157,14 +158,15 @@ func TestManyBackupsWithoutProofCostFewRequests(t *testing.T) {
 			s := repositorytest.New()
 			for i := range 600 {
 				s.Add(t, time.Duration(600-i)*time.Hour, func(m *repository.Manifest) {
-					if m.Lineage, m.Revision = m.Name, int64(20+i); i < lostAt {
+					m.Lineage, m.Revision = m.Name, int64(20+i)
+					if i < lostAt {
 						m.Revision += 1000
 					}
 				})
 			}
 			repo := &counting{Store: s}
 			_, err := repository.Age(t.Context(), repo, "", day, 0, time.Now())
-			if _, found := errors.AsType[*repository.SetbackError](err); found != want || !want && repo.reads.Load() > 10 {
+			if _, found := errors.AsType[*repository.SetbackError](err); found != want || (!want && repo.reads.Load() > 10) {
 				t.Errorf("data lost at backup %d: %v after %d reads", lostAt, err, repo.reads.Load())
 			}
 		})

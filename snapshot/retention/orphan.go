@@ -34,7 +34,7 @@ func (d *decider) cutOrphanedLog(ctx context.Context) error {
 	}
 	idle := (&archive.Log{Repository: d.Repo, ClusterID: cluster, Lineage: d.Lineage}).LastIdle(ctx)
 	isNewerThan := func(t time.Time) bool {
-		return archive.StoredAfter(d.Logs[cluster], d.Lineage, t) || idle != nil && idle.To.After(t)
+		return archive.StoredAfter(d.Logs[cluster], d.Lineage, t) || (idle != nil && idle.To.After(t))
 	}
 	switch latest, _ := repository.NewestGood(all, false); {
 	case repository.MayHaveLineage(all, d.Lineage):

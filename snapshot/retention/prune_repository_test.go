@@ -316,7 +316,8 @@ func TestABackupWhoseDataMayExistIsKept(t *testing.T) {
 				if err != nil || all[0].Problem != tc.problem {
 					t.Fatal(all, err)
 				}
-				if s.Errs["Stat "+key] = tc.err; tc.stored {
+				s.Errs["Stat "+key] = tc.err
+				if tc.stored {
 					s.Objects[key] = []byte("short")
 				}
 				d := &Decision{Backup: all[0], Reasons: []string{"not kept by any rule"}}

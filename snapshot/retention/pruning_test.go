@@ -119,7 +119,7 @@ func TestWhenSomethingIsALeftover(t *testing.T) {
 				ended: map[string]*repository.DeadRun{"dead": ended}, living: map[string]bool{"living": true},
 			}
 			c.consider(t.Context(), repository.Object{Run: tc.run}, Leftover{Key: tc.key, Since: now.Add(-tc.age)})
-			if found := len(c.found) == 1; found != tc.found || found && c.found[0].Kept != tc.kept {
+			if found := len(c.found) == 1; found != tc.found || (found && c.found[0].Kept != tc.kept) {
 				t.Errorf("got %+v", c.found)
 			}
 		})

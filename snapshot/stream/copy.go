@@ -26,7 +26,8 @@ type Copy struct {
 
 // Use opens a local file instead of copying it.
 func (s *Copy) Use(name string) (err error) {
-	if s.File, s.Err = regular.Open(name); s.Err != nil {
+	s.File, s.Err = regular.Open(name)
+	if s.Err != nil {
 		return s.Err
 	}
 	info, err := s.File.Stat()

@@ -207,7 +207,8 @@ func (v *chainVerifier) verify(ctx context.Context, from, to *repository.Backup,
 	case to == nil:
 		link.Detail, err = v.readToEnd(ctx, from, revision)
 	default:
-		if link.Detail, err = v.compare(ctx, from, to, revision); err == nil {
+		link.Detail, err = v.compare(ctx, from, to, revision)
+		if err == nil {
 			v.proven = to
 		}
 	}
@@ -320,7 +321,8 @@ func (v *chainVerifier) rebuild(ctx context.Context, b *repository.Backup, revis
 	into.DataDir, into.ToRevision, into.Now, into.Progress = dir, revision, v.opts.Now, v.opts.Progress
 	into.NoWAL, o.Changes = true, v.log
 	src := o.Source()
-	if src.CheckBase = check; revision > b.LatestRevision() {
+	src.CheckBase = check
+	if revision > b.LatestRevision() {
 		src.CheckBase = func(ctx context.Context, db *mvccdb.DB) error { return v.log.CheckBase(ctx, b.AsBase(), db) }
 	}
 	_, err = restore.Run(ctx, src, into)

@@ -227,7 +227,7 @@ func verify(ctx context.Context, s subject, opts Options) (*repository.Verificat
 // file itself can be examined, and the restored member for a drill.
 func (s subject) scratchBytes(opts Options) (n int64) {
 	m := s.manifest
-	if m == nil || opts.Level == repository.LevelStored || m.Encrypted() && len(opts.Identities) == 0 {
+	if m == nil || opts.Level == repository.LevelStored || (m.Encrypted() && len(opts.Identities) == 0) {
 		return 0
 	}
 	if s.file == "" || m.Encrypted() || m.Compression != "" {
@@ -403,7 +403,8 @@ func (v verifier) checkDatabase(ctx context.Context, m *repository.Manifest, opt
 		v.add("decoded", repository.ResultBad, wrong, took)
 		return nil
 	}
-	if v.Secrets, err = found.sealed.judge(ctx, found.db, files, opts); err != nil {
+	v.Secrets, err = found.sealed.judge(ctx, found.db, files, opts)
+	if err != nil {
 		return fmt.Errorf("read %s: %w", v.Name, err)
 	}
 	v.Level = repository.LevelDecoded

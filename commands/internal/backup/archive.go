@@ -111,7 +111,8 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return err
 	}
 	opts := f.Options
-	if opts.Save, err = f.saveFlags.options(a); err != nil {
+	opts.Save, err = f.saveFlags.options(a)
+	if err != nil {
 		return err
 	}
 	if f.lockUntil != "" && !f.Once && f.lockFor == 0 {
@@ -120,7 +121,8 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 	if err := f.checkTarget(target, opts.Save); err != nil {
 		return cli.Usage(err)
 	}
-	if opts.Repository, err = f.OpenTarget(ctx, a, target); err != nil {
+	opts.Repository, err = f.OpenTarget(ctx, a, target)
+	if err != nil {
 		return err
 	}
 	if err := f.guardClearText(ctx, a, &opts); err != nil {
@@ -147,8 +149,10 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return lock
 	}
 	done := f.report(a, &opts)
-	if opts.Source, err = f.source(ctx, a); err == nil {
-		if opts.FollowMembers = f.cluster && !f.Once; f.cluster { // one list of members may be wrong, or become outdated
+	opts.Source, err = f.source(ctx, a)
+	if err == nil {
+		opts.FollowMembers = f.cluster && !f.Once
+		if f.cluster { // one list of members may be wrong, or become outdated
 			opts.Source.Endpoints = append(opts.Source.Endpoints, conn.Endpoints...)
 		}
 		err = archiver.Run(ctx, opts)

@@ -129,7 +129,8 @@ func TestLongDamagedSegmentsAreRefusedByName(t *testing.T) {
 		}
 		if name == "a changed bit" { // the next step works
 			_, next, _ := strings.Cut(errs, "\n  etcdkit ")
-			if do(strings.Fields(next)...); !strings.Contains(next, "--to-revision="+last+" ") {
+			do(strings.Fields(next)...)
+			if !strings.Contains(next, "--to-revision="+last+" ") {
 				t.Errorf("the next step does not restore revision %s:\n%s", last, errs)
 			}
 		}

@@ -307,7 +307,8 @@ func TestTheChainReadsItsOnlyBase(t *testing.T) {
 	do(0, "snapshot archive DIR/r/ --once", "")
 	bases, _ := filepath.Glob(dir + "/r/*/2*.db*")
 	data, err := os.ReadFile(bases[0])
-	if data[len(data)/2]++; err != nil || os.WriteFile(bases[0], data, 0o600) != nil {
+	data[len(data)/2]++
+	if err != nil || os.WriteFile(bases[0], data, 0o600) != nil {
 		t.Fatal("cannot damage the base")
 	}
 	do(3, "snapshot verify DIR/r/ --chain", "the change log is damaged")

@@ -15,7 +15,8 @@ func TestTheLineOfAnArchiveKeepsCountingWithoutALock(t *testing.T) {
 	if got, want := archiveLine(s, now), "archived up to revision 7, 40 s ago"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if s.Standby = true; archiveLine(s, now) != "" {
+	s.Standby = true
+	if archiveLine(s, now) != "" {
 		t.Error("a run on standby shows the outdated end of its own log")
 	}
 }

@@ -99,7 +99,7 @@ func TestCommandsReadEveryMomentOfALog(t *testing.T) {
 	}
 	for i, e := range history.Events {
 		written := begin.Add(2*time.Hour + time.Duration(i+1)*time.Second)
-		if e.Revision != base.Revision+int64(i)+1 || e.Latest.Before(written) || e.Earliest.IsZero() || e.Earliest.After(written) || i > 0 && e.Latest.Sub(e.Earliest) > 2*time.Second {
+		if e.Revision != base.Revision+int64(i)+1 || e.Latest.Before(written) || e.Earliest.IsZero() || e.Earliest.After(written) || (i > 0 && e.Latest.Sub(e.Earliest) > 2*time.Second) {
 			t.Errorf("change %d is %+v, want one at %s", i, e, written)
 		}
 	}

@@ -25,7 +25,8 @@ func reportChain(a *app.App, links []*verify.Link, err error) error {
 	}
 	count := map[repository.Result]int{}
 	for _, l := range links {
-		if count[l.Result]++; l.Warning != "" {
+		count[l.Result]++
+		if l.Warning != "" {
 			a.Warn("%s", l.Warning)
 		}
 	}

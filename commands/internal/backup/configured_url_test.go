@@ -53,7 +53,7 @@ func TestAURLReachesTheStoreOfItsRepositoryButDoesNotDeleteThere(t *testing.T) {
 		env := &cli.Env{In: strings.NewReader(""), Out: &out, Err: &out, Now: time.Now}
 		env.Environ = append(clitest.Environ(t, args), "AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_CONFIG="+config, "ETCDKIT_ENDPOINTS="+endpoint, places.Replace(c.variable))
 		code := commands.Main(t.Context(), args, env)
-		if code != c.code || !strings.Contains(out.String(), places.Replace(c.want)) || c.not != "" && strings.Contains(out.String(), c.not) {
+		if code != c.code || !strings.Contains(out.String(), places.Replace(c.want)) || (c.not != "" && strings.Contains(out.String(), c.not)) {
 			t.Errorf("%s %s: exit code %d, want %d and %q:\n%s", c.variable, c.line, code, c.code, c.want, strings.ReplaceAll(out.String(), server.SecretKey, "SECRET"))
 		}
 	}

@@ -70,7 +70,8 @@ configuration.`,
 			if err != nil {
 				return err
 			}
-			if opts.Names = args[2:]; name != "" {
+			opts.Names = args[2:]
+			if name != "" {
 				opts.Names = append(opts.Names, name)
 			}
 			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src, dst, opts), args[0]))

@@ -66,7 +66,8 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, ar
 	if err != nil {
 		return err
 	}
-	if opts.Names = args[1:]; name != "" {
+	opts.Names = args[1:]
+	if name != "" {
 		opts.Names = append([]string{name}, opts.Names...)
 	}
 	if len(opts.Names) == 0 {

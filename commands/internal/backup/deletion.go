@@ -28,14 +28,14 @@ func limitPruning(ctx context.Context, a *app.App, repo store.Store, source stri
 
 // limitToSelected sets cluster to the selected one. amongSeveral says whether the selection applies to a repository of several clusters.
 func limitToSelected(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string, amongSeveral bool) error {
-	if *cluster != "" || !amongSeveral && !a.Global.ClusterNamed() {
+	if *cluster != "" || (!amongSeveral && !a.Global.ClusterNamed()) {
 		return nil
 	}
 	l, err := repository.ReadListing(ctx, repo, "")
 	if err != nil {
 		return err
 	}
-	if n := len(l.Clusters()); n == 1 && a.Global.ClusterNamed() || n > 1 && amongSeveral {
+	if n := len(l.Clusters()); (n == 1 && a.Global.ClusterNamed()) || (n > 1 && amongSeveral) {
 		*cluster, err = clusterToDelete(ctx, a, l, source)
 	}
 	return err

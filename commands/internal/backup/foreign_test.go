@@ -169,7 +169,7 @@ func TestOnlyDamageIsCalledDamage(t *testing.T) {
 		file := writeFiles(t, map[string][]byte{"file": tc.content}) + "file"
 		for _, command := range []string{"snapshot verify", "db info"} {
 			code, out, errs := clitest.Kit(t, append(strings.Fields(command), file)...)
-			if code != tc.code || code == 4 && strings.Contains(out+errs, "damage") {
+			if code != tc.code || (code == 4 && strings.Contains(out+errs, "damage")) {
 				t.Errorf("%s, %s: exit code %d, want %d\n%s%s", name, command, code, tc.code, out, errs)
 			}
 		}

@@ -224,7 +224,7 @@ func countDecisions(p *retention.Pruned, matches func(*retention.Decision) bool)
 
 // noteVersions says if deleting frees no space.
 func noteVersions(ctx context.Context, a *app.App, repo store.Store, p *retention.Pruned) {
-	if p == nil || len(p.Logs) == 0 && !slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return !d.Keep }) {
+	if p == nil || (len(p.Logs) == 0 && !slices.ContainsFunc(p.Decisions, func(d *retention.Decision) bool { return !d.Keep })) {
 		return
 	}
 	if advice := store.VersionAdvice(ctx, repo); advice != "" {

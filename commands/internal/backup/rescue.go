@@ -157,7 +157,8 @@ func resolved(path string) (string, error) {
 
 // open decodes a backup. Other sources are read where they are, with all their damage.
 func (o *rescueOptions) open(ctx context.Context, a *app.App, arg string) (_ rescue.Source, backup *dbfile.File, err error) {
-	if arg, err = o.Qualify(a, arg); err != nil {
+	arg, err = o.Qualify(a, arg)
+	if err != nil {
 		return rescue.Source{}, nil, err
 	}
 	if err := utl.RefuseMoment(a, arg); err != nil {
@@ -166,7 +167,8 @@ func (o *rescueOptions) open(ctx context.Context, a *app.App, arg string) (_ res
 	if kind, err := o.KindOf(arg); err != nil || kind != sources.Backup {
 		return rescue.Source{Path: arg}, nil, err
 	}
-	if backup, _, err = o.OpenDatabase(ctx, a, arg); err != nil {
+	backup, _, err = o.OpenDatabase(ctx, a, arg)
+	if err != nil {
 		return rescue.Source{}, nil, err
 	}
 	return rescue.Source{Path: backup.Path, File: backup.Handle}, backup, nil

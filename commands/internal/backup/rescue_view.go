@@ -94,7 +94,8 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 }
 
 func shownKey(key string) string {
-	if key = kube.ShownKey([]byte(key)); !utf8.ValidString(key) {
+	key = kube.ShownKey([]byte(key))
+	if !utf8.ValidString(key) {
 		return strconv.Quote(key)
 	}
 	return key
@@ -216,7 +217,8 @@ func (v rescueView) listLosses(w io.Writer) {
 // howToWrite returns the command that writes this result to a file.
 func (v rescueView) howToWrite(file string) string {
 	args := slices.DeleteFunc(slices.Clone(v.again), func(arg string) bool { return strings.HasPrefix(arg, "--to=") || strings.HasPrefix(arg, "--accept=") })
-	if args = append(args, "--to", file); v.Result == rescue.Complete {
+	args = append(args, "--to", file)
+	if v.Result == rescue.Complete {
 		return "to write the snapshot, run:" + hint.Command(args...)
 	}
 	return "add the directories of other members or a backup, if there are any; to accept the losses, run:" + hint.Command(append(args, "--accept", string(v.Result))...)

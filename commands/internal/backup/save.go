@@ -153,7 +153,8 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return sources.StoreKind(err)
 	}
-	if done.target = target; sources.IsRepository(target) {
+	done.target = target
+	if sources.IsRepository(target) {
 		done.unusual = f.destination.check(a, done.saved)
 	}
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
@@ -251,10 +252,12 @@ func (f *saveFlags) printSaved(a *app.App, done outcome) error {
 func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	opts := f.SaveOptions
 	var err error
-	if opts.Recipients, err = f.ReadRecipients(a); err != nil {
+	opts.Recipients, err = f.ReadRecipients(a)
+	if err != nil {
 		return opts, err
 	}
-	if opts.Include, err = f.Included(a); err != nil {
+	opts.Include, err = f.Included(a)
+	if err != nil {
 		return opts, err
 	}
 	if err := opts.Include.Check(opts.Codec); err != nil {
@@ -263,7 +266,8 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	if _, err := codec.ParseCompression(opts.Compression); err != nil {
 		return opts, cli.Usage(fmt.Errorf("--compress: %w", err))
 	}
-	if opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now()); err != nil {
+	opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now())
+	if err != nil {
 		return opts, cli.Usage(err)
 	}
 	for _, label := range f.labels {
@@ -281,7 +285,8 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 			return opts, cli.Usage(err)
 		}
 	}
-	if opts.Signing, err = f.ReadSigning(a); err != nil {
+	opts.Signing, err = f.ReadSigning(a)
+	if err != nil {
 		return opts, err
 	}
 	opts.LimitUpload, opts.PartSize = int64(f.limit), int64(f.partSize)

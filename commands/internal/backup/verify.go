@@ -266,7 +266,8 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 		return opts, cli.Usagef("invalid --level %q: want stored, decoded or restored", f.level)
 	}
 	var err error
-	if opts.Signing, err = f.ReadSigning(a); err != nil {
+	opts.Signing, err = f.ReadSigning(a)
+	if err != nil {
 		return opts, err
 	}
 	if opts.Signing.Trusting() && opts.Signing.Key == nil && !opts.NoRecord {
@@ -274,7 +275,8 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 		a.Note("the result is not recorded: without --sign-with the record would not be trusted")
 	}
 	if f.encryptionConfig != "" {
-		if opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig, ""); err != nil {
+		opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig, "")
+		if err != nil {
 			return opts, cli.Usage(err)
 		}
 	}
@@ -292,10 +294,12 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 		return nil, cli.Usagef("--latest and NAME cannot be used together")
 	}
 	var err error
-	if f.listing, err = repository.ReadListing(ctx, repo, f.cluster); err != nil {
+	f.listing, err = repository.ReadListing(ctx, repo, f.cluster)
+	if err != nil {
 		return nil, err
 	}
-	if f.listing.Brief = f.all; f.all {
+	f.listing.Brief = f.all
+	if f.all {
 		all, err := f.listing.Backups(ctx)
 		if err != nil {
 			return nil, err

@@ -79,7 +79,8 @@ func TestTermsFromTenOnAreJSON(t *testing.T) {
 		if err != nil {
 			return false
 		}
-		if term = status.RaftTerm; term >= 10 {
+		term = status.RaftTerm
+		if term >= 10 {
 			return true
 		}
 		leader := clients[status.Leader]

@@ -78,7 +78,8 @@ const smallestShare = 1e-9
 
 func (o *defragOptions) parse() error {
 	var err error
-	if o.MinFree, err = flagvalue.ParseBytes(o.minFree); err != nil {
+	o.MinFree, err = flagvalue.ParseBytes(o.minFree)
+	if err != nil {
 		return cli.Usagef("--min-free: %w", err)
 	}
 	if o.Keep < 0 {

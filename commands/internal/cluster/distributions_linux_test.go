@@ -176,7 +176,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 				n.want(0, lenient+" --require metrics,certs", "found "+name, "HEALTHY: ", "!UNHEALTHY", second)
 				n.want(0, "defrag-all --dry-run --all -o json", `"enough"`)
 				n.want(0, "snapshot save /backups/", second)
-				if _, out := n.run("secrets scan"); !hasAll(out, []string{"default/s", tc.encrypt}) || strings.HasSuffix(tc.encrypt, "enable") && strings.Contains(out, "provider to the first place") {
+				if _, out := n.run("secrets scan"); !hasAll(out, []string{"default/s", tc.encrypt}) || (strings.HasSuffix(tc.encrypt, "enable") && strings.Contains(out, "provider to the first place")) {
 					t.Errorf("the scan does not find the Secret, or lacks %q:\n%s", tc.encrypt, out)
 				}
 				if dir, step, ok := strings.Cut(tc.restore, ": "); ok {
@@ -249,7 +249,7 @@ func TestLongK0sWithThreeControllers(t *testing.T) {
 		n.fill()
 		const elsewhere = " --cacert /ca.crt --cert /var/lib/k0s/pki/etcd/peer.crt --key /var/lib/k0s/pki/etcd/peer.key --endpoints https://127.0.0.1:2379 --resolve 127.0.0.1:2379=127.0.0."
 		for _, on := range []string{"", elsewhere + "2:2379", elsewhere + "3:2379"} {
-			if code, out := n.run("alarm recover --yes" + on); code != 0 && !strings.Contains(out, "on its own node") || strings.Contains(out, "member remove") {
+			if code, out := n.run("alarm recover --yes" + on); (code != 0 && !strings.Contains(out, "on its own node")) || strings.Contains(out, "member remove") {
 				t.Fatalf("exit %d: %s", code, out)
 			}
 		}

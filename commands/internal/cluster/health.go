@@ -56,7 +56,8 @@ func (o *healthOptions) checkLimits() error {
 		return cli.Usagef("invalid --reads %d: the maximum is %d", o.Reads, maxReads)
 	}
 	var err error
-	if l.FragmentedSize, err = flagvalue.ParseBytes(o.minFree); err != nil {
+	l.FragmentedSize, err = flagvalue.ParseBytes(o.minFree)
+	if err != nil {
 		return cli.Usagef("--min-free: %w", err)
 	}
 	l.FragmentedSize = max(1, l.FragmentedSize)

@@ -155,7 +155,8 @@ func TestAStoppedMemberDoesNotUseUpTheDeadlineOfTheOthers(t *testing.T) {
 	// The stopped member uses up its timeout. A busy machine may need a longer one for the others.
 	patiently := func(args ...string) (got clitest.Outcome) {
 		for _, timeout := range []string{"2s", "30s"} {
-			if got = s.Run(append(args, "--command-timeout", timeout)...); got.Code == 0 {
+			got = s.Run(append(args, "--command-timeout", timeout)...)
+			if got.Code == 0 {
 				break
 			}
 		}

@@ -106,7 +106,7 @@ func absoluteFolder(location string) (string, error) {
 	if err := store.CheckPath(location); err != nil {
 		return "", err
 	}
-	if info, err := os.Stat(location); err == nil && !info.IsDir() || errors.Is(err, syscall.ENOTDIR) {
+	if info, err := os.Stat(location); (err == nil && !info.IsDir()) || errors.Is(err, syscall.ENOTDIR) {
 		return "", hint.With(fmt.Errorf("%s is not a folder", location), "name a folder or s3://BUCKET/PREFIX/; the first save creates the folder")
 	}
 	return filepath.Abs(location)

@@ -33,7 +33,7 @@ func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text str
 	}
 	voters, then := rescue.Voters(ctx, first), "otherwise, "
 	switch {
-	case voters == 1 || len(sources) > voters/2 && len(sources) > 1:
+	case voters == 1 || (len(sources) > voters/2 && len(sources) > 1):
 		then = ""
 	case voters == 0:
 		text = "the cluster may have further members; " + PreferReplace + "\n"

@@ -58,7 +58,8 @@ func (o *dbDiffOptions) run(ctx context.Context, a *app.App, names ...string) (e
 			return cli.Usagef("revision %d: a revision cannot be negative", o.revs[i])
 		}
 		o.Revision = o.revs[i]
-		if open[i], err = o.OpenKeys(ctx, a, sources.LiveOr(name), progress.Discard); err != nil {
+		open[i], err = o.OpenKeys(ctx, a, sources.LiveOr(name), progress.Discard)
+		if err != nil {
 			return sources.ErrorOf(name, err)
 		}
 		defer func() { err = errors.Join(err, open[i].Close()) }()

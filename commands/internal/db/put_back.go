@@ -109,7 +109,8 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 	}
 	defer func() { err = errors.Join(err, to.Close()) }()
 	p := &mirror.PutBack{From: keyspace.Side{Source: from.Source, Range: keyspace.Range{Prefix: o.prefix, Revision: o.Revision}}, To: to.Live}
-	if p.Guarded, err = kubernetesPrefixes(ctx, a, from, to); err != nil {
+	p.Guarded, err = kubernetesPrefixes(ctx, a, from, to)
+	if err != nil {
 		return sources.JudgeSource(err)
 	}
 	replaced := &replacedKeys{path: o.saveTo, discard: o.dryRun}
@@ -222,7 +223,8 @@ func (r *replacedKeys) add(key *keyspace.Record) (err error) {
 		if _, err := os.Lstat(r.path); err == nil {
 			return cli.Usage(hint.With(fmt.Errorf("%s exists", r.path), "name a new file with --save-to"))
 		}
-		if r.file, err = wholefile.Create(r.path); err != nil {
+		r.file, err = wholefile.Create(r.path)
+		if err != nil {
 			return hint.With(fmt.Errorf("save the keys that would be replaced: %v", err), "name another file with --save-to") //nolint:errorlint // not about SOURCE
 		}
 		r.dump = keyspace.NewDumpWriter(r.file)

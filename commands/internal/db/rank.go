@@ -115,7 +115,7 @@ func damagedFirst(all []*dbfile.Candidate) []rescue.Source {
 	for _, c := range all {
 		switch source := (rescue.Source{Path: c.DataDir, WALDir: c.WALDir}); {
 		case rescue.MemberDir(c.DataDir) == "":
-		case c.Usable() || c.Locked || c.NoLog && c.Problem == c.LogError:
+		case c.Usable() || c.Locked || (c.NoLog && c.Problem == c.LogError):
 			others = append(others, source)
 		default:
 			damaged = append(damaged, source)

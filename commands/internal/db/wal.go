@@ -128,7 +128,8 @@ func eachWALEntry(ctx context.Context, l *raftlog.Log, fn func(walEntry) error) 
 
 func (e *walEntry) describe(request raftlog.Request) {
 	writes := request.Writes()
-	if e.Operation, e.Writes = request.Operation(), len(writes); len(writes) == 0 {
+	e.Operation, e.Writes = request.Operation(), len(writes)
+	if len(writes) == 0 {
 		return
 	}
 	e.Key = keyViewOf(dbfile.KeyInfo{Key: writes[0].Key}, "").Key

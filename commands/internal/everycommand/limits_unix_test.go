@@ -17,7 +17,8 @@ import (
 type endless struct{ read int }
 
 func (e *endless) Read(p []byte) (int, error) {
-	if e.read += len(p); e.read > 64<<20 {
+	e.read += len(p)
+	if e.read > 64<<20 {
 		return 0, os.ErrDeadlineExceeded
 	}
 	for i := range p {

@@ -161,7 +161,8 @@ func defaceManifest(t *testing.T, path string) {
 	}
 	m["labels"] = map[string]string{hostileText: hostileText}
 	m["writer"] = map[string]string{"host": hostileText, "run": hostileText}
-	if raw, err = json.Marshal(m); err == nil {
+	raw, err = json.Marshal(m)
+	if err == nil {
 		err = os.WriteFile(path, raw, 0o600)
 	}
 	if err != nil {
@@ -181,7 +182,7 @@ func unprintable(text string) string {
 		}
 	}
 	for _, r := range text {
-		if r != '\n' && r != '\t' && (r < 0x20 || r >= 0x7f && r < 0xa0 || r == '\u202e') {
+		if r != '\n' && r != '\t' && (r < 0x20 || (r >= 0x7f && r < 0xa0) || r == '\u202e') {
 			return string(r)
 		}
 	}

@@ -50,7 +50,7 @@ func TestJWT(t *testing.T) {
 				if program == "etcdctl" && strings.Contains(tc.want, "authentication failed") {
 					wantCode = 2 // the client could not be made
 				}
-				if code != wantCode || !strings.Contains(stderr, tc.want) || program == "etcdkit" && !strings.Contains(stderr, tc.hint) {
+				if code != wantCode || !strings.Contains(stderr, tc.want) || (program == "etcdkit" && !strings.Contains(stderr, tc.hint)) {
 					t.Errorf("%s: exit code %d and %q; want %d and %q, %q", program, code, stderr, wantCode, tc.want, tc.hint)
 				}
 				if strings.Contains(stderr, "hunter2") || strings.Contains(stderr, resp.Token) {

@@ -84,7 +84,7 @@ func (r *Reader) usable(found *repository.Contents) (backups []*repository.Backu
 // readBetween reads the backups between the first and the last one, in which the object has
 // the revisions first and last.
 func (r *Reader) readBetween(ctx context.Context, place repository.Place, backups []*repository.Backup, first, last int64) {
-	if len(backups) <= 2 || first == last && first > 0 || ctx.Err() != nil {
+	if len(backups) <= 2 || (first == last && first > 0) || ctx.Err() != nil {
 		return
 	}
 	middle := len(backups) / 2
@@ -98,7 +98,8 @@ func (r *Reader) readBetween(ctx context.Context, place repository.Place, backup
 func (r *Reader) readBackup(ctx context.Context, place repository.Place, b *repository.Backup) (last int64) {
 	last, err := r.read(ctx, place.Source(b))
 	if lacksResource(err) {
-		if r.early = append(r.early, b); r.earlyErr == nil {
+		r.early = append(r.early, b)
+		if r.earlyErr == nil {
 			r.earlyErr = err
 		}
 		return 0

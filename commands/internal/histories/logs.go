@@ -107,7 +107,8 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	w.Last, w.BrokenUpTo = min(w.Last, last), 0
 	bases := repository.BasesIn(w, found.Backups)
 	r.HasLog, found = true, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}
-	if r.Revision = 0; w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
+	r.Revision = 0
+	if w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
 		r.readBackup(ctx, place, bases[0])
 	}
 	if err := r.readEarly(ctx, place, repo, found); err != nil || !r.hasResource() {
@@ -142,14 +143,16 @@ func recordOf(c archive.Change) *keyspace.Record {
 
 // ReadTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
 func (r *Reader) ReadTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
-	if source, err = r.Qualify(r.App, source); err != nil {
+	source, err = r.Qualify(r.App, source)
+	if err != nil {
 		return nil, 0, sources.Unreachable(err)
 	}
-	if source, err = r.ExpandID(ctx, r.App, source); err != nil {
+	source, err = r.ExpandID(ctx, r.App, source)
+	if err != nil {
 		return nil, 0, sources.Unreachable(err)
 	}
 	place := repository.ParsePlace(source)
-	if kind, err := r.KindOf(source); place.Name != "" || sources.LiveOr(source) == "" || strings.Contains(source, "/@") || err == nil && kind != sources.Backup {
+	if kind, err := r.KindOf(source); place.Name != "" || sources.LiveOr(source) == "" || strings.Contains(source, "/@") || (err == nil && kind != sources.Backup) {
 		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the change log")
 	}
 	identities, err := r.ReadIdentities(r.App)

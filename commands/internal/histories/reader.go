@@ -46,11 +46,12 @@ type Reader struct {
 
 // ReadAll reads the source, or all backups if it is a repository.
 func (r *Reader) ReadAll(ctx context.Context) (err error) {
-	if r.From, err = r.Qualify(r.App, r.From); err != nil {
+	r.From, err = r.Qualify(r.App, r.From)
+	if err != nil {
 		return sources.Unreachable(err)
 	}
 	if r.WALDir != "" {
-		if kind, err := r.KindOf(r.From); r.From == "" || err == nil && kind != sources.DataDir {
+		if kind, err := r.KindOf(r.From); r.From == "" || (err == nil && kind != sources.DataDir) {
 			return cli.Usagef("--wal-dir requires a data directory in --from")
 		}
 	}
@@ -58,7 +59,8 @@ func (r *Reader) ReadAll(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.From, err = r.ExpandID(ctx, r.App, r.From); err != nil {
+	r.From, err = r.ExpandID(ctx, r.App, r.From)
+	if err != nil {
 		return sources.Unreachable(err)
 	}
 	place := repository.ParsePlace(r.From)
@@ -67,7 +69,7 @@ func (r *Reader) ReadAll(ctx context.Context) (err error) {
 			return r.readBackups(ctx, place)
 		}
 	}
-	if _, err = r.read(ctx, r.From); err != nil && !lacksResource(err) || r.Replayed == nil || place.Name != "" {
+	if _, err = r.read(ctx, r.From); (err != nil && !lacksResource(err)) || r.Replayed == nil || place.Name != "" {
 		return err
 	}
 	r.From = repo // hints add their own moment

@@ -30,7 +30,8 @@ func (r *Reader) NoteRecovery(events []objects.Event) {
 	resource := object.Resource.GroupResource.String()
 	words := []string{"etcdkit", "kube", "extract", "recovered", resource + "/" + object.Name, "--clean"}
 	if resource == "namespaces" {
-		if events = untilTerminating(events); len(events) < 2 {
+		events = untilTerminating(events)
+		if len(events) < 2 {
 			return
 		}
 		last, words = events[len(events)-1], append(words[:4], "--clean", "-n", object.Name)

@@ -136,7 +136,8 @@ func (v *View) briefTime() (title, layout string) {
 			zones = append(zones, at.Local().Format("MST"))
 		}
 	}
-	if zones = slices.Compact(zones); len(zones) != 1 {
+	zones = slices.Compact(zones)
+	if len(zones) != 1 {
 		return "time", output.TimeLayout
 	}
 	return "time (" + zones[0] + ")", time.DateTime

@@ -121,7 +121,7 @@ func (o *kubeDecodeOptions) decodeValues(ctx context.Context, a *app.App, values
 				}
 			}
 		}
-		encrypted = encrypted || err != nil && kube.Classify(v.Value).Format == kube.Encrypted
+		encrypted = encrypted || (err != nil && kube.Classify(v.Value).Format == kube.Encrypted)
 		if err != nil && len(values) == 1 {
 			return cli.CannotTell(o.advise(err, encrypted))
 		}

@@ -82,13 +82,15 @@ func (o *kubeDiffOptions) run(ctx context.Context, a *app.App, names ...string) 
 	revisions := [2]int64{o.Revision, o.toRev}
 	for i, name := range names {
 		o.Revision = revisions[i]
-		if sources[i], err = o.OpenObjects(ctx, a, sourcescmd.LiveOr(name)); err != nil {
+		sources[i], err = o.OpenObjects(ctx, a, sourcescmd.LiveOr(name))
+		if err != nil {
 			return sourcescmd.ErrorOf(name, err)
 		}
 		defer func() { err = errors.Join(err, sources[i].Close()) }()
 		sources[i].Keys = sources[i].Named()
 	}
-	if o.Selects, err = o.selection(ctx, sources); err != nil {
+	o.Selects, err = o.selection(ctx, sources)
+	if err != nil {
 		return err
 	}
 	d := &kubeDiff{ctx: ctx, app: a, options: &o.DiffOptions, a: sources[0].Reader, b: sources[1].Reader}
@@ -175,7 +177,8 @@ func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, s
 		without, with = with, with+step
 	}
 	if with >= len(all) {
-		if with = len(all) - 1; with <= without || !has(with) {
+		with = len(all) - 1
+		if with <= without || !has(with) {
 			return ""
 		}
 	}
@@ -198,7 +201,8 @@ func (o *kubeDiffOptions) checkNamed(ctx context.Context, sources [2]*sourcescmd
 				break
 			}
 			var err error
-			if exists, err = existsInOne(ctx, sources, objects.Selection{Resource: r, Namespace: o.namespace, Name: n.name}); err != nil {
+			exists, err = existsInOne(ctx, sources, objects.Selection{Resource: r, Namespace: o.namespace, Name: n.name})
+			if err != nil {
 				return sourcescmd.JudgeSource(err)
 			}
 		}
@@ -212,7 +216,8 @@ func (o *kubeDiffOptions) checkNamed(ctx context.Context, sources [2]*sourcescmd
 // existsInOne reports whether one of the sources has a selected object.
 func existsInOne(ctx context.Context, sources [2]*sourcescmd.Objects, selection objects.Selection) (exists bool, err error) {
 	for _, s := range sources {
-		if exists, err = s.Exists(ctx, selection); err != nil || exists {
+		exists, err = s.Exists(ctx, selection)
+		if err != nil || exists {
 			break
 		}
 	}
@@ -241,7 +246,7 @@ func (o *kubeDiffOptions) selection(ctx context.Context, sources [2]*sourcescmd.
 	}
 	return func(i *objects.Item) bool {
 		object := cmp.Or(wanted[i.GroupResource()+"/"+i.Name], wanted[i.GroupResource()])
-		if len(wanted) > 0 && object == nil || o.namespace != "" && i.Namespace != o.namespace {
+		if (len(wanted) > 0 && object == nil) || (o.namespace != "" && i.Namespace != o.namespace) {
 			return false
 		}
 		if object != nil {
@@ -255,7 +260,8 @@ func (o *kubeDiffOptions) selection(ctx context.Context, sources [2]*sourcescmd.
 // sources.
 func resourcesInOne(ctx context.Context, sources [2]*sourcescmd.Objects, name string) (found []objects.Resource, err error) {
 	for _, s := range sources {
-		if found, err = s.FindResources(ctx, name, func(error) {}); !errors.Is(err, objects.ErrUnknownResource) {
+		found, err = s.FindResources(ctx, name, func(error) {})
+		if !errors.Is(err, objects.ErrUnknownResource) {
 			break
 		}
 	}

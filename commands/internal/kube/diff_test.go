@@ -48,7 +48,7 @@ func TestKubeDiff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			code, out, errs := clitest.KubeRun(t, "", append([]string{"diff", clitest.MixedKeyspace, clitest.MixedKeyspace}, strings.Fields(tc.args)...)...)
-			if code != tc.code || !strings.Contains(out, tc.out) || !strings.Contains(errs, tc.err) || strings.Contains(out+errs, "-MARKER") || code == 0 && out != "" {
+			if code != tc.code || !strings.Contains(out, tc.out) || !strings.Contains(errs, tc.err) || strings.Contains(out+errs, "-MARKER") || (code == 0 && out != "") {
 				t.Errorf("exit code %d, want %d, with %q and %q;\n%.3000s\n%.1000s", code, tc.code, tc.out, tc.err, out, errs)
 			}
 		})

@@ -89,7 +89,8 @@ func runKubeDu(ctx context.Context, d *sources.Database, f kubeDuFlags) (err err
 	o := usage.Options{Top: f.top, Kubernetes: sources.EtcdPrefixes(f.prefixes), Writer: objects.WriterOf(ctx, opener)}
 	quota := int64(0)
 	if f.quota != "" {
-		if quota, err = flagvalue.ParseBytes(f.quota); err != nil {
+		quota, err = flagvalue.ParseBytes(f.quota)
+		if err != nil {
 			return cli.Usagef("--quota: %w", err)
 		}
 	}

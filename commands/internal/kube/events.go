@@ -72,7 +72,8 @@ func (o *kubeEventsOptions) runEvents(ctx context.Context, a *app.App) error {
 			if err != nil {
 				return sources.AdviseResource(err)
 			}
-			if o.fields = o.fields.And("involvedObject.name", name); found.Kind != "" { // unknown without a definition
+			o.fields = o.fields.And("involvedObject.name", name)
+			if found.Kind != "" { // unknown without a definition
 				o.fields = o.fields.And("involvedObject.kind", found.Kind)
 			}
 		}

@@ -88,7 +88,8 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 	if f.NewVolumes && !f.Clean {
 		return nil, cli.Usagef("--new-volumes requires --clean")
 	}
-	if f.Labels, err = objects.ParseLabelSelector(f.labels); err != nil {
+	f.Labels, err = objects.ParseLabelSelector(f.labels)
+	if err != nil {
 		return nil, cli.Usage(err)
 	}
 	if parent := filepath.Dir(filepath.Clean(dir)); !isFolder(parent) { // people type the arguments of kubectl get
@@ -129,7 +130,8 @@ func (f *extractFlags) selectTargets(ctx context.Context, source *sources.Object
 	var targets []objects.Target
 	if !strings.Contains(strings.Join(args, ""), "/") && len(args) > 0 {
 		var err error
-		if targets, err = objects.ParseTargets(args); err != nil {
+		targets, err = objects.ParseTargets(args)
+		if err != nil {
 			return cli.Usage(err)
 		}
 		args = nil

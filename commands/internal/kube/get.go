@@ -149,13 +149,16 @@ func (o *kubeGetOptions) parse(a *app.App, args []string) (err error) {
 	if o.allNamespaces {
 		o.namespace = ""
 	}
-	if o.namespaces = strings.Split(o.namespace, ","); len(o.namespaces) > 1 && slices.Contains(o.namespaces, "") {
+	o.namespaces = strings.Split(o.namespace, ",")
+	if len(o.namespaces) > 1 && slices.Contains(o.namespaces, "") {
 		return fmt.Errorf("invalid --namespace %q: %w", o.namespace, errNamespaces)
 	}
-	if o.targets, err = objects.ParseTargets(args); err != nil {
+	o.targets, err = objects.ParseTargets(args)
+	if err != nil {
 		return err
 	}
-	if o.fields, err = objects.ParseFieldSelector(o.fieldSelector); err != nil {
+	o.fields, err = objects.ParseFieldSelector(o.fieldSelector)
+	if err != nil {
 		return err
 	}
 	named := o.targets[0].Name != "" || o.targets[0].Key != ""

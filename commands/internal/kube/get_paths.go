@@ -140,7 +140,8 @@ func (c *objectColumns) Add(i *objects.Item) error {
 		if err != nil {
 			return cli.Usage(fmt.Errorf("column %s: %w", column.title, err))
 		}
-		if row[n] = text; text == "" {
+		row[n] = text
+		if text == "" {
 			row[n] = "<none>"
 		}
 	}

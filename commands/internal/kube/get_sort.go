@@ -66,7 +66,8 @@ func newEventsByTime(a *app.App, w objectsWriter) *eventsByTime {
 
 func (e *eventsByTime) Add(i *objects.Item) error {
 	if i.GroupResource() == "events" {
-		if e.bytes += i.Stored; e.bytes <= maxSortedEvents {
+		e.bytes += i.Stored
+		if e.bytes <= maxSortedEvents {
 			return e.sortedObjects.Add(i)
 		}
 	}

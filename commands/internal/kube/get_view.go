@@ -138,7 +138,7 @@ func newObjectTable(a *app.App, s *sources.Objects, selections []objects.Selecti
 		withPrefix: len(s.Prefixes) > 1, canOpen: s.Opener != nil, withType: len(names) > 1,
 	}
 	for _, sel := range selections {
-		t.withNamespace = t.withNamespace || sel.Resource.Namespaced && (sel.Namespace == "" || sel.Namespace != selections[0].Namespace)
+		t.withNamespace = t.withNamespace || (sel.Resource.Namespaced && (sel.Namespace == "" || sel.Namespace != selections[0].Namespace))
 		if sel.Key != "" {
 			t.withType, t.byKey = true, true
 		}
@@ -158,7 +158,7 @@ func (t *objectTable) begin(r objects.Resource) error {
 		fmt.Fprintln(t.out)
 	}
 	t.resource, t.table = r.GroupResource.String(), columns.NewTable(r, t.wide)
-	t.namespaced = t.withNamespace && r.Namespaced || t.byKey
+	t.namespaced = (t.withNamespace && r.Namespaced) || t.byKey
 	header := t.leading("event", "prefix", "namespace")
 	for _, c := range t.table.Columns {
 		header = append(header, c.Title)

@@ -76,7 +76,8 @@ func (o *kubeGetOptions) runWatch(ctx context.Context, a *app.App, s *sources.Ob
 		return err
 	}
 	found, err := s.Get(ctx, q, func(i *objects.Item) error {
-		if w.Listed(i); o.watch.skipList {
+		w.Listed(i)
+		if o.watch.skipList {
 			return nil
 		}
 		return view.Add(i)
@@ -119,5 +120,5 @@ func ExpandWatchFlag(root *cobra.Command, line []string) []string {
 
 // isFormatOf reports whether a word is a format of cmd, or any format with a template.
 func isFormatOf(cmd *cobra.Command, word string) bool {
-	return slices.Contains(app.FormatNames(cmd), word) || strings.Contains(word, "=") && !strings.HasPrefix(word, "-")
+	return slices.Contains(app.FormatNames(cmd), word) || (strings.Contains(word, "=") && !strings.HasPrefix(word, "-"))
 }

@@ -58,7 +58,7 @@ func newKubeHistoryCmd(a *app.App) *cobra.Command {
 			if err != nil {
 				return cli.Usage(err)
 			}
-			if len(targets) != 1 || targets[0].Name == "" && targets[0].Key == "" {
+			if len(targets) != 1 || (targets[0].Name == "" && targets[0].Key == "") {
 				return cli.Usagef("want one object, such as deployment/web")
 			}
 			if o.limit < 0 {

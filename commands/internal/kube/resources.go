@@ -48,8 +48,8 @@ func newKubeResourcesCmd(a *app.App) *cobra.Command {
 			}
 			v := resourcesView{Resources: []resourceView{}}
 			for _, r := range found {
-				excluded := fs.Changed("namespaced") && r.Namespaced != namespaced || fs.Changed("api-group") && r.Group != group
-				if !excluded && (r.Objects > 0 || all && len(r.Served) > 0) {
+				excluded := (fs.Changed("namespaced") && r.Namespaced != namespaced) || (fs.Changed("api-group") && r.Group != group)
+				if !excluded && (r.Objects > 0 || (all && len(r.Served) > 0)) {
 					v.Resources = append(v.Resources, resourceView{
 						r.GroupResource.Resource, r.Group, r.Stored, r.Kind, append([]string{}, r.ShortNames...), r.Namespaced, r.Objects,
 					})
@@ -86,7 +86,7 @@ type resourceView struct {
 func (v resourcesView) result(sortBy string, noHeaders bool) output.Result {
 	sort.SliceStable(v.Resources, func(i, j int) bool {
 		a, b := v.Resources[i], v.Resources[j]
-		return sortBy == "name" && a.Name < b.Name || sortBy == "kind" && a.Kind < b.Kind
+		return (sortBy == "name" && a.Name < b.Name) || (sortBy == "kind" && a.Kind < b.Kind)
 	})
 	optional := []string{"kind", "apiversion", "namespaced"}
 	return output.Result{JSON: v, Table: v.table, Optional: optional, Other: map[output.Format]func(io.Writer) error{output.Name: v.names}, Simple: func(w io.Writer) {

@@ -90,10 +90,12 @@ func runKubeWriters(ctx context.Context, a *app.App, f writersFlags) (err error)
 // openWritten opens the live cluster, and finds the etcd prefixes of Kubernetes unless some are given.
 // There may be none. The caller closes the keys.
 func openWritten(ctx context.Context, a *app.App, given []string) (keys *sources.Keyspace, prefixes []string, err error) {
-	if keys, err = new(sources.Flags).OpenKeys(ctx, a, "", progress.Discard); err != nil {
+	keys, err = new(sources.Flags).OpenKeys(ctx, a, "", progress.Discard)
+	if err != nil {
 		return nil, nil, err
 	}
-	if prefixes, err = WrittenPrefixes(ctx, keys, given); err != nil {
+	prefixes, err = WrittenPrefixes(ctx, keys, given)
+	if err != nil {
 		return nil, nil, errors.Join(err, keys.Close())
 	}
 	return keys, prefixes, nil
@@ -101,7 +103,8 @@ func openWritten(ctx context.Context, a *app.App, given []string) (keys *sources
 
 // WrittenPrefixes returns the given etcd prefixes of Kubernetes, or else those in the keys.
 func WrittenPrefixes(ctx context.Context, keys *sources.Keyspace, given []string) (prefixes []string, err error) {
-	if prefixes = sources.EtcdPrefixes(given); prefixes == nil {
+	prefixes = sources.EtcdPrefixes(given)
+	if prefixes == nil {
 		prefixes, _, err = keys.Kubernetes(ctx)
 	}
 	return prefixes, err

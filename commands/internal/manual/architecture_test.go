@@ -31,7 +31,7 @@ func TestTheArchitectureIsTheTreeItself(t *testing.T) {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") && name != "." || entry.Name() == "testdata"):
+		case entry.IsDir() && ((strings.HasPrefix(entry.Name(), ".") && name != ".") || entry.Name() == "testdata"):
 			return fs.SkipDir
 		case path.Ext(name) != ".go":
 			return nil

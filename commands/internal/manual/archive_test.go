@@ -50,7 +50,7 @@ func TestTheArchiveTutorialWorksToItsEnd(t *testing.T) {
 			}
 			revision = rows[0][1] // any one before the deletion
 		}
-		if strings.Contains(line, "db get") && !strings.HasSuffix(strings.TrimSpace(out), "3") || strings.Contains(line, "--from") && !strings.Contains(out, "shop/apples\n3\n") {
+		if (strings.Contains(line, "db get") && !strings.HasSuffix(strings.TrimSpace(out), "3")) || (strings.Contains(line, "--from") && !strings.Contains(out, "shop/apples\n3\n")) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}

@@ -134,7 +134,8 @@ func (m *machine) cron(file string) (mails string) {
 			continue
 		}
 		code, out := sh.Sh(m.t, command)
-		if mails += out; code != 0 {
+		mails += out
+		if code != 0 {
 			mails += fmt.Sprintf("exit code %d\n", code)
 		}
 	}

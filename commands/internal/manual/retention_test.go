@@ -70,7 +70,7 @@ func policiesIn(text string) (all [][][2]string) {
 		for _, m := range flag.FindAllStringSubmatch(line, -1) {
 			rules = append(rules, [2]string{m[1], m[2]})
 		}
-		if !strings.Contains(line, " prune ") || len(rules) > 1 || rules[0][0] != "keep-last" && rules[0][0] != "keep-log" {
+		if !strings.Contains(line, " prune ") || len(rules) > 1 || (rules[0][0] != "keep-last" && rules[0][0] != "keep-log") {
 			all = append(all, rules)
 		}
 	}

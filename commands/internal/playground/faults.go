@@ -105,7 +105,8 @@ func injectFault(ctx context.Context, a *app.App, members []*faultyMember, words
 	}
 	var names, answers []string
 	for _, m := range members {
-		if names = append(names, m.Name()); len(words) != 2 || !m.isCalled(words[1]) {
+		names = append(names, m.Name())
+		if len(words) != 2 || !m.isCalled(words[1]) {
 			continue
 		}
 		answer := m.inject(ctx, a, words[0], words[1] == "all")
@@ -159,7 +160,7 @@ func (m *faultyMember) inject(ctx context.Context, a *app.App, verb string, toAl
 
 // isCalled reports whether a word is the name of the member, "all", or "leader" while it leads.
 func (m *faultyMember) isCalled(word string) bool {
-	return word == m.Name() || word == "all" || word == "leader" && m.state() == word
+	return word == m.Name() || word == "all" || (word == "leader" && m.state() == word)
 }
 
 func (m *faultyMember) state() string {

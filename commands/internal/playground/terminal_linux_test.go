@@ -21,7 +21,8 @@ func TestMembersOfAPlaygroundCanBeBroken(t *testing.T) {
 	clitest.Found(t, term, `unset .*(ETCDKIT_REPOSITORY)`)
 	endpoint, _, _ := strings.Cut(clitest.Found(t, term, `ETCDKIT_ENDPOINTS=(\S+)`), ",")
 	before := logSyncs(t, endpoint)
-	if clitest.Run(t, "etcdkit", "--endpoints", endpoint, "put", "a", "1"); logSyncs(t, endpoint) == before {
+	clitest.Run(t, "etcdkit", "--endpoints", endpoint, "put", "a", "1")
+	if logSyncs(t, endpoint) == before {
 		t.Error("the log is not synced, so top cannot show the latency of the disk")
 	}
 	etcdtest.Until(t, "a member that is called leader", func(context.Context) bool {

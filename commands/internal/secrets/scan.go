@@ -187,14 +187,17 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 		return opts, nil, err
 	}
 	opts.Prefixes = sources.EtcdPrefixes(f.prefixes)
-	if opts.Places, err = secrets.ParsePlaces(f.places); err != nil {
+	opts.Places, err = secrets.ParsePlaces(f.places)
+	if err != nil {
 		return opts, nil, fmt.Errorf("--place: %w", err)
 	}
-	if failOn, err = secrets.ParseFailOn(f.failOn); err != nil {
+	failOn, err = secrets.ParseFailOn(f.failOn)
+	if err != nil {
 		return opts, nil, fmt.Errorf("--fail-on: %w", err)
 	}
 	detects := slices.ContainsFunc(failOn, func(c secrets.Condition) bool { return c.State == secrets.Credentials })
-	if opts.Detect = f.detect; detects && !f.detect {
+	opts.Detect = f.detect
+	if detects && !f.detect {
 		return opts, nil, errors.New("--fail-on credentials requires --detect")
 	}
 	if err := f.checkSource(source, opts.Places, failOn); err != nil {
@@ -208,7 +211,8 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 	if found.Advice.Encrypt != nil {
 		opts.Distribution = found.Name
 	}
-	if opts.Config, err = f.encryptionConfig(a, node, found); err == nil && opts.Config == nil && f.decrypt {
+	opts.Config, err = f.encryptionConfig(a, node, found)
+	if err == nil && opts.Config == nil && f.decrypt {
 		err = errors.New("--decrypt-check requires --encryption-config")
 	}
 	return opts, failOn, err

@@ -57,7 +57,7 @@ func TestTheConfigurationOfThisNodeIsTaken(t *testing.T) {
 			if (opts.Config != nil) != tc.found || (err != nil) != tc.bad {
 				t.Errorf("got %v, %v; want found %v, bad %v", opts.Config, err, tc.found, tc.bad)
 			}
-			if tc.found && !slices.Equal(opts.Known, []string{"/kube"}) || !tc.found && tc.source != "" && opts.Known != nil {
+			if (tc.found && !slices.Equal(opts.Known, []string{"/kube"})) || (!tc.found && tc.source != "" && opts.Known != nil) {
 				t.Errorf("known prefixes %q", opts.Known)
 			}
 		})

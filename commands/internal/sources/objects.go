@@ -88,7 +88,8 @@ func (f *KubeFlags) OpenObjects(ctx context.Context, a *app.App, source string) 
 	}
 	closeKeys := s.Close
 	s.Opener, s.Close = opener, func() error { return errors.Join(closeOpener(), closeKeys()) }
-	if s.Prefixes = EtcdPrefixes(f.Prefixes); len(s.Prefixes) > 0 {
+	s.Prefixes = EtcdPrefixes(f.Prefixes)
+	if len(s.Prefixes) > 0 {
 		return s, nil
 	}
 	if file, ok := keys.Source.(*keyspace.File); ok {

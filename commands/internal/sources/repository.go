@@ -196,7 +196,8 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 		opts.Endpoint = cmp.Or(a.Getenv("AWS_ENDPOINT_URL_S3"), a.Getenv("AWS_ENDPOINT_URL"))
 	}
 	var err error
-	if opts.Proxy, err = config.Reference(opts.Proxy, a.Env); err != nil {
+	opts.Proxy, err = config.Reference(opts.Proxy, a.Env)
+	if err != nil {
 		return nil, cli.Usage(fmt.Errorf("--s3-proxy: %w", err))
 	}
 	if opts.InsecureSkipVerify && store.IsRemote(location) {
@@ -270,7 +271,8 @@ func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, clus
 	if err != nil {
 		return nil, "", err
 	}
-	if location, err = f.ExpandID(ctx, a, location); err != nil {
+	location, err = f.ExpandID(ctx, a, location)
+	if err != nil {
 		return nil, "", err
 	}
 	p := repository.ParsePlace(location)
@@ -278,7 +280,8 @@ func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, clus
 		repo, err = f.Existing(ctx, a, p.Repository)
 		return repo, p.Name, err
 	}
-	if repo, err = f.Existing(ctx, a, p.Repository+p.Cluster+"/"); err != nil {
+	repo, err = f.Existing(ctx, a, p.Repository+p.Cluster+"/")
+	if err != nil {
 		return nil, "", err
 	}
 	if isRepository, err := repository.HasClusters(ctx, repo); err != nil || isRepository { // its name only looks like a cluster ID
@@ -338,10 +341,12 @@ func (f *RepoFlags) OpenSource(ctx context.Context, a *app.App, source string, o
 		return nil, err
 	}
 	opts.Typed = repository.ParsePlace(source)
-	if opts.Identities, err = f.ReadIdentities(a); err != nil {
+	opts.Identities, err = f.ReadIdentities(a)
+	if err != nil {
 		return nil, err
 	}
-	if opts.Signing, err = f.ReadSigning(a); err != nil {
+	opts.Signing, err = f.ReadSigning(a)
+	if err != nil {
 		return nil, err
 	}
 	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.OpenStore(ctx, a, location) }
@@ -449,7 +454,7 @@ func (f *RepoFlags) RefuseMisplacedEndpoint(env *cli.Env, from, to string) error
 // ReadSelected reads a repository. Of several clusters, it reads only the one that the user has selected, if any.
 func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Store, cluster string) (*repository.Contents, error) {
 	found, err := repository.ReadContents(ctx, repo, cluster)
-	if found == nil || !f.onlyReads && !a.Global.ClusterTyped() {
+	if found == nil || (!f.onlyReads && !a.Global.ClusterTyped()) {
 		return found, err
 	}
 	several, ok := errors.AsType[*repository.AmbiguousError](repository.OneCluster(found.Backups))

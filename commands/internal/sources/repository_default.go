@@ -99,7 +99,7 @@ func (f *RepoFlags) ConfirmTypedRules(a *app.App) error {
 // AskCluster sets cluster, unless it is set, to the ID of the running cluster that the user has selected.
 // It asks only once. A cluster that does not answer is not an error, because its backups matter most then.
 func (f *RepoFlags) AskCluster(ctx context.Context, a *app.App, cluster *string) error {
-	if f.asked || *cluster != "" || !f.byDefault.OfContext && !a.Global.ClusterTyped() {
+	if f.asked || *cluster != "" || (!f.byDefault.OfContext && !a.Global.ClusterTyped()) {
 		return nil
 	}
 	f.asked = true

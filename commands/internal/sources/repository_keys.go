@@ -43,7 +43,8 @@ func (f *RepoFlags) ReadRecipients(a *app.App) ([]age.Recipient, error) {
 		raw := []byte(value)
 		if !strings.HasPrefix(strings.TrimSpace(value), "age1") {
 			var err error
-			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
+			raw, err = a.ReadFile(value, cli.MaxSecretFile)
+			if err != nil {
 				return nil, cli.Usage(hint.With(fmt.Errorf("--encrypt-to: %w", err), "a recipient begins with age1; any other value is the name of a file with recipients; %s", createAgeKey))
 			}
 		}

@@ -44,10 +44,12 @@ func (f *RepoFlags) BindSigning() {
 // ReadSigning reads the keys. It refuses to sign with a key that the next command
 // would not trust.
 func (f *signFlags) ReadSigning(a *app.App) (s repository.Signing, err error) {
-	if s.Trust, err = f.trusted(a); err != nil {
+	s.Trust, err = f.trusted(a)
+	if err != nil {
 		return s, err
 	}
-	if s.Key, err = f.signingKey(a); err != nil {
+	s.Key, err = f.signingKey(a)
+	if err != nil {
 		return s, err
 	}
 	if s.Key != nil && !s.TrustsItself() {
@@ -62,7 +64,8 @@ func (f *signFlags) trusted(a *app.App) (all []minisign.PublicKey, err error) {
 	for _, value := range f.trust {
 		raw := []byte(value)
 		if !isPublicKey(strings.TrimSpace(value)) {
-			if raw, err = a.ReadFile(value, cli.MaxSecretFile); err != nil {
+			raw, err = a.ReadFile(value, cli.MaxSecretFile)
+			if err != nil {
 				return nil, cli.Usage(hint.With(fmt.Errorf("--trust: %w", err), "a public key begins with RW; any other value is the name of a file with public keys"))
 			}
 		}
@@ -91,11 +94,13 @@ func (f *signFlags) signingKey(a *app.App) (*minisign.PrivateKey, error) {
 	}
 	password := []byte{}
 	if f.signPassword != "" {
-		if password, err = a.ReadFile(f.signPassword, cli.MaxSecretFile); err != nil {
+		password, err = a.ReadFile(f.signPassword, cli.MaxSecretFile)
+		if err != nil {
 			return nil, cli.Usage(fmt.Errorf("--sign-password-file: %w", err))
 		}
 	}
-	if f.key, err = repository.ParseSigningKey(raw, text.Password(password)); err != nil {
+	f.key, err = repository.ParseSigningKey(raw, text.Password(password))
+	if err != nil {
 		return nil, cli.Usage(text.Fault(fmt.Errorf("--sign-with %s: %w", f.signWith, err)))
 	}
 	return f.key, nil

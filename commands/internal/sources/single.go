@@ -31,7 +31,8 @@ func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string,
 	if first.FlagSet.Changed("encrypt-to") || len(configured.encryptTo) == 0 {
 		configured.encryptTo = first.encryptTo
 	}
-	if c.Recipients, err = configured.ReadRecipients(a); err != nil {
+	c.Recipients, err = configured.ReadRecipients(a)
+	if err != nil {
 		return nil, c, err
 	}
 	c.Compression = cmp.Or(configured.FlagSet.Lookup("compress").Value.String(), "zstd")

@@ -182,7 +182,8 @@ func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source string) (db
 	if f.rescued != nil {
 		return f.openRescued(ctx, source)
 	}
-	if source, err = f.Qualify(a, source); err != nil {
+	source, err = f.Qualify(a, source)
+	if err != nil {
 		return nil, taken, err
 	}
 	repo, moment, err := utl.SplitMoment(source, a.Now())
@@ -200,7 +201,8 @@ func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source string) (db
 	if kind == Backup {
 		return f.openStored(ctx, a, source)
 	}
-	if db, err = dbfile.OpenInUse(ctx, source, f.Scratch, f.Wait); err != nil {
+	db, err = dbfile.OpenInUse(ctx, source, f.Scratch, f.Wait)
+	if err != nil {
 		return nil, taken, err
 	}
 	if info, err := os.Stat(db.Path); err == nil {
@@ -231,7 +233,8 @@ func (f *Flags) OpenKeys(ctx context.Context, a *app.App, source string, update 
 			return nil, err
 		}
 		keys := LiveKeys(a, client)
-		if keys.Live.Serializable = f.Consistency == "s"; keys.Live.Serializable {
+		keys.Live.Serializable = f.Consistency == "s"
+		if keys.Live.Serializable {
 			a.Warn("the result may be outdated: with --consistency s, a member answers without asking the others")
 		}
 		return keys, nil

@@ -41,7 +41,8 @@ func (f *Flags) openMoment(ctx context.Context, a *app.App, repo string, moment 
 
 // openStored opens a backup. For a whole repository with a log, it opens the revision that the command reads, or the end of the log.
 func (f *Flags) openStored(ctx context.Context, a *app.App, source string) (db *dbfile.File, taken time.Time, err error) {
-	if source, err = f.ExpandID(ctx, a, source); err != nil {
+	source, err = f.ExpandID(ctx, a, source)
+	if err != nil {
 		return nil, taken, err
 	}
 	opts := ReadOptions(repository.Moment{})
@@ -54,7 +55,8 @@ func (f *Flags) openStored(ctx context.Context, a *app.App, source string) (db *
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
 	if backup.Changes != nil {
-		if db, taken, err = f.rebuild(ctx, a, backup); err != nil && ctx.Err() == nil {
+		db, taken, err = f.rebuild(ctx, a, backup)
+		if err != nil && ctx.Err() == nil {
 			err = repository.SuggestLatest(err, source)
 		}
 		return db, taken, err

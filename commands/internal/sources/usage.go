@@ -28,7 +28,8 @@ func (d *Database) Measure(ctx context.Context, source string, o usage.Options) 
 	} else {
 		err = d.With(ctx, source, func(f *dbfile.File, update progress.Func) (err error) {
 			size.Bytes = f.Size
-			if u, err = usage.Measure(ctx, f.Keyspace(update), o); err != nil {
+			u, err = usage.Measure(ctx, f.Keyspace(update), o)
+			if err != nil {
 				err = fmt.Errorf("%s: %w", f.Path, err)
 			}
 			return err
@@ -59,7 +60,8 @@ func (d *Database) measureCluster(ctx context.Context, o usage.Options) (u *usag
 		return nil, size, err
 	}
 	defer func() { err = errors.Join(err, keys.Close()) }()
-	if size, err = sizeOf(ctx, d.App, keys.Live.Client); err != nil {
+	size, err = sizeOf(ctx, d.App, keys.Live.Client)
+	if err != nil {
 		return nil, size, err
 	}
 	update, done := d.meter("reading " + keys.Name)

@@ -25,7 +25,7 @@ type Result[T any] struct {
 
 // Print reads the elements and prints them in the selected format.
 func (s Result[T]) Print(a *app.App) error {
-	if a.Format == output.Table || a.Format == output.Simple && (s.Text == nil || a.Wide()) {
+	if a.Format == output.Table || (a.Format == output.Simple && (s.Text == nil || a.Wide())) {
 		return s.table(a)
 	}
 	w := bufio.NewWriter(a.Stream())

@@ -85,10 +85,12 @@ func (f *followedKey) read(ctx context.Context) (*top.Object, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.page = (&top.Object{Key: f.key, Revision: f.seen}); len(records) > 0 {
+		f.page = (&top.Object{Key: f.key, Revision: f.seen})
+		if len(records) > 0 {
 			f.page.Facts = recordFacts(records[0])
 		}
-		if addChanges(ctx, f.page, f.reader, records); f.page.YAML != "" {
+		addChanges(ctx, f.page, f.reader, records)
+		if f.page.YAML != "" {
 			f.newest = records[0]
 		}
 	}
@@ -124,7 +126,8 @@ func (f *followedKey) describe(ctx context.Context, record *keyspace.Record) (ob
 	item, _ := f.reader.Item(ctx, record)
 	d, resource := describe.New(f.now()), kubecmd.ResourceNames{}.Resource(item)
 	err := d.ReadRelated(ctx, f.reader, []objects.Selection{{Resource: resource, Namespace: item.Namespace, Name: item.Name}})
-	if d.SkipEvents = health.Denied(err); err != nil && !d.SkipEvents {
+	d.SkipEvents = health.Denied(err)
+	if err != nil && !d.SkipEvents {
 		return nil, err
 	}
 	fields, err := d.Describe(item, resource)
@@ -187,7 +190,7 @@ func newestEvents(t describe.Table) objects.Field {
 func recentRevisions(ctx context.Context, c *keyspace.Cluster, key string, revision int64) (all []*keyspace.Record, err error) {
 	for len(all) <= shownChanges {
 		resp, err := c.Get(ctx, key, clientv3.WithRev(revision))
-		if errors.Is(err, rpctypes.ErrCompacted) || err == nil && len(resp.Kvs) == 0 {
+		if errors.Is(err, rpctypes.ErrCompacted) || (err == nil && len(resp.Kvs) == 0) {
 			break
 		}
 		if err != nil {
@@ -226,7 +229,8 @@ func addChanges(ctx context.Context, page *top.Object, r *objects.Reader, record
 	}
 	h.AddChanges(ctx, "live", r, changes)
 	events := histories.ViewOf(h.Events("object"), !h.Opaque).Events
-	if page.Header = []string{"REVISION", "ACTION", "SIZE"}; !h.Opaque {
+	page.Header = []string{"REVISION", "ACTION", "SIZE"}
+	if !h.Opaque {
 		page.Header = append(page.Header, "TIME", "MANAGER", "CHANGES")
 	}
 	for i := len(events) - 1; i >= max(0, len(events)-shownChanges); i-- {

@@ -77,7 +77,8 @@ func (s *panelSource) findPrefixes(ctx context.Context, keys *sources.Keyspace, 
 	if len(s.prefixes) > 0 || now().Sub(s.searched) < searchPause {
 		return nil
 	}
-	if s.prefixes, err = kubecmd.WrittenPrefixes(ctx, keys, given); err == nil {
+	s.prefixes, err = kubecmd.WrittenPrefixes(ctx, keys, given)
+	if err == nil {
 		s.searched = now()
 	}
 	return err

@@ -131,7 +131,7 @@ func runTop(ctx context.Context, a *app.App, opts Options) error {
 	switch {
 	case opts.Interval < MinInterval:
 		return cli.Usagef("invalid --interval %s: want at least %s", opts.Interval, output.Duration(MinInterval))
-	case opts.count < 0 || opts.count > 0 && a.Format != output.JSON:
+	case opts.count < 0 || (opts.count > 0 && a.Format != output.JSON):
 		return cli.Usagef("invalid --count %d: want a number of measurements with -o json", opts.count)
 	case a.Format == output.JSON:
 		a.Endless()
@@ -183,7 +183,8 @@ func printTop(ctx context.Context, a *app.App, opts Options) error {
 		if err := a.Format.Print(a.Selecting(a.Out), output.Result{JSON: t}); err != nil {
 			return err
 		}
-		if printed++; printed == opts.count {
+		printed++
+		if printed == opts.count {
 			return enough
 		}
 		return nil

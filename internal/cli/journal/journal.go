@@ -79,7 +79,8 @@ func appendLine(dir string, line []byte) (err error) {
 		if err := rotate(folder, info); err != nil {
 			return err
 		}
-		if f, _, err = openJournal(folder); err != nil {
+		f, _, err = openJournal(folder)
+		if err != nil {
 			return err
 		}
 	}

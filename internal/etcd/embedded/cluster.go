@@ -132,7 +132,8 @@ func (c *Cluster) openDir(opts Options) (err error) {
 		c.dir, err = dirfd.Open(opts.Dir)
 		return err
 	}
-	if c.scratch, c.LeftAlone, err = newScratch(opts.Scratch); err != nil {
+	c.scratch, c.LeftAlone, err = newScratch(opts.Scratch)
+	if err != nil {
 		return err
 	}
 	c.dir, err = c.scratch.Dir().Dup()

@@ -72,7 +72,7 @@ func (m *Mirror) reached(rev int64) error {
 
 // save writes the checkpoint file, which is there as a whole or as it was.
 func (m *Mirror) save(now bool) error {
-	if m.Checkpoint == "" || m.check.Revision == 0 || !now && time.Since(m.saved) < savePause {
+	if m.Checkpoint == "" || m.check.Revision == 0 || (!now && time.Since(m.saved) < savePause) {
 		return nil
 	}
 	m.saved = time.Now()

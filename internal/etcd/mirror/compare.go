@@ -74,7 +74,7 @@ func (m *Mirror) compare(ctx context.Context) error {
 		case dMore:
 			order = bytes.Compare(m.rename(s.Key), d.Key)
 		}
-		if order < 0 || order == 0 && !bytes.Equal(s.Value, d.Value) {
+		if order < 0 || (order == 0 && !bytes.Equal(s.Value, d.Value)) {
 			if err := writes.add(ctx, clientv3.OpPut(string(m.rename(s.Key)), string(s.Value))); err != nil {
 				return err
 			}

@@ -204,7 +204,7 @@ func TestACheckpointThatDoesNotFitIsRefused(t *testing.T) {
 			m := p.mirror()
 			tc.change(m)
 			_, err := m.Prepare(t.Context())
-			if err == nil || tc.want != nil && !errors.Is(err, tc.want) {
+			if err == nil || (tc.want != nil && !errors.Is(err, tc.want)) {
 				t.Errorf("error %v, want %v", err, tc.want)
 			}
 		})

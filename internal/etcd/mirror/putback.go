@@ -61,7 +61,8 @@ func (p *PutBack) Plan(ctx context.Context) error {
 			return nil
 		}
 		if _, known := leases[old.Lease]; !known {
-			if leases[old.Lease], err = p.hasLease(ctx, old.Lease); err != nil {
+			leases[old.Lease], err = p.hasLease(ctx, old.Lease)
+			if err != nil {
 				return err
 			}
 		}

@@ -106,7 +106,7 @@ func (c *collector) addEntry(name string, info fs.FileInfo) error {
 	if c.seen[name] || name == "." {
 		return nil
 	}
-	if len(c.files) >= MaxFiles || !info.IsDir() && info.Size() > c.room {
+	if len(c.files) >= MaxFiles || (!info.IsDir() && info.Size() > c.room) {
 		return errFull()
 	}
 	header, err := tar.FileInfoHeader(info, "") // it knows the owner on each system
@@ -115,7 +115,8 @@ func (c *collector) addEntry(name string, info fs.FileInfo) error {
 	}
 	f := fileOf(name, header)
 	if !info.IsDir() {
-		if f.Content, err = c.read(name); err != nil {
+		f.Content, err = c.read(name)
+		if err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,8 @@ func NewFolder(dir string) (*Folder, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if f.root, err = os.OpenRoot(dir); err != nil {
+	f.root, err = os.OpenRoot(dir)
+	if err != nil {
 		return nil, err
 	}
 	entries, err := fs.ReadDir(f.root.FS(), ".")

@@ -94,10 +94,11 @@ func (d *Dir) Follow(name string) (*Dir, error) {
 		return next, err
 	}
 	info, statErr := d.Stat()
-	if statErr != nil || info.UID > 0 && info.UID != os.Geteuid() || info.Mode.Perm()&0o022 != 0 {
+	if statErr != nil || (info.UID > 0 && info.UID != os.Geteuid()) || info.Mode.Perm()&0o022 != 0 {
 		return nil, errors.Join(err, statErr)
 	}
-	if next, err = Open(filepath.Join(d.Through(), name)); err != nil {
+	next, err = Open(filepath.Join(d.Through(), name))
+	if err != nil {
 		return nil, d.Named(err)
 	}
 	next.path = d.join(name)

@@ -41,7 +41,8 @@ func Trimmed(raw []byte) []byte {
 	invisible := func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 	var lines []byte
 	for line := range bytes.FieldsFuncSeq(Decode(raw), isLineEnd) {
-		if line = bytes.TrimFunc(line, invisible); len(line) > 0 {
+		line = bytes.TrimFunc(line, invisible)
+		if len(line) > 0 {
 			lines = append(append(lines, line...), '\n')
 		}
 	}

@@ -131,7 +131,8 @@ func (s sizes) of(n *yaml.Node) (size int, err error) {
 		if err != nil {
 			return 0, err
 		}
-		if size += inside; size > maxValues {
+		size += inside
+		if size > maxValues {
 			return 0, &SyntaxError{child.Line, "the file has more than 1,000,000 values if its aliases are expanded"}
 		}
 	}

@@ -36,7 +36,8 @@ func Create(path string) (*File, error) {
 	if err := f.checkReplaceable(); err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
-	if f.File, err = dir.OpenFile(f.temp, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600); err != nil {
+	f.File, err = dir.OpenFile(f.temp, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	if err != nil {
 		return nil, errors.Join(err, dir.Close())
 	}
 	return f, nil

@@ -185,7 +185,7 @@ func (c *counter) groups() (total Use, groups [groupKinds]map[string]*Use) {
 		total.add(sum)
 		names := c.names[number]
 		for kind, name := range names {
-			if groupKind(kind) != byPrefix && names[byResource] == "" || groupKind(kind) == byManager && name == "" || sum == (Use{}) {
+			if (groupKind(kind) != byPrefix && names[byResource] == "") || (groupKind(kind) == byManager && name == "") || sum == (Use{}) {
 				continue
 			}
 			if groups[kind][name] == nil {

@@ -27,7 +27,8 @@ func (r *ranking[T]) add(v T) {
 		return 1
 	})
 	r.best = slices.Insert(r.best, i, v)
-	if r.best = r.best[:min(len(r.best), r.limit)]; len(r.best) == r.limit {
+	r.best = r.best[:min(len(r.best), r.limit)]
+	if len(r.best) == r.limit {
 		r.least = r.amount(r.best[len(r.best)-1])
 	}
 }

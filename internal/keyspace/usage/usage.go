@@ -120,7 +120,8 @@ func Measure(ctx context.Context, keys *keyspace.File, opts Options) (*Usage, er
 	}
 	found := c.finder()
 	c = newCounter(opts, append([]string{}, found.Prefixes()...))
-	if u, err = c.measure(ctx, keys, keyspace.Range{Prefix: opts.Prefix}); u != nil {
+	u, err = c.measure(ctx, keys, keyspace.Range{Prefix: opts.Prefix})
+	if u != nil {
 		u.Unjudged = found.Unjudged()
 	}
 	return u, err

@@ -214,7 +214,8 @@ func readDiscovery(dir string) (map[groupResource]*names, error) {
 			Resource: r.Name, SingularResource: r.SingularName, ShortNames: r.ShortNames, Categories: r.Categories, Scope: "Cluster",
 			versions: []string{"v1"},
 		}
-		if n.ResponseKind.Kind = r.Kind; r.Namespaced {
+		n.ResponseKind.Kind = r.Kind
+		if r.Namespaced {
 			n.Scope = "Namespaced"
 		}
 		all[groupResource{"", r.Name}] = n

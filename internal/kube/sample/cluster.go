@@ -66,7 +66,8 @@ func NewCluster(now time.Time) (*Cluster, error) {
 	}
 	for len(content) > 0 {
 		w := write{key: string(part()), value: part()}
-		if w.every = time.Duration(next()) * time.Millisecond; w.every == 0 {
+		w.every = time.Duration(next()) * time.Millisecond
+		if w.every == 0 {
 			w.value = withTimes(w.value, now, now)
 		}
 		c.writes = append(c.writes, w)
@@ -82,10 +83,12 @@ func (c *Cluster) encrypt() (err error) {
 		if !strings.HasPrefix(w.key, Prefix+"/secrets/") {
 			continue
 		}
-		if secrets++; secrets%3 == 0 {
+		secrets++
+		if secrets%3 == 0 {
 			continue
 		}
-		if w.value, err = keys[secrets%len(keys)].Seal([]byte(w.key), w.value, random); err != nil {
+		w.value, err = keys[secrets%len(keys)].Seal([]byte(w.key), w.value, random)
+		if err != nil {
 			return err
 		}
 	}
@@ -193,7 +196,8 @@ func putRetrying(ctx context.Context, client Client, o Object) {
 	for range 4 {
 		bounded, cancel := context.WithTimeout(ctx, time.Second)
 		err := put(bounded, client, o, leases)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return
 		}
 	}

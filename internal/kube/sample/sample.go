@@ -65,7 +65,8 @@ func Objects(n int, seed uint64) ([]Object, error) {
 	objects := make([]Object, n)
 	for i := range objects {
 		var err error
-		if objects[i], err = g.object(weighted[i%len(weighted)], i); err != nil {
+		objects[i], err = g.object(weighted[i%len(weighted)], i)
+		if err != nil {
 			return nil, err
 		}
 	}

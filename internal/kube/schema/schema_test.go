@@ -32,7 +32,7 @@ func TestEveryMessageIsComplete(t *testing.T) {
 			messages++
 			names := make(map[string]bool)
 			for _, f := range m.Fields() {
-				if f.Number == 0 || f.Name == "" || f.Message == nil && f.Scalar == "" || names[f.Name] && !f.Embedded {
+				if f.Number == 0 || f.Name == "" || (f.Message == nil && f.Scalar == "") || (names[f.Name] && !f.Embedded) {
 					t.Errorf("%s has the field %+v", m.name, f)
 				}
 				names[f.Name] = true

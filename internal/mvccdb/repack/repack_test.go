@@ -119,7 +119,8 @@ func (s *sample) prepend(packed *repack.Database, out io.Writer, count int, seen
 		err = packed.Prepend(out, func(yield func(key, value []byte) bool) {
 			for i := begin; i < end; i++ {
 				key, value := s.record(firstAdded + i)
-				if seen(key, value); !yield(key, value) {
+				seen(key, value)
+				if !yield(key, value) {
 					return
 				}
 			}
@@ -217,7 +218,8 @@ func TestBboltCanDeleteTheLastRecordOfEveryTree(t *testing.T) {
 type failingWriter struct{ left int }
 
 func (w *failingWriter) Write(b []byte) (int, error) {
-	if w.left--; w.left == -1 {
+	w.left--
+	if w.left == -1 {
 		return 0, io.ErrShortWrite
 	}
 	return len(b), nil

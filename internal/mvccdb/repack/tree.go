@@ -54,7 +54,7 @@ func (n *node) size() int { return headerSize*(1+len(n.elements)) + len(n.data) 
 // isFull reports whether an element of this size belongs in the next node.
 func (n *node) isFull(bytes, pageSize int) bool {
 	room := (n.size() + pageSize - 1) / pageSize * pageSize
-	return n.size()+headerSize+bytes > room && n.size()*100 >= room*minFill || len(n.elements) == maxElements
+	return (n.size()+headerSize+bytes > room && n.size()*100 >= room*minFill) || len(n.elements) == maxElements
 }
 
 // put adds an element. Errors are in t.pages.err.

@@ -135,7 +135,8 @@ func (a *Applier) Apply(e *raftpb.Entry) error {
 		a.memberships++
 	default:
 		apply.Apply(a.log, e, a.uber, a.waiting, membership.ApplyBoth)
-		if a.pending += len(e.GetData()); a.pending > commitBytes {
+		a.pending += len(e.GetData())
+		if a.pending > commitBytes {
 			a.be.ForceCommit()
 			a.pending = 0
 		}

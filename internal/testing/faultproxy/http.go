@@ -155,7 +155,7 @@ func (p *HTTP) record(r *http.Request) (rule Rule, answered func(status int)) {
 
 // takes reports whether the rule breaks this request, and counts it.
 func (r *Rule) takes(req *http.Request) bool {
-	if r.Method != "" && r.Method != req.Method || !strings.Contains(req.URL.RequestURI(), r.Path) {
+	if (r.Method != "" && r.Method != req.Method) || !strings.Contains(req.URL.RequestURI(), r.Path) {
 		return false
 	}
 	if r.Skip > 0 {

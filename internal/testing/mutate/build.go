@@ -39,7 +39,8 @@ func build(ctx context.Context, dir, pkg string, names, pure []string) (pkgDir s
 		if len(names) > 0 && !slices.Contains(names, filepath.Base(path)) {
 			continue
 		}
-		if r.src, err = os.ReadFile(path); err != nil {
+		r.src, err = os.ReadFile(path)
+		if err != nil {
 			return "", nil, err
 		}
 		if err := write(path, r.rewrite(file)); err != nil {

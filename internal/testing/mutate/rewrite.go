@@ -241,12 +241,12 @@ func (r *rewriter) decides(e ast.Expr, tv types.TypeAndValue, parent ast.Node) b
 	case *ast.ReturnStmt: // callers ignore the values that come with an error or false
 		last := p.Results[len(p.Results)-1]
 		known := r.info.Types[last]
-		return e == last || r.text(last) != "false" && (known.IsNil() || known.Type.String() != "error")
+		return e == last || (r.text(last) != "false" && (known.IsNil() || known.Type.String() != "error"))
 	case *ast.KeyValueExpr:
 		return p.Value == e
 	case *ast.BinaryExpr:
 		ordered := slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, p.Op)
-		return ordered && isContinuous(tv.Type) && constant.Sign(tv.Value) != 0 || p.Op == token.MUL || p.Op == token.QUO
+		return (ordered && isContinuous(tv.Type) && constant.Sign(tv.Value) != 0) || p.Op == token.MUL || p.Op == token.QUO
 	case *ast.CallExpr:
 		return tv.Value.Kind() == constant.String && strings.HasPrefix(r.text(p.Fun), "strings.")
 	}
@@ -256,7 +256,7 @@ func (r *rewriter) decides(e ast.Expr, tv types.TypeAndValue, parent ast.Node) b
 // isContinuous reports whether the next value of a type is too near to matter.
 func isContinuous(t types.Type) bool {
 	basic, ok := t.Underlying().(*types.Basic)
-	return ok && basic.Info()&types.IsFloat != 0 || t.String() == "time.Duration"
+	return (ok && basic.Info()&types.IsFloat != 0) || t.String() == "time.Duration"
 }
 
 // nextText raises the last number of a text without spaces, such as a version.

@@ -41,7 +41,8 @@ func compareLeftovers(t *testing.T, sides [2]*side) {
 	var files [2]map[string]string
 	for i, s := range sides {
 		var err error
-		if files[i], err = s.leftovers(); err != nil {
+		files[i], err = s.leftovers()
+		if err != nil {
 			t.Error(err)
 			return
 		}

@@ -279,7 +279,7 @@ func compare(t *testing.T, line Line, got [2]outcome, wanted []Difference) {
 		switch {
 		case upstream == ours:
 			t.Errorf("%s\nno longer differs from upstream, but a difference is expected: %s", line, d.Reason)
-		case d.Code != AnyCode && ours.code != d.Code || !strings.Contains(ours.stderr, d.Stderr):
+		case (d.Code != AnyCode && ours.code != d.Code) || !strings.Contains(ours.stderr, d.Stderr):
 			t.Errorf("%s\nours\n%swant exit code %d and %q", line, ours, d.Code, d.Stderr)
 		}
 		return

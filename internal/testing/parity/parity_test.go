@@ -26,7 +26,8 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
 	process.HeedSignals()
-	if candidate = os.Getenv(candidateVariable); candidate != "" {
+	candidate = os.Getenv(candidateVariable)
+	if candidate != "" {
 		return m.Run()
 	}
 	dir, err := os.MkdirTemp("", "etcdkit-parity-")

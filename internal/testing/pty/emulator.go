@@ -48,11 +48,12 @@ func (e Emulator) row(y int) string {
 			spaces += " "
 			continue
 		}
-		if look != "" && (now != look || spaces != "" && strings.HasPrefix(look, "7")) {
+		if look != "" && (now != look || (spaces != "" && strings.HasPrefix(look, "7"))) {
 			b.WriteString("\x1b[m")
 			look = ""
 		}
-		if b.WriteString(spaces); now != look {
+		b.WriteString(spaces)
+		if now != look {
 			b.WriteString("\x1b[" + now + "m")
 		}
 		b.WriteString(c.Content)

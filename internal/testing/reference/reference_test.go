@@ -37,7 +37,8 @@ func TestLongManyWhoAskAtOnceGetOneBuild(t *testing.T) {
 	for i := range paths {
 		wg.Go(func() {
 			var err error
-			if paths[i], err = reference.Build(t.Context(), reference.Etcdctl); err != nil {
+			paths[i], err = reference.Build(t.Context(), reference.Etcdctl)
+			if err != nil {
 				t.Error(err)
 			}
 		})

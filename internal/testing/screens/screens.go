@@ -53,7 +53,8 @@ func CheckWrapped(t *testing.T, text string, width int) {
 		t.Errorf("only %q", text)
 	}
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSuffix(line, "\n"); len(line) > width && !strings.HasPrefix(line, "  etcdkit ") {
+		line = strings.TrimSuffix(line, "\n")
+		if len(line) > width && !strings.HasPrefix(line, "  etcdkit ") {
 			t.Errorf("a line has %d columns: %s", len(line), line)
 		}
 	}

@@ -62,7 +62,8 @@ func Archive(t testing.TB, repo store.Store, at archive.Origin, all []*mvccdb.Re
 			}
 			fail(w.Event(all[0]))
 			rev := all[0].Rev.Main
-			if all = all[1:]; timeOf != nil && (len(all) == 0 || all[0].Rev.Main > rev) {
+			all = all[1:]
+			if timeOf != nil && (len(all) == 0 || all[0].Rev.Main > rev) {
 				fail(w.Mark(archive.Mark{Revision: rev, From: timeOf(rev), To: timeOf(rev)}))
 			}
 		}

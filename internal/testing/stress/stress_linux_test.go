@@ -41,7 +41,8 @@ func stress(t *testing.T) (cmd *exec.Cmd, loads []string) {
 		t.Fatal(err)
 	}
 	_, list, _ := strings.Cut(strings.TrimRight(line, "]\n"), "[")
-	if loads = strings.Fields(list); len(loads) != 2 {
+	loads = strings.Fields(list)
+	if len(loads) != 2 {
 		t.Fatalf("%q names the loads %q, want two", line, loads)
 	}
 	return cmd, loads

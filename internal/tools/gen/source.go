@@ -70,7 +70,8 @@ func loadSource() (*source, error) {
 			files = append(files, file)
 			s.files[p.ImportPath[len(module):]+"/"+name] = file
 		}
-		if s.packages[p.ImportPath], err = (&types.Config{Importer: s}).Check(p.ImportPath, s.positions, files, s.info); err != nil {
+		s.packages[p.ImportPath], err = (&types.Config{Importer: s}).Check(p.ImportPath, s.positions, files, s.info)
+		if err != nil {
 			return nil, err
 		}
 	}

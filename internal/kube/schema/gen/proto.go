@@ -73,7 +73,8 @@ func typeName(pkg, name string) string {
 	case "string", "bytes", "bool", "int32", "int64", "uint32", "uint64", "float", "double":
 		return name
 	}
-	if name = strings.TrimPrefix(name, "."); strings.Contains(name, ".") {
+	name = strings.TrimPrefix(name, ".")
+	if strings.Contains(name, ".") {
 		return shortName(name)
 	}
 	return pkg + "." + name

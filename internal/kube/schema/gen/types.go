@@ -145,7 +145,8 @@ func readField(f *ast.Field) (number string, field goField, ok bool) {
 		field.omitEmpty = field.omitEmpty || option == "omitempty"
 		field.omitZero = field.omitZero || option == "omitzero"
 	}
-	if field.name = name; name == "" && len(f.Names) > 0 {
+	field.name = name
+	if name == "" && len(f.Names) > 0 {
 		field.name = f.Names[0].Name
 	}
 	_, field.pointer = f.Type.(*ast.StarExpr)
