@@ -84,7 +84,7 @@ type dataDir struct {
 func (d *dataDir) readPrefixes(ctx context.Context, dir string) error {
 	log := walLog{damage: func(what string) { d.firstDamage = cmp.Or(d.firstDamage, what) }, put: func(p walPut) error { d.extra.Add(p.key, p.value); return ctx.Err() }}
 	if d.opts.wants(WAL) {
-		d.logErr = log.read(d.opts.WALDir)
+		d.logErr = log.read(ctx, d.opts.WALDir)
 	}
 	if !d.wantsDatabase() {
 		d.addDatabase(ctx, d.databasePath())
@@ -93,7 +93,7 @@ func (d *dataDir) readPrefixes(ctx context.Context, dir string) error {
 		ignore := func(string, string) {} // the scan of the file reports errors
 		w := walker{skip: ignore, note: ignore, visit: func(ctx context.Context, path string, _ fs.FileInfo) error {
 			if isSegment(path) {
-				_ = log.file(path)
+				_ = log.file(ctx, path)
 			} else {
 				d.addDatabase(ctx, path)
 			}
@@ -185,7 +185,7 @@ func (d *dataDir) withoutDatabase(reason string) (*databaseScan, error) {
 func (d *dataDir) scanWAL(ctx context.Context, s *databaseScan) error {
 	before := s.report.DamageCount
 	log := s.logReader(ctx, WAL, "")
-	err := log.read(d.opts.WALDir)
+	err := log.read(ctx, d.opts.WALDir)
 	if err == nil {
 		err = d.scanReceived(ctx, s, &log.bytes)
 	}

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"os"
+	"path/filepath"
 	"testing"
 
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -71,7 +73,7 @@ func FuzzLog(f *testing.F) {
 	put = protowire.AppendString(protowire.AppendTag(put, 2, protowire.BytesType), "value")
 	request := protowire.AppendBytes(protowire.AppendTag(nil, 4, protowire.BytesType), put)
 	entry := protowire.AppendBytes(protowire.AppendTag(nil, 4, protowire.BytesType), request)
-	rec := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), walEntry)
+	rec := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(wal.EntryType))
 	rec = protowire.AppendBytes(protowire.AppendTag(rec, 3, protowire.BytesType), entry)
 	f.Add(append(binary.LittleEndian.AppendUint64(nil, uint64(len(rec))), rec...))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -82,7 +84,11 @@ func FuzzLog(f *testing.F) {
 			return nil
 		}}
 		file := bytesFile{bytes.NewReader(data)}
-		if err := w.segment(file, int64(len(data)), "x.wal"); err != nil {
+		path := filepath.Join(t.TempDir(), "x.wal")
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.file(t.Context(), path); err != nil {
 			t.Error(err)
 		}
 		if err := windows(file, int64(len(data)), w.search); err != nil {

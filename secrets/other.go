@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -85,7 +86,7 @@ func (o *otherScan) scanFile(ctx context.Context, path string, info fs.FileInfo)
 	}
 	if isSegment(path) {
 		log := o.logReader(ctx, Other, o.relative(path))
-		err := log.file(path)
+		err := log.file(ctx, path)
 		o.bytes += log.bytes
 		return o.fileError(ctx, path, err)
 	}
@@ -111,8 +112,12 @@ func isPrepared(path string) bool {
 		return errors.Is(err, fs.ErrNotExist) // etcd has renamed it to a segment
 	}
 	defer f.Close()
-	end, err := lastByte(f, 0, size)
-	return err == nil && end == 0
+	var zeros int64
+	err = windows(f, size, func(data []byte, from, limit int) error {
+		zeros += int64(bytes.Count(data[from:limit], []byte{0}))
+		return nil
+	})
+	return err == nil && zeros == size
 }
 
 // scanExtra scans a database that is not in use and counts its versions in one

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // walPut is a write in the write-ahead log. Its slices are valid only during the
@@ -33,16 +36,14 @@ type walLog struct {
 }
 
 const (
-	maxTxn     = 16 // maximum depth of nested transactions
 	tailWindow = 1 << 20
-	lookBack   = 16      // bytes of the tag and the length before a key
-	maxSegment = 1 << 30 // maximum number of unreadable bytes to search; segments of etcd have 64 MiB
+	lookBack   = 16 // bytes of the tag and the length before a key
 )
 
 // read reads every segment in the log's folder. It reports unreadable segments as
 // damage, and ignores segments that a running member removes meanwhile, and other
 // files.
-func (w *walLog) read(dir string) error {
+func (w *walLog) read(ctx context.Context, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("read write-ahead log: %w", err)
@@ -54,7 +55,7 @@ func (w *walLog) read(dir string) error {
 			continue
 		}
 		segments++
-		err := w.file(path)
+		err := w.file(ctx, path)
 		if _, failed := errors.AsType[*fs.PathError](err); failed && !errors.Is(err, fs.ErrNotExist) {
 			w.damage(err.Error())
 		} else if err != nil && !failed {
@@ -72,21 +73,82 @@ func isSegment(name string) bool {
 	return strings.HasSuffix(name, ".wal") || strings.HasSuffix(name, ".wal.broken")
 }
 
-// file reads a segment.
-func (w *walLog) file(path string) (err error) {
-	f, size, err := openRegular(path)
+// file reads a segment. Replaced entries count too, because their bytes are on the disk.
+func (w *walLog) file(ctx context.Context, path string) (err error) {
+	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	w.bytes += size
-	return w.segment(OSFile{f}, size, filepath.Base(path))
+	w.bytes += info.Size()
+	log, err := readSettled(ctx, path)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	for i := range log.Entries {
+		if err := w.entry(&log.Entries[i]); err != nil {
+			return err
+		}
+	}
+	for _, span := range log.Unread {
+		if !span.Unfinished { // the search finds all that was written of such a record
+			w.damage(fmt.Sprintf("%s: the %d bytes from offset %d are malformed or have a wrong checksum", filepath.Base(path), span.Size(), span.Offset))
+		}
+		if err := windows(span, span.Size(), w.search); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readSettled reads a segment again until its last damage stays in its place, because a
+// running member may have been writing there, or shortening the file.
+func readSettled(ctx context.Context, path string) (*raftlog.Log, error) {
+	before := int64(-1)
+	for try := 1; ; try++ {
+		log, err := raftlog.ReadFile(ctx, path)
+		if errors.Is(err, io.EOF) && try < maxTries {
+			continue
+		}
+		if err != nil || len(log.Unread) == 0 || try == maxTries {
+			return log, err
+		}
+		last := log.Unread[len(log.Unread)-1]
+		if last.Offset == before {
+			return log, nil
+		}
+		before = last.Offset
+		if err := log.Close(); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// entry finds the writes of an entry. If it cannot be decoded, its bytes are searched.
+func (w *walLog) entry(e *raftlog.Entry) error {
+	loaded, err := e.Load()
+	if err != nil {
+		return err
+	}
+	request, err := raftlog.Decode(loaded)
+	if err != nil {
+		return w.search(loaded.GetData(), 0, len(loaded.GetData()))
+	}
+	for _, write := range request.Writes() {
+		if len(write.Key) == 0 || len(write.Put.GetValue()) == 0 {
+			continue
+		}
+		if err := w.put(walPut{index: e.Index, key: write.Key, value: write.Put.GetValue(), complete: true}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // windows calls search with the bytes of a file, one piece at a time. search
 // handles what begins in data[from:limit]; the bytes around that are context.
 func windows(f io.ReaderAt, size int64, search func(data []byte, from, limit int) error) error {
-	buf := make([]byte, lookBack+tailWindow+lookAhead)
+	buf := make([]byte, min(size, lookBack+tailWindow+lookAhead))
 	for at := int64(0); at < size; at += tailWindow {
 		start := max(at-lookBack, 0)
 		n, err := f.ReadAt(buf[:min(int64(len(buf)), size-start)], start)

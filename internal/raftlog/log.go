@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"math"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -26,7 +27,9 @@ type Log struct {
 	Dir                 string
 	MemberID, ClusterID uint64  // 0 if they cannot be read
 	Entries             []Entry // in the order of the files
+	Snapshots           []Snapshot
 	Faults              []*Fault
+	Unread              []Span
 	Torn                bool // the last record is incomplete, so it was never acknowledged; etcd drops it
 
 	Last Position // the newest entry or raft snapshot
@@ -54,6 +57,9 @@ func (l *Log) Commit() (index uint64) {
 	return index
 }
 
+// Segments returns the number of files.
+func (l *Log) Segments() int { return len(l.segments) }
+
 // Close closes the files.
 func (l *Log) Close() (err error) {
 	for _, s := range l.segments {
@@ -72,6 +78,20 @@ type Fault struct {
 
 func (f *Fault) Error() string {
 	return fmt.Sprintf("the WAL is damaged at byte %d of %s: %s", f.Offset, f.File, f.What)
+}
+
+// Span is a part of a file that is neither intact records nor the zeros after them. It can be read until Log.Close.
+type Span struct {
+	*io.SectionReader
+	Offset int64
+	// Unfinished means that it is the beginning of one record, after which the file has no data.
+	Unfinished bool
+}
+
+// Snapshot is the record of a raft snapshot, which the member has taken or received from its leader.
+type Snapshot struct {
+	Position
+	Entries int // number of Log.Entries before it
 }
 
 // Entry is the place of an entry in a log.

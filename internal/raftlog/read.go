@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -19,7 +20,21 @@ import (
 )
 
 // Read reads all segments in a folder. Damage is not an error. The error matches fs.ErrNotExist if there is no segment.
-func Read(ctx context.Context, dir string) (_ *Log, err error) {
+func Read(ctx context.Context, dir string) (*Log, error) {
+	names, err := Files(dir)
+	if err != nil {
+		return nil, err
+	}
+	return read(ctx, dir, names)
+}
+
+// ReadFile reads one segment, whatever its name, as if it were a whole log.
+func ReadFile(ctx context.Context, path string) (*Log, error) {
+	return read(ctx, filepath.Dir(path), []string{path})
+}
+
+// Files returns the paths of the segments in a folder, oldest first. The error matches fs.ErrNotExist if there is none.
+func Files(dir string) ([]string, error) {
 	names, err := regular.WithEnding(dir, ".wal")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -32,6 +47,10 @@ func Read(ctx context.Context, dir string) (_ *Log, err error) {
 	if len(names) == 0 {
 		return nil, fmt.Errorf("%s contains no WAL: %w", dir, fs.ErrNotExist)
 	}
+	return names, nil
+}
+
+func read(ctx context.Context, dir string, names []string) (_ *Log, err error) {
 	r := &reader{Log: &Log{Dir: dir, Commits: map[uint64]uint64{}, Parents: map[uint64]Position{}}}
 	defer func() {
 		if err != nil {
@@ -51,7 +70,7 @@ func Read(ctx context.Context, dir string) (_ *Log, err error) {
 	}
 	r.Founded = r.Founded && len(r.Entries) > 0 && r.Entries[0].Index == 1
 	if commit := r.Commit(); commit > r.Last.Index && r.Hidden == 0 {
-		r.fault(r.segment.end, Uncounted, fmt.Sprintf("it ends at entry %d, but records entry %d as committed", r.Last.Index, commit))
+		r.fault(r.segment.end, Uncounted, fmt.Sprintf("it ends at entry %d, but records entry %d as committed, so its end is missing", r.Last.Index, commit))
 	}
 	return r.Log, nil
 }
@@ -111,6 +130,7 @@ func (r *reader) readSegment(ctx context.Context) error {
 	s.findEnd()
 	if m := s.metadata(); m != nil && (m.GetNodeID() != r.MemberID || m.GetClusterID() != r.ClusterID) {
 		r.fault(0, Uncounted, "the segment belongs to another member")
+		r.unread(0, s.end, false)
 		r.chained = false
 		return s.err
 	}
@@ -142,7 +162,9 @@ func (r *reader) readRecord(at int64) (next int64) {
 		r.sum = rec.sum
 	}
 	if !s.follows(rec, r.sum) {
-		return r.skip(rec, at)
+		next = r.skip(rec, at)
+		r.unread(at, next, r.Torn || (next == s.end && s.endsIn(rec, at)))
+		return next
 	}
 	r.sum, r.chained = rec.sum, true
 	data, _ := s.dataOf(rec)
@@ -155,8 +177,15 @@ func (r *reader) readRecord(at int64) (next int64) {
 	}
 	if rec.kind != expected || !r.add(rec, data, at) { // the checksum does not cover the type
 		r.fault(at, 1, fmt.Sprintf("the content of a record does not match its type %d", rec.kind))
+		r.unread(at, rec.frameEnd, false)
 	}
 	return rec.frameEnd
+}
+
+// unread adds a span of the current segment.
+func (r *reader) unread(from, to int64, unfinished bool) {
+	s := r.segment
+	r.Unread = append(r.Unread, Span{io.NewSectionReader(s.file, from, min(to, s.size)-from), from, unfinished})
 }
 
 // skip reports the damaged record at an offset, and returns the offset of the next intact one.
@@ -188,7 +217,11 @@ func (r *reader) skip(rec record, at int64) (next int64) {
 	}
 	next, r.sum = s.resume(at)
 	r.chained = next < s.end
-	r.fault(at, Uncounted, fmt.Sprintf("%d bytes cannot be read as records", next-at))
+	what := fmt.Sprintf("%d bytes cannot be read as records", next-at)
+	if next == s.end && s.endsIn(rec, at) {
+		what = "the file was cut short within a record"
+	}
+	r.fault(at, Uncounted, what)
 	return next
 }
 
@@ -233,7 +266,8 @@ func (r *reader) add(rec record, data []byte, at int64) bool {
 		}
 		r.snapshot = Position{Index: s.GetIndex(), Term: s.GetTerm()}
 		r.Commits[s.GetTerm()] = max(r.Commits[s.GetTerm()], s.GetIndex())
-		if r.snapshot.Compare(r.Last) > 0 {
+		r.Snapshots = append(r.Snapshots, Snapshot{r.snapshot, len(r.Entries)})
+		if r.snapshot.Compare(r.Last) > 0 || r.snapshot.Index > r.Last.Index { // it also replaces uncommitted entries of a later term
 			r.Last = r.snapshot
 		}
 		return true

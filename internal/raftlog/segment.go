@@ -125,6 +125,11 @@ func (s *segment) resume(after int64) (at int64, before uint32) {
 	return s.end, 0
 }
 
+// endsIn reports whether the file ends within a record at an offset.
+func (s *segment) endsIn(r record, at int64) bool {
+	return r.frameEnd > s.size && (r.wellFormed || s.size < at+frameSize+headerSize)
+}
+
 // isTorn reports whether a record at an offset is the last one, and only its first sectors were written. A file that
 // is shorter than etcd allocates it was cut afterwards, and may have lost any number of records.
 func (s *segment) isTorn(r record, at int64) bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // member returns a candidate whose log has one entry of each of these terms. Its
@@ -15,9 +16,7 @@ func member(t *testing.T, dir string, commit, applied int, terms ...uint64) *Can
 	t.Helper()
 	l := &LogState{Commit: uint64(commit)}
 	for i, term := range terms {
-		if err := l.addEntry(uint64(i+1), term); err != nil {
-			t.Fatal(err)
-		}
+		l.extend(raftlog.Position{Index: uint64(i + 1), Term: term})
 	}
 	state := mvccdb.State{ConsistentIndex: uint64(applied), Term: terms[applied-1]}
 	return &Candidate{DataDir: dir, Log: l, Report: &mvccdb.Report{State: state}}

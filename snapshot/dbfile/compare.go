@@ -209,7 +209,7 @@ func oneCluster(all []*Candidate) error {
 func newer(a, b *Candidate) bool {
 	termA, indexA := a.LastEntry()
 	termB, indexB := b.LastEntry()
-	return cmp.Or(compareEntries(termA, indexA, termB, indexB), cmp.Compare(a.Report.Revision, b.Report.Revision)) > 0
+	return cmp.Or(cmp.Compare(termA, termB), cmp.Compare(indexA, indexB), cmp.Compare(a.Report.Revision, b.Report.Revision)) > 0
 }
 
 // candidateOf reads one data directory. It stores every problem in the candidate,

@@ -19,8 +19,8 @@ func TestAPipeIsNotASegmentOfALog(t *testing.T) {
 	if err := unix.Mkfifo(filepath.Join(dir, "0000000000000000-0000000000000000.wal"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := openWalker(dir); !errors.Is(err, regular.ErrNotRegular) {
-		t.Errorf("openWalker: %v, want ErrNotRegular", err)
+	if _, err := readLog(t.Context(), dir); !errors.Is(err, regular.ErrNotRegular) {
+		t.Errorf("readLog: %v, want ErrNotRegular", err)
 	}
 	if err := refusePipes(dir); !errors.Is(err, regular.ErrNotRegular) {
 		t.Errorf("refusePipes: %v, want ErrNotRegular", err)

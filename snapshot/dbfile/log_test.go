@@ -42,6 +42,9 @@ func TestTheValidEntriesOfALogAreThoseOfRaft(t *testing.T) {
 		"a log that begins later than the database":       {"5.1 6.1", 2, 1, "begins at entry 5"},
 		"a log that ends before the database":             {"1.1 2.1", 3, 1, "ends at entry 2"},
 		"a log with another term than the database":       {"1.1 2.2 3.2", 2, 1, "has term 2"},
+		"a leader's snapshot replaces a later term":       {"1.1 2.3 s7.2 8.2", 7, 2, "8.2"},
+		"a snapshot that the member did not install":      {"1.1 2.1 s4.1 3.1 4.1 5.1", 1, 1, "2.1 3.1 4.1 5.1"},
+		"an older snapshot before the first entry":        {"s2.1 5.1 6.1", 4, 1, "5.1 6.1"},
 		"a missing entry":                                 {"1.1 2.1 4.1", 1, 1, "entries 3 to 3 are missing"},
 		"a missing end that was committed":                {"1.1 2.1 c4", 1, 1, "its end is missing"},
 		"entries after the last committed one":            {"1.1 2.1 c2 3.1", 1, 1, "2.1 3.1"},
@@ -72,6 +75,28 @@ func TestTheValidEntriesOfALogAreThoseOfRaft(t *testing.T) {
 				t.Errorf("%q (%d), want %q", got, l.Unapplied(), tc.want)
 			}
 		})
+	}
+}
+
+func TestAFileThatEtcdIgnoresIsNoSegment(t *testing.T) {
+	t.Parallel()
+	dir := writeLog(t, "1.1 2.1")
+	if err := os.WriteFile(filepath.Join(dir, "backup.wal"), []byte("something else"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if l, err := readLog(t.Context(), dir); err != nil || l.Damage != "" || l.Last != 2 || l.Segments != 1 {
+		t.Errorf("got %+v, %v; want one intact segment", l, err)
+	}
+}
+
+func TestEntriesAfterDamageCountAsCommitted(t *testing.T) {
+	t.Parallel()
+	l, err := readLog(t.Context(), writeLog(t, "1.1 2.1 5.2 6.2 c6"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, known := l.termOf(3); known || l.Damage == "" || (&Candidate{Log: l}).committed() != 6 {
+		t.Errorf("got %+v; want entry 6 as committed, and no term for the missing entries", l)
 	}
 }
 

@@ -18,7 +18,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
 // ParseTarget parses the version to which a data directory is migrated. Its
@@ -206,4 +208,20 @@ func walVersion(opts MigrateOptions) (v wal.Version, err error) {
 		return nil, fmt.Errorf("failed to read wal: %w", err)
 	}
 	return v, nil
+}
+
+// refusePipes returns an error if a segment is not a regular file. etcd's
+// packages open the segments by their paths, and would wait forever at a pipe.
+func refusePipes(dir string) error {
+	names, _ := raftlog.Files(dir) // the caller reads the log next, and returns the error
+	for _, name := range names {
+		f, err := regular.Open(name)
+		if errors.Is(err, regular.ErrNotRegular) {
+			return err
+		}
+		if err == nil {
+			_ = f.Close() // nothing was written
+		}
+	}
+	return nil
 }

@@ -228,7 +228,7 @@ func TestADamagedLogIsRefused(t *testing.T) {
 	}{
 		"as it is":                          {func(b []byte) []byte { return b }, all},
 		"the last record cut off":           {func(b []byte) []byte { clear(b[end-700:]); return b }, all - 1},
-		"the file cut off":                  {func(b []byte) []byte { return b[:end-300] }, all - 1},
+		"the file cut off":                  {func(b []byte) []byte { return b[:end-300] }, -1},
 		"a bit flipped in the middle":       {func(b []byte) []byte { b[end/2] ^= 4; return b }, -1},
 		"a bit flipped in the last record":  {func(b []byte) []byte { b[end-20] ^= 4; return b }, -1},
 		"a sector of zeros in the middle":   {func(b []byte) []byte { clear(b[end/2&^511:][:512]); return b }, -1},
