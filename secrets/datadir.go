@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -25,14 +25,12 @@ type DataDirOptions struct {
 // database, its write-ahead log, and databases received from a leader. It opens
 // files only for reading and takes no lock.
 func ScanDataDir(ctx context.Context, dir string, opts DataDirOptions) (*Report, error) {
-	member, err := memberDir(dir)
+	parts, err := datadir.Find(dir)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("scan data directory: %w", err)
 	}
-	if opts.WALDir == "" {
-		opts.WALDir = filepath.Join(member, "wal")
-	}
-	d := &dataDir{opts: opts, member: member}
+	opts.WALDir = parts.WAL(opts.WALDir)
+	d := &dataDir{opts: opts, parts: parts}
 	if err := d.readPrefixes(ctx, dir); err != nil {
 		return nil, err
 	}
@@ -56,24 +54,10 @@ func ScanDataDir(ctx context.Context, dir string, opts DataDirOptions) (*Report,
 	return s.finish(), nil
 }
 
-// memberDir returns the member folder of a data directory. dir may also be the
-// member folder itself.
-func memberDir(dir string) (string, error) {
-	for _, member := range []string{filepath.Join(dir, "member"), dir} {
-		if info, err := os.Stat(filepath.Join(member, "snap")); err == nil && info.IsDir() {
-			return member, nil
-		}
-	}
-	if _, err := os.ReadDir(dir); err != nil {
-		return "", fmt.Errorf("scan data directory: %w", err)
-	}
-	return "", hint.With(fmt.Errorf("scan data directory: %s has no member/snap folder", dir), "use the data directory of a member, as in etcd's --data-dir flag")
-}
-
 // dataDir is a scan of a data directory.
 type dataDir struct {
 	opts        DataDirOptions
-	member      string
+	parts       datadir.Dir
 	extra       kube.Finder // the keys in all scanned logs, and in copies of the database
 	logErr      error       // why the member's own log is unreadable
 	firstDamage string      // the first damage in the logs
@@ -87,7 +71,7 @@ func (d *dataDir) readPrefixes(ctx context.Context, dir string) error {
 		d.logErr = log.read(ctx, d.opts.WALDir)
 	}
 	if !d.wantsDatabase() {
-		d.addDatabase(ctx, d.databasePath())
+		d.addDatabase(ctx, d.parts.Database())
 	}
 	if d.opts.wants(Other) {
 		ignore := func(string, string) {} // the scan of the file reports errors
@@ -122,8 +106,6 @@ func (d *dataDir) addDatabase(ctx context.Context, path string) {
 	}
 }
 
-func (d *dataDir) databasePath() string { return filepath.Join(d.member, "snap", "db") }
-
 func (d *dataDir) wantsDatabase() bool {
 	return d.opts.wants(Live) || d.opts.wants(History) || d.opts.wants(Free)
 }
@@ -137,7 +119,7 @@ func (d *dataDir) scanMain(ctx context.Context) (*databaseScan, error) {
 	opts := d.opts.Options
 	elsewhere := d.extra.Prefixes()
 	opts.elsewhere, opts.mayBeEmpty = &d.extra, len(elsewhere) > 0 && len(difference(opts.Prefixes, elsewhere)) == 0
-	s, err := scanPath(ctx, d.databasePath(), opts)
+	s, err := scanPath(ctx, d.parts.Database(), opts)
 	if err == nil || ctx.Err() != nil || errors.Is(err, ErrNotKubernetes) || !d.opts.wants(WAL) {
 		return s, err
 	}
@@ -225,9 +207,9 @@ func (s *databaseScan) logReader(ctx context.Context, place Place, file string) 
 // leader, and those that an interrupted defragmentation left. It ignores files
 // that the running member removes meanwhile.
 func (d *dataDir) scanReceived(ctx context.Context, s *databaseScan, size *int64) error {
-	snap := filepath.Join(d.member, "snap")
+	snap := d.parts.Snap()
 	entries, err := os.ReadDir(snap)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("scan received databases: %w", err)
 	}
 	var failed error

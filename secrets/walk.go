@@ -24,8 +24,8 @@ type walker struct {
 
 // walk visits the files in and below dir, and beside the log, which may be elsewhere.
 func (w *walker) walk(ctx context.Context, d *dataDir, dir string) error {
-	w.markScanned(d.databasePath())
-	w.allowLinks(d.member, filepath.Join(d.member, "snap"))
+	w.markScanned(d.parts.Database())
+	w.allowLinks(d.parts.Member, d.parts.Snap())
 	if err := w.besideLog(ctx, d.opts.WALDir); err != nil {
 		return err
 	}

@@ -262,7 +262,7 @@ func (c *checker) finish() error {
 	for i, b := range r.Buckets {
 		names[i] = b.Name
 	}
-	for _, d := range append(wrong, bucketDamage(names)...) {
+	for _, d := range append(wrong, bucketDamage(names, r.DamageCount > 0)...) {
 		_ = c.damage(d)
 	}
 	if h.broken != nil && r.DamageCount == 0 && len(r.Warnings) == 0 { // another fault may be the cause

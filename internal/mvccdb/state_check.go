@@ -31,16 +31,20 @@ func clusterNames() []string { return []string{"clusterVersion", "downgrade"} }
 func authNames() []string { return []string{"authEnabled", "authRevision"} }
 
 // bucketDamage returns damage for bucket names that are damaged or missing.
-// names contains all buckets of a file.
-func bucketDamage(names []string) (wrong []*Damage) {
+// names contains all buckets of a file. isDamaged means that other damage may hide some.
+func bucketDamage(names []string, isDamaged bool) (wrong []*Damage) {
 	for _, name := range names {
 		if known := nearMiss([]byte(name), BucketNames()); known != "" {
 			wrong = append(wrong, &Damage{Page: NoPage, What: fmt.Sprintf("bucket %q must be named %q", name, known)})
 		}
 	}
+	missing := "is missing: a bbolt database, but not an etcd database"
+	if isDamaged {
+		missing = "is missing or unreadable"
+	}
 	for _, name := range []string{KeyBucket, MetaBucket} {
 		if !slices.Contains(names, name) {
-			wrong = append(wrong, &Damage{Page: NoPage, What: fmt.Sprintf("bucket %q is missing: a bbolt database, but not an etcd database", name)})
+			wrong = append(wrong, &Damage{Page: NoPage, What: fmt.Sprintf("bucket %q %s", name, missing)})
 		}
 	}
 	return wrong

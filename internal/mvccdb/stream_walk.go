@@ -93,7 +93,7 @@ func (w *streamWalk) walkDatabase(ctx context.Context, db *DB) error {
 			return err
 		}
 	}
-	for _, d := range bucketDamage(names) {
+	for _, d := range bucketDamage(names, w.report.DamageCount > 0) {
 		_ = w.damage(d)
 	}
 	w.report.Revision = max(1, w.last.Main, w.compact)

@@ -76,6 +76,9 @@ func Compare(ctx context.Context, places []Place, wait time.Duration) (all []*Ca
 	if err := oneCluster(all); err != nil {
 		return all, -1, err
 	}
+	if err := oneOrigin(ctx, all, wait); err != nil {
+		return all, -1, err
+	}
 	for i, c := range all {
 		if c.Usable() && (best < 0 || newer(c, all[best])) {
 			best = i
@@ -117,7 +120,7 @@ func checkBest(all []*Candidate, best int) error {
 			ErrUndecided, c.DataDir, c.committed(), all[best].DataDir, end)
 		if c.Report != nil && c.Report.DamageCount == 0 && c.Report.State.ConsistentIndex > end {
 			return hint.With(err, "its database is newer and undamaged; restore only this database:%s",
-				hint.Command("etcdkit", "snapshot", "restore", PathIn(c.DataDir), "--skip-hash-check", "--data-dir", "NEW"))
+				hint.Command("etcdkit", "snapshot", "restore", partsOf(c.DataDir).Database(), "--skip-hash-check", "--data-dir", "NEW"))
 		}
 		return hint.With(err, "repair it, or restore without these writes:\n  %s", RestoreCommand(all[best].DataDir, all[best].WALDir))
 	}

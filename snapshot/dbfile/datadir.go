@@ -1,7 +1,6 @@
 package dbfile
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -73,7 +70,7 @@ func openDatabaseOf(ctx context.Context, path string, wait time.Duration) (d *Da
 // readLog reads the write-ahead log. It returns an error if the log does not
 // continue the database.
 func (d *DataDir) readLog(ctx context.Context, walDir string) (err error) {
-	d.Log, err = readLog(ctx, cmp.Or(walDir, filepath.Join(d.Path, MemberDir, "wal")))
+	d.Log, err = readLog(ctx, partsOf(d.Path).WAL(walDir))
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -97,7 +94,7 @@ func (f *File) Unapplied(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	l, err := readLog(ctx, datadir.ToWALDir(f.DataDir))
+	l, err := readLog(ctx, partsOf(f.DataDir).WAL(""))
 	if err != nil {
 		return 0, err
 	}
@@ -109,7 +106,7 @@ func (f *File) Unapplied(ctx context.Context) (uint64, error) {
 // newest one. etcd first records such a database in its log, and then replaces
 // its own one. If it was killed in between, both exist.
 func (d *DataDir) findNewerDatabase(ctx context.Context) error {
-	sent, err := regular.WithEnding(filepath.Join(d.Path, MemberDir, "snap"), ".snap.db")
+	sent, err := partsOf(d.Path).Received()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -159,6 +156,19 @@ type damagedLogError string
 func (e damagedLogError) Error() string        { return string(e) }
 func (e damagedLogError) Is(target error) bool { return target == mvccdb.ErrDamaged }
 
+// aheadError means that the database contains entries after the end of the log. It matches ErrNoLog.
+// etcd takes every entry up to the index of its database for applied, also a new one.
+type aheadError struct {
+	dir           string
+	last, applied uint64
+}
+
+func (e *aheadError) Is(target error) bool { return target == ErrNoLog }
+func (e *aheadError) Error() string {
+	return fmt.Sprintf("the database is ahead of the WAL: it contains entry %d, but %s ends at entry %d; "+
+		"unless a leader sends the missing entries, etcd may start and drop new writes", e.applied, e.dir, e.last)
+}
+
 // checkLog returns an error if the log is damaged or does not continue the
 // database.
 func (d *DataDir) checkLog() error {
@@ -167,7 +177,7 @@ func (d *DataDir) checkLog() error {
 	case l.Damage != "":
 		return d.withoutLog(damagedLogError(l.Damage))
 	case l.Last < index:
-		return d.withoutLog(fmt.Errorf("%w: %s ends at entry %d, but the database contains entry %d", ErrNoLog, l.Dir, l.Last, index))
+		return d.withoutLog(&aheadError{l.Dir, l.Last, index})
 	case l.Last > index && l.begins > index+1:
 		return d.withoutLog(fmt.Errorf("%w: %s begins at entry %d, but the database ends at entry %d", ErrNoLog, l.Dir, l.begins, index))
 	case known && d.State.Term != 0 && term != d.State.Term:

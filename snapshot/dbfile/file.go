@@ -7,9 +7,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
@@ -94,7 +94,7 @@ func openHandle(path string) (*File, error) {
 	}
 	f := &File{Path: path}
 	if info.IsDir() {
-		f.DataDir, f.Path = path, PathIn(path)
+		f.DataDir, f.Path = path, partsOf(path).Database()
 	}
 	info, err = os.Stat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -136,7 +136,13 @@ func (f *File) Keyspace(progress func(done, total int64)) *keyspace.File {
 }
 
 // PathIn returns the path of the database in a data directory.
-func PathIn(dataDir string) string { return filepath.Join(dataDir, MemberDir, "snap", "db") }
+func PathIn(dataDir string) string { return datadir.At(dataDir).Database() }
+
+// partsOf returns the parts of a data directory for reading. If path is not one, opening a part reports it.
+func partsOf(path string) datadir.Dir {
+	dir, _ := datadir.Find(path)
+	return dir
+}
 
 // WaitLock waits until no running etcd uses the file, and then locks it until
 // it is closed. It returns ErrLocked after the given time. A wait of 0 has no

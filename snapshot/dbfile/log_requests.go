@@ -1,11 +1,8 @@
 package dbfile
 
 import (
-	"cmp"
 	"context"
 	"errors"
-
-	"go.etcd.io/etcd/server/v3/storage/datadir"
 
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
@@ -28,7 +25,7 @@ func (f *File) KeyRequests(ctx context.Context, walDir string, key []byte) (foun
 	if f.DataDir == "" {
 		return nil, nil
 	}
-	l, err := raftlog.Read(ctx, cmp.Or(walDir, datadir.ToWALDir(f.DataDir)))
+	l, err := raftlog.Read(ctx, partsOf(f.DataDir).WAL(walDir))
 	if err != nil {
 		return nil, err
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/storage/backend"
-	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
@@ -76,7 +76,7 @@ func Migrate(ctx context.Context, opts MigrateOptions) (*Migrated, error) {
 		return nil, err
 	}
 	if opts.WALDir == "" {
-		opts.WALDir = datadir.ToWALDir(opts.DataDir)
+		opts.WALDir = datadir.At(opts.DataDir).WAL("")
 	}
 	if err := refusePipes(opts.WALDir); err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func refuseNewerLog(ctx context.Context, opts MigrateOptions) error {
 		return errors.New(l.Damage)
 	}
 	walDir := opts.WALDir
-	if walDir == datadir.ToWALDir(opts.DataDir) {
+	if walDir == datadir.At(opts.DataDir).WAL("") {
 		walDir = ""
 	}
 	return l.Entries(ctx, max(l.SnapshotIndex, l.begins-1), func(e *raftpb.Entry) error {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,7 +11,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
 
@@ -39,7 +37,7 @@ func (n v2Node) addKeys(keys map[string]bool) {
 // have expired since the last .snap file, and omits those in files that cannot be read.
 func (d *DataDir) V2Keys(ctx context.Context) int {
 	keys, after := map[string]bool{}, uint64(0)
-	names, _ := regular.WithEnding(filepath.Join(d.Path, MemberDir, "snap"), ".snap")
+	names, _ := partsOf(d.Path).RaftSnapshots()
 	if len(names) > 0 {
 		var store struct{ Root v2Node }
 		if s, err := snap.Read(zap.NewNop(), slices.Max(names)); err == nil && json.Unmarshal(s.GetData(), &store) == nil {

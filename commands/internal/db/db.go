@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -34,7 +35,8 @@ changed. If a file is damaged, the error shows where.
 
 const dbInfoHelp = `Shows the contents of a database: buckets, pages, revisions, live keys and
 members, and the versions and the raft index of the etcd that wrote it. In a
-data directory, it also checks the WAL.
+data directory, it also checks the WAL, and whether it continues the database.
+If the directory is damaged, a trial in --scratch shows what a rescue would give.
 
 ` + sources.Help + `
 This command describes a stored file, so a repository means its latest backup.
@@ -52,45 +54,53 @@ func newDBInfoCmd(a *app.App) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
 			a.SaveMemory()
-			var s *dbfile.FileStatus
-			err := d.With(ctx, args[0], func(f *dbfile.File, update progress.Func) (err error) {
-				s, err = dbfile.Status(ctx, f, update)
-				return err
-			})
-			source := rescue.Source{Path: args[0]}
-			if err != nil {
-				return damage.Explain(ctx, a, err, source)
-			}
-			faults := walFaults(ctx, args[0])
-			if len(faults) > 0 && s.Integrity != dbfile.Broken {
-				s.Integrity, s.Reason = dbfile.Broken, faults[0]
-			}
-			v := dbInfoOf(s)
-			v.Damage, err = append(v.Damage, faults...), utl.Verdict(s)
-			if isLocal := s.Path == args[0] || rescue.MemberDir(args[0]) != ""; s.Integrity == dbfile.Broken && isLocal {
-				err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
-			}
-			return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
+			return runDBInfo(ctx, d, args[0])
 		}),
 	}
 	d.Bind(cmd)
 	return cmd
 }
 
-// walFaults returns the damage of the WAL, if a source is a data directory. A note says if the WAL is unreadable.
-func walFaults(ctx context.Context, source string) (faults []string) {
-	if rescue.MemberDir(source) == "" {
-		return nil
+func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
+	a, source := d.App, rescue.Source{Path: path}
+	var s *dbfile.FileStatus
+	err := d.With(ctx, path, func(f *dbfile.File, update progress.Func) (err error) {
+		s, err = dbfile.Status(ctx, f, update)
+		if err == nil && s.DamageCount > 0 {
+			return s.Damage[0] // so it is unknown which entries the database lacks
+		}
+		return err
+	})
+	if err != nil && (s == nil || s.DamageCount == 0) {
+		if datadir.Is(path) && damage.Causes(err, path) {
+			wal, faults := checkWAL(ctx, d, path)
+			a.Note("WAL: %s", strings.Join(append([]string{wal}, faults...), "; "))
+			if f := forecastRescue(ctx, d, path); f != nil {
+				a.Note("a rescue %s", f)
+			}
+		}
+		return damage.Explain(ctx, a, err, source)
 	}
-	l, err := readWAL(ctx, source)
-	if err != nil {
-		return nil
+	var wal string
+	var faults []string
+	if datadir.Is(path) {
+		wal, faults = checkWAL(ctx, d, path)
 	}
-	defer l.Close()
-	for _, f := range l.Faults {
-		faults = append(faults, f.Error())
+	if len(faults) > 0 && s.Integrity != dbfile.Broken {
+		s.Integrity, s.Reason = dbfile.Broken, faults[0]
 	}
-	return faults
+	v := dbInfoOf(s)
+	v.WAL, v.Damage, err = wal, append(v.Damage, faults...), utl.Verdict(s)
+	switch {
+	case s.Integrity == dbfile.Broken && datadir.Is(path):
+		v.Rescue = forecastRescue(ctx, d, path)
+		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
+	case s.Integrity == dbfile.Broken && s.Path == path:
+		err = hint.Replace(err, "%s", damage.Advice(ctx, a, source))
+	case datadir.Is(path):
+		err = hint.With(err, "no damage was found; the database of a data directory never has a SHA-256")
+	}
+	return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
 }
 
 // dbInfo is what db info shows.
@@ -124,6 +134,11 @@ type dbInfo struct {
 	Buckets          []dbBucketInfo `json:"buckets"`
 	Damage           []string       `json:"damage"`   // of the database, and of the WAL of a data directory
 	Warnings         []string       `json:"warnings"` // etcd can use the database, but records may be lost
+
+	WAL    string          `json:"wal,omitempty"`    // the state of the WAL of a data directory, for people
+	Rescue *rescueForecast `json:"rescue,omitempty"` // what a rescue of a damaged data directory would give
+
+	isPartial bool // damage may hide records
 }
 
 type dbMember struct {
@@ -151,6 +166,7 @@ func dbInfoOf(s *dbfile.FileStatus) dbInfo {
 		StorageVersion: st.StorageVersion, ClusterVersion: st.ClusterVersion, Term: st.Term, ConsistentIndex: st.ConsistentIndex,
 		Leases: st.Leases, AuthEnabled: st.AuthEnabled, Users: append([]string{}, st.Users...), Roles: append([]string{}, st.Roles...),
 		Members: []dbMember{}, Alarms: []string{}, Buckets: []dbBucketInfo{}, Damage: []string{}, Warnings: []string{},
+		isPartial: s.DamageCount > 0,
 	}
 	for _, m := range st.Members {
 		v.Members = append(v.Members, dbMember{output.ID(m.ID), m.Name, append([]string{}, m.PeerURLs...), append([]string{}, m.ClientURLs...), m.Learner})
@@ -178,11 +194,15 @@ func (v dbInfo) simple(w io.Writer) {
 	row("file", "%s, %s", v.File, output.Bytes(v.FileSize))
 	row("integrity", "%s: %s", v.Integrity, v.Reason)
 	row("pages", "%d (%d bytes each), %d unreachable", v.Pages, v.PageSize, v.UnreachablePages)
-	row("revision", "%d; stored %d to %d; %s", v.Revision, v.OldestRevision, v.NewestRevision, output.Compacted(v.CompactRevision))
-	row("keys", "%d live; %s, including %s; hashkv %d", v.Keys, output.Count(v.Revisions, "revision"), output.Count(v.Tombstones, "deletion"), v.HashKV)
-	row("versions", "storage %s, cluster %s", dash(v.StorageVersion), dash(v.ClusterVersion))
-	row("raft", "term %d, index %d", v.Term, v.ConsistentIndex)
-	row("contains", "%s, %s, %s, auth %s", output.Count(v.Leases, "lease"), output.Count(len(v.Users), "user"), output.Count(len(v.Roles), "role"), map[bool]string{true: "on", false: "off"}[v.AuthEnabled])
+	if v.isPartial {
+		row("keys", "unknown, because the database is damaged")
+	} else {
+		row("revision", "%d; stored %d to %d; %s", v.Revision, v.OldestRevision, v.NewestRevision, output.Compacted(v.CompactRevision))
+		row("keys", "%d live; %s, including %s; hashkv %d", v.Keys, output.Count(v.Revisions, "revision"), output.Count(v.Tombstones, "deletion"), v.HashKV)
+		row("versions", "storage %s, cluster %s", dash(v.StorageVersion), dash(v.ClusterVersion))
+		row("raft", "term %d, index %d", v.Term, v.ConsistentIndex)
+		row("contains", "%s, %s, %s, auth %s", output.Count(v.Leases, "lease"), output.Count(len(v.Users), "user"), output.Count(len(v.Roles), "role"), map[bool]string{true: "on", false: "off"}[v.AuthEnabled])
+	}
 	for _, m := range v.Members {
 		row("member", "%s %s %s", m.ID, m.Name, strings.Join(m.PeerURLs, ","))
 	}
@@ -192,11 +212,17 @@ func (v dbInfo) simple(w io.Writer) {
 	for _, b := range v.Buckets {
 		row("bucket", "%-16s %17s %10s %14s", b.Name, output.Count(int(b.Records), "record"), output.Bytes(b.Bytes), output.Count(int(b.Pages), "page"))
 	}
+	if v.WAL != "" {
+		row("WAL", "%s", v.WAL)
+	}
 	for _, d := range v.Damage {
 		row("damage", "%s", d)
 	}
 	for _, d := range v.Warnings {
 		row("warning", "%s", d)
+	}
+	if v.Rescue != nil {
+		row("rescue", "%s", v.Rescue)
 	}
 }
 

@@ -77,7 +77,7 @@ func newDBPutBackCmd(a *app.App) *cobra.Command {
 	fs.Int64Var(&o.Revision, "rev", 0, "read SOURCE at this revision (default the latest revision)")
 	fs.BoolVar(&o.overwrite, "overwrite", false, "also replace keys that exist with another value")
 	fs.StringVar(&o.saveTo, "save-to", "", "new file for the keys that --overwrite replaces (default replaced-TIME.json)")
-	fs.BoolVar(&o.dryRun, "dry-run", false, "only show what would be written")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "only list the keys that would be created and replaced")
 	config.Filled(fs, "save-to")
 	return cmd
 }
@@ -131,7 +131,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return err
 	}
 	if o.dryRun || p.Created+p.Replaced == 0 {
-		return a.Print(putBackResult(p.Outcome, o.dryRun, ""))
+		return a.Print(putBackResult(p, o.dryRun, ""))
 	}
 	if err := a.Confirm(fmt.Sprintf("create %s and replace %d in %s?", output.Count(p.Created, "key"), p.Replaced, to.Name)); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return err
 	}
 	err = hint.With(p.Write(ctx), "run the command again to write the other keys")
-	return errors.Join(a.Print(putBackResult(p.Outcome, false, saved)), err)
+	return errors.Join(a.Print(putBackResult(p, false, saved)), err)
 }
 
 // open opens a dump, or any other source.
@@ -261,10 +261,20 @@ type putBackView struct {
 	LeaseGone []string `json:"leaseGone"` // keys that were skipped, because their lease is gone
 	Changed   []string `json:"changed"`   // keys that were skipped, because somebody wrote them meanwhile
 	SavedTo   string   `json:"savedTo"`   // the file with the replaced keys
+
+	WouldCreate  []string `json:"wouldCreate"`  // names of the keys; only with --dry-run
+	WouldReplace []string `json:"wouldReplace"` // names of the keys; only with --dry-run
 }
 
-func putBackResult(o mirror.Outcome, dryRun bool, saved string) output.Result {
-	v := putBackView{dryRun, o.Created, o.Replaced, o.Same, o.Different, shownKeys(o.NoLease), shownKeys(o.Changed), saved}
+func putBackResult(p *mirror.PutBack, dryRun bool, saved string) output.Result {
+	var create, replace []string
+	if dryRun {
+		create, replace = p.Planned()
+	}
+	v := putBackView{
+		DryRun: dryRun, Created: p.Created, Replaced: p.Replaced, Same: p.Same, Different: p.Different, SavedTo: saved,
+		LeaseGone: shownKeys(p.NoLease), Changed: shownKeys(p.Changed), WouldCreate: shownKeys(create), WouldReplace: shownKeys(replace),
+	}
 	return output.Result{JSON: v, Simple: v.simple}
 }
 
@@ -277,6 +287,12 @@ func shownKeys(keys []string) []string {
 }
 
 func (v putBackView) simple(w io.Writer) {
+	for _, key := range v.WouldCreate {
+		fmt.Fprintln(w, "create ", key)
+	}
+	for _, key := range v.WouldReplace {
+		fmt.Fprintln(w, "replace", key)
+	}
 	format := "Created %s, replaced %d"
 	if v.DryRun {
 		format = "Would create %s, and replace %d"

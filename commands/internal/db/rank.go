@@ -27,6 +27,7 @@ with the highest raft term and index. A restore from it applies the whole WAL.
 The choice is left to you if the histories differ, as after --force-new-cluster,
 or if a damaged directory has committed writes that the others lack.
 A snapshot file counts as a directory whose log has no further entries.
+Sources of different clusters are not ranked.
 
 Exit codes: 0 a directory is usable; 2 wrong usage; 3 all directories are
 damaged; 4 a directory is unreadable or locked by a running etcd, or the choice

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -74,6 +75,18 @@ func (p *PutBack) Plan(ctx context.Context) error {
 	})
 	p.From.Range.Revision = revisions[0]
 	return err
+}
+
+// Planned returns the keys that the plan creates and replaces, in their order.
+func (p *PutBack) Planned() (create, replace []string) {
+	for _, key := range slices.Sorted(maps.Keys(p.planned)) {
+		if p.planned[key] == 0 {
+			create = append(create, key)
+		} else {
+			replace = append(replace, key)
+		}
+	}
+	return create, replace
 }
 
 // plan records that a key will be written. now is nil if it does not exist.
