@@ -33,6 +33,8 @@ type description struct {
 	etcd, apiServer []string
 	// otherEtcds are files with the flags of further clusters.
 	otherEtcds []string
+	// hasServices means that the kubelet or systemd starts etcd, and no program of the distribution.
+	hasServices bool
 
 	defaults Node // Files may name paths that do not exist
 }
@@ -65,7 +67,7 @@ func distributions() []distribution {
 	}
 }
 
-// running is the name of an etcd that only the flags of its process or of its API server describe.
+// running is the name of an etcd that only the flags of its process, its unit or its API server describe.
 const running = "running"
 
 // Names returns the names that Discover knows.
@@ -154,10 +156,19 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	if api == nil {
 		api = h.runningAPIServer()
 	}
+	if d.hasServices {
+		n.APIServer, api = h.apiService(api)
+	}
 	if member == nil {
 		member = h.runningEtcd(append(api.list("etcd-servers"), n.LocalURL))
 	}
+	if d.hasServices {
+		n.Etcd, member = h.etcdService(d, member, api.list("etcd-servers"))
+	}
 	h.applyEtcd(&n, member)
+	if n.Operable() {
+		n.Advice.Stop, n.Advice.Start = "etcdkit node stop", "etcdkit node start"
+	}
 	applyAPIServer(&n, api, member != nil)
 	if len(n.Endpoints) == 0 {
 		return Node{}, fs.ErrNotExist
@@ -183,7 +194,7 @@ func (h *host) applyEtcd(n *Node, member settings) {
 	}
 	n.DataDir = cmp.Or(member["data-dir"], n.DataDir)
 	n.LocalURL = cmp.Or(h.clientURL(member), n.LocalURL)
-	n.PeerURLs = member.list("initial-advertise-peer-urls")
+	applyMembership(n, member)
 	if pages := slices.Concat(member.list("listen-metrics-urls"), member.list("listen-client-http-urls")); pages != nil {
 		n.MetricsURLs = nil
 		for _, page := range pages {
@@ -199,6 +210,7 @@ func (h *host) applyEtcd(n *Node, member settings) {
 // applyAPIServer applies the flags of the node's API server, which can be nil. They also name the
 // endpoints, unless the member on this node does.
 func applyAPIServer(n *Node, api settings, hasMember bool) {
+	n.APIAddress = apiAddress(api)
 	if file := api["encryption-provider-config"]; file != "" {
 		if n.EncryptionConfig != "" && n.EncryptionConfig != file { // the distribution does not own this one
 			n.Advice.Encrypt, n.Advice.Rewrite = nil, nil

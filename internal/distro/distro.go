@@ -2,18 +2,15 @@
 // there. Discover finds the description that fits this node, and completes it with the flags of
 // the node's etcd and API server.
 //
-// Each description cites the sources of its facts. No distribution itself was run.
+// Each description cites the sources of its facts.
 package distro
 
 import (
 	"net"
 	"net/url"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/etcd"
-	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Node is the etcd that was found on this node. In the zero value, everything is unknown.
@@ -33,6 +30,19 @@ type Node struct {
 	DataDir string
 	// Others are the endpoints of further etcd clusters that the node uses, such as one for events.
 	Others []string
+
+	// MemberName, InitialCluster and ForcesNewCluster are the flags of this member.
+	MemberName, InitialCluster string
+	ForcesNewCluster           bool
+	// WALDir is "" if the WAL is inside DataDir.
+	WALDir string
+	// PeerTLS is how this member connects to the others.
+	PeerTLS etcd.TLS
+
+	// Etcd and APIServer say what starts these programs, unless the distribution does.
+	Etcd, APIServer Service
+	// APIAddress is the host and port of this node's API server, or the usual ones.
+	APIAddress string
 
 	// KeyPrefixes are where the node's API servers keep their objects, as "/registry"; empty if unknown.
 	KeyPrefixes []string
@@ -60,34 +70,6 @@ type Advice struct {
 	Encrypt Steps
 	// Rewrite stores all Secrets with the current key.
 	Rewrite Steps
-}
-
-// Step is an instruction, with a shell command if there is one.
-type Step struct{ Why, Command string }
-
-// Steps are instructions in the order in which to follow them.
-type Steps []Step
-
-// At returns the steps of a restore with the path of the snapshot in their commands.
-func (s Steps) At(snapshot string) Steps {
-	paths := strings.NewReplacer("SNAPSHOT", hint.ShellLine(snapshot), "FOLDER", hint.ShellLine(filepath.Dir(snapshot)))
-	s = slices.Clone(s)
-	for i := range s {
-		s[i].Command = paths.Replace(s[i].Command)
-	}
-	return s
-}
-
-// String returns the steps as a next step of package hint.
-func (s Steps) String() string {
-	lines := make([]string, len(s))
-	for i, step := range s {
-		lines[i] = step.Why
-		if step.Command != "" {
-			lines[i] += ":\n" + hint.Indent + step.Command
-		}
-	}
-	return strings.Join(lines, "\n")
 }
 
 // usualMetrics is where kubeadm, k3s and RKE2 serve the metrics of a member on port 2379.

@@ -19,7 +19,8 @@ import (
 
 // host reads the files and processes of a node. Its methods take absolute paths.
 type host struct {
-	root fs.FS
+	root   fs.FS
+	edited map[string][]byte // see Node.WithFlags
 
 	processes []process // see running
 	listed    bool
@@ -58,6 +59,9 @@ func (h *host) glob(pattern string) []string {
 
 // read returns the beginning of a regular file.
 func (h *host) read(name string) ([]byte, error) {
+	if raw, ok := h.edited[name]; ok {
+		return raw, nil
+	}
 	if info, err := fs.Stat(h.root, inRoot(name)); err == nil && !info.Mode().IsRegular() { // a pipe would block
 		return nil, fmt.Errorf("open %s: not a regular file: %w", name, fs.ErrNotExist)
 	}

@@ -12,19 +12,19 @@ const (
 // reference. The renewal is the command that minikube runs.
 func kubeadm(h *host) description {
 	certs := "/etc/kubernetes/pki"
-	member, _ := h.firstSettings([]string{manifests + "/etcd.yaml"}, programEtcd) // find reports the error
+	member, _ := h.firstSettings(podFiles(programEtcd), programEtcd) // find reports the error
 	if dir := path.Dir(member["trusted-ca-file"]); path.Base(dir) == "etcd" && h.exists(dir+"/healthcheck-client.crt") {
 		certs = path.Dir(dir) // certificatesDir
 	}
 	d := staticPods(certs, "/var/lib/etcd")
 	d.defaults.Advice.Renew = Steps{
-		{"on each control-plane node, renew the certificates", "kubeadm certs renew all"},
-		{"then restart the static pods of that node", ""},
+		{ByHand, "on each control-plane node, renew the certificates", "kubeadm certs renew all"},
+		{ByHand, "then restart the static pods of that node", ""},
 	}
 	d.defaults.Advice.Replace = Steps{
-		{"remove the old member, and reset its node if that still runs", "etcdkit member remove OLD"},
-		{"on a control-plane node, print a key for the certificates, and the command to join", "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
-		{"run that command on the new node, with --control-plane --certificate-key KEY", ""},
+		{ByHand, "remove the old member, and reset its node if that still runs", "etcdkit member remove OLD"},
+		{ByHand, "on a control-plane node, print a key for the certificates, and the command to join", "kubeadm init phase upload-certs --upload-certs && kubeadm token create --print-join-command"},
+		{ByHand, "run that command on the new node, with --control-plane --certificate-key KEY", ""},
 	}
 	return d
 }
@@ -33,22 +33,23 @@ func kubeadm(h *host) description {
 // EtcdDataDir. The renewal is where it prints "kubeadm certificates have expired".
 func minikube(*host) description {
 	d := staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")
-	d.defaults.Advice.Renew = Steps{{"restart minikube, which renews expired certificates", "minikube stop && minikube start"}}
+	d.defaults.Advice.Renew = Steps{{ByHand, "restart minikube, which renews expired certificates", "minikube stop && minikube start"}}
 	return d
 }
 
 func staticPods(certs, dataDir string) description {
 	return description{
-		cas:       []string{certs + "/etcd/ca.crt"},
-		clients:   pairs(certs+"/etcd/healthcheck-client", certs+"/etcd/server", certs+"/apiserver-etcd-client"),
-		etcd:      []string{manifests + "/etcd.yaml"},
-		apiServer: []string{manifests + "/kube-apiserver.yaml"},
+		cas:         []string{certs + "/etcd/ca.crt"},
+		clients:     pairs(certs+"/etcd/healthcheck-client", certs+"/etcd/server", certs+"/apiserver-etcd-client"),
+		etcd:        podFiles(programEtcd),
+		apiServer:   podFiles(programAPIServer),
+		hasServices: true,
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: dataDir,
-			Files: []string{certs, manifests},
+			Files: []string{certs, manifests, StoppedManifests},
 			Advice: Advice{
-				Stop:  "mkdir -p /root/manifests && mv " + manifests + "/etcd.yaml /root/manifests/",
-				Start: "mv /root/manifests/etcd.yaml " + manifests + "/",
+				Stop:  "mkdir -p " + StoppedManifests + " && mv " + manifests + "/etcd.yaml " + StoppedManifests + "/",
+				Start: "mv " + StoppedManifests + "/etcd.yaml " + manifests + "/",
 			},
 		},
 	}
@@ -61,9 +62,9 @@ func kubespray(h *host) description {
 	d := packaged("/etc/etcd.env")(h)
 	d.otherEtcds = []string{"/etc/etcd-events.env"}
 	d.defaults.Files = append(d.defaults.Files, "/etc/etcd-events.env", "/etc/ssl/etcd/ssl", "/etc/kubernetes/ssl")
-	d.defaults.Advice.Renew = Steps{{"run kubespray again, which issues new certificates for etcd", "ansible-playbook -i INVENTORY cluster.yml"}}
+	d.defaults.Advice.Renew = Steps{{ByHand, "run kubespray again, which issues new certificates for etcd", "ansible-playbook -i INVENTORY cluster.yml"}}
 	d.defaults.Advice.Replace = Steps{{
-		"put the old node into the group broken_etcd, and the new one last into the group etcd",
+		ByHand, "put the old node into the group broken_etcd, and the new one last into the group etcd",
 		"ansible-playbook -i INVENTORY recover-control-plane.yml --limit etcd,kube_control_plane",
 	}}
 	return d
@@ -74,17 +75,19 @@ func kubespray(h *host) description {
 func packaged(files ...string) func(*host) description {
 	return func(*host) description {
 		return description{
-			etcd:      files,
-			apiServer: []string{manifests + "/kube-apiserver.yaml"},
-			defaults:  Node{Files: files, Advice: Advice{Stop: "systemctl stop etcd", Start: "systemctl start etcd"}},
+			etcd:        files,
+			apiServer:   podFiles(programAPIServer),
+			hasServices: true,
+			defaults:    Node{Files: files, Advice: Advice{Stop: "systemctl stop etcd", Start: "systemctl start etcd"}},
 		}
 	}
 }
 
-// unknown leaves everything to the flags of the static pods or of the running processes.
+// unknown leaves everything to the flags of the static pods, of the units or of the running processes.
 func unknown(*host) description {
 	return description{
-		etcd:      []string{manifests + "/etcd.yaml", manifests + "/etcd.manifest"},
-		apiServer: []string{manifests + "/kube-apiserver.yaml", manifests + "/kube-apiserver.manifest"},
+		etcd:        append(podFiles(programEtcd), manifests+"/etcd.manifest"),
+		apiServer:   append(podFiles(programAPIServer), manifests+"/kube-apiserver.manifest"),
+		hasServices: true,
 	}
 }

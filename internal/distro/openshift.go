@@ -50,24 +50,24 @@ func openshiftAdvice() Advice {
 	return Advice{
 		Stop:        "/usr/local/bin/disable-etcd.sh",
 		Start:       "mv /home/core/assets/manifests-stopped/etcd-pod.yaml " + manifests + "/",
-		Renew:       Steps{{"the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
+		Renew:       Steps{{ByHand, "the operator renews the certificates; find out why it has not", "oc describe clusteroperator etcd"}},
 		OwnsMembers: true,
 		Replace: Steps{
-			{"follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", "oc get machines -n openshift-machine-api -o wide"},
+			{ByHand, "follow \"Replacing an unhealthy etcd member\" in the manual of your release; the operator adds the new member. Find the machine first", "oc get machines -n openshift-machine-api -o wide"},
 		},
 		Restore: Steps{
-			{"check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", "ls FOLDER"},
-			{"on every control-plane node, stop etcd", "/usr/local/bin/disable-etcd.sh"},
-			{"on one node, restore", "/usr/local/bin/cluster-restore.sh FOLDER"},
-			{"follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", redeploy},
+			{ByHand, "check that the folder has snapshot*.db and static_kuberesources*.tar.gz of one backup: without the second, the script stops halfway with etcd down", "ls FOLDER"},
+			{ByHand, "on every control-plane node, stop etcd", "/usr/local/bin/disable-etcd.sh"},
+			{ByHand, "on one node, restore", "/usr/local/bin/cluster-restore.sh FOLDER"},
+			{ByHand, "follow \"Restoring to a previous cluster state\" in the manual of your release; the operator adds the other members", redeploy},
 		},
 		Encrypt: Steps{
 			{
-				"turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
+				ByHand, "turn on encryption in OpenShift: its operator writes the configuration, restarts the API servers and rewrites every object",
 				`oc patch apiserver cluster --type=merge -p '{"spec":{"encryption":{"type":"aescbc"}}}'`,
 			},
 			{
-				"wait until this command prints EncryptionCompleted",
+				ByHand, "wait until this command prints EncryptionCompleted",
 				`oc get kubeapiserver -o=jsonpath='{range .items[0].status.conditions[?(@.type=="Encrypted")]}{.reason}{"\n"}{end}'`,
 			},
 		},

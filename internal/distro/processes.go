@@ -87,7 +87,7 @@ func (h *host) flagsOf(dir, program string) settings {
 			return nil
 		}
 	}
-	all["data-dir"] = cmp.Or(all["data-dir"], cmp.Or(all["name"], "default")+".etcd")
+	all["data-dir"] = cmp.Or(all["data-dir"], cmp.Or(all["name"], defaultName)+".etcd")
 	all["listen-client-urls"] = cmp.Or(all["listen-client-urls"], "http://localhost:2379")
 	maps.DeleteFunc(all, func(name, _ string) bool { return strings.HasPrefix(name, "etcdctl-") }) // inherited, perhaps for another cluster
 	all.movePaths(onNode)
@@ -139,13 +139,8 @@ func (h *host) runningEtcd(endpoints []string) settings {
 		}
 		endpoints = []string{localEndpoint}
 	}
-	isWanted := func(own string) bool {
-		return slices.ContainsFunc(endpoints, func(e string) bool {
-			return e == own || (isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own))
-		})
-	}
 	return h.only(func(p process) bool {
-		return p.program == programEtcd && slices.ContainsFunc(p.flags.clientURLs(), isWanted)
+		return p.program == programEtcd && p.flags.listensAt(endpoints)
 	})
 }
 

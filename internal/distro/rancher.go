@@ -2,6 +2,7 @@ package distro
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -16,8 +17,8 @@ const BootstrapPrefix = "/bootstrap"
 func k3s(h *host) description {
 	d := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
 	d.defaults.Advice.Encrypt = Steps{
-		{"never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
-		{"set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},
+		{ByHand, "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
+		{ByHand, "set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},
 	}
 	return d
 }
@@ -35,8 +36,8 @@ func rke2(h *host) description {
 		return "RKE2_DATA_DIR=" + hint.ShellLine(home) + " rke2-killall.sh" // otherwise it finds no pod, and etcd runs on
 	})
 	d.defaults.Advice.Encrypt = Steps{
-		{"never edit the encryption configuration of RKE2: the server would not start again. On one server", "rke2 secrets-encrypt enable"},
-		{"restart the servers one at a time, this one first", "systemctl restart rke2-server"},
+		{ByHand, "never edit the encryption configuration of RKE2: the server would not start again. On one server", "rke2 secrets-encrypt enable"},
+		{ByHand, "restart the servers one at a time, this one first", "systemctl restart rke2-server"},
 	}
 	return d
 }
@@ -45,11 +46,13 @@ func rke2(h *host) description {
 // without the setting "server" starts a new cluster, so the order of the steps matters.
 func rancher(h *host, program, service string, stopIn func(home string) string) description {
 	config := "/etc/rancher/" + program + "/config.yaml"
-	home := h.home("/var/lib/rancher/"+program,
-		slices.Concat([]string{config}, h.glob(config+".d/*.yaml"), []string{"/etc/systemd/system/" + service + ".service"})...)
+	u, usual := h.readUnit(service), "/var/lib/rancher/"+program
+	home := h.home(usual, u, append([]string{config}, h.glob(config+".d/*.yaml")...)...)
+	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
+	places := strings.Join(slices.Concat([]string{config}, u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
-	join := Step{"make sure that " + config + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster", ""}
-	rejoin := Step{"then move the old data away, and start it; it joins by itself", hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
+	join := Step{ByHand, "make sure that " + places + " there has the token and `server:` with the URL of a running server, and no `cluster-init`: otherwise it starts a second, empty cluster", ""}
+	rejoin := Step{ByHand, "then move the old data away, and start it; it joins by itself", hint.ShellLine("mv", "-T", server+"/db", server+"/db.old") + " && " + start}
 	return description{
 		cas:        []string{server + "/tls/etcd/server-ca.crt"},
 		clients:    pairs(server + "/tls/etcd/client"),
@@ -62,30 +65,30 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 			Files:            []string{server + "/token", config, config + ".d"},
 			Advice: Advice{
 				Stop: stop, Start: start,
-				Renew:       Steps{{"on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate && " + start}},
+				Renew:       Steps{{ByHand, "on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate" + homeFlag(home, usual) + " && " + start}},
 				OwnsMembers: true,
 				Replace: Steps{
-					{"on the server to replace, stop " + program, stop},
-					{"on another server, delete its node, which removes the member", "kubectl delete node NODE"},
-					{"go back to the server to replace, or to a new one", ""},
+					{ByHand, "on the server to replace, stop " + program, stop},
+					{ByHand, "on another server, delete its node, which removes the member", "kubectl delete node NODE"},
+					{ByHand, "go back to the server to replace, or to a new one", ""},
 					join, rejoin,
 				},
 				Restore: Steps{
-					{"on every server, stop " + program, stop},
-					{"on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there", ""},
+					{ByHand, "on every server, stop " + program, stop},
+					{ByHand, "on one server, remove `server:` from " + config + ", or the restore is refused; a new server also needs the old token there", ""},
 					{
-						"restore the snapshot on that server",
-						program + " server --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
+						ByHand, "restore the snapshot on that server",
+						reset + " --cluster-reset --etcd-s3=false --cluster-reset-restore-path=SNAPSHOT",
 					},
-					{"start that server", start},
-					{"go to each other server in turn", ""},
+					{ByHand, "start that server", start},
+					{ByHand, "go to each other server in turn", ""},
 					join, rejoin,
-					{"the revision is not bumped, so restart " + program + " on the agents, and every controller that watches", ""},
+					{ByHand, "the revision is not bumped, so restart " + program + " on the agents, and every controller that watches", ""},
 				},
 				Rewrite: Steps{
-					{"save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", program + " secrets-encrypt status"},
-					{"on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", program + " secrets-encrypt rotate-keys"},
-					{"restart the servers one at a time, this one first", "systemctl restart " + service},
+					{ByHand, "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", program + " secrets-encrypt status"},
+					{ByHand, "on one server, rewrite all Secrets with a new key, and wait until the status is reencrypt_finished", program + " secrets-encrypt rotate-keys"},
+					{ByHand, "restart the servers one at a time, this one first", "systemctl restart " + service},
 				},
 			},
 		},

@@ -7,9 +7,12 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // The programs whose flags are read.
@@ -31,6 +34,22 @@ func (s settings) list(name string) (items []string) {
 		}
 	}
 	return items
+}
+
+// isOn reports whether a flag that needs no value is set.
+func (s settings) isOn(name string) bool {
+	value, isSet := s[name]
+	on, _ := strconv.ParseBool(cmp.Or(value, "true")) // etcd does not start with another value
+	return isSet && on
+}
+
+// listensAt reports whether an etcd serves one of the endpoints.
+func (s settings) listensAt(endpoints []string) bool {
+	return slices.ContainsFunc(s.clientURLs(), func(own string) bool {
+		return slices.ContainsFunc(endpoints, func(e string) bool {
+			return e == own || (isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own))
+		})
+	})
 }
 
 // clientURLs returns where a client on the same node may reach an etcd, loopback first.
@@ -55,7 +74,7 @@ func (s settings) clientURLs() []string {
 // movePaths replaces the value of each flag that names a file or a folder.
 func (s settings) movePaths(to func(string) string) {
 	for name, value := range s {
-		isPath := strings.HasSuffix(name, "file") || name == "data-dir" || name == "encryption-provider-config"
+		isPath := strings.HasSuffix(name, "file") || name == "data-dir" || name == "wal-dir" || name == "encryption-provider-config"
 		if isPath && value != "" {
 			s[name] = to(value)
 		}
@@ -97,8 +116,6 @@ func (h *host) readSettings(name, program string) (settings, error) {
 		snap := path.Dir(path.Dir(path.Dir(name)))
 		expand := strings.NewReplacer("${SNAP_DATA}", snap+"/current", "${SNAP_COMMON}", snap+"/common")
 		return parseFlags(words(expand.Replace(string(raw)))), nil
-	case ext == ".service":
-		return parseFlags(words(string(raw))), nil
 	}
 	return parseVariables(strings.Split(string(raw), "\n")), nil
 }
@@ -117,8 +134,9 @@ func (h *host) readYAML(name string) (settings, error) {
 	add := func(prefix string, section any) {
 		values, _ := section.(map[string]any)
 		for key, value := range values {
-			if text, ok := value.(string); ok {
-				s[prefix+key] = text
+			switch value.(type) {
+			case string, bool:
+				s[prefix+key] = fmt.Sprint(value)
 			}
 		}
 	}
@@ -237,13 +255,25 @@ func parseVariables(lines []string) settings {
 	return s
 }
 
-// home returns the --data-dir of a distribution from the last file that sets it, or else usual.
-func (h *host) home(usual string, files ...string) string {
-	for _, name := range files {
-		s, _ := h.readSettings(name, "") // without the file, the usual folder is the best guess
+// home returns the --data-dir of a distribution: from its unit, from the last file that sets it, or else usual.
+func (h *host) home(usual string, u unit, files ...string) string {
+	apply := func(s settings) {
 		if dir := cmp.Or(s["data-dir"], s["d"]); path.IsAbs(dir) {
 			usual = path.Clean(dir)
 		}
 	}
+	for _, name := range files {
+		s, _ := h.readYAML(name) // without the file, the usual folder is the best guess
+		apply(s)
+	}
+	apply(parseFlags(u.command))
 	return usual
+}
+
+// homeFlag returns what the commands of a distribution need to find its folder.
+func homeFlag(home, usual string) string {
+	if home == usual {
+		return ""
+	}
+	return " " + hint.ShellLine("--data-dir", home)
 }

@@ -18,12 +18,12 @@ func k8sSnap(*host) description {
 			Files: []string{pki, common + "/args"},
 			Advice: Advice{
 				Stop: "snap stop k8s", Start: "snap start k8s",
-				Renew:       Steps{{"on each control-plane node, renew the certificates, and then check that those of etcd are among them", "k8s refresh-certs --expires-in 1y"}},
+				Renew:       Steps{{ByHand, "on each control-plane node, renew the certificates, and then check that those of etcd are among them", "k8s refresh-certs --expires-in 1y"}},
 				OwnsMembers: true,
 				Replace: Steps{
-					{"on another node, remove the node and its member; add --force if it is down", "k8s remove-node NODE"},
-					{"create a join token there", "k8s get-join-token NEW"},
-					{"on a node with a fresh installation, join", "k8s join-cluster TOKEN"},
+					{ByHand, "on another node, remove the node and its member; add --force if it is down", "k8s remove-node NODE"},
+					{ByHand, "create a join token there", "k8s get-join-token NEW"},
+					{ByHand, "on a node with a fresh installation, join", "k8s join-cluster TOKEN"},
 				},
 			},
 		},
@@ -45,7 +45,7 @@ func microk8s(*host) description {
 			Files: []string{data + "/certs", data + "/args"},
 			Advice: Advice{
 				Stop: "microk8s stop", Start: "microk8s start",
-				Renew: Steps{{"renew the certificate of the server", "microk8s refresh-certs --cert server.crt"}},
+				Renew: Steps{{ByHand, "renew the certificate of the server", "microk8s refresh-certs --cert server.crt"}},
 			},
 		},
 	}

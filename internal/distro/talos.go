@@ -7,7 +7,7 @@ package distro
 // machined, config/types/k8s/etcd_encryption.go, and "Dedicated System Volumes" in CHANGELOG.md.
 func talos(*host) description {
 	const reset = "talosctl -n NODE reset --graceful=false --reboot --system-labels-to-wipe=EPHEMERAL"
-	beforeReset := Step{"check the machine configuration: a node of the type init starts an empty cluster after a wipe, so change it to controlplane. " +
+	beforeReset := Step{ByHand, "check the machine configuration: a node of the type init starts an empty cluster after a wipe, so change it to controlplane. " +
 		"If ETCD has a partition of its own, add it to the labels to wipe", ""}
 	return description{
 		cas:     []string{"/system/secrets/etcd/ca.crt"},
@@ -17,20 +17,20 @@ func talos(*host) description {
 			EncryptionConfig: "/system/secrets/kubernetes/kube-apiserver/encryptionconfig.yaml",
 			Files:            []string{"/system/state/config.yaml"},
 			Advice: Advice{
-				Renew:       Steps{{"reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
+				Renew:       Steps{{ByHand, "reboot one control-plane node at a time; Talos issues the certificates when it starts", "talosctl -n NODE reboot"}},
 				OwnsMembers: true,
 				Replace: Steps{
 					beforeReset,
-					{"through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
-					{"wipe the data of its node; it joins by itself", reset},
+					{ByHand, "through another node, remove the member", "talosctl -n OTHER etcd remove-member ID"},
+					{ByHand, "wipe the data of its node; it joins by itself", reset},
 				},
 				Restore: Steps{
 					beforeReset,
-					{"wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", reset},
-					{"restore on one node; the others join by themselves", "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
+					{ByHand, "wipe the data of every control-plane node, and wait until their etcd is in the state Preparing", reset},
+					{ByHand, "restore on one node; the others join by themselves", "talosctl -n NODE bootstrap --recover-from=SNAPSHOT"},
 				},
 				Encrypt: Steps{
-					{"Talos writes the encryption configuration: set the same key on every control-plane node, and keep the existing keys. It belongs in KubeEtcdEncryptionConfig, or in older releases in cluster.secretboxEncryptionSecret", "talosctl -n NODE edit machineconfig"},
+					{ByHand, "Talos writes the encryption configuration: set the same key on every control-plane node, and keep the existing keys. It belongs in KubeEtcdEncryptionConfig, or in older releases in cluster.secretboxEncryptionSecret", "talosctl -n NODE edit machineconfig"},
 				},
 			},
 		},

@@ -99,7 +99,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 		restore string // the data directory, and a step of a restore to it
 		second  string // endpoint of the cluster for events
 	}{
-		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: mv /root/manifests/etcd.yaml"},
+		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: etcdkit node start"},
 		"minikube": {start: staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")},
 		"k3s":      {start: rancher("k3s", alone), encrypt: "k3s secrets-encrypt enable", replace: "second, empty cluster", restore: "/var/lib/rancher/k3s/server/db/etcd: --cluster-reset --etcd-s3=false"},
 		"rke2":     {start: rancher("rke2", alone), encrypt: "rke2 secrets-encrypt enable", replace: "rke2-killall.sh"},

@@ -1,0 +1,78 @@
+package distro
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// StopSteps are the steps of "node stop". The API server comes first: without etcd it stops slowly, and
+// while it runs without etcd, the kubelet starts pods late.
+func (n Node) StopSteps() Steps {
+	return slices.Concat(n.APIServer.step(StopAPIServer, "stop the API server"), n.Etcd.step(StopEtcd, "stop etcd"))
+}
+
+// StartSteps are the steps of "node start".
+func (n Node) StartSteps() Steps { return n.startWith() }
+
+func (n Node) startWith(between ...Step) Steps {
+	return slices.Concat(n.Etcd.step(StartEtcd, "start etcd"), between, n.APIServer.step(StartAPIServer, "start the API server"))
+}
+
+// step returns a step, or none if the node does not have the service.
+func (s Service) step(action Action, why string) Steps {
+	if s.Manager == Unmanaged {
+		return nil
+	}
+	return Steps{{Action: action, Why: why}}
+}
+
+// RestoreSteps are the steps of "node restore". The old data stays in place until the new data is complete.
+func (n Node) RestoreSteps() Steps {
+	return slices.Concat(n.StopSteps(), Steps{
+		{Action: RestoreData, Why: "restore the source as the only member of a new cluster"},
+		{Action: Configure, Why: "set --" + FlagClusterState + "=existing"},
+		{Action: SetAside, Why: "set the old data aside"},
+		{Action: PlaceData, Why: "move the restored data into place"},
+	}, n.StartSteps())
+}
+
+// RejoinSteps are the steps of "node rejoin". The data directory becomes empty only when the settings
+// can no longer start a new cluster from it.
+func (n Node) RejoinSteps() Steps {
+	return slices.Concat(Steps{{Action: AwaitLearner, Why: "wait until no other node is joining"}}, n.StopSteps(), Steps{
+		{Action: RemoveMember, Why: "remove the old member, if the cluster has it"},
+		{Action: AddLearner, Why: "add this node as a learner"},
+		{Action: Configure, Why: "set --" + FlagCluster + " and --" + FlagClusterState + "=existing"},
+		{Action: SetAside, Why: "set the old data aside"},
+	}, n.startWith(Step{Action: Promote, Why: "promote the learner when it has caught up"}))
+}
+
+// RejoinCommand gives the member of a node new data from its cluster.
+const RejoinCommand = "etcdkit node rejoin"
+
+// ToReplace returns how to replace a member of this node's cluster, while the others have quorum. It
+// is nil if the node has no procedure of its own. where names the node of that member.
+func (n Node) ToReplace(where string) Steps {
+	if n.Operable() {
+		return Steps{{ByHand, "on " + where + ", set the data aside and join the cluster again", RejoinCommand}}
+	}
+	return n.Advice.Replace
+}
+
+// ToRestore returns how to restore the cluster of this node from a source, which is followed by the flags that open it.
+// It is nil if each member is restored by "snapshot restore".
+func (n Node) ToRestore(source ...string) Steps {
+	switch {
+	case n.Operable():
+		return Steps{
+			{ByHand, "on every other node, stop etcd", n.Advice.Stop},
+			{ByHand, "on this node, restore", hint.ShellLine(append([]string{"etcdkit", "node", "restore"}, source...)...)},
+			{ByHand, "on every other node, join the restored cluster", RejoinCommand},
+		}
+	case n.Advice.Restore != nil:
+		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "FOLDER"})...)
+		return append(Steps{{ByHand, "write the plain file SNAPSHOT into a new FOLDER", write}}, n.Advice.Restore...)
+	}
+	return nil
+}
