@@ -17,6 +17,32 @@ func TestTheGoAPIStaysCompatible(t *testing.T) {
 	})
 }
 
+// newestRelease is the release to which testdata/additions.txt refers.
+const newestRelease = "5b22b0c4"
+
+func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
+	t.Parallel()
+	reasons := map[string]string{}
+	for _, line := range readLines(t, "testdata/additions.txt") {
+		name, reason, _ := strings.Cut(line, ": ")
+		reasons[name] = strings.TrimSpace(reason)
+	}
+	for line := range strings.Lines(today.apidiff(t, abs(t, releases, newestRelease, "api.zip"), module)) {
+		name, added := strings.CutSuffix(strings.TrimSpace(line), ": added")
+		if !added {
+			continue
+		}
+		name = strings.TrimPrefix(strings.TrimPrefix(name, "- "), "./")
+		if reasons[name] == "" {
+			t.Errorf("%s is new: move it below internal/, or give the reason in testdata/additions.txt", name)
+		}
+		delete(reasons, name)
+	}
+	for name := range reasons {
+		t.Errorf("%s is not new: remove it from testdata/additions.txt", name)
+	}
+}
+
 // apidiff runs the pinned version of the tool on the module of a build.
 func (b build) apidiff(t *testing.T, args ...string) string {
 	t.Helper()

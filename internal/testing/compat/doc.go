@@ -12,4 +12,7 @@
 //
 // To add a release, create its folder with a config.yaml, and run "make compat-record RELEASE=TAG". Never
 // edit a record. If one of its lines is no promise, add the line to testdata/exceptions.txt, with the reason.
+//
+// A name or package that the newest release does not export needs a reason in testdata/additions.txt. After a
+// release, set newestRelease and empty that list.
 package compat

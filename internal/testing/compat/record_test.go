@@ -95,6 +95,11 @@ func recordStored(t *testing.T, b build, release string, has func(command string
 		all = append(all, repository{Folder: "signed/", Write: sign, Read: trust})
 		logs = []repository{{Folder: "log/", Write: "--compress none"}, {Folder: "sealed-log/", Write: encrypt + sign, Read: decrypt + trust}}
 	}
+	if has("snapshot rescue") { // included files came with it
+		included := filepath.Join(sh.dir, includedFile)
+		check(t, os.WriteFile(included, []byte("a key of the node\n"), 0o600))
+		all = append(all, repository{Folder: "files/", Write: encrypt + " --include " + includedFile, Read: decrypt, Included: included})
+	}
 	for i := range all {
 		all[i].fill(sh, cluster)
 	}

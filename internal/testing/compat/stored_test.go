@@ -23,7 +23,11 @@ type repository struct {
 	Write, Read string           // flags
 	Backups     map[string]int64 // the revision of the cluster when each backup was saved, by its name
 	Logged      []int64          // revisions that only the log has
+	Included    string           // the path of includedFile at the time of the backups, if they have it
 }
+
+// includedFile is the original of the file that some backups include.
+const includedFile = "node.key"
 
 type backup struct {
 	Name, ClusterID, Lineage string
@@ -62,6 +66,11 @@ func (r repository) checkWhole(sh shell, cluster *clientv3.Client) {
 			sh.t.Errorf("%s is not listed as good: %v", name, good)
 		}
 		r.checkRestore(sh, cluster, name, revision)
+		if r.Included != "" {
+			files := sh.t.TempDir()
+			sh.must("etcdkit snapshot restore %s%s %s --files-to %s", r.Folder, name, r.Read, files)
+			mustOutput(sh.t, sh.dir, "cmp", includedFile, filepath.Join(files, r.Included))
+		}
 	}
 	for _, revision := range r.Logged {
 		r.checkRestore(sh, cluster, fmt.Sprintf(" --to-revision %d", revision), revision)
