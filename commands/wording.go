@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/duration"
 )
 
 // reword gives the usage lines and the durations of all help pages one style, and makes whole numbers decimal.
@@ -31,8 +32,16 @@ func reword(root *cobra.Command) {
 	})
 }
 
-// shortDuration is the value of a flag that is shown as 2m instead of 2m0s.
+// shortDuration is the value of a flag that is shown as 2m instead of 2m0s, and accepts every form of a duration.
 type shortDuration struct{ pflag.Value }
+
+func (d shortDuration) Set(text string) error {
+	length, err := duration.Parse(text)
+	if err != nil {
+		return err
+	}
+	return d.Value.Set(length.String())
+}
 
 func (d shortDuration) String() string {
 	text := d.Value.String()

@@ -5,9 +5,10 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/etcdkit/etcdkit/internal/duration"
 )
 
 // Metric is a measured number that can have a limit.
@@ -80,7 +81,7 @@ func (m Metric) isRate() bool    { return m == WriteRate || m == ReadRate }
 func (m Metric) parse(s string) (float64, error) {
 	switch {
 	case m.isLatency():
-		d, err := time.ParseDuration(s)
+		d, err := duration.Parse(s)
 		if err != nil || d <= 0 {
 			return 0, fmt.Errorf("invalid time %q: want a positive number with a unit, such as 10ms", s)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -60,19 +61,8 @@ var ErrNoZone = errors.New("the time zone is missing")
 
 // ParseSpan parses a length of time: 5m, 1d12h, or "5 minutes ago".
 func ParseSpan(s string) (d time.Duration, ok bool) {
-	s = strings.NewReplacer(
-		"seconds", "s", "second", "s", "minutes", "m", "minute", "m", "min", "m", "hours", "h", "hour", "h", "days", "d", "day", "d",
-	).Replace(strings.TrimSuffix(s, " ago"))
-	s = strings.NewReplacer(" s", "s", " m", "m", " h", "h", " d", "d").Replace(s)
-	s = strings.NewReplacer("m ", "m", "h ", "h", "d ", "d").Replace(s)
-	if days, rest, found := strings.Cut(s, "d"); found {
-		n, err := strconv.ParseUint(days, 10, 16)
-		if err != nil {
-			return 0, false
-		}
-		s = fmt.Sprintf("%dh%s", 24*n, rest)
-	}
-	d, err := time.ParseDuration(s)
+	s = strings.TrimSuffix(s, " ago")
+	d, err := duration.Parse(s)
 	return d, err == nil && d >= 0 && !strings.HasSuffix(s, "0") // Go accepts 0 without a unit
 }
 

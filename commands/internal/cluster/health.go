@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -133,7 +134,7 @@ func (o *healthOptions) bindLimits(f *pflag.FlagSet) {
 // behind as an argument.
 func watchInterval(cmd *cobra.Command, args []string) error {
 	if f := cmd.Flags().Lookup("watch"); len(args) == 1 && f.Changed && f.Value.String() == f.NoOptDefVal {
-		if _, err := time.ParseDuration(args[0]); err == nil {
+		if _, err := duration.Parse(args[0]); err == nil {
 			return f.Value.Set(args[0])
 		}
 		return fmt.Errorf("invalid --watch %q: want a duration, such as 5s", args[0])

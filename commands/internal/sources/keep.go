@@ -2,14 +2,12 @@ package sources
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
@@ -45,27 +43,20 @@ func (k *KeepFlags) Rules() retention.Policy {
 	return p
 }
 
-// keepDuration is how long something is kept. 6m means six months in restic and six minutes in Go.
-// It takes the longer meaning, because the shorter one may delete backups.
+// keepDuration is how long something is kept.
 type keepDuration struct {
 	flagvalue.Duration
 	guess string
 }
 
 func (d *keepDuration) Set(s string) error {
-	d.guess = ""
-	found := regexp.MustCompile(`^(\d{1,4})m(\d{1,4}d)?(\d{1,4}h)?$`).FindStringSubmatch(s)
-	if found == nil {
-		return d.Duration.Set(strings.Replace(s, "min", "m", 1))
+	kept, err := duration.ParseRetention(s)
+	if err != nil {
+		return err
 	}
-	const mostDays = 36500
-	months, _ := strconv.Atoi(found[1]) // only digits
-	days, _ := strconv.Atoi(strings.TrimSuffix(found[2], "d"))
-	hours, _ := strconv.Atoi(strings.TrimSuffix(found[3], "h"))
-	days = min(31*months+days, mostDays)
-	d.Duration = flagvalue.Duration(time.Duration(24*days+hours) * time.Hour)
-	if months > 0 {
-		d.guess = fmt.Sprintf("%s: m can mean months or minutes, and was read as months; write %dd for months, or %dmin for minutes", s, days, months)
+	d.Duration, d.guess = flagvalue.Duration(kept.Length), ""
+	if kept.Months > 0 {
+		d.guess = fmt.Sprintf("%s: m can mean months or minutes, and was read as months; write %dd for months, or %dmin for minutes", s, kept.Length/duration.Day, kept.Months)
 	}
 	return nil
 }
