@@ -88,7 +88,7 @@ func claim(given []*probe, m *pb.Member, all []*pb.Member) *probe {
 		case p.Reachable:
 			found.Endpoint, found.Error = p.Endpoint, "several members advertise this URL, and the answer does not identify the member: "+p.Error
 		default:
-			found.Endpoint, found.Error, found.hint, found.refused = p.Endpoint, p.Error, p.hint, p.refused
+			found.Endpoint, found.Error, found.hint, found.cause = p.Endpoint, p.Error, p.hint, p.cause
 		}
 	}
 	return found
@@ -185,13 +185,13 @@ func (p *probe) askEverywhere(ctx context.Context, doors Doors, cluster uint64, 
 			p.adopt(t)
 		default:
 			if own < 0 && !silent && len(t.OtherAnswers) == 0 {
-				p.Endpoint, p.FromList, p.Error, p.hint, p.refused, silent = t.Endpoint, true, t.Error, t.hint, t.refused, true
+				p.Endpoint, p.FromList, p.Error, p.hint, p.cause, silent = t.Endpoint, true, t.Error, t.hint, t.cause, true
 			}
 			closeAll([]*probe{t})
 		}
 	}
 	if own < 0 && !silent && len(p.OtherAnswers) > 0 {
-		p.Endpoint, p.Error, p.hint, p.refused = p.OtherAnswers[0].URL, p.OtherAnswers[0].String(), "", false
+		p.Endpoint, p.Error, p.hint, p.cause = p.OtherAnswers[0].URL, p.OtherAnswers[0].String(), "", causeOther
 	}
 }
 
@@ -238,7 +238,7 @@ func (p *probe) moveToOwnURL(ctx context.Context, doors Doors, cluster uint64, a
 
 // adopt copies the result of a probe of one of the member's URLs.
 func (p *probe) adopt(t *probe) {
-	p.Endpoint, p.FromList, p.Error, p.hint, p.refused = t.Endpoint, t.FromList, t.Error, t.hint, t.refused
+	p.Endpoint, p.FromList, p.Error, p.hint, p.cause = t.Endpoint, t.FromList, t.Error, t.hint, t.cause
 	p.Reachable, p.identified, p.Status, p.who, p.client, p.list = t.Reachable, t.identified, t.Status, t.who, t.client, t.list
 	for _, g := range t.gaps {
 		g.Member = p.Label()

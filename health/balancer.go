@@ -102,9 +102,6 @@ func (p *probe) reachesCutOff(ctx context.Context, opts Options) bool {
 	return found.Load()
 }
 
-// errBalanced is the error of a member that advertises only a load balancer.
-const errBalanced = "it advertises only the load balancer"
-
 // elsewhere returns the result of asking a member at its URLs, except that of a load balancer.
 func (p *probe) elsewhere(ctx context.Context, doors Doors, balancer string, cluster uint64, opts Options) *probe {
 	member := &probe{Member: Member{
@@ -116,7 +113,7 @@ func (p *probe) elsewhere(ctx context.Context, doors Doors, balancer string, clu
 	}
 	member.askEverywhere(ctx, doors, cluster, []string{WithoutScheme(balancer)}, opts)
 	if member.Endpoint == "" {
-		member.Endpoint, member.Error = balancer, errBalanced
+		member.Endpoint, member.Error, member.cause = balancer, "it advertises only the load balancer", causeBalanced
 	}
 	return member
 }

@@ -80,7 +80,7 @@ func (p *probe) handshakes(ctx context.Context, doors Doors, opts Options) (cert
 // because they can show the cause. Certificates that it cannot read are a gap only if they are
 // required: most members that do not answer are down.
 func (p *probe) examineSilent(ctx context.Context, doors Doors, opts Options) {
-	if doors.Handshake == nil || p.Error == NotAsked {
+	if doors.Handshake == nil || !p.Asked() {
 		return
 	}
 	opts.Timeout = min(opts.timeout(), unreachableTimeout)

@@ -48,8 +48,8 @@ func TestWhatAProblemSays(t *testing.T) {
 		"a member with more data": {func(f *Facts) { f.Cluster.Hash = &Hashes{Result: HashesDiffer, Ahead: "b is at revision 10"} }, "", "differs: b is at revision 10", "etcdkit check consistency"},
 
 		"a silent member":                {silent(func(*Member) {}), "b", "no answer at http://b:2379: connection refused", "etcdkit member replace 0000000000000002 --name b"},
-		"one that this host can see":     {silent(func(m *Member) { m.FromList, m.refused = true, true }), "b", "no answer at http://b:2379: connection refused", "start etcd on the host of b\n"},
-		"one that this host may not see": {silent(func(m *Member) { m.FromList, m.Error = true, "it does not respond" }), "b", "http://b:2379 does not respond", "use another host or other --endpoints"},
+		"one that this host can see":     {silent(func(m *Member) { m.FromList, m.cause = true, causeRefused }), "b", "no answer at http://b:2379: connection refused", "start etcd on the host of b\n"},
+		"one that this host may not see": {silent(func(m *Member) { m.FromList, m.Error, m.cause = true, "it does not respond", causeSilent }), "b", "http://b:2379 does not respond", "use another host or other --endpoints"},
 		"one that was never started":     {silent(func(m *Member) { m.ClientURLs, m.Error = nil, "not started" }), "b", "not started", "etcdkit member remove 0000000000000002"},
 		"a learner that is being added":  {silent(func(m *Member) { m.ClientURLs, m.PeerURLs, m.Learner = nil, []string{"http://b:2380"}, true }), "b", "is being added at http://b:2380", "etcdkit member promote 0000000000000002 --wait"},
 		"a replacement that has not started": {func(f *Facts) {

@@ -99,9 +99,6 @@ type Options struct {
 // allMembers is what a slow check waits for.
 const allMembers = "all members to answer"
 
-// NotAsked is the error of members that do not belong to the given endpoints.
-const NotAsked = "not asked"
-
 const (
 	// DefaultTimeout is the time limit of one request.
 	DefaultTimeout = 5 * time.Second
@@ -333,14 +330,14 @@ func confirmQuorum(ctx context.Context, doors Doors, probes []*probe, opts Optio
 	members := membersOf(probes)
 	failed := slices.ContainsFunc(members, func(m Member) bool {
 		unsampled := opts.Sample > 0 && doors.Scrape != nil && m.Metrics == nil
-		return m.Listed && !m.Learner && m.Error != NotAsked && (!m.Life().Alive || unsampled)
+		return m.Listed && !m.Learner && m.Asked() && (!m.Life().Alive || unsampled)
 	})
 	if !failed || ctx.Err() != nil || !ReadsServed(Facts{Members: members}) {
 		return
 	}
 	old, agreed := LeaderID(members), followSameLeader(probes)
 	refreshStatus(ctx, doors, probes, opts)
-	silent := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && p.ID == old && !p.Reachable && p.Error != NotAsked })
+	silent := slices.IndexFunc(probes, func(p *probe) bool { return p.Listed && p.ID == old && !p.Reachable && p.Asked() })
 	if agreed || silent >= 0 { // otherwise the check has already timed out
 		awaitSameLeader(ctx, doors, probes, opts)
 	}

@@ -173,8 +173,8 @@ type Member struct {
 
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
+	cause cause  // of Error
 
-	refused     bool // nothing listens at the endpoint
 	wasLeader   bool // it lost the leadership during the check
 	hidesCutOff bool // a member without a leader has answered through this load balancer
 }
@@ -237,11 +237,13 @@ func (m Member) MarshalJSON() ([]byte, error) {
 
 // Next returns the next step for a member that does not answer.
 func (m Member) Next() string {
-	if m.Listed && strings.HasSuffix(m.hint, etcd.HungNext) { // the member list confirms the port
+	if m.Listed && m.hangs() { // the member list confirms the port
 		return etcd.HungNext
 	}
-	return cmp.Or(m.hint, "check the etcd log on that host")
+	return m.advice()
 }
+
+func (m Member) advice() string { return cmp.Or(m.hint, "check the etcd log on that host") }
 
 // Status is a member's view of itself and of its leader.
 type Status struct {

@@ -4,10 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-
-	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
@@ -19,7 +15,7 @@ const startingNext = "start the other members first: after a start, etcd answers
 
 // mayAwaitQuorum reports whether no voter answers, and at least one other endpoint has no running etcd.
 func (j *judge) mayAwaitQuorum() bool {
-	return !j.facts.VoterAnswered() && slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.refused && !m.Learner })
+	return !j.facts.VoterAnswered() && slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.refused() && !m.Learner })
 }
 
 // isBehindBalancer reports whether a member shares an endpoint that it does not advertise with another one of its cluster.
@@ -33,14 +29,16 @@ func (j *judge) reach() {
 	for _, m := range j.facts.Members {
 		if m.MayAwaitLogin && !j.answered() {
 			m.hint = loginNext
-		} else if strings.HasSuffix(m.hint, etcd.HungNext) && j.mayAwaitQuorum() {
+		} else if m.hangs() && j.mayAwaitQuorum() {
 			m.hint = startingNext
+		} else if m.Listed {
+			m.hint = m.Next()
 		}
 		if leader := j.facts.Cluster.Leader; m.wasLeader && leader != "" {
 			j.find(Info, "", KindReach, "the election needs no action", "the leader changed from %s to %s during this check", m.Label(), leader)
 		}
 		switch {
-		case m.Error == NotAsked:
+		case !m.Asked():
 		case m.LoopbackOnly:
 			j.loopbackOnly(m)
 		case m.Waiting:
@@ -51,7 +49,7 @@ func (j *judge) reach() {
 					"at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 			}
 		case len(m.OtherAnswers) > 0 && !slices.ContainsFunc(m.OtherAnswers, func(o OtherAnswer) bool { return WithoutScheme(o.URL) == WithoutScheme(m.Endpoint) }):
-			j.find(Critical, m.Label(), KindReach, m.Next(), "%s; at %s, which this member also advertises, another member answers: %s",
+			j.find(Critical, m.Label(), KindReach, m.advice(), "%s; at %s, which this member also advertises, another member answers: %s",
 				noAnswer(m), m.OtherAnswers[0].URL, j.who(m.OtherAnswers[0]))
 		case len(m.OtherAnswers) > 0 && j.isBehindBalancer(m):
 			j.find(Critical, m.Label(), KindReach, "if this endpoint is a load balancer, pass the address of each member with --endpoints",
@@ -65,14 +63,14 @@ func (j *judge) reach() {
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))
 		case m.Listed && len(m.ClientURLs) == 0:
 			j.neverStarted(m)
-		case m.Error == errBalanced:
+		case m.cause == causeBalanced:
 			j.find(Warning, m.Label(), KindReach, balancerNext, "not seen: %s", m.Error)
 		case m.Listed && j.facts.HasBalancer():
 			j.find(Warning, m.Label(), KindReach, balancerNext, "%s", noAnswer(m))
 		case m.Listed && j.facts.Cluster.replacedBy(m) != "":
 			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "%s", noAnswer(m))
-		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused || MayLive(j.facts, m)):
-			j.find(Warning, m.Label(), KindReach, m.Next()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
+		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused() || MayLive(j.facts, m)):
+			j.find(Warning, m.Label(), KindReach, m.advice()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
 				"%s", noAnswer(m))
 		case m.Listed:
 			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it:"+ReplaceCommand(m)),
@@ -90,12 +88,12 @@ func (j *judge) reach() {
 
 // noAnswer says where a member does not answer, and why. It avoids reporting the missing answer twice.
 func noAnswer(m Member) string {
-	for _, subject := range []string{"the port ", "it "} {
-		if rest, ok := strings.CutPrefix(m.Error, subject); ok && strings.HasSuffix(rest, "does not respond") {
-			return m.Endpoint + " " + rest
-		}
-	}
-	if m.LoginFailed {
+	switch {
+	case m.cause == causeHung:
+		return m.Endpoint + " accepts connections but does not respond"
+	case m.cause == causeSilent:
+		return m.Endpoint + " does not respond"
+	case m.LoginFailed:
 		return "login refused at " + m.Endpoint + ": " + m.Error
 	}
 	return "no answer at " + m.Endpoint + ": " + m.Error
@@ -104,8 +102,8 @@ func noAnswer(m Member) string {
 // startNext returns the next step for a member in the member list that does not answer.
 func (j *judge) startNext(m Member) string {
 	switch {
-	case !m.refused:
-		return m.Next()
+	case !m.refused():
+		return m.advice()
 	case j.mayLackQuorum(): // the same for all members, so that they are one entry
 		return "start etcd there"
 	}
@@ -152,7 +150,7 @@ func (j *judge) lacksList() bool { return slices.ContainsFunc(j.facts.Gaps, Gap.
 
 // askedAll reports whether every member was asked.
 func (j *judge) askedAll() bool {
-	return !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Error == NotAsked })
+	return !slices.ContainsFunc(j.facts.Members, func(m Member) bool { return !m.Asked() })
 }
 
 // hidden reports a quorum that this host cannot see. It comes first, because it explains why members do not answer.
@@ -172,7 +170,7 @@ func (j *judge) quorum() {
 		}
 	}
 	if voting.Voters == 0 || j.lacksList() {
-		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return strings.HasSuffix(m.Error, rpctypes.ErrUserEmpty.Error()) }) {
+		if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.cause == causeNoUser }) {
 			j.find(Warning, "", KindReach, "set --user and a password, or use a client certificate whose common name is a user", "authentication is enabled, but no user was given")
 		}
 		return

@@ -48,7 +48,7 @@ func isLocalURL(text string) bool {
 // isOnlyOnItsNode reports whether the member is silent only because its client URLs lead to the
 // host of the caller, while it runs on another one.
 func (p *probe) isOnlyOnItsNode(cluster string) bool {
-	isSilent := p.Listed && !p.Reachable && p.Error != NotAsked && len(p.ClientURLs) > 0
+	isSilent := p.Listed && !p.Reachable && p.Asked() && len(p.ClientURLs) > 0
 	if !isSilent || slices.ContainsFunc(p.ClientURLs, func(u string) bool { return !isLocalURL(u) }) {
 		return false
 	}
@@ -75,7 +75,7 @@ func askAboutLoopback(ctx context.Context, doors Doors, probes []*probe, cluster
 		page, _ = doors.Scrape(ctx, via.Endpoint) // without it, the members count as not seen
 	}
 	each(hidden, func(p *probe) {
-		p.LoopbackOnly, p.Error, p.hint, p.refused, p.Waiting = true, "it advertises only loopback", "", false, false
+		p.LoopbackOnly, p.Error, p.hint, p.cause, p.Waiting = true, "it advertises only loopback", "", causeOther, false
 		p.Certs = slices.DeleteFunc(p.Certs, func(c Certificate) bool { return c.Use != certPeer }) // the others are those of this host
 		if connected, known := page.connects(via.ID, p.ID); known {
 			p.Link = &Link{Via: via.Label(), Connected: connected, hasQuorum: via.Speaks()}

@@ -77,7 +77,7 @@ func (p *probe) likelyPeerURLs(local Local) []string {
 		return nil
 	case p.Listed || p.Reachable:
 		return p.PeerURLs
-	case !strings.HasSuffix(p.hint, etcd.HungNext):
+	case !p.hangs():
 		return nil
 	case local.serves(p.Member) && len(local.PeerURLs) > 0:
 		return local.PeerURLs
@@ -139,7 +139,7 @@ func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string) string 
 func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
 	servesPeers := slices.ContainsFunc(p.Peers, func(peer Peer) bool { return peer.Answers })
 	isDirect := !p.Listed || HasURL(p.ClientURLs, p.Endpoint) || doors.Local.serves(p.Member)
-	if !servesPeers || !isDirect || !strings.HasSuffix(p.hint, etcd.HungNext) {
+	if !servesPeers || !isDirect || !p.hangs() {
 		return false
 	}
 	target := p.Endpoint

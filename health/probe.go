@@ -111,8 +111,8 @@ func (p *probe) explain(ctx context.Context, doors Doors, err error) {
 		err = doors.Explain(ctx, p.Endpoint, err)
 	}
 	p.Error, p.hint = etcd.Cause(err).Error(), hint.Of(err)
-	p.refused, p.LoginFailed = errors.Is(err, etcd.ErrConnectionRefused), etcd.Is(err, rpctypes.ErrAuthFailed)
-	p.MayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || strings.HasSuffix(p.hint, etcd.HungNext))
+	p.cause, p.LoginFailed = causeOf(err), etcd.Is(err, rpctypes.ErrAuthFailed)
+	p.MayAwaitLogin = doors.LogsIn && p.client == nil && (etcd.IsSilent(err) || p.hangs())
 }
 
 // identify stores the IDs of the member that answered.

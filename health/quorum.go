@@ -101,7 +101,7 @@ func LostQuorum(facts Facts) (why, next string) {
 	failed := false // a voter answered, but cannot serve
 	for _, m := range facts.Members {
 		switch life := m.Life(); {
-		case m.Error == NotAsked:
+		case !m.Asked():
 			return "", ""
 		case !m.Listed || m.Learner || life.Alive:
 		case life.Seen:
@@ -110,7 +110,7 @@ func LostQuorum(facts Facts) (why, next string) {
 			waiting = append(waiting, m.Label())
 		default:
 			silent = append(silent, m.Label())
-			if !m.refused { // the process may exist, but hang
+			if !m.refused() { // the process may exist, but hang
 				action = "start or resume"
 			}
 		}

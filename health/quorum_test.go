@@ -47,7 +47,7 @@ func TestLostQuorum(t *testing.T) {
 		"two of five answer":    {5, 2, nil, "quorum is lost: 2 of 5 voters answer, 3 are needed", "start etcd on m3, m4 or m5\n"},
 		"one of five answers":   {5, 1, nil, "quorum is lost: 1 of 5 voters answers, 3 are needed", "start etcd on 2 of m2, m3, m4 and m5\n"},
 		"one of four answers":   {4, 1, func(f *Facts) { f.Members[3].Learner = true }, "quorum is lost: 1 of 3 voters answers", "start etcd on m2 or m3\n"},
-		"one of two hangs":      {2, 1, func(f *Facts) { f.Members[1].refused = false }, "quorum is lost", "start or resume etcd on m2\n"},
+		"one of two hangs":      {2, 1, func(f *Facts) { f.Members[1].cause = causeOther }, "quorum is lost", "start or resume etcd on m2\n"},
 		"none has a leader":     {3, 3, nil, "the cluster has no leader: 3 of 3 voters answer", "check the network"},
 		"reads time out":        {3, 3, func(f *Facts) { f.Members[0].Status.LeaderID = 1 }, "", ""},
 		"a read succeeds":       {3, 1, func(f *Facts) { f.Members[0].Reads = &Reads{Count: 1} }, "", ""},
@@ -60,7 +60,7 @@ func TestLostQuorum(t *testing.T) {
 			t.Parallel()
 			var f Facts
 			for i := range tc.voters {
-				m := Member{Name: fmt.Sprint("m", i+1), ID: uint64(i + 1), Listed: true, Error: "connection refused", refused: true}
+				m := Member{Name: fmt.Sprint("m", i+1), ID: uint64(i + 1), Listed: true, Error: "connection refused", cause: causeRefused}
 				if i < tc.answering {
 					m.Error, m.Reachable, m.Status = "", true, &Status{}
 					failed(&m)

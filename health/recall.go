@@ -14,7 +14,7 @@ func recall(members []Member, gaps []Gap, previous *Facts) []Member {
 		if !old.Listed {
 			continue
 		}
-		m := Member{Endpoint: old.Endpoint, Error: old.Error, hint: old.hint, refused: old.refused}
+		m := Member{Endpoint: old.Endpoint, Error: old.Error, hint: old.hint, cause: old.cause}
 		i := slices.IndexFunc(members, old.answersAs)
 		if i >= 0 {
 			m = members[i]

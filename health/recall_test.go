@@ -53,8 +53,8 @@ func TestOnlyKnownMembersAreRecalled(t *testing.T) {
 func TestAMemberThatWaitsForQuorumIsNotRestarted(t *testing.T) {
 	t.Parallel()
 	report := Judge(Facts{Members: []Member{
-		{Listed: true, ID: 1, Name: "m1", ClientURLs: []string{"http://m1"}, Error: "refused", refused: true},
-		{Listed: true, ID: 2, Name: "m2", ClientURLs: []string{"http://m2"}, Error: "silent", hint: etcd.HungNext},
+		{Listed: true, ID: 1, Name: "m1", ClientURLs: []string{"http://m1"}, Error: "refused", cause: causeRefused},
+		{Listed: true, ID: 2, Name: "m2", ClientURLs: []string{"http://m2"}, Error: "silent", hint: etcd.HungNext, cause: causeHung},
 	}}, Options{})
 	if !slices.ContainsFunc(report.Problems, func(p Problem) bool { return p.Member == "m2" && p.Next == startingNext }) {
 		t.Errorf("%+v", report.Problems)

@@ -110,7 +110,7 @@ func consistencyOf(facts health.Facts) Consistency {
 		}
 	}
 	for _, m := range facts.Members {
-		if !m.Reachable && m.Error != health.NotAsked && !m.Learner {
+		if !m.Reachable && m.Asked() && !m.Learner {
 			c.Gaps = append(c.Gaps, health.Gap{Member: m.Label(), Check: health.KindReach, Reason: m.Error})
 		}
 	}

@@ -16,9 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
-// errSilent ends the requests to a member that hangs.
-var errSilent = errors.New("it does not respond")
-
 // A watchdog keeps a member that hangs from delaying the measurement of the others.
 //
 // If a request takes long, the watchdog pings the member: it asks for its status in the background. A member that
@@ -74,13 +71,13 @@ func (w *watchdog) pulseOf(endpoint string) (_ *pulse, patience time.Duration) {
 	return p, max(w.least, margin*cmp.Or(p.took, w.latest))
 }
 
-// state returns a copy of the pulse of an endpoint, and its patience. The error is errSilent or nil.
+// state returns a copy of the pulse of an endpoint, and its patience. The error is etcd.ErrFellSilent or nil.
 func (w *watchdog) state(endpoint string) (pulse, time.Duration, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p, patience := w.pulseOf(endpoint)
 	if w.latest > 0 && !p.balanced && !p.pinged.IsZero() && time.Since(p.pinged) >= patience {
-		return *p, patience, errSilent
+		return *p, patience, etcd.ErrFellSilent
 	}
 	return *p, patience, nil
 }
@@ -242,7 +239,7 @@ func (w *watchdog) dial(ctx context.Context, endpoint string) (health.Client, er
 // explain does not look for the cause of silence, because that would wait for the member again.
 func (w *watchdog) explain(ctx context.Context, endpoint string, err error) error {
 	switch {
-	case errors.Is(err, errSilent):
+	case errors.Is(err, etcd.ErrFellSilent):
 		return hint.With(err, etcd.HungNext)
 	case w.doors.Explain == nil:
 		return err

@@ -17,7 +17,7 @@ import (
 // ExplainLostQuorum names the cause of a timeout that [Diagnose] has returned, if all members that
 // answer lack a leader. serializable is whether the command has the flag --consistency.
 func ExplainLostQuorum(ctx context.Context, c Config, err error, serializable bool) error {
-	if hint.Of(err) != silentNext || !c.isLeaderless(ctx) {
+	if !IsSilent(err) || !c.isLeaderless(ctx) {
 		return err
 	}
 	next := "most members are down, or this member is cut off from them; find out which:\n  etcdkit health"

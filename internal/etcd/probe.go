@@ -193,11 +193,17 @@ func (c Config) caHint() string {
 	return "--cacert " + c.TLS.CACert + " is not the CA that signed the certificate"
 }
 
+// The errors of a member that does not respond.
+var (
+	ErrHung       = errors.New("the port accepts connections but does not respond")
+	ErrFellSilent = errors.New("it does not respond") // on a connection that has worked
+)
+
 // HungNext is the next step for a member that does not respond.
 const HungNext = "check its host and etcd log; resume etcd if it is paused, or restart it"
 
 func hungServer() error {
-	return hint.With(errors.New("the port accepts connections but does not respond"), "check that this is etcd's client port; %s", HungNext)
+	return hint.With(ErrHung, "check that this is etcd's client port; %s", HungNext)
 }
 
 // probePlain sends a request without TLS. An etcd that requires TLS responds with

@@ -135,7 +135,7 @@ func reasonOf(r health.Report) string {
 func healthSummary(r health.Report) string {
 	c, asked := r.Cluster, len(r.Members)
 	for _, m := range r.Members {
-		if m.Error == health.NotAsked {
+		if !m.Asked() {
 			asked--
 		}
 	}
@@ -179,7 +179,7 @@ func hashWords(h health.Hashes) string {
 }
 
 func worstOf(r health.Report, m health.Member) string {
-	if m.Error == health.NotAsked {
+	if !m.Asked() {
 		return "not checked"
 	}
 	switch {
