@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/ctl"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/internal/config"
 )
 
@@ -24,7 +25,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", wrapped)
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see app.KeepAbbreviations
-	root.SetHelpCommand(newHelpCmd(a))
+	root.SetHelpCommand(nextstep.Declare(nextstep.Local, newHelpCmd(a)))
 	groups := ctl.Groups()
 	root.SetHelpCommandGroupID(groups[len(groups)-1].ID) // the utility commands
 	root.SetHelpFunc(func(cmd *cobra.Command, line []string) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/db"
 	"github.com/etcdkit/etcdkit/commands/internal/disk"
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/commands/internal/secrets"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
@@ -81,6 +83,7 @@ func nativeProgram(a *app.App, line []string) program {
 		return Main(ctx, append([]string{a.Name}, line...), env)
 	}
 	a.RunWith = runWith
+	a.Tree = sync.OnceValue(func() *cobra.Command { return newRoot(app.New(a.Name, cli.Native, &cli.Env{}), nil) })
 	return program{newRoot(a, line), a.Report, false}
 }
 
@@ -160,22 +163,23 @@ func branches(a *app.App) []app.Branch {
 	var all []app.Branch
 	for _, c := range []struct {
 		name, group string
+		reach       nextstep.Reach
 		build       func(*app.App) *cobra.Command
 	}{
-		{"hashkv", groupBackup, utl.NativeHashKV},
-		{"migrate", groupBackup, utl.NativeMigrate},
-		{"db", groupBackup, db.NewCmd},
-		{"snapshot", groupBackup, backup.NewCmd},
-		{"health", groupCluster, cluster.NewHealthCmd},
-		{"top", groupCluster, top.NewCmd},
-		{"defrag-all", groupCluster, cluster.NewDefragAllCmd},
-		{"disk", groupProof, disk.NewCmd},
-		{"secrets", groupProof, secrets.NewCmd},
-		{"kube", groupKube, kube.NewCmd},
-		{"playground", groupSelf, playground.NewCmd},
-		{"config", groupSelf, config.NewCmd},
+		{"hashkv", groupBackup, nextstep.Local, utl.NativeHashKV},
+		{"migrate", groupBackup, nextstep.Local, utl.NativeMigrate},
+		{"db", groupBackup, nextstep.Local, db.NewCmd},
+		{"snapshot", groupBackup, nextstep.Local, backup.NewCmd},
+		{"health", groupCluster, nextstep.Cluster, cluster.NewHealthCmd},
+		{"top", groupCluster, nextstep.Cluster, top.NewCmd},
+		{"defrag-all", groupCluster, nextstep.Cluster, cluster.NewDefragAllCmd},
+		{"disk", groupProof, nextstep.Local, disk.NewCmd},
+		{"secrets", groupProof, nextstep.Local, secrets.NewCmd},
+		{"kube", groupKube, nextstep.Cluster, kube.NewCmd},
+		{"playground", groupSelf, nextstep.Local, playground.NewCmd},
+		{"config", groupSelf, nextstep.Configuration, config.NewCmd},
 	} {
-		all = append(all, app.Branch{Name: c.name, Group: c.group, Build: func() *cobra.Command { return c.build(a) }})
+		all = append(all, app.Branch{Name: c.name, Group: c.group, Build: func() *cobra.Command { return nextstep.Declare(c.reach, c.build(a)) }})
 	}
 	return all
 }

@@ -37,7 +37,9 @@ type App struct {
 	Rerun func(ctx context.Context, env *cli.Env, line []string) int
 	// RunWith is Rerun with settings that the caller has prepared.
 	RunWith func(ctx context.Context, prepared *App, line []string) int
-	fleets  map[*cobra.Command]Fleet
+	// Tree returns all commands, for the next steps that name them. It may be nil.
+	Tree   func() *cobra.Command
+	fleets map[*cobra.Command]Fleet
 
 	monitors map[*cobra.Command]func(error) error // see OnBadSettings
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -93,7 +94,7 @@ func (a *App) SuggestContext(check cobra.PositionalArgs) cobra.PositionalArgs {
 // takesOnlyCluster reports whether a command connects to a cluster and accepts no arguments.
 func takesOnlyCluster(cmd *cobra.Command) bool {
 	required, optional := placeholders(cmd.Use)
-	return len(required)+optional == 0 && regexp.MustCompile(`^etcdkit (`+connecting+`)( [\w-]+)?$`).MatchString(cmd.CommandPath())
+	return len(required)+optional == 0 && cmd.HasParent() && nextstep.ReachOf(cmd, nil) == nextstep.Cluster
 }
 
 // isEndpointOf reports whether a command connects to a cluster, accepts no arguments, and got a list of endpoints.

@@ -2,22 +2,14 @@ package app
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/store"
 )
-
-// connecting lists the commands that use the connection flags.
-const connecting = `alarm|auth|check|compaction|db (?:du|put-back)|defrag|defrag-all|del|downgrade|elect|endpoint|get|health|lease|lock|make-mirror|` +
-	`kube (?:api-resources|describe|diff|du|events|extract|get|history|writers)|member|move-leader|put|role|snapshot (?:archive|save)|top|txn|user|watch`
-
-// readingDefault lists the other commands that next steps suggest for the default repository, which the context selects.
-const readingDefault = `db (?:diff|get|history|keys)|snapshot (?:age|list)`
 
 // NextStep adds the connection flags that the user typed to the commands of a next step, so
 // that a pasted command reaches the same cluster. All hints, notes and reports pass through
@@ -54,10 +46,11 @@ func (a *App) nextStepVia(text string, endpoints []string) string {
 	if !strings.Contains(text, hint.Indent+"etcdkit ") {
 		return text
 	}
+	flags := nextstep.Flags{Connection: a.connectionVia(endpoints), Store: a.Global.BucketArgs(), Tree: a.Tree}
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		if hint.IsCommand(line) {
-			lines[i] = a.connectedVia(a.withBucketFlags(line), endpoints)
+			lines[i] = flags.Complete(line)
 		}
 	}
 	return strings.Join(lines, "\n")
@@ -75,22 +68,16 @@ func (a *App) withEndpointSource(text string) string {
 	return text
 }
 
-// withBucketFlags adds the flags for the S3 service to a command that names a bucket. Without them, it would ask AWS.
-func (a *App) withBucketFlags(line string) string {
-	args := a.Global.BucketArgs()
-	if len(args) == 0 || !store.ContainsURL(line) || regexp.MustCompile(` '?--(s3|azure)-`).MatchString(line) {
-		return line
-	}
-	if unquoted := regexp.MustCompile(`'[^']*'|\\['\\]`).ReplaceAllString(line, ""); !regexp.MustCompile(`^ *etcdkit [^|\\]*$`).MatchString(unquoted) {
-		return line // the end of a pipe or of a continued line is the wrong place
-	}
-	return line + " " + hint.ShellLine(args...)
+// Connected is NextStep for a command line.
+func (a *App) Connected(line string) string {
+	return nextstep.Flags{Connection: a.connectionVia(nil), Tree: a.Tree}.Complete(line)
 }
 
-// Connected is NextStep for a command line.
-func (a *App) Connected(line string) string { return a.connectedVia(line, nil) }
-
-func (a *App) connectedVia(line string, endpoints []string) string {
+// connectionVia returns the connection flags that the user typed. If there are endpoints, they replace those of the user.
+func (a *App) connectionVia(endpoints []string) []string {
+	if a.Dialect != cli.Native {
+		return nil
+	}
 	args := a.Global.ConnectionArgs()
 	if len(endpoints) > 0 {
 		args = slices.DeleteFunc(args, func(arg string) bool {
@@ -101,41 +88,7 @@ func (a *App) connectedVia(line string, endpoints []string) string {
 			args = append(args, "--cacert="+found.CACert, "--cert="+found.Cert, "--key="+found.Key)
 		}
 	}
-	if a.Dialect != cli.Native || len(args) == 0 {
-		return line
-	}
-	line = withFlags(line, `(`+connecting+`)($|[^\w-])`, args)
-	line = withFlags(line, `(secrets scan)($| -| REPO)`, args) // not with a file, which it would read instead
-	// Without the flags, prune would delete the backups of the current context, or those of all clusters. verify must agree with it.
-	line = withFlags(line, `(snapshot prune |snapshot verify REPO)()`, slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
-		return strings.HasPrefix(arg, "--expect-cluster-id=") // prune refuses it
-	}))
-	line = withFlags(line, `(`+readingDefault+`)($| )`, onlyFlags(args, "--config", "--context"))
-	if strings.Contains(line, " --config") {
-		return line
-	}
-	return withFlags(line, `(config |\w.* '?@)()`, onlyFlags(args, "--config")) // another file may give @NAME to another repository
-}
-
-// withFlags inserts flags before each command that matches a pattern.
-func withFlags(line, pattern string, flags []string) string {
-	if len(flags) == 0 {
-		return line
-	}
-	for _, match := range slices.Backward(regexp.MustCompile(`\betcdkit `+pattern).FindAllStringIndex(line, -1)) {
-		if at := match[0] + len("etcdkit "); !hint.IsQuoted(line[:at]) {
-			line = line[:at] + hint.ShellLine(flags...) + " " + line[at:]
-		}
-	}
-	return line
-}
-
-// onlyFlags returns the arguments that set one of the named flags.
-func onlyFlags(args []string, names ...string) []string {
-	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
-		name, _, _ := strings.Cut(arg, "=")
-		return !slices.Contains(names, name)
-	})
+	return args
 }
 
 // UnselectedContexts returns a next step if the configuration file has contexts but selects none, else "".

@@ -47,7 +47,7 @@ func TestEveryPrefixOfABucketKeepsItsService(t *testing.T) {
 		if got := a.NextStep(next); !strings.HasSuffix(got, " --s3-endpoint=http://s3.test") {
 			t.Errorf("the service is missing: %s", got)
 		}
-		if got := a.NextStep(next + " | grep 'a'"); strings.Contains(got, "s3.test") {
+		if got := a.NextStep(next + " | grep 'a'"); got != a.NextStep(next)+" | grep 'a'" {
 			t.Errorf("another program gets the flag: %s", got)
 		}
 	}

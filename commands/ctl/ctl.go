@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
@@ -97,7 +98,7 @@ func branches(t *tree) []app.Branch {
 		{"endpoint", newEndpointCmd},
 		{"move-leader", newMoveLeaderCmd},
 		{"watch", newWatchCmd},
-		{"version", newVersionCmd},
+		{"version", local(newVersionCmd)},
 		{"lease", newLeaseCmd},
 		{"member", newMemberCmd},
 		{"snapshot", newSnapshotCmd},
@@ -108,9 +109,9 @@ func branches(t *tree) []app.Branch {
 		{"user", newUserCmd},
 		{"role", newRoleCmd},
 		{"check", newCheckCmd},
-		{"completion", newCompletionCmd},
+		{"completion", local(newCompletionCmd)},
 		{"downgrade", newDowngradeCmd},
-		{"options", newOptionsCmd},
+		{"options", local(newOptionsCmd)},
 	} {
 		all = append(all, app.Branch{
 			Name:  c.name,
@@ -120,4 +121,9 @@ func branches(t *tree) []app.Branch {
 		})
 	}
 	return all
+}
+
+// local declares that a command needs no cluster.
+func local(build func(*tree) *cobra.Command) func(*tree) *cobra.Command {
+	return func(t *tree) *cobra.Command { return nextstep.Declare(nextstep.Local, build(t)) }
 }

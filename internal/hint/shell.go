@@ -49,14 +49,22 @@ func ShellWords(line string) (args []string, ok bool) {
 	return args, ShellLine(args...) == line
 }
 
-// IsQuoted reports whether the first part of a command line ends inside single quotes.
-func IsQuoted(beginning string) (quoted bool) {
-	for i := 0; i < len(beginning); i++ {
-		if c := beginning[i]; c == '\'' {
-			quoted = !quoted
-		} else if c == '\\' && !quoted {
+// Words splits a command at the spaces outside quotes. The words keep their quotes.
+func Words(command string) (words []string) {
+	var quote byte
+	begin := 0
+	for i := 0; i < len(command)-1; i++ {
+		switch c := command[i]; {
+		case c == '\\' && quote != '\'':
 			i++
+		case c == quote:
+			quote = 0
+		case quote != 0:
+		case c == '\'', c == '"':
+			quote = c
+		case c == ' ':
+			words, begin = append(words, command[begin:i]), i+1
 		}
 	}
-	return quoted
+	return append(words, command[begin:])
 }

@@ -88,7 +88,7 @@ func TestAnArgumentCannotLeaveItsQuotes(t *testing.T) {
 			t.Errorf("%s: %v, got %s, want %s", shell, err, got, want)
 		}
 	}
-	if strings.Contains(line, "\n"+hint.Indent) || hint.IsQuoted(line) || !hint.IsQuoted(line[:strings.Index(line, "echo")]) {
+	if strings.Contains(line, "\n"+hint.Indent) || len(hint.Words(line+" last")) != len(args)+3 {
 		t.Errorf("%s has an indented line, or its quotes are misread", line)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/clipperhouse/displaywidth"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Command writes one line for a shell. On a narrow [Screen], it continues the command on further
@@ -19,7 +21,7 @@ func continueCommand(line string, room int) string {
 		return line
 	}
 	margin := line[:len(line)-len(command)]
-	parts := flagsWithValues(shellWords(command), room-len(margin+"  "+continued))
+	parts := flagsWithValues(hint.Words(command), room-len(margin+"  "+continued))
 	lines := []string{margin + parts[0]}
 	for _, part := range parts[1:] {
 		if last := &lines[len(lines)-1]; displaywidth.String(*last+" "+part+continued) <= room {
@@ -87,24 +89,4 @@ func flagsWithValues(words []string, width int) []string {
 		}
 	}
 	return parts
-}
-
-// shellWords splits a command at the spaces outside quotes.
-func shellWords(command string) (words []string) {
-	var quote byte
-	begin := 0
-	for i := 0; i < len(command)-1; i++ {
-		switch c := command[i]; {
-		case c == '\\' && quote != '\'':
-			i++
-		case c == quote:
-			quote = 0
-		case quote != 0:
-		case c == '\'', c == '"':
-			quote = c
-		case c == ' ':
-			words, begin = append(words, command[begin:i]), i+1
-		}
-	}
-	return append(words, command[begin:])
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 )
@@ -11,15 +12,15 @@ import (
 // NewCmd returns the group of commands for backups.
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("snapshot", "Take, manage, verify and restore backups",
-		newSnapshotSaveCmd(a),
-		newSnapshotArchiveCmd(a),
-		newSnapshotListCmd(a),
+		nextstep.Declare(nextstep.Cluster, newSnapshotSaveCmd(a)),
+		nextstep.Declare(nextstep.Cluster, newSnapshotArchiveCmd(a)),
+		nextstep.Declare(nextstep.Context, newSnapshotListCmd(a)),
 		newSnapshotShowCmd(a),
-		newSnapshotVerifyCmd(a),
-		newSnapshotPruneCmd(a),
+		nextstep.DeclareWithoutSource(nextstep.Backups, newSnapshotVerifyCmd(a)),
+		nextstep.Declare(nextstep.Backups, newSnapshotPruneCmd(a)),
 		newSnapshotDeleteCmd(a),
 		newSnapshotCopyCmd(a),
-		newSnapshotAgeCmd(a),
+		nextstep.Declare(nextstep.Context, newSnapshotAgeCmd(a)),
 		newSnapshotCheckStoreCmd(a),
 		newSnapshotKeygenCmd(a),
 		newSnapshotRescueCmd(a),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/datadir"
@@ -25,7 +26,15 @@ import (
 // NewCmd returns the group of commands that inspect database files.
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("db", "Inspect snapshots and data directories; files are never changed",
-		newDBInfoCmd(a), newDBKeysCmd(a), newDBGetCmd(a), newDBHistoryCmd(a), newDBDiffCmd(a), newDBDuCmd(a), newDBRankCmd(a), newDBWALCmd(a), newDBPutBackCmd(a))
+		newDBInfoCmd(a),
+		nextstep.Declare(nextstep.Context, newDBKeysCmd(a)),
+		nextstep.Declare(nextstep.Context, newDBGetCmd(a)),
+		nextstep.Declare(nextstep.Context, newDBHistoryCmd(a)),
+		nextstep.Declare(nextstep.Context, newDBDiffCmd(a)),
+		nextstep.Declare(nextstep.Cluster, newDBDuCmd(a)),
+		newDBRankCmd(a),
+		newDBWALCmd(a),
+		nextstep.Declare(nextstep.Cluster, newDBPutBackCmd(a)))
 	cmd.Long = `Inspects the databases of snapshots, data directories and backups. Files are never
 changed. If a file is damaged, the error shows where.
 

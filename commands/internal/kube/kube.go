@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -11,7 +12,7 @@ import (
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("kube", "Read the objects that Kubernetes stores in etcd",
 		newKubeGetCmd(a), newKubeDescribeCmd(a), newKubeEventsCmd(a), newKubeResourcesCmd(a), newKubeHistoryCmd(a), newKubeDiffCmd(a),
-		newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), newKubeDecodeCmd(a))
+		newKubeDuCmd(a), newKubeWritersCmd(a), newKubeExtractCmd(a), nextstep.Declare(nextstep.Local, newKubeDecodeCmd(a)))
 	cmd.Annotations = app.LikeKubectl()
 	cmd.Long = `Reads the objects that Kubernetes stores in etcd, without an API server. Nothing
 is ever written to etcd.`

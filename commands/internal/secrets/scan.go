@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -38,7 +39,7 @@ type secretsFlags struct {
 
 // NewCmd returns the group of secrets commands.
 func NewCmd(a *app.App) *cobra.Command {
-	return a.Group("secrets", "Check that Kubernetes Secrets are encrypted in etcd", newSecretsScanCmd(a))
+	return a.Group("secrets", "Check that Kubernetes Secrets are encrypted in etcd", nextstep.DeclareWithoutSource(nextstep.Cluster, newSecretsScanCmd(a)))
 }
 
 func newSecretsScanCmd(a *app.App) *cobra.Command {
