@@ -1,7 +1,6 @@
 package snapshot_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdkit/etcdkit/snapshot"
-
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
@@ -19,8 +16,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -259,41 +256,19 @@ func TestAMomentInAGapIsRefused(t *testing.T) {
 	}
 }
 
-// A log makes the newest backup as new as its end. Requests cost money, so few must suffice.
-func TestALogIsListedWithFewRequests(t *testing.T) {
-	server := s3test.Start(t, s3test.Options{})
-	server.Setenv(t)
-	w := newWorld(t, cluster(t, 1, 3), server)
-	l := newLogged(t, w.open(t, store.S3Options{Endpoint: w.s3.URL}))
+func TestALogMakesTheNewestBackupAsNewAsItsEnd(t *testing.T) {
+	t.Parallel()
+	l := newLogged(t, store.NewFolder(t.TempDir()))
 	l.write(200)
 	l.archive()
 	end := l.timeOf(l.at.First - 1)
-	for name, tc := range map[string]struct {
-		most int
-		do   func(context.Context) error
-	}{
-		"age": {3, func(ctx context.Context) error {
-			f, err := repository.Age(ctx, l.repo, "", 2*time.Minute, 0, end.Add(time.Minute))
-			if err == nil && (f.LogRevision != l.at.First-1 || *f.AgeSeconds > 61) {
-				err = fmt.Errorf("%+v", f)
-			}
-			return err
-		}},
-		"list": {3, func(ctx context.Context) error {
-			found, err := repository.ReadContents(ctx, l.repo, "")
-			if err == nil && (len(found.Windows) != 1 || !found.Windows[0].To.Equal(end)) {
-				err = fmt.Errorf("%+v", found.Windows)
-			}
-			return err
-		}},
-	} {
-		before := len(w.s3.Requests())
-		if err := tc.do(t.Context()); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		if n := len(w.s3.Requests()) - before; n > tc.most {
-			t.Errorf("%s: %d requests, want at most %d", name, n, tc.most)
-		}
+	f, err := repository.Age(t.Context(), l.repo, "", 2*time.Minute, 0, end.Add(time.Minute))
+	if err != nil || f.LogRevision != l.at.First-1 || *f.AgeSeconds > 61 {
+		t.Errorf("age: %+v, %v", f, err)
+	}
+	found, err := repository.ReadContents(t.Context(), l.repo, "")
+	if err != nil || len(found.Windows) != 1 || !found.Windows[0].To.Equal(end) {
+		t.Errorf("list: %+v, %v", found, err)
 	}
 	if _, err := repository.Age(t.Context(), l.repo, "", 2*time.Minute, 0, end.Add(3*time.Minute)); !errors.Is(err, repository.ErrTooOld) {
 		t.Errorf("3 minutes after the end of the log: %v, want ErrTooOld", err)

@@ -39,28 +39,29 @@ func (c *counted) List(ctx context.Context, prefix string) ([]store.Object, erro
 	return c.Store.List(ctx, prefix)
 }
 
-// A week has 8 backups, if there is one a day. However many segments there are, one manifest of the log is read.
-func TestAWeekIsListedWithTenRequests(t *testing.T) {
+func TestTenTimesTheSegmentsAreListedWithNoMoreRequests(t *testing.T) {
 	t.Parallel()
-	repo := &counted{Store: store.NewFolder(t.TempDir())}
-	l := newLogged(t, repo)
-	for range 7 {
-		l.write(14)
-		l.save()
+	requests := func(changesPerDay int) int64 {
+		repo := &counted{Store: store.NewFolder(t.TempDir())}
+		l := newLogged(t, repo)
+		for range 7 {
+			l.write(changesPerDay)
+			l.save()
+		}
+		last := l.write(3)
+		l.archive()
+		repo.requests.Store(0)
+		found, err := repository.ReadContents(t.Context(), repo, "")
+		if err != nil || len(found.Windows) != 1 || len(found.Windows[0].Bases) != 8 || found.Windows[0].Last != last {
+			t.Fatalf("%+v, %v; want one window with 8 bases up to revision %d", found, err, last)
+		}
+		if err := found.FindUntimed(t.Context()); err != nil {
+			t.Error(err)
+		}
+		return repo.requests.Load()
 	}
-	last := l.write(3)
-	l.archive()
-	repo.requests.Store(0)
-	found, err := repository.ReadContents(t.Context(), repo, "")
-	if err != nil || len(found.Windows) != 1 || len(found.Windows[0].Bases) != 8 || found.Windows[0].Last != last {
-		t.Errorf("%+v, %v; want one window with 8 bases up to revision %d", found.Windows, err, last)
-	}
-	if n := repo.requests.Load(); n > 10 {
-		t.Errorf("%d requests, want at most 10", n)
-	}
-	repo.requests.Store(0)
-	if err := found.FindUntimed(t.Context()); err != nil || repo.requests.Load() > 1 {
-		t.Errorf("%v; %d requests for the times of one run, want 1", err, repo.requests.Load())
+	if few, many := requests(3), requests(30); many > few {
+		t.Errorf("%d requests instead of %d", many, few)
 	}
 }
 

@@ -58,10 +58,7 @@ type logCopier struct {
 	CopyOptions
 	result *CopiedLog
 	source []*span // the complete segments and packs in From
-
-	// The order of the Idle and the last segment says whether the Idle counts, so the copy keeps it.
-	idle         record
-	idleOutdated bool
+	idle   record
 }
 
 // listSource lists the log. It reads the Idle first: a later one could be ahead of the copy, which would then seem to have lost its end.
@@ -70,9 +67,7 @@ func (c *logCopier) listSource(ctx context.Context) (objects []store.Object, err
 	if err != nil {
 		return nil, err
 	}
-	objects, err = c.From.List(ctx, Folder(c.ClusterID))
-	c.idleOutdated = c.idle.isOutdated(c.ClusterID, objects)
-	return objects, err
+	return c.From.List(ctx, Folder(c.ClusterID))
 }
 
 // copyMissing copies the segments and packs that the other repository lacks. One that is damaged, deleted, or not signed by a
@@ -96,7 +91,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 	spans := slices.DeleteFunc(spansOf(c.ClusterID, objects), func(s *span) bool { return !s.listed })
 	c.source = spans
 	others := onlyIn(spansOf(c.ClusterID, there), spans)
-	for i, s := range spans {
+	for _, s := range spans {
 		if slices.ContainsFunc(s.keys, func(key string) bool { return !have[key] }) {
 			segments, err := c.readSpan(ctx, s)
 			switch {
@@ -106,7 +101,7 @@ func (c *logCopier) copyMissing(ctx context.Context) error {
 				return err
 			case err == nil:
 				if err = c.checkSameHistory(ctx, segments, spans, others); err == nil {
-					err = c.copySpan(ctx, s, segments, have, i == len(spans)-1)
+					err = c.copySpan(ctx, s, segments, have)
 				}
 				if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrForked) && !errors.Is(err, store.ErrNotExist) {
 					return err
@@ -134,12 +129,7 @@ func (c *logCopier) unlessDeleted(ctx context.Context, s *span, cause error) err
 }
 
 // copySpan copies the objects of a segment or a pack that the other repository does not have.
-func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool, isLast bool) error {
-	if isLast && c.idleOutdated {
-		if err := c.idle.store(ctx, c.To); err != nil {
-			return err
-		}
-	}
+func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest, have map[string]bool) error {
 	data, size := segments[0].DataKey(), int64(0)
 	if s.packed {
 		data = segments[0].pack
@@ -168,8 +158,6 @@ func (c *logCopier) copySpan(ctx context.Context, s *span, segments []*Manifest,
 			return fmt.Errorf("check the copy of %s: %w", path.Base(key), err)
 		case key == data && stored.Size != size:
 			return fmt.Errorf("%s: %w: its copy has %d bytes instead of %d", path.Base(key), ErrDamaged, stored.Size, size)
-		case key == data && isLast:
-			AwaitSecondAfterIdle(ctx, c.To, c.ClusterID, stored.Modified)
 		}
 	}
 	c.result.Segments += len(segments)
@@ -183,10 +171,8 @@ func (c *logCopier) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !c.idleOutdated || !slices.ContainsFunc(there, func(o store.Object) bool { return path.Base(o.Key) == idleName }) {
-		if err := c.idle.store(ctx, c.To); err != nil {
-			return err
-		}
+	if err := c.idle.store(ctx, c.To); err != nil {
+		return err
 	}
 	pruned, err := c.readRecord(ctx, prunedName)
 	if err == nil && !pruned.coversAny(onlyIn(spansOf(c.ClusterID, there), c.source)) { // it would excuse a loss in a copy that keeps more

@@ -97,15 +97,6 @@ func (r record) store(ctx context.Context, repo store.Store) error {
 	return nil
 }
 
-// isOutdated reports whether a later listing has a segment after the Idle in r.
-func (r record) isOutdated(clusterID string, objects []store.Object) bool {
-	var i Idle
-	if len(r.keys) == 0 || json.Unmarshal(r.contents[0], &i) != nil || !hasIdle(clusterID, objects) {
-		return true
-	}
-	return slices.ContainsFunc(spansIn(i.Lineage, spansOf(clusterID, objects)), func(s *span) bool { return s.listed && s.last > i.Until.Revision })
-}
-
 // coversAny reports whether r, a record of pruning, says that one of some segments or packs was pruned.
 func (r record) coversAny(spans []*span) bool {
 	var upTo map[string]int64

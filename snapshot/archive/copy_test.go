@@ -139,28 +139,28 @@ func TestTheCopyOfAGrowingLogHasTheIdleOfItsEnd(t *testing.T) {
 	}
 }
 
-// Readers of the copy then skip the Idle exactly if readers of the source do.
-func TestACopyKeepsTheOrderOfTheIdleAndTheLastSegment(t *testing.T) {
+// The Idle of a copy arrives last, even if it is outdated.
+func TestACopyHasTheSameLastWriter(t *testing.T) {
 	t.Parallel()
 	from, to := store.NewFolder(t.TempDir()), store.NewFolder(t.TempDir())
-	idle, idleKey := archive.Idle{ClusterID: cluster, Lineage: "l"}, archive.Folder(cluster)+"idle.json"
-	fail(t, idle.Store(t.Context(), from))
-	first, err := from.Stat(t.Context(), idleKey)
-	fail(t, err)
-	archive.AwaitSecondAfterIdle(t.Context(), from, cluster, first.Modified)
 	last := stored(t, from, "l")[2]
-	for _, outdated := range []bool{true, true, false} {
-		if !outdated {
-			idle.Until.Revision = last.Last
-			fail(t, idle.Store(t.Context(), from))
-		}
+	for _, tc := range []struct {
+		lineage string
+		until   archive.Mark
+		counts  bool
+	}{
+		{"l", archive.Mark{Revision: last.Last - 1}, false},
+		{"l", archive.Mark{Revision: last.Last}, true},
+		{"earlier", archive.Mark{Revision: 99, To: start.Add(-time.Hour)}, false},
+		{"later", archive.Mark{Revision: 2, To: start.Add(24 * time.Hour)}, true},
+	} {
+		fail(t, archive.Idle{ClusterID: cluster, Lineage: tc.lineage, Until: tc.until, Lock: "idle"}.Store(t.Context(), from))
 		_, err := (&archive.Log{Repository: from, ClusterID: cluster}).Copy(t.Context(), archive.CopyOptions{From: from, To: to, Now: start})
 		fail(t, err)
-		copiedIdle, idleErr := to.Stat(t.Context(), idleKey)
-		copiedLast, err := to.Stat(t.Context(), last.Key())
-		fail(t, errors.Join(idleErr, err))
-		if (copiedIdle.Modified.Unix() < copiedLast.Modified.Unix()) != outdated {
-			t.Errorf("outdated=%t: the Idle arrived at %s, the last segment at %s", outdated, copiedIdle.Modified, copiedLast.Modified)
+		objects, err := to.List(t.Context(), "")
+		fail(t, err)
+		if _, lock, _ := archive.LastLock(t.Context(), to, cluster, objects); (lock == "idle") != tc.counts {
+			t.Errorf("%+v: the last writer had the lock %q", tc, lock)
 		}
 	}
 }

@@ -160,12 +160,11 @@ func EndOfOtherLineage(ctx context.Context, repo store.Store, clusterID string, 
 
 // LastLock returns the lineage, the Lock and the last revision of the last writer in a listing. All are zero if they are unknown.
 func LastLock(ctx context.Context, repo store.Store, clusterID string, objects []store.Object) (lineage, lock string, revision int64) {
-	if hasIdle(clusterID, objects) {
-		if i := readIdle(ctx, repo, clusterID); i != nil {
-			return i.Lineage, i.Lock, i.Until.Revision
-		}
+	m, _ := Beyond(ctx, repo, clusterID, objects, 0)
+	if i := readIdle(ctx, repo, clusterID); i != nil && (m == nil || !i.isOlderThan(m)) {
+		return i.Lineage, i.Lock, i.Until.Revision
 	}
-	if m, _ := Beyond(ctx, repo, clusterID, objects, 0); m != nil {
+	if m != nil {
 		return m.Lineage, m.Lock, m.Last
 	}
 	return "", "", 0

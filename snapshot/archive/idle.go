@@ -160,29 +160,11 @@ func (i *Idle) continues(lineage string, last int64) bool {
 	return i != nil && i.Lineage == lineage && i.Since.Revision == last && i.Until.Revision == last && !i.Until.To.Before(i.Since.To)
 }
 
-// AwaitSecondAfterIdle waits until the second has ended in which the Idle of a cluster was stored. now is the time of an
-// object that was just stored. A writer calls it before it stores the manifest of a segment, so that a listing shows that the
-// Idle is outdated. It waits only if the repository was complete a moment ago, so few changes wait with it.
-func AwaitSecondAfterIdle(ctx context.Context, repo store.Store, clusterID string, now time.Time) {
-	const tick = 20 * time.Millisecond                      // the times of files lag behind the clock
-	asking, cancel := context.WithTimeout(ctx, time.Second) // the answer is needless after that time
-	defer cancel()
-	idle, err := repo.Stat(asking, Folder(clusterID)+idleName)
-	if err != nil { // at worst, readers send one more request
-		return
+// isOlderThan reports whether a segment was written after i.
+func (i *Idle) isOlderThan(m *Manifest) bool {
+	if i.Lineage == m.Lineage {
+		return i.Until.Revision < m.Last
 	}
-	if wait := idle.Modified.Truncate(time.Second).Add(time.Second).Sub(now); wait > 0 && wait <= 2*time.Second { // else a clock was set back
-		_ = sleep.For(ctx, wait+tick) // the next request reports a cancellation
-	}
-}
-
-// hasIdle reports whether a listing contains an Idle that is not older than the newest segment. It compares whole seconds, as
-// many stores do.
-func hasIdle(clusterID string, objects []store.Object) bool {
-	at := slices.IndexFunc(objects, func(o store.Object) bool { return o.Key == Folder(clusterID)+idleName })
-	if at < 0 {
-		return false
-	}
-	segments := manifestsIn(objects)
-	return len(segments) == 0 || objects[at].Modified.Unix() >= segments[len(segments)-1].Modified.Unix()
+	mark := m.NewestMark()
+	return mark != nil && mark.To.After(i.Until.To)
 }

@@ -11,33 +11,8 @@ import (
 	"github.com/etcdkit/etcdkit/internal/store"
 )
 
-// recent is the number of revisions before that of the cluster in which Newest first looks for the end
-// of the log.
-const recent = 100_000
-
-// Newest returns the segment with which the log of a cluster ends, of any lineage, or nil if there is no
-// log. revision is that of the cluster. Newest sends at most 3 requests.
-func Newest(ctx context.Context, repo store.Store, clusterID string, revision int64) (*Manifest, error) {
-	l, folder := &Log{Repository: repo, ClusterID: clusterID}, Folder(clusterID)
-	// Names are sorted by revision, so a short listing is usually enough.
-	objects, err := repo.ListAfter(ctx, folder, folder+nameOf(max(1, revision-recent), 0, "", ""))
-	all := manifestsIn(objects)
-	complete := err == nil && len(all) == 0
-	if complete {
-		objects, err = repo.List(ctx, folder)
-		all = manifestsIn(objects)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("find the end of the change log: %w", err)
-	}
-	if complete && len(all) > 0 {
-		return l.segment(ctx, all[len(all)-1].Key)
-	}
-	return l.NewestIn(ctx, objects, revision)
-}
-
-// NewestIn is Newest for a listing of the log. It sends 1 request if the lineage of l has a log, else at most 2. It prefers this
-// lineage, because the times in a copy do not show which one is the newest.
+// NewestIn returns the segment with which the log in a listing ends, or nil if there is no log. revision is that of the cluster.
+// It prefers the lineage of l, because the times in a copy do not show which one is the newest.
 func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int64) (*Manifest, error) {
 	all, tag := manifestsIn(objects), tagOf(l.Lineage)
 	if own := slices.DeleteFunc(slices.Clone(all), func(o store.Object) bool { return parseName(path.Base(o.Key)).tag != tag }); len(own) > 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -100,33 +101,50 @@ func (w *week) addDays(n int) {
 	}
 }
 
-// check runs the commands that read an archive, and counts their requests. want is the end of the last window.
-func (w *week) check(when string, repo store.Store, want int64) {
+// reads runs the commands that read an archive, and counts their requests apart from listings.
+func (w *week) reads(repo store.Store) map[string]int {
 	w.t.Helper()
-	count := func(command string, most int, run func(ctx context.Context) (end int64)) {
+	reads := map[string]int{}
+	count := func(command string, run func(ctx context.Context) (end int64)) {
 		before := len(w.proxy.Requests())
-		if end, n := run(w.t.Context()), len(w.proxy.Requests())-before; end != want || n > most {
-			w.t.Errorf("%s: %s found revision %d with %d requests; want %d with at most %d", when, command, end, n, want, most)
+		if end := run(w.t.Context()); end != w.next.First-1 {
+			w.t.Errorf("%s found revision %d, want %d", command, end, w.next.First-1)
+		}
+		for _, r := range w.proxy.Requests()[before:] {
+			if !r.URL.Query().Has("list-type") {
+				reads[command]++
+			}
 		}
 	}
-	count("list", 10, func(ctx context.Context) int64 {
+	count("list", func(ctx context.Context) int64 {
 		found, err := repository.ReadContents(ctx, repo, "")
 		fail(w.t, err)
 		fail(w.t, found.FindUntimed(ctx))
 		return found.Windows[len(found.Windows)-1].Last
 	})
-	count("age", 3, func(ctx context.Context) int64 {
+	count("age", func(ctx context.Context) int64 {
 		f, err := repository.Age(ctx, repo, "", 0, 0, w.now)
 		fail(w.t, err)
 		return f.LogRevision
 	})
+	return reads
 }
 
-// The listing is longest just before an hour is merged.
-func TestLongASignedWeekNeedsFewRequests(t *testing.T) {
+func TestLongTenTimesTheArchiveNeedsNoMoreRequests(t *testing.T) {
 	t.Parallel()
+	short, long := indexedDays(t, 1), indexedDays(t, 10)
+	if few, many := short.reads(short.repo), long.reads(long.repo); !maps.Equal(few, many) {
+		t.Errorf("with signatures: %v requests for a day, but %v for ten", few, many)
+	}
+	if few, many := short.reads(short.plain), long.reads(long.plain); !maps.Equal(few, many) {
+		t.Errorf("without signatures: %v requests for a day, but %v for ten", few, many)
+	}
+}
+
+// indexedDays returns an archive just before an hour is merged.
+func indexedDays(t *testing.T, days int) *week {
 	w := newWeek(t)
-	w.addDays(7)
+	w.addDays(days)
 	w.addSegments(w.repo, 118, 30*time.Second)
 	for back := range int64(3) { // a paused run has stored some revisions again
 		second(t, w.repo, w.next.First-10*back-9, w.next.First-10*back-6, archive.End)
@@ -135,8 +153,7 @@ func TestLongASignedWeekNeedsFewRequests(t *testing.T) {
 		t.Fatalf("found a fork: %t, %v", forked, err)
 	}
 	w.addSegments(w.repo, 4, 30*time.Second)
-	w.check("with signatures", w.repo, w.next.First-1)
-	w.check("without signatures", w.plain, w.next.First-1)
+	return w
 }
 
 // One lineage can have two histories, and nothing may join them. A window ends where a restore would.

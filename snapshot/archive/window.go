@@ -104,9 +104,7 @@ func Windows(ctx context.Context, repo store.Store, clusterID string, objects []
 				f.spans = append(f.spans, s)
 			}
 		}
-		if try > 1 || hasIdle(clusterID, objects) { // an outdated one can belong to an earlier window
-			f.idle = readIdle(ctx, repo, clusterID)
-		}
+		f.idle = readIdle(ctx, repo, clusterID)
 		all, err := f.find(ctx)
 		if try == 1 {
 			before = f.idle

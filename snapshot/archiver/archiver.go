@@ -110,8 +110,6 @@ type archiver struct {
 	saving   sync.Mutex     // held while a base is saved
 	unlocked []unlockedBase // guarded by saving
 
-	turn         chan struct{}        // has a value while the Idle or a segment is stored
-	idleOverdue  atomic.Bool          // segments no longer wait for the Idle that is being stored
 	idleBase     *repository.Manifest // the latest base when earlierIdles was read
 	earlierIdles []archive.Idle
 
@@ -162,7 +160,7 @@ func (a *archiver) warn(format string, args ...any) {
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
-	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), turn: make(chan struct{}, 1), indexDue: make(chan struct{}, 1)}
+	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
 	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
 	a.isStopped = func() bool { return ctx.Err() != nil }
 	defer a.surveyor.closeClients()

@@ -311,7 +311,6 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			a.out.awaitRoom(ctx, m.StoredBytes, false)
-			defer a.holdIdle()()
 			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				a.fallBehind(m.Last)

@@ -10,12 +10,6 @@ import (
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
 func (a *archiver) storeIdle(ctx context.Context) error {
-	select {
-	case a.turn <- struct{}{}:
-		defer func() { a.idleOverdue.Store(false); <-a.turn }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 	idle := a.state.idle()
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
@@ -27,22 +21,7 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
 	}
 	idle.Earlier = a.earlierIdles
-	defer a.out.afterIdle.Store(true)
 	return idle.Store(ctx, a.Repository)
-}
-
-// holdIdle keeps storeIdle from running until release is called, so that an outdated Idle does not arrive after a segment. Segments
-// matter more: all of them together wait at most a second for one Idle.
-func (a *archiver) holdIdle() (release func()) {
-	if !a.idleOverdue.Load() {
-		select {
-		case a.turn <- struct{}{}:
-			return func() { <-a.turn }
-		case <-time.After(time.Second):
-			a.idleOverdue.Store(true)
-		}
-	}
-	return func() {}
 }
 
 // keepIdle calls storeIdle once an interval until ctx is done. It reports each error once.

@@ -33,8 +33,7 @@ type outbox struct {
 
 	bypassed bool // the last segment did not go through the spool; only used by put
 
-	afterIdle atomic.Bool // an Idle may have been stored since the last segment
-	slow      atomic.Bool // the last upload was reported as slow
+	slow atomic.Bool // the last upload was reported as slow
 
 	lastStored atomic.Pointer[archive.Manifest] // nil before the first segment
 
@@ -128,10 +127,7 @@ func (o *outbox) bypass(ctx context.Context, m *archive.Manifest, data []byte, c
 
 // checkedStore asks for each object after storing it, because etcd will soon compact the changes. Data that the
 // repository has lost therefore gets no manifest.
-type checkedStore struct {
-	store.Store
-	stored func(store.Object) // is called for each object
-}
+type checkedStore struct{ store.Store }
 
 func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
 	size, err := s.Store.Put(ctx, key, src, opts)
@@ -145,7 +141,6 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 	if err != nil {
 		return size, fmt.Errorf("check the stored change log segment: %w", err)
 	}
-	s.stored(stored)
 	return size, nil
 }
 
@@ -178,12 +173,7 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	if err := o.checkMounted(); err != nil {
 		return err
 	}
-	awaitIdle := func(data store.Object) { // the data is stored before the manifest
-		if o.afterIdle.Swap(false) {
-			archive.AwaitSecondAfterIdle(ctx, o.Repository, m.ClusterID, data.Modified)
-		}
-	}
-	if err := m.Store(ctx, checkedStore{o.Repository, awaitIdle}, bytes.NewReader(data)); err != nil {
+	if err := m.Store(ctx, checkedStore{o.Repository}, bytes.NewReader(data)); err != nil {
 		return err
 	}
 	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state.isActive() { // another run may have these revisions, too

@@ -3,7 +3,6 @@ package archiver_test
 import (
 	"context"
 	"io"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -23,124 +21,61 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-func TestLongAWeekIsListedWithTenRequestsAndResumedWithThree(t *testing.T) {
+func TestLongAWeekIsListedAndContinued(t *testing.T) {
 	t.Parallel()
 	public, private, err := minisign.GenerateKey(nil)
 	fail(t, err)
 	for name, signing := range map[string]repository.Signing{"unsigned": {}, "signed": {Key: &private, Trust: []minisign.PublicKey{public}}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			countRequestsOfAWeek(t, signing)
+			continueAWeek(t, signing)
 		})
 	}
 }
 
-// countRequestsOfAWeek archives a week with 15 bases, and stops the archiver before each one. A proxy counts the requests to the bucket.
-func countRequestsOfAWeek(t *testing.T, signing repository.Signing) {
+// continueAWeek archives a week with 15 bases in a bucket, and stops the archiver before each one.
+func continueAWeek(t *testing.T, signing repository.Signing) {
 	r := newRig(t, 1)
 	server := s3test.Start(t, s3test.Options{})
-	bucket, proxy := server.Bucket(t), faultproxy.NewHTTP(t, server.URL)
-	r.useS3(server, bucket)
-	requestsAfter := func(before int) (all []string) {
-		for _, request := range proxy.Requests()[before:] {
-			if request.Method == http.MethodPut { // the log continues
-				break
-			}
-			all = append(all, request.Method+" "+request.URL.RequestURI())
-		}
-		return all
-	}
-	requestsOf := func(command func(store.Store)) []string {
-		before := len(proxy.Requests())
-		repo, err := store.Open(t.Context(), r.Repository.URL(), store.S3Options{Endpoint: proxy.URL})
-		fail(t, err)
-		command(signing.Repository(repo))
-		return requestsAfter(before)
-	}
+	r.useS3(server, server.Bucket(t))
 	r.archiveAWeek(signing.Repository(clockless{r.Repository}))
-	list := func(repo store.Store) {
-		found, err := repository.ReadContents(t.Context(), repo, "")
+	r.Repository = signing.Repository(r.Repository)
+	for _, cluster := range []string{"idle", "busy"} {
+		found, err := repository.ReadContents(t.Context(), r.Repository, "")
 		fail(t, err)
 		fail(t, found.FindUntimed(t.Context()))
 		if w := found.Windows; len(w) != 1 || len(w[0].Bases) != 15 || len(w[0].Untimed) != 14 {
-			t.Errorf("%+v; want one window with 15 bases and 14 periods without times", w)
-		}
-	}
-	age := func(repo store.Store) {
-		_, err := repository.Age(t.Context(), repo, "", 0, 0, time.Now())
-		fail(t, err)
-	}
-	for _, cluster := range []string{"idle", "busy"} {
-		if all := requestsOf(list); len(all) > 10 {
-			t.Errorf("%s: listed with %d requests, want at most 10: %q", cluster, len(all), all)
-		}
-		if all := requestsOf(age); len(all) > 3 {
-			t.Errorf("%s: found the age with %d requests, want at most 3: %q", cluster, len(all), all)
+			t.Errorf("%s: %+v; want one window with 15 bases and 14 periods without times", cluster, w)
 		}
 		fail(t, r.Repository.Delete(t.Context(), archive.Folder(r.bases()[0].ClusterID)+"idle.json"))
 	}
-	if all := requestsOf(func(repo store.Store) { r.Repository = repo; r.once() }); len(all) > 3 {
-		t.Errorf("resumed with %d requests, want at most 3: %q", len(all), all)
-	}
+	r.once()
 	r.checkEnd(r.revision() - 1)
 
 	r.write(1)
-	indexed := time.Now().Unix()
-	etcdtest.Until(t, "a later second than that of the index", func(context.Context) bool { return time.Now().Unix() > indexed })
-	saved, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
+	_, err := snapshot.Save(t.Context(), r.Source, r.Repository, r.Save)
 	fail(t, err)
-	if all := requestsOf(age); len(all) > 4 { // one for the oldest backup, which may show a loss of data
-		t.Errorf("before the index has a new backup, found the age with %d requests, want at most 4: %q", len(all), all)
-	}
-	repository.RefreshIndex(t.Context(), r.Repository, saved.Manifest.ClusterID)
 	_, err = retention.Prune(t.Context(), r.Repository, retention.PruneOptions{Policy: retention.Policy{Last: 3}, Now: time.Now, Force: true})
 	fail(t, err)
-	opts, before, resumed := r.Options, len(proxy.Requests()), []string(nil)
+	opts, continued := r.Options, new(atomic.Bool)
 	opts.Once, opts.Report = true, func(e archiver.Event) {
-		if strings.HasPrefix(e.Text, "continuing the change log") {
-			resumed = requestsAfter(before)
-		}
+		continued.CompareAndSwap(false, strings.HasPrefix(e.Text, "continuing the change log"))
 	}
 	fail(t, archiver.Run(t.Context(), opts))
-	if len(resumed) == 0 || len(resumed) > 3 {
-		t.Errorf("after another backup and pruning, resumed with %d requests, want at most 3: %q", len(resumed), resumed)
+	if !continued.Load() {
+		t.Error("the change log does not continue after another backup and pruning")
 	}
 }
 
-// recording is a repository that notes its listings and downloads.
-type recording struct {
-	store.Store
-	mu   sync.Mutex
-	keys []string
-}
-
-func (r *recording) note(key string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.keys = append(r.keys, key)
-}
-
-func (r *recording) List(ctx context.Context, prefix string) ([]store.Object, error) {
-	r.note(prefix)
-	return r.Store.List(ctx, prefix)
-}
-
-func (r *recording) Get(ctx context.Context, key string) (io.ReadCloser, int64, error) {
-	r.note(key)
-	return r.Store.Get(ctx, key)
-}
-
-// checkAge checks that the age of the archive needs 3 requests.
-func (r *rig) checkAge(repo store.Store) {
+// checkAge checks that the age of the archive is that of a log with a revision.
+func (r *rig) checkAge(revision int64) {
 	r.t.Helper()
-	requests := &recording{Store: repo}
-	if _, err := repository.Age(r.t.Context(), requests, "", time.Hour, 0, time.Now()); err != nil || len(requests.keys) != 3 {
-		r.t.Errorf("the age read %q, want 3 requests: %v", requests.keys, err)
+	if f, err := repository.Age(r.t.Context(), r.Repository, "", time.Hour, 0, time.Now()); err != nil || f.LogRevision < revision {
+		r.t.Errorf("%+v, %v; want a log up to revision %d", f, err, revision)
 	}
 }
 
-// Such a backup cannot update the index, so it costs one request until the archiver does that.
-func TestIndexedBackupsWithTheirOwnLineagesCostNoRequest(t *testing.T) {
+func TestBackupsWithTheirOwnLineagesDoNotHideTheLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	server := s3test.Start(t, s3test.Options{})
@@ -150,7 +85,8 @@ func TestIndexedBackupsWithTheirOwnLineagesCostNoRequest(t *testing.T) {
 	r.write(1)
 	r.once()
 	stop := start(t, opts)
-	r.awaitArchived(r.write(1))
+	last := r.write(1)
+	r.awaitArchived(last)
 	for range 3 {
 		_, err := snapshot.Save(t.Context(), r.Source, writeOnly{r.Repository}, r.Save)
 		fail(t, err)
@@ -163,7 +99,7 @@ func TestIndexedBackupsWithTheirOwnLineagesCostNoRequest(t *testing.T) {
 	fail(t, stop())
 	_, err := repository.UpdateIndex(t.Context(), r.Repository, r.bases()[0].ClusterID)
 	fail(t, err)
-	r.checkAge(r.Repository)
+	r.checkAge(last)
 }
 
 // withoutNewBases is a repository that only accepts the log.
@@ -186,9 +122,7 @@ func (s refusingIdle) Put(ctx context.Context, key string, src io.Reader, opts s
 	return s.Store.Put(ctx, key, src, opts)
 }
 
-// Each segment follows an Idle as quickly as it can.
-// A segment is stored in a later second than the Idle before it, so a listing shows which of the two a reader needs.
-func TestAnOutdatedIdleCostsNoRequest(t *testing.T) {
+func TestAnOutdatedIdleDoesNotShortenTheLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	server := s3test.Start(t, s3test.Options{})
@@ -197,11 +131,10 @@ func TestAnOutdatedIdleCostsNoRequest(t *testing.T) {
 	for range 3 {
 		r.Repository = repo
 		r.once()
-		r.checkAge(repo)
-		r.write(1)
+		last := r.write(1)
 		r.Repository = refusingIdle{repo}
 		r.once()
-		r.checkAge(repo)
+		r.checkAge(last)
 	}
 }
 
@@ -236,23 +169,24 @@ func (s slowIdle) Put(ctx context.Context, key string, src io.Reader, opts store
 	return size, err
 }
 
-func TestASlowIdleDoesNotArriveAfterASegment(t *testing.T) {
+func TestAnIdleThatArrivesAfterASegmentDoesNotShortenTheLog(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
 	slow := slowIdle{r.Repository, make(chan struct{}), make(chan struct{}), make(chan struct{}), new(sync.Once)}
 	r.Repository = slow
 	stop := start(t, r.Options)
 	<-slow.sent
-	r.awaitArchived(r.write(1))
+	last := r.write(1)
+	r.awaitArchived(last)
 	<-slow.arrived
 	fail(t, stop())
-	r.checkAge(slow.Store)
+	r.checkAge(last)
 }
 
-// hangingIdle is a repository that never answers a request about the Idle, and counts those that segments wait for.
+// hangingIdle is a repository that never answers an upload of the Idle.
 type hangingIdle struct {
 	store.Store
-	puts, stats *atomic.Int64
+	puts *atomic.Int64
 }
 
 func (s hangingIdle) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
@@ -264,29 +198,17 @@ func (s hangingIdle) Put(ctx context.Context, key string, src io.Reader, opts st
 	return 0, context.Cause(ctx)
 }
 
-func (s hangingIdle) Stat(ctx context.Context, key string) (store.Object, error) {
-	if !strings.HasSuffix(key, "idle.json") {
-		return s.Store.Stat(ctx, key)
-	}
-	s.stats.Add(1)
-	<-ctx.Done()
-	return store.Object{}, context.Cause(ctx)
-}
-
 // If each segment waited for a second, these would exceed the time limit of awaitArchived.
 // The Idle is optional, so it must not delay segments.
 func TestSegmentsDoNotQueueBehindAnIdleThatHangs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
-	hanging := hangingIdle{r.Repository, new(atomic.Int64), new(atomic.Int64)}
+	hanging := hangingIdle{r.Repository, new(atomic.Int64)}
 	r.Repository, r.MaxBytes = hanging, 1
 	start(t, r.Options)
 	etcdtest.Until(t, "an Idle", func(context.Context) bool { return hanging.puts.Load() > 0 })
 	r.create("many", 150)
 	r.awaitArchived(r.revision())
-	if stats := hanging.stats.Load(); stats != 1 {
-		t.Errorf("asked for the Idle %d times, want 1", stats)
-	}
 }
 
 // archiveAWeek runs an archiver every 12 hours of a week. The last run was an hour ago.

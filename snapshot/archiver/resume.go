@@ -35,7 +35,7 @@ func (a *archiver) resume(ctx context.Context) error {
 		finding, cancel = context.WithTimeout(ctx, findTimeout)
 		defer cancel()
 	}
-	repo := repository.WithCurrentIndex(a.Repository)
+	repo := a.Repository
 	base, newest, err := findEnd(finding, repo, cluster, now.Header.GetRevision())
 	if isUnusable(err) { // one wrong answer must not make a gap
 		base, newest, err = findEnd(finding, repo, cluster, now.Header.GetRevision())
@@ -64,7 +64,6 @@ func (a *archiver) resume(ctx context.Context) error {
 	known := a.end
 	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = nil, false, false, baseNeed{}, false, false
 	a.state.forget()
-	a.out.afterIdle.Store(true) // of an earlier run
 	a.checkRecipients(base, newest)
 	if newest != nil {
 		end := follower.AfterSegment(newest)
@@ -196,8 +195,7 @@ func (a *archiver) recoverContent(ctx context.Context, client Client, revision i
 }
 
 // findEnd returns the latest good backup of a cluster, and the segment with which its log ends in the repository. Both can be
-// nil. With repository.WithCurrentIndex, it sends 3 requests: one for a listing, and one for each manifest. After a new backup, the index has both
-// manifests, which leaves a request for the Idle.
+// nil.
 func findEnd(ctx context.Context, repo store.Store, cluster string, revision int64) (base *repository.Manifest, newest *archive.Manifest, err error) {
 	listing, err := repository.ReadListing(ctx, repo, cluster)
 	if err != nil {

@@ -21,7 +21,7 @@ func (a *archiver) followEnd(ctx context.Context, client Client) (stop func()) {
 			if err != nil {
 				continue
 			}
-			if end, _ := archive.Newest(ctx, a.Repository, output.ID(now.Header.GetClusterId()), now.Header.GetRevision()); end != nil {
+			if _, end, _ := findEnd(ctx, a.Repository, output.ID(now.Header.GetClusterId()), now.Header.GetRevision()); end != nil {
 				a.standbyEnd = end
 			}
 		}

@@ -62,7 +62,6 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	if err != nil {
 		return nil, err
 	}
-	useOutdated := x.skipOutdated(l.Manifests)
 	if err := l.oneCluster(ctx); err != nil {
 		return nil, err
 	}
@@ -85,9 +84,6 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 	f := &Freshness{MaxSeconds: limit.Seconds(), VerifiedMaxSeconds: verifiedLimit.Seconds()}
 	var lost error
 	if newest != nil {
-		if !v.Facts(newest).IsArchived() { // the base of the log may be far away
-			useOutdated()
-		}
 		logEnd := f.readLogEnd(ctx, v, newest)
 		lost = v.checkSetback(ctx, newest)
 		good, proven, err = v.stampsOf(ctx, newest, verifiedLimit, now)

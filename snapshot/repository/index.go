@@ -167,29 +167,17 @@ func (x *indexed) update(ctx context.Context, cluster string) error {
 
 // readAll reads the records that snapshot list and snapshot age need.
 func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error {
-	if _, err := x.load(ctx, cluster); err != nil && !errors.Is(err, errBadIndex) {
+	if err := x.load(ctx, cluster); err != nil && !errors.Is(err, errBadIndex) {
 		return err
 	}
 	l.Manifests = l.Manifests[max(0, len(l.Manifests)-indexedBackups):]
-	withoutIdle := slices.DeleteFunc(slices.Clone(l.Logs[cluster]), func(o store.Object) bool { return archive.IsIdle(o.Key) })
-	for _, log := range [][]store.Object{l.Logs[cluster], withoutIdle} { // a reader does not use the Idle if a segment is newer
-		l.Logs[cluster] = log
-		found, err := l.contents(ctx)
-		if err == nil {
-			x.forked = found.mayEndForked()
-			err = found.FindUntimed(ctx)
-		}
-		if err != nil {
-			return err
-		}
+	found, err := l.contents(ctx)
+	if err != nil {
+		return err
 	}
-	for _, o := range withoutIdle {
-		if !archive.IsPrunedRecord(o.Key) {
-			continue
-		}
-		if _, err := readSmall(ctx, x, o.Key); err != nil && isFatal(ctx, err) { // a run that starts may need it
-			return err
-		}
+	x.forked = found.mayEndForked()
+	if err := found.FindUntimed(ctx); err != nil {
+		return err
 	}
 	if _, err := l.lastSeen(ctx, time.Now()); err != nil && isFatal(ctx, err) {
 		return err

@@ -231,7 +231,7 @@ func (s *signed) Accepts(key string, record, signature []byte) bool {
 func isRecord(key string) bool { return strings.HasSuffix(key, ManifestSuffix) }
 
 // Put stores the signature of a record, then the record. A signature without its record has
-// no effect. The metadata of the record gets a copy of the signature, which saves readers a request.
+// no effect. The metadata of the record gets a copy of the signature, because an Idle and its signature cannot be replaced together.
 func (s *signed) Put(ctx context.Context, key string, src io.Reader, opts store.PutOptions) (int64, error) {
 	if s.Key == nil || !isRecord(key) {
 		return s.Store.Put(ctx, key, src, opts)

@@ -178,17 +178,9 @@ func (m *Manifest) AsBase() archive.Base {
 	return b
 }
 
-// LatestBase returns the latest backup in the listing of one cluster if a log can be replayed from it, else nil. It usually
-// sends 1 request, because it skips verifications that have all passed.
+// LatestBase returns the latest backup in the listing of one cluster if a log can be replayed from it, else nil.
 func (l *Listing) LatestBase(ctx context.Context) *Manifest {
-	brief := *l.withUnlisted(ctx)
-	brief.Records = map[string][]string{}
-	for name, keys := range l.Records {
-		if slices.ContainsFunc(keys, func(key string) bool { v := outlineOf(key); return v == nil || v.Result != ResultOK }) {
-			brief.Records[name] = keys
-		}
-	}
-	all, err := brief.Newest(ctx, 1, func(all []*Backup) bool {
+	all, err := l.withUnlisted(ctx).Newest(ctx, 1, func(all []*Backup) bool {
 		_, err := NewestGood(all, false)
 		return err == nil
 	})
