@@ -26,6 +26,7 @@ const (
 	StartEtcd      Action = "start-etcd"
 	Promote        Action = "promote"
 	StartAPIServer Action = "start-api-server"
+	Abandon        Action = "abandon"
 )
 
 // Step is an instruction, with a shell command if there is one.

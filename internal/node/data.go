@@ -1,0 +1,238 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// asideInfix is in the name of old data, as after "snapshot restore --move-aside".
+const asideInfix = ".old-"
+
+func (m *Machine) data() datadir.Dir { return datadir.At(m.DataDir) }
+
+// dataFolders returns the member folder, and the WAL if it is elsewhere.
+func (m *Machine) dataFolders() []string {
+	if m.WALDir == "" {
+		return []string{m.data().Member}
+	}
+	return []string{m.data().Member, m.WALDir}
+}
+
+// generations returns the data of the member and all that was set aside, the newest first.
+func (m *Machine) generations() (all []datadir.Dir) {
+	if exists(m.data().Member) {
+		all = append(all, m.data())
+	}
+	entries, _ := os.ReadDir(m.DataDir) // a new disk has none
+	for _, entry := range slices.Backward(entries) {
+		if path := filepath.Join(m.DataDir, entry.Name()); strings.HasPrefix(path, m.data().Member+asideInfix) {
+			all = append(all, datadir.Dir{Member: path})
+		}
+	}
+	return all
+}
+
+// readDatabase calls read with a database that may be damaged or in use, if anything of it can be read.
+func readDatabase(dir datadir.Dir, read func(*mvccdb.Wreck)) {
+	f, err := regular.Open(dir.Database())
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return
+	}
+	if wreck, err := mvccdb.OpenWreck(f, info.Size()); err == nil {
+		read(wreck)
+	}
+}
+
+// readNewest calls read with the states of the newest database, until it returns true.
+func (m *Machine) readNewest(ctx context.Context, read func(*mvccdb.DB) bool) {
+	all := m.generations()
+	if len(all) == 0 {
+		return
+	}
+	readDatabase(all[0], func(wreck *mvccdb.Wreck) {
+		if !slices.ContainsFunc(wreck.Trees, read) {
+			found, _ := wreck.FindTrees(ctx) // the callers say what they could not read
+			_ = slices.ContainsFunc(found, read)
+		}
+	})
+}
+
+// storedMembers returns the members that the data of this node lists.
+func (m *Machine) storedMembers(ctx context.Context) (members []mvccdb.Member) {
+	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+		if state, err := db.State(ctx); err == nil {
+			members = state.Members
+		}
+		return len(members) > 0
+	})
+	return members
+}
+
+// oldestKeys returns the keys that this node's cluster has created first, except the passing ones of etcdkit.
+func (m *Machine) oldestKeys(ctx context.Context) (oldest []mvccdb.Origin) {
+	m.readNewest(ctx, func(db *mvccdb.DB) bool {
+		var scan mvccdb.OriginScan
+		report, err := db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Watch: scan.Watch})
+		oldest = slices.DeleteFunc(scan.Oldest(0).Oldest, func(o mvccdb.Origin) bool { return strings.HasPrefix(string(o.Key), "etcdkit/") })
+		return len(oldest) > 0 || (err == nil && report.Good())
+	})
+	return oldest
+}
+
+// highestRevision returns the highest revision in any data of this node.
+func (m *Machine) highestRevision(ctx context.Context) (highest int64) {
+	for _, dir := range m.generations() {
+		readDatabase(dir, func(wreck *mvccdb.Wreck) {
+			for _, db := range wreck.Trees {
+				last, lastErr := db.LastRecord(ctx)
+				state, stateErr := db.State(ctx)
+				if lastErr == nil && stateErr == nil && last != nil {
+					highest = max(highest, last.Rev.Main, state.CompactRevision())
+					return
+				}
+			}
+			_ = wreck.EachRecord(ctx, func(r *mvccdb.Record) { highest = max(highest, r.ModRevision) }) // what is readable counts
+		})
+	}
+	return highest
+}
+
+// identity is who a member is, according to its WAL. An ID is 0 if it cannot be read.
+type identity struct{ clusterID, memberID uint64 }
+
+func (m *Machine) identity(ctx context.Context) identity {
+	wal, err := raftlog.Read(ctx, m.data().WAL(m.WALDir))
+	if err != nil {
+		return identity{}
+	}
+	defer wal.Close()
+	return identity{wal.ClusterID, wal.MemberID}
+}
+
+// hasWAL reports whether etcd continues from its data. Otherwise it follows --initial-cluster.
+func (m *Machine) hasWAL() bool {
+	segments, _ := regular.WithEnding(m.data().WAL(m.WALDir), ".wal") // etcd also takes an error for none
+	return len(segments) > 0
+}
+
+func (m *Machine) isDataInUse() bool {
+	f, err := regular.Open(m.data().Database())
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	held, _ := mvccdb.IsHeldAlone(f) // a filesystem without locks holds none
+	return held
+}
+
+// dataOwner returns who must own the files of etcd, or nil for the user of this process.
+func (m *Machine) dataOwner() *owner.IDs {
+	if account, err := user.Lookup(m.Etcd.User); err == nil {
+		uid, uidErr := strconv.Atoi(account.Uid)
+		gid, gidErr := strconv.Atoi(account.Gid)
+		if uidErr == nil && gidErr == nil {
+			return &owner.IDs{UID: uid, GID: gid}
+		}
+	}
+	return cmp.Or(owner.Of(m.data().Member), owner.Of(m.DataDir))
+}
+
+// makeDataDir creates the data directory on a new disk, where the user of etcd may not.
+func (m *Machine) makeDataDir() error {
+	if exists(m.DataDir) {
+		return nil
+	}
+	ids := m.dataOwner()
+	if err := makeFolder(m.DataDir, 0o700); err != nil || ids == nil {
+		return err
+	}
+	return os.Lchown(m.DataDir, ids.UID, ids.GID)
+}
+
+// setAside renames the data of the member inside its directory, which may be a mount point.
+func (m *Machine) setAside(job *Job) error {
+	if m.isDataInUse() {
+		return refuse("a running etcd uses %s", m.DataDir)
+	}
+	for _, folder := range m.dataFolders() {
+		if !exists(folder) {
+			continue
+		}
+		kept := Kept{Path: folder, At: job.aside(folder)}
+		if !slices.Contains(job.OldData, kept) {
+			job.OldData = append(job.OldData, kept)
+		}
+		if err := job.save(); err != nil {
+			return err
+		}
+		if err := move(folder, kept.At); err != nil {
+			return err
+		}
+	}
+	return m.makeDataDir()
+}
+
+// placeData moves the restored data to where etcd reads it.
+func (m *Machine) placeData(job *Job) error {
+	if m.WALDir != "" && exists(job.staged(m.WALDir)) {
+		if err := move(job.staged(m.WALDir), m.WALDir); err != nil {
+			return err
+		}
+	}
+	if err := m.placeMember(job); err != nil {
+		return err
+	}
+	if !m.hasWAL() {
+		return errors.New("the restored data is gone")
+	}
+	return m.removeStaged(job)
+}
+
+// placeMember follows no link, because the user of etcd can write to the data directory.
+func (m *Machine) placeMember(job *Job) error {
+	member := m.data().Member
+	if !exists(datadir.At(job.staged(member)).Member) {
+		return nil
+	}
+	dir, err := dirfd.Open(m.DataDir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	name := filepath.Base(member)
+	staged, err := dir.OpenDir(job.staged(name))
+	if err != nil {
+		return err
+	}
+	defer staged.Close()
+	return errors.Join(staged.RenameNew(name, dir, name), dir.Sync())
+}
+
+// removeStaged deletes restored data that etcd has never used.
+func (m *Machine) removeStaged(job *Job) (err error) {
+	for _, folder := range m.dataFolders() {
+		if staged := job.staged(folder); exists(staged) {
+			err = errors.Join(err, dirfd.RemoveFolder(staged))
+		}
+	}
+	return err
+}

@@ -1,0 +1,248 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/scratch"
+)
+
+const (
+	// stateDir has the unfinished job, and a folder for each job with the settings from before it.
+	stateDir = "/var/lib/etcdkit-node"
+	jobFile  = stateDir + "/job.json"
+
+	maxFileBytes = 1 << 20
+	stampLayout  = "20060102T150405Z"
+
+	// AbandonCommand gives up the unfinished job.
+	AbandonCommand = "etcdkit node stop --abandon"
+)
+
+// Procedure is the name of a node command.
+type Procedure string
+
+// The procedures.
+const (
+	Stop    Procedure = "stop"
+	Start   Procedure = "start"
+	Restore Procedure = "restore"
+	Rejoin  Procedure = "rejoin"
+)
+
+// Job is one procedure, across all runs that it takes.
+type Job struct {
+	Procedure Procedure `json:"procedure"`
+	// Stamp is the time in the names of what the job keeps. A job without one decides nothing, and is not stored.
+	Stamp string          `json:"stamp"`
+	Done  []distro.Action `json:"done"`
+
+	Source string          `json:"source,omitempty"` // as it was typed
+	Pinned json.RawMessage `json:"pinned,omitempty"` // what Source meant in the first run
+	Peers  []Peer          `json:"peers,omitempty"`
+	Lost   []string        `json:"lost,omitempty"` // names of Peers
+	// Continues are the clusters whose backups the new one continues, according to the operator.
+	Continues []string `json:"continues,omitempty"`
+
+	OldMemberID uint64 `json:"oldMemberID,omitempty"` // the member to remove
+	ClusterID   uint64 `json:"clusterID,omitempty"`   // of the cluster that is made or joined
+	Revision    int64  `json:"revision,omitempty"`    // of the restored data, after the bump
+
+	OldData     []Kept `json:"oldData,omitempty"`
+	OldSettings []Kept `json:"oldSettings,omitempty"`
+}
+
+// Kept says where the old content of a path is.
+type Kept struct {
+	Path string `json:"path"`
+	At   string `json:"at"`
+}
+
+// Lock keeps other node commands from running until unlock is called.
+func Lock() (unlock func() error, err error) {
+	dir, err := dirfd.Open("/run") // it has room even if the disk is full
+	if err != nil {
+		return nil, err
+	}
+	lock, err := scratch.OpenOrCreate(dir, "etcdkit-node.lock")
+	if errors.Is(err, scratch.ErrLocked) {
+		err = hint.With(refuse("another node command is running on this machine"), "wait until it has ended, or end it; it may belong to a lost SSH session")
+	}
+	if err != nil {
+		return nil, errors.Join(err, dir.Close())
+	}
+	return func() error { return errors.Join(lock.Close(), dir.Close()) }, nil
+}
+
+// unfinished returns the job that an earlier run has left, or nil.
+func unfinished() (*Job, error) {
+	raw, err := regular.ReadFile(jobFile, maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var job Job
+	if err := json.Unmarshal(raw, &job); err != nil {
+		return nil, hint.With(fmt.Errorf("read %s: %w", jobFile, err), "delete this file to begin anew")
+	}
+	return &job, nil
+}
+
+// Begin returns the unfinished job of the same command, or a new one. It changes nothing.
+func (m *Machine) Begin(procedure Procedure, source string) (*Job, error) {
+	job, err := unfinished()
+	if err != nil {
+		return nil, err
+	}
+	if job != nil && job.Procedure == procedure && job.Source == source {
+		job.rewind()
+		return job, nil
+	}
+	if err := job.refuseOtherCommand(); err != nil {
+		return nil, err
+	}
+	for now := m.Now(); ; now = now.Add(time.Second) {
+		job = &Job{Procedure: procedure, Source: source, Stamp: now.UTC().Format(stampLayout)}
+		if !exists(job.folder()) && !exists(job.aside(m.dataFolders()[0])) {
+			return job, nil
+		}
+	}
+}
+
+// rewind forgets the steps whose effect may have ended since the last run.
+func (j *Job) rewind() {
+	again := []distro.Action{distro.StartEtcd, distro.StartAPIServer}
+	if !j.IsDone(distro.SetAside) {
+		again = append(again, distro.StopAPIServer, distro.StopEtcd)
+	}
+	if j.Procedure == Rejoin && !j.IsDone(distro.StartEtcd) {
+		again = append(again, distro.Configure) // etcd joins only with the current list of members
+	}
+	j.Done = slices.DeleteFunc(j.Done, func(a distro.Action) bool { return slices.Contains(again, a) })
+}
+
+// refuseOtherCommand returns an error if the job, which can be nil, has done more than to stop the node.
+func (j *Job) refuseOtherCommand() error {
+	harmless := []distro.Action{distro.AwaitLearner, distro.StopAPIServer, distro.StopEtcd}
+	if j == nil || !slices.ContainsFunc(j.Done, func(a distro.Action) bool { return !slices.Contains(harmless, a) }) {
+		return nil
+	}
+	return hint.With(refuse("a %s of this node is unfinished", j.Procedure), "%s", j.ways())
+}
+
+// ways returns the two ways out of an unfinished job.
+func (j *Job) ways() distro.Steps {
+	line := []string{"etcdkit", "node", string(j.Procedure)}
+	if j.Source != "" {
+		line = append(line, j.Source)
+	}
+	return distro.Steps{
+		{Why: "on this node, finish the " + string(j.Procedure) + ", with the same flags as before", Command: hint.ShellLine(line...)},
+		{Why: "or give it up", Command: AbandonCommand},
+	}
+}
+
+// IsDone reports whether a step is finished.
+func (j *Job) IsDone(a distro.Action) bool { return slices.Contains(j.Done, a) }
+
+// folder has the old settings, and the record of the job after its end.
+func (j *Job) folder() string { return filepath.Join(stateDir, j.Stamp) }
+
+// aside and staged return where the old and the new content of a folder of etcd are.
+func (j *Job) aside(folder string) string  { return folder + asideInfix + j.Stamp }
+func (j *Job) staged(folder string) string { return folder + ".new-" + j.Stamp }
+
+func (j *Job) save() error {
+	if j.Stamp == "" {
+		return nil
+	}
+	raw, err := json.MarshalIndent(j, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeFile(jobFile, raw, 0o600)
+}
+
+func (j *Job) finish() error {
+	if j.Stamp == "" {
+		return nil
+	}
+	return move(jobFile, filepath.Join(j.folder(), filepath.Base(jobFile)))
+}
+
+// WayBack returns the commands that put the old data and settings back, or nil if nothing was replaced.
+func (j *Job) WayBack() (lines []string) {
+	for _, kept := range j.OldData {
+		if !exists(kept.At) {
+			continue
+		}
+		if exists(kept.Path) {
+			lines = append(lines, hint.ShellLine("mv", "-T", kept.Path, kept.At+"-undone"))
+		}
+		lines = append(lines, hint.ShellLine("mv", "-T", kept.At, kept.Path))
+	}
+	for _, kept := range j.OldSettings {
+		lines = append(lines, hint.ShellLine("cp", kept.At, kept.Path))
+	}
+	return lines
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// makeFolder creates a folder that survives a power failure.
+func makeFolder(path string, mode fs.FileMode) error {
+	if exists(path) {
+		return nil
+	}
+	if err := makeFolder(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	if err := os.Mkdir(path, mode); err != nil {
+		return err
+	}
+	return wholefile.SyncDir(filepath.Dir(path))
+}
+
+func writeFile(path string, content []byte, mode fs.FileMode) error {
+	if err := makeFolder(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return wholefile.Write(path, content, mode)
+}
+
+// move renames durably, and replaces nothing.
+func move(from, to string) error {
+	if err := makeFolder(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	source, err := dirfd.Open(filepath.Dir(from))
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	target, err := dirfd.Open(filepath.Dir(to))
+	if err != nil {
+		return err
+	}
+	defer target.Close()
+	if err := source.RenameNew(filepath.Base(from), target, filepath.Base(to)); err != nil {
+		return err
+	}
+	return errors.Join(target.Sync(), source.Sync())
+}

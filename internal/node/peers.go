@@ -1,0 +1,250 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+)
+
+// Peer is a member, in the form in which etcd describes it to other members.
+type Peer struct {
+	ID         uint64   `json:"id"` // 0 if unknown
+	Name       string   `json:"name"`
+	PeerURLs   []string `json:"peerURLs"`
+	ClientURLs []string `json:"clientURLs"`
+	Learner    bool     `json:"isLearner"`
+}
+
+// Peers returns the other members of a node's cluster according to its data, or else to its settings.
+// Unknown client URLs are assumed to have the port of the node's own.
+func Peers(ctx context.Context, n distro.Node) []Peer { return (&Machine{Node: n}).peers(ctx) }
+
+func (m *Machine) peers(ctx context.Context) []Peer {
+	if stored := m.others(peersOf(m.storedMembers(ctx))); len(stored) > 0 {
+		return stored
+	}
+	return m.configuredPeers()
+}
+
+func (m *Machine) configuredPeers() []Peer {
+	var all []Peer
+	for entry := range strings.SplitSeq(m.InitialCluster, ",") {
+		if name, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
+			all = append(all, Peer{Name: name, PeerURLs: []string{peerURL}})
+		}
+	}
+	return m.others(all)
+}
+
+func peersOf(members []mvccdb.Member) (all []Peer) {
+	for _, member := range members {
+		all = append(all, Peer(member))
+	}
+	return all
+}
+
+// others returns each member once that is not on this node, with a name and a client URL.
+func (m *Machine) others(lists ...[]Peer) (all []Peer) {
+	isLoopback := func(u string) bool { return etcd.IsLoopback(hostOf(u)) }
+	for _, p := range slices.Concat(lists...) {
+		isKnown := slices.ContainsFunc(all, func(known Peer) bool { return sharesAddress(known.PeerURLs, p.PeerURLs) })
+		if len(p.PeerURLs) == 0 || isKnown || m.owns(p.PeerURLs) {
+			continue
+		}
+		if !slices.ContainsFunc(m.PeerURLs, isLoopback) { // then loopback means this node
+			if isLoopback(p.PeerURLs[0]) {
+				continue
+			}
+			p.ClientURLs = slices.DeleteFunc(slices.Clone(p.ClientURLs), isLoopback)
+		}
+		p.Name = cmp.Or(p.Name, p.host())
+		if scheme, _, ok := strings.Cut(m.LocalURL, "://"); ok && len(p.ClientURLs) == 0 {
+			p.ClientURLs = []string{scheme + "://" + net.JoinHostPort(p.host(), portOf(m.LocalURL))}
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// host returns the node's own address. Unlike a client URL, a peer URL cannot lead to a load balancer.
+func (p Peer) host() string { return hostOf(p.PeerURLs[0]) }
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(etcd.HostPort(address)) // "" for a socket
+	return host
+}
+
+func portOf(address string) string {
+	_, port, _ := net.SplitHostPort(etcd.HostPort(address))
+	return port
+}
+
+func namesOf(peers []Peer) string {
+	var names []string
+	for _, p := range peers {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), ", ")
+}
+
+// portState is the result of a connection. A higher one says more against a new cluster.
+type portState int
+
+const (
+	closed portState = iota // the host answers, and nothing listens
+	silent
+	listening
+)
+
+// knock connects without a proxy, which would answer in the place of the host.
+func (m *Machine) knock(ctx context.Context, address string) portState {
+	conn, err := (&net.Dialer{Timeout: m.Timeout}).DialContext(ctx, "tcp", address)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return closed
+	case err != nil:
+		return silent
+	}
+	_ = conn.Close() // nothing was written
+	return listening
+}
+
+// answer is what a member tells its peers, also without quorum and without a user.
+type answer struct {
+	Peer
+	clusterID uint64
+	members   []Peer
+	err       error
+}
+
+// ask sends the request with which a new member begins, so it also proves that the peer accepts the certificate of this node.
+func (m *Machine) ask(ctx context.Context, p Peer) (a answer) {
+	for _, peerURL := range p.PeerURLs {
+		a = answer{Peer: p}
+		a.clusterID, a.members, a.err = m.askAt(ctx, peerURL)
+		if a.err == nil {
+			break
+		}
+	}
+	return a
+}
+
+func (m *Machine) askAt(ctx context.Context, peerURL string) (clusterID uint64, members []Peer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	files := m.PeerTLS
+	cfg, err := transport.TLSInfo{TrustedCAFile: files.CACert, CertFile: files.Cert, KeyFile: files.Key, InsecureSkipVerify: files.InsecureSkipVerify}.ClientConfig()
+	if err != nil {
+		return 0, nil, err
+	}
+	resp, err := get(ctx, strings.TrimSuffix(peerURL, "/")+"/members", cfg)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer resp.Body.Close()
+	clusterID, err = strconv.ParseUint(resp.Header.Get("X-Etcd-Cluster-ID"), 16, 64)
+	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, maxFileBytes)).Decode(&members) != nil {
+		return 0, nil, fmt.Errorf("%s does not answer like a member of etcd: %s", peerURL, resp.Status)
+	}
+	return clusterID, members, nil
+}
+
+// askAll returns the peers that answer, and the others.
+func (m *Machine) askAll(ctx context.Context, peers []Peer) (answered, failed []answer) {
+	for _, a := range atOnce(peers, func(p Peer) answer { return m.ask(ctx, p) }) {
+		if a.err == nil {
+			answered = append(answered, a)
+		} else {
+			failed = append(failed, a)
+		}
+	}
+	return answered, failed
+}
+
+// votes counts the voters among members, and those that have answered.
+func votes(members []Peer, answered []answer) (voters, running int) {
+	for _, member := range members {
+		if member.Learner {
+			continue
+		}
+		voters++
+		if slices.ContainsFunc(answered, func(a answer) bool { return sharesAddress(a.PeerURLs, member.PeerURLs) }) {
+			running++
+		}
+	}
+	return voters, running
+}
+
+func peersIn(answers []answer) (peers []Peer) {
+	for _, a := range answers {
+		peers = append(peers, a.Peer)
+	}
+	return peers
+}
+
+// atOnce calls fn for all items at the same time, so that one that hangs takes no time from the others.
+func atOnce[T, R any](items []T, fn func(T) R) []R {
+	results := make([]R, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { results[i] = fn(item) })
+	}
+	wg.Wait()
+	return results
+}
+
+// get sends one request, without a proxy and without following a redirection.
+func get(ctx context.Context, target string, cfg *tls.Config) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return nil, err
+	}
+	cfg.NextProtos = nil
+	return (&http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}).RoundTrip(req)
+}
+
+// withClient calls use with a new client.
+func withClient(ctx context.Context, c etcd.Config, use func(*clientv3.Client) error) error {
+	c.FailFast = true
+	client, err := etcd.Dial(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return use(client)
+}
+
+// listMembers returns the members on which a quorum agrees. The Peer of the answer has only its ID.
+func listMembers(ctx context.Context, c etcd.Config) (a answer, err error) {
+	err = withClient(ctx, c, func(client *clientv3.Client) error {
+		resp, err := client.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		a.ID, a.clusterID = resp.Header.MemberId, resp.Header.ClusterId
+		for _, member := range resp.Members {
+			a.members = append(a.members, Peer{member.ID, member.Name, member.PeerURLs, member.ClientURLs, member.IsLearner})
+		}
+		return nil
+	})
+	return a, err
+}

@@ -1,0 +1,178 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// existing is the --initial-cluster-state with which etcd never starts a new cluster.
+const existing = "existing"
+
+// joining is a rejoin in progress.
+type joining struct {
+	*Machine
+	job    *Job
+	voters etcd.Config // the other voters that serve
+}
+
+// PlanRejoin plans to replace this node's member by a new one in the cluster that its peers run.
+func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
+	if err := m.refuseForcedCluster(); err != nil {
+		return nil, err
+	}
+	j, p := &joining{Machine: m, job: job}, m.newPlan(job, m.RejoinSteps())
+	if err := j.check(ctx, p); err != nil {
+		return nil, err
+	}
+	p.do[distro.AwaitLearner] = j.until(j.noOtherLearner)
+	p.do[distro.RemoveMember] = j.until(j.remove)
+	p.do[distro.AddLearner] = j.until(j.add)
+	p.do[distro.Configure] = j.setFlags
+	p.do[distro.StartEtcd] = func(ctx context.Context) error { return m.startEtcd(ctx, job.ClusterID) }
+	p.do[distro.Promote] = func(ctx context.Context) error {
+		if err := j.until(j.promote)(ctx); err != nil {
+			return err
+		}
+		return m.awaitQuorum(ctx)
+	}
+	return p, nil
+}
+
+// until returns a step that calls change with the current members until it succeeds. etcd refuses changes
+// for some seconds after a member has connected.
+func (j *joining) until(change func(context.Context, []Peer) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return j.await(ctx, func(ctx context.Context) error {
+			now, err := listMembers(ctx, j.voters)
+			if err != nil {
+				return err
+			}
+			if err := j.refuseChangedCluster(now.clusterID); err != nil {
+				return err
+			}
+			return change(ctx, now.members)
+		})
+	}
+}
+
+func (j *joining) refuseChangedCluster(id uint64) error {
+	if id == j.job.ClusterID {
+		return nil
+	}
+	return beginAnew(refuse("this node began to join cluster %s, but its peers now answer for %s", output.ID(j.job.ClusterID), output.ID(id)))
+}
+
+func beginAnew(err error) error {
+	return hint.With(err, "begin anew:\n%s\n%s", hint.Indent+AbandonCommand, hint.Indent+distro.RejoinCommand)
+}
+
+// noOtherLearner returns an error while another node joins, because etcd accepts one learner at a time.
+func (j *joining) noOtherLearner(_ context.Context, members []Peer) error {
+	for _, p := range j.others(members) {
+		if p.Learner && p.ID != j.job.OldMemberID {
+			return hint.With(fmt.Errorf("%s is still a learner", p.Name),
+				"finish the rejoin on that node, or remove its member on a node that runs:%s", hint.Command("etcdkit", "member", "remove", output.ID(p.ID)))
+		}
+	}
+	return nil
+}
+
+func (j *joining) remove(ctx context.Context, members []Peer) error {
+	if !slices.ContainsFunc(members, func(p Peer) bool { return p.ID == j.job.OldMemberID }) {
+		return nil
+	}
+	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
+		_, err := client.MemberRemove(ctx, j.job.OldMemberID)
+		return err
+	})
+}
+
+// own returns the member at the address of this node, or the zero Peer.
+func (m *Machine) own(members []Peer) Peer {
+	if i := slices.IndexFunc(members, func(p Peer) bool { return m.owns(p.PeerURLs) }); i >= 0 {
+		return members[i]
+	}
+	return Peer{}
+}
+
+func (j *joining) add(ctx context.Context, members []Peer) error {
+	if j.own(members).ID != 0 {
+		return nil
+	}
+	if err := j.noOtherLearner(ctx, members); err != nil {
+		return err
+	}
+	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
+		_, err := client.MemberAddAsLearner(ctx, j.PeerURLs)
+		return err
+	})
+}
+
+func (j *joining) setFlags(ctx context.Context) error {
+	var flags map[string]string
+	read := j.until(func(_ context.Context, members []Peer) error {
+		flags = j.flagsToJoin(members)
+		return j.refuseRemoved(members)
+	})
+	if err := read(ctx); err != nil {
+		return err
+	}
+	return j.configure(j.job, flags)
+}
+
+func (j *joining) refuseRemoved(members []Peer) error {
+	if j.own(members).ID == 0 {
+		return beginAnew(refuse("somebody has removed the new member of this node"))
+	}
+	return nil
+}
+
+func (m *Machine) flagsToJoin(members []Peer) map[string]string {
+	return map[string]string{distro.FlagCluster: m.initialCluster(members), distro.FlagClusterState: existing}
+}
+
+// initialCluster lists this node and the other members. etcd takes one name for one member, and
+// recognizes the others by their URLs.
+func (m *Machine) initialCluster(members []Peer) string {
+	var entries, names []string
+	for _, p := range append([]Peer{{Name: m.MemberName, PeerURLs: m.PeerURLs}}, m.others(members)...) {
+		if slices.Contains(names, p.Name) {
+			p.Name = output.ID(p.ID)
+		}
+		names = append(names, p.Name)
+		for _, peerURL := range p.PeerURLs {
+			entries = append(entries, p.Name+"="+peerURL)
+		}
+	}
+	slices.Sort(entries)
+	return strings.Join(entries, ",")
+}
+
+func (j *joining) promote(ctx context.Context, members []Peer) error {
+	own := j.own(members)
+	if !own.Learner {
+		return j.refuseRemoved(members)
+	}
+	// A vote for a member that has crashed would cost a small cluster its quorum.
+	if len(own.ClientURLs) == 0 || j.ask(ctx, own).err != nil {
+		return withLogs(j.Etcd, errors.New("the learner does not serve yet"))
+	}
+	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
+		_, err := client.MemberPromote(ctx, own.ID)
+		if etcd.Is(err, rpctypes.ErrMemberLearnerNotReady) {
+			return errors.New("the learner is catching up")
+		}
+		return err
+	})
+}

@@ -1,0 +1,249 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// check finds the cluster to join, and applies all guards of a rejoin.
+func (j *joining) check(ctx context.Context, p *Plan) error {
+	answered, err := j.findPeers(ctx)
+	if err != nil {
+		return err
+	}
+	if err := j.refuseTwoClusters(answered); err != nil {
+		return err
+	}
+	cluster, err := j.findVoters(ctx, answered)
+	if err != nil {
+		return err
+	}
+	p.Next = j.afterRejoin(cluster.members)
+	if j.job.IsDone(distro.RemoveMember) {
+		return j.refuseChangedCluster(cluster.clusterID)
+	}
+	j.job.ClusterID, j.job.OldMemberID = cluster.clusterID, j.own(cluster.members).ID
+	if old := j.identity(ctx); j.job.OldMemberID == 0 && old.clusterID == cluster.clusterID {
+		// The node has a new address, unless its disk is a copy of that of another node.
+		if slices.ContainsFunc(cluster.members, func(p Peer) bool { return p.ID == old.memberID && p.Name == j.MemberName }) {
+			j.job.OldMemberID = old.memberID
+		}
+	}
+	if err := j.refuseMissingVoters(cluster.members, answered); err != nil {
+		return err
+	}
+	if _, err := j.WithFlags(root(), j.flagsToJoin(cluster.members)); err != nil {
+		return err
+	}
+	return withClient(ctx, j.voters, func(client *clientv3.Client) error {
+		if err := j.checkPermission(ctx, client); err != nil {
+			return err
+		}
+		return j.refuseOtherHistory(ctx, client, p)
+	})
+}
+
+// findPeers asks all nodes that this one knows, and those that they know.
+func (j *joining) findPeers(ctx context.Context) ([]answer, error) {
+	var named []Peer
+	for _, a := range j.listAt(ctx, j.Client.Endpoints) {
+		if isDenied(a.err) {
+			return nil, needsRoot(a.err)
+		}
+		named = append(named, a.members...)
+	}
+	known := j.others(named, j.job.Peers, j.peers(ctx))
+	answered, failed := j.askAll(ctx, known)
+	all := known
+	for _, a := range answered {
+		all = j.others(all, a.members)
+	}
+	if len(answered) == 0 {
+		all = j.others(all, j.configuredPeers())
+	}
+	more, _ := j.askAll(ctx, all[len(known):])
+	answered, j.job.Peers = append(answered, more...), all
+	if len(answered) > 0 || ctx.Err() != nil {
+		return answered, context.Cause(ctx)
+	}
+	err := refuse("no other member answers")
+	if len(all) == 0 && len(j.Client.Endpoints) == 0 {
+		err = refuse("neither the data nor the settings of this node name another member")
+	}
+	for _, a := range failed {
+		err = errors.Join(err, fmt.Errorf("%s: %w", a.Name, a.err))
+	}
+	return nil, hint.With(err, "if the cluster runs, name one of its members:%s\notherwise, %s",
+		hint.Command("etcdkit", "node", "rejoin", "--endpoints", "https://HOST:2379"), startOrRestore)
+}
+
+const startOrRestore = "start the other nodes, or restore the cluster:\n" + hint.Indent + "etcdkit node restore SOURCE --dry-run"
+
+func (j *joining) listAt(ctx context.Context, endpoints []string) []answer {
+	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	return atOnce(endpoints, func(endpoint string) answer {
+		a, err := listMembers(ctx, j.Client.At(endpoint))
+		a.err = err
+		return a
+	})
+}
+
+// refuseTwoClusters also compares the members, because a first node that starts empty gets its old cluster ID.
+func (j *joining) refuseTwoClusters(answered []answer) error {
+	for _, a := range answered {
+		for _, b := range answered {
+			isAlone := len(a.members) == 1 && sharesAddress(a.members[0].PeerURLs, a.PeerURLs) && !sharesAddress(a.members[0].PeerURLs, b.PeerURLs)
+			if a.clusterID != b.clusterID || isAlone {
+				return hint.With(refuse("%s and %s answer for two clusters: %s with %s, and %s with %s", a.Name, b.Name,
+					output.ID(a.clusterID), output.Count(len(a.members), "member"), output.ID(b.clusterID), output.Count(len(b.members), "member")),
+					"on each node of the wrong cluster, stop etcd:\n%s", hint.Indent+j.Advice.Stop)
+			}
+		}
+	}
+	return nil
+}
+
+// findVoters selects the endpoints through which the members are changed, and returns the answer of one.
+func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster answer, err error) {
+	endpoints := slices.Clone(j.Client.Endpoints)
+	for _, a := range answered {
+		for _, p := range j.others(a.members) {
+			if sharesAddress(p.PeerURLs, a.PeerURLs) {
+				endpoints = append(endpoints, p.ClientURLs...)
+			}
+		}
+	}
+	var serving []string
+	for i, a := range j.listAt(ctx, endpoints) {
+		switch {
+		case isDenied(a.err):
+			return cluster, needsRoot(a.err)
+		case a.err != nil:
+			err = errors.Join(err, fmt.Errorf("%s: %w", endpoints[i], a.err))
+		case a.clusterID == answered[0].clusterID && a.ID != j.own(a.members).ID:
+			cluster, serving = a, append(serving, endpoints[i])
+		}
+	}
+	j.voters = j.Client.At(serving...)
+	if serving != nil || ctx.Err() != nil {
+		return cluster, context.Cause(ctx)
+	}
+	next := startOrRestore
+	if j.job.IsDone(distro.SetAside) { // after the promotion, the quorum may need this node
+		next = "if this node was stopped after its promotion, start it:\n" + hint.Indent + AbandonCommand + "\n" + hint.Indent + j.Advice.Start + "\notherwise, " + next
+	}
+	return cluster, hint.With(errors.Join(refuse("the other members have no quorum, or do not serve this node"), err), "%s", next)
+}
+
+// refuseMissingVoters returns an error unless the others can remove the old member, and add a new one.
+func (j *joining) refuseMissingVoters(members []Peer, answered []answer) error {
+	voters, running := votes(members, answered)
+	if running <= voters/2 {
+		return hint.With(refuse("the other members have no quorum without this node: %d of %s", running, output.Count(voters, "voter")),
+			"start the other nodes first; if the cluster has only two, remove this member while both run:%s", hint.Command("etcdkit", "member", "remove", output.ID(j.job.OldMemberID)))
+	}
+	for _, p := range j.others(members) {
+		if isVoter, runs := votes([]Peer{p}, answered); isVoter > runs && p.ID != j.job.OldMemberID && !j.Force {
+			return hint.With(refuse("%s is down, and most versions of etcd accept no new member meanwhile", p.Name),
+				"start it, or remove it on a node that runs:%s\n--force tries anyway", hint.Command("etcdkit", "member", "remove", output.ID(p.ID)))
+		}
+	}
+	return nil
+}
+
+// checkPermission sends a request that changes nothing, and needs the same role as a change of members.
+func (j *joining) checkPermission(ctx context.Context, client *clientv3.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, j.Timeout)
+	defer cancel()
+	_, err := client.RoleList(ctx)
+	if isDenied(err) {
+		return needsRoot(err)
+	}
+	return err
+}
+
+func needsRoot(err error) error {
+	return hint.With(refuse("this user may not change members: %v", err), "add --user with a user who has the role root")
+}
+
+// refuseOtherHistory returns an error if the cluster lacks the oldest keys of this node.
+func (j *joining) refuseOtherHistory(ctx context.Context, client *clientv3.Client, p *Plan) error {
+	oldest := j.oldestKeys(ctx)
+	if len(oldest) == 0 {
+		p.warn("the keys of the cluster were not compared, because this node has none that can be read")
+		return nil
+	}
+	shares, err := j.sharesOrigins(ctx, client, oldest)
+	lack := fmt.Sprintf("cluster %s lacks the oldest keys of this node", output.ID(j.job.ClusterID))
+	switch {
+	case etcd.Is(err, rpctypes.ErrCorrupt):
+		p.warn("the keys of the cluster were not compared, because it has the alarm CORRUPT")
+	case err != nil || shares:
+		return err
+	case j.Force:
+		p.warn("%s", lack)
+	default:
+		return hint.With(refuse("%s, so one of them may have started empty", lack),
+			"if this node has the right data, stop the other nodes, and restore from it:%s\nif the cluster at %s has it, add --force",
+			hint.Command("etcdkit", "node", "restore", j.rightData()), strings.Join(j.voters.Endpoints, ", "))
+	}
+	return nil
+}
+
+// rightData returns the source that has the keys of oldestKeys.
+func (j *joining) rightData() string {
+	if all := j.generations(); len(all) > 0 && all[0] != j.data() {
+		return all[0].Member
+	}
+	return j.DataDir
+}
+
+// sharesOrigins reports whether the cluster has created the same keys. Every new cluster of Kubernetes
+// creates the same names, often at the same revisions, but with other UIDs.
+func (j *joining) sharesOrigins(ctx context.Context, client *clientv3.Client, oldest []mvccdb.Origin) (bool, error) {
+	alike, different := 0, 0
+	for _, origin := range oldest {
+		once, cancel := context.WithTimeout(ctx, j.Timeout)
+		resp, err := client.Get(once, string(origin.Key))
+		cancel()
+		switch {
+		case err != nil:
+			return false, err
+		case len(resp.Kvs) == 0: // it may have been deleted, or created after the restored backup
+		case origin.UID == nil:
+			if resp.Kvs[0].CreateRevision == origin.CreateRevision {
+				alike++
+			}
+		case bytes.Contains(resp.Kvs[0].Value, origin.UID):
+			return true, nil
+		default:
+			different++
+		}
+	}
+	return alike > different, nil
+}
+
+// afterRejoin names the nodes that were members with this one, and are none of the cluster.
+func (j *joining) afterRejoin(members []Peer) distro.Steps {
+	missing := slices.DeleteFunc(slices.Clone(j.job.Peers), func(p Peer) bool {
+		return slices.ContainsFunc(members, func(member Peer) bool { return sharesAddress(member.PeerURLs, p.PeerURLs) })
+	})
+	if len(missing) == 0 {
+		return distro.Steps{checkHealth()}
+	}
+	return distro.Steps{{Why: "on " + namesOf(missing) + ", join the cluster too", Command: distro.RejoinCommand}, checkHealth()}
+}

@@ -1,0 +1,239 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/files/wholefile"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/owner"
+)
+
+// kubeletLag is how long the kubelet may still start a container after its manifest is gone.
+const kubeletLag = 2 * time.Second
+
+// stop tells the manager of a service to stop it, also after a reboot, and waits until runs returns false.
+func (m *Machine) stop(ctx context.Context, s distro.Service, runs func(context.Context) bool) (err error) {
+	var settled time.Time
+	switch {
+	case s.Manager == distro.Systemd:
+		err = stopUnit(ctx, s)
+	case exists(s.Manifest()):
+		if !runs(ctx) { // a pod that crashes may be about to start
+			settled = time.Now().Add(kubeletLag)
+		}
+		err = m.stopPod(s)
+	}
+	if err != nil {
+		return err
+	}
+	return m.await(ctx, func(ctx context.Context) error {
+		if time.Now().Before(settled) || runs(ctx) {
+			return withLogs(s, fmt.Errorf("%s still runs", s.Program))
+		}
+		return nil
+	})
+}
+
+func (m *Machine) stopPod(s distro.Service) error {
+	if stale := s.StoppedManifest(); exists(stale) { // somebody has written a new manifest since the last stop
+		if err := move(stale, stale+asideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
+			return err
+		}
+	}
+	return move(s.Manifest(), s.StoppedManifest())
+}
+
+// stopUnit uses an assertion, because a disabled unit starts when another one wants it, and a unit in /etc cannot be masked.
+func stopUnit(ctx context.Context, s distro.Service) error {
+	text := "# \"etcdkit node start\" removes this file.\n[Unit]\nAssertPathExists=!" + s.StopFile() + "\n"
+	if err := writeFile(s.StopFile(), []byte(text), 0o644); err != nil {
+		return err
+	}
+	if err := systemctl(ctx, "daemon-reload"); err != nil {
+		return err
+	}
+	return systemctl(ctx, "stop", s.Unit())
+}
+
+// start tells the manager of a service to start it, and does not wait.
+func start(ctx context.Context, s distro.Service) error {
+	if s.Manager == distro.Kubelet {
+		if exists(s.Manifest()) {
+			return nil
+		}
+		return move(s.StoppedManifest(), s.Manifest())
+	}
+	if exists(s.StopFile()) {
+		if err := errors.Join(os.Remove(s.StopFile()), wholefile.SyncDir(filepath.Dir(s.StopFile()))); err != nil {
+			return err
+		}
+	}
+	if err := systemctl(ctx, "daemon-reload"); err != nil {
+		return err
+	}
+	// A unit that has crashed too often does not start. The reset fails for a unit that is not loaded.
+	_ = systemctl(ctx, "reset-failed", s.Unit())
+	return systemctl(ctx, "start", "--no-block", s.Unit()) // etcd reports its start only when it has quorum
+}
+
+func systemctl(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+	}
+	return context.Cause(ctx)
+}
+
+// withLogs says where to find out why a service does not start or stop.
+func withLogs(s distro.Service, err error) error {
+	if s.Manager == distro.Systemd {
+		return hint.With(err, "read its messages:%s", hint.Command("journalctl", "-n", "50", "-u", s.Unit()))
+	}
+	return hint.With(err, "check that the kubelet runs, and that %s has no copy of the manifest; the messages of the pod are in /var/log/pods:%s",
+		filepath.Dir(s.Manifest()), hint.Command("systemctl", "status", "kubelet"))
+}
+
+func root() fs.FS { return os.DirFS("/") }
+
+func (m *Machine) stopAPIServer(ctx context.Context) error {
+	return m.stop(ctx, m.APIServer, func(ctx context.Context) bool {
+		return m.APIServer.HasProcess(root()) || m.knock(ctx, m.APIAddress) == listening // it serves its watches after it has closed the port
+	})
+}
+
+func (m *Machine) stopEtcd(ctx context.Context) error { return m.stop(ctx, m.Etcd, m.etcdRuns) }
+
+func (m *Machine) etcdRuns(ctx context.Context) bool {
+	return m.knock(ctx, etcd.HostPort(m.PeerURLs[0])) == listening || m.isDataInUse()
+}
+
+// startEtcd starts etcd, and waits until it answers its peers, for which it needs no quorum. A clusterID of 0 accepts any cluster.
+func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
+	if err := start(ctx, m.Etcd); err != nil {
+		return err
+	}
+	return m.await(ctx, func(ctx context.Context) error {
+		own := m.ask(ctx, Peer{PeerURLs: m.PeerURLs})
+		if own.err == nil && clusterID != 0 && own.clusterID != clusterID {
+			return hint.With(refuse("etcd has started in cluster %s instead of %s", output.ID(own.clusterID), output.ID(clusterID)),
+				"stop it at once, and check its settings:\n%s", hint.Indent+AbandonCommand)
+		}
+		return withLogs(m.Etcd, own.err)
+	})
+}
+
+// awaitQuorum waits until this member serves a linearizable request. It needs no user, because etcd
+// checks that only afterwards.
+func (m *Machine) awaitQuorum(ctx context.Context) error {
+	local := m.Client.At(m.LocalURL)
+	local.Auth = etcd.Auth{}
+	return m.await(ctx, func(ctx context.Context) error {
+		_, err := listMembers(ctx, local)
+		if err == nil || isDenied(err) || etcd.RefusedByLearner(err) {
+			return nil
+		}
+		return withLogs(m.Etcd, fmt.Errorf("etcd serves no requests: %w", err))
+	})
+}
+
+func isDenied(err error) bool {
+	denials := []error{rpctypes.ErrUserEmpty, rpctypes.ErrPermissionDenied, rpctypes.ErrUserNotFound, rpctypes.ErrAuthFailed}
+	return slices.ContainsFunc(denials, func(denial error) bool { return etcd.Is(err, denial) })
+}
+
+func (m *Machine) startAPIServer(ctx context.Context) error {
+	if err := start(ctx, m.APIServer); err != nil {
+		return err
+	}
+	return m.await(ctx, func(ctx context.Context) error { return withLogs(m.APIServer, m.checkAPIServer(ctx)) })
+}
+
+// checkAPIServer returns nil if the API server is ready, or runs and tells that only to its users.
+func (m *Machine) checkAPIServer(ctx context.Context) error {
+	// Its certificate is not for loopback, and the request carries nothing.
+	resp, err := get(ctx, "https://"+m.APIAddress+"/readyz", &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if !slices.Contains([]int{http.StatusOK, http.StatusUnauthorized, http.StatusForbidden}, resp.StatusCode) {
+		return fmt.Errorf("the API server is not ready: %s", resp.Status)
+	}
+	return nil
+}
+
+// configure sets flags of etcd, and keeps each file as it was before the job.
+func (m *Machine) configure(job *Job, flags map[string]string) error {
+	files, err := m.WithFlags(root(), flags)
+	if err != nil {
+		return err
+	}
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if err := job.keepSettings(path); err != nil {
+			return err
+		}
+		if err := rewrite(path, files[path]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j *Job) keepSettings(path string) error {
+	kept := Kept{Path: path, At: filepath.Join(j.folder(), filepath.Base(path))}
+	if slices.ContainsFunc(j.OldSettings, func(k Kept) bool { return k.At == kept.At }) {
+		return nil
+	}
+	old, err := regular.ReadFile(path, maxFileBytes)
+	if err != nil {
+		return err
+	}
+	if err := writeFile(kept.At, old, 0o600); err != nil {
+		return err
+	}
+	j.OldSettings = append(j.OldSettings, kept)
+	return j.save()
+}
+
+// rewrite replaces the content of a file, and keeps its mode, its owner and the links to it.
+func rewrite(path string, content []byte) error {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	f, err := wholefile.Create(path)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if ids := owner.Of(path); ids != nil {
+		err = errors.Join(err, f.Chown(ids.UID, ids.GID))
+	}
+	if err := errors.Join(err, f.Chmod(info.Mode().Perm())); err != nil {
+		return errors.Join(err, f.Discard())
+	}
+	return f.Keep()
+}
