@@ -1,7 +1,7 @@
 version: "2"
 
 run:
-  build-tags: [full, bench, compat] # lint what plain `go test` does not build, too
+  build-tags: [full, bench, compat, nodes] # lint what plain `go test` does not build, too
   timeout: 15m
 
 linters:

@@ -73,6 +73,11 @@ test-long: reference ## run the second tier of tests: repetitions, long waits an
 test-full: reference ## run both tiers, and the tests that take many minutes or need other programs
 	$(GO) test -timeout 90m -tags full $(PKG)
 
+# RUN selects scenarios. If RIG names a folder, the cluster is kept there for the next run.
+.PHONY: test-nodes
+test-nodes: build ## run the commands of the guides on real kubeadm nodes (needs root on Debian 12)
+	$(TEST) -count=1 -tags nodes -timeout 25m -v -failfast -run '$(RUN)' ./internal/testing/nodes
+
 .PHONY: test-race
 test-race: reference ## run both tiers under the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(TEST) -timeout 45m -parallel 4 -race $(RACEFLAGS) $(PKG)

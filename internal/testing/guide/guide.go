@@ -1,0 +1,59 @@
+// Package guide reads the code blocks of a page of the manual, for tests that run them.
+package guide
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Page contains the fenced code blocks of a page, except those that are marked as not run.
+type Page struct {
+	t      testing.TB
+	path   string
+	blocks []string
+	used   map[string]bool
+}
+
+// Read reads a page.
+func Read(t testing.TB, path string) *Page {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &Page{t: t, path: path, used: map[string]bool{}}
+	for _, block := range regexp.MustCompile("(?ms)^ *(<!-- not run[^\n]*\n)? *```[a-z]*\n(.*?)^ *```$").FindAllStringSubmatch(string(text), -1) {
+		if block[1] == "" {
+			p.blocks = append(p.blocks, block[2])
+		}
+	}
+	return p
+}
+
+// Follow is Read for a test that fails if it leaves a block out.
+func Follow(t testing.TB, path string) *Page {
+	t.Helper()
+	p := Read(t, path)
+	t.Cleanup(func() {
+		for _, block := range p.blocks {
+			if !p.used[block] && !t.Failed() {
+				t.Errorf("%s: the test does not run:\n%s", path, block)
+			}
+		}
+	})
+	return p
+}
+
+// Block returns the first block that contains a text.
+func (p *Page) Block(text string) string {
+	p.t.Helper()
+	i := slices.IndexFunc(p.blocks, func(block string) bool { return strings.Contains(block, text) })
+	if i < 0 {
+		p.t.Fatalf("%s has no block with %q", p.path, text)
+	}
+	p.used[p.blocks[i]] = true
+	return p.blocks[i]
+}
