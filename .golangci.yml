@@ -109,7 +109,7 @@ linters:
         # The families of commands build on these packages.
         shared:
           files:
-            - "${base-path}/commands/internal/{damage,flagvalue,nextstep,stream,sources,histories}/**"
+            - "${base-path}/commands/internal/{damage,flagvalue,nextstep,stream,sources,histories,restore}/**"
             - "!$test"
           deny:
             - { pkg: github.com/etcdkit/etcdkit/commands/internal/backup, desc: "families import what they share, never the reverse" }

@@ -4,20 +4,17 @@ import (
 	"context"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/completions"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/objects/columns"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // maxCompletedSource is the size of the largest SOURCE that a Tab opens, because opening may
@@ -32,44 +29,49 @@ func (p *prompt) source() string {
 	return p.flag("from")
 }
 
-// mayOpenSource reports whether the source of the command is cheap to open. A moment of a log
-// is not: it must be rebuilt.
-func (p *prompt) mayOpenSource(ctx context.Context) bool {
-	source := p.source()
-	if source == "" || p.Global.File == nil {
-		return p.configured
+// cheapSource returns the source of the command, or nil unless it is cheap to open. A moment is not: it must be rebuilt.
+func (p *prompt) cheapSource(ctx context.Context, f *sources.KubeFlags) *sources.Source {
+	if p.Global.File == nil || (p.source() == "" && !p.configured) {
+		return nil
 	}
-	for _, below := range []string{"", "member/snap/db", "snap/db"} {
-		name := filepath.Join(source, below)
-		if info, err := os.Stat(name); err == nil && !info.IsDir() && !sources.IsEncoded(name) {
-			return info.Mode().IsRegular() && info.Size() <= maxCompletedSource
+	source, err := f.Resolve(ctx, p.App, p.source(), sources.Stored|sources.Live)
+	if err != nil {
+		return nil
+	}
+	size := int64(0)
+	switch source.Kind {
+	case sources.Live:
+		return source
+	case sources.File, sources.DataDir:
+		name := source.Path
+		if dir, err := datadir.Find(name); err == nil {
+			name = dir.Database()
+		}
+		if info, err := os.Stat(name); err == nil {
+			size = info.Size()
+		}
+	default:
+		if backup, err := f.Open(ctx, p.App, source, sources.ReadOptions()); err == nil {
+			size = backup.Size
+			_ = backup.Close()
 		}
 	}
-	f := p.readingFlags()
-	source, err := f.Qualify(p.App, source)
-	if err != nil {
-		return false
+	if size == 0 || size > maxCompletedSource {
+		return nil
 	}
-	if _, moment, err := utl.SplitMoment(source, p.Now()); err != nil || moment.IsSet() {
-		return false
-	}
-	backup, err := f.OpenSource(ctx, p.App, source, sources.ReadOptions(repository.Moment{}))
-	if err != nil {
-		return false
-	}
-	defer backup.Close()
-	return backup.Size > 0 && backup.Size <= maxCompletedSource
+	return source
 }
 
 func offerSourceKeys(ctx context.Context, p *prompt) (words []string) {
 	if p.source() == "" {
 		return offerKeys(ctx, p)
 	}
-	if !p.mayOpenSource(ctx) {
+	f := p.readingFlags()
+	source := p.cheapSource(ctx, f)
+	if source == nil {
 		return nil
 	}
-	f := p.readingFlags()
-	keys, err := f.OpenKeys(ctx, p.App, p.source(), progress.Discard)
+	keys, err := f.KeysOf(ctx, p.App, source)
 	if err != nil {
 		return nil
 	}
@@ -83,10 +85,12 @@ func offerSourceKeys(ctx context.Context, p *prompt) (words []string) {
 
 // askObjects returns what fn finds in the source of the command.
 func (p *prompt) askObjects(ctx context.Context, fn func(*sources.Objects) []string) []string {
-	if !p.mayOpenSource(ctx) {
+	f := p.readingFlags()
+	source := p.cheapSource(ctx, f)
+	if source == nil {
 		return nil
 	}
-	s, err := p.readingFlags().OpenObjects(ctx, p.App, p.source())
+	s, err := f.ObjectsOf(ctx, p.App, source)
 	if err != nil {
 		return nil
 	}

@@ -132,9 +132,9 @@ func (p *prompt) sources(ctx context.Context, others ...string) []string {
 	dir, begun := path.Split(p.typed)
 	l := p.listing(ctx, dir)
 	if len(l.Manifests) == 0 {
-		if p.typed != "" && strings.HasPrefix("latest", p.typed) && p.Global.File != nil {
+		if p.typed != "" && strings.HasPrefix(sources.Latest, p.typed) && p.Global.File != nil {
 			if _, err := p.Global.DefaultRepository(p.Env); err == nil {
-				others = append(others, "latest")
+				others = append(others, sources.Latest)
 			}
 		}
 		return offerFilesOr(append(affixed("", p.repositoryNames(), "/"), others...)...)(ctx, p)
@@ -158,7 +158,7 @@ func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string 
 	if len(l.Clusters()) > 1 {
 		entries = affixed("", describedClusters(ctx, l), "/")
 		if p.configured && (p.Global.ClusterTyped() || p.Global.ConnectedContext() != "") {
-			entries = append(entries, "latest")
+			entries = append(entries, sources.Latest)
 		}
 	}
 	_, begun := path.Split(p.typed)
@@ -170,7 +170,7 @@ func (p *prompt) entriesOf(ctx context.Context, l *repository.Listing) []string 
 func backupIDs(l *repository.Listing, begun string) (names []string) {
 	clusters := len(l.Clusters())
 	if clusters == 1 {
-		names = []string{"latest"}
+		names = []string{sources.Latest}
 	}
 	for _, o := range slices.Backward(l.Manifests) {
 		name := repository.ShortID(o.Base)
@@ -252,27 +252,16 @@ func (p *prompt) firstArgument() string {
 
 // listing lists a repository or one of its clusters. It is empty for any other location.
 func (p *prompt) listing(ctx context.Context, location string) *repository.Listing {
-	if p.Global.File == nil || (!strings.HasPrefix(location, "@") && !store.IsRemote(location) && !hasClusterFolder(location)) {
+	if p.Global.File == nil || (!strings.HasPrefix(location, "@") && !store.IsRemote(location) && !sources.HasClusterFolder(location)) {
 		return &repository.Listing{}
 	}
 	cluster := p.flag("cluster-id")
-	if repo, err := p.readingFlags().Places(ctx, p.App, location, &cluster); err == nil {
-		if l, err := repository.ReadListing(ctx, repo, cluster); err == nil {
+	if repo, err := p.readingFlags().ResolveIn(ctx, p.App, location, sources.Repositories, &cluster); err == nil {
+		if l, err := repository.ReadListing(ctx, repo.Store, cluster); err == nil {
 			return l
 		}
 	}
 	return &repository.Listing{}
-}
-
-// hasClusterFolder reports whether dir is or contains the folder of a cluster. Listing any other
-// folder as a repository would walk a whole tree of files.
-func hasClusterFolder(dir string) bool {
-	isCluster := func(name string) bool {
-		_, err := strconv.ParseUint(name, 16, 64)
-		return err == nil && len(name) == 16
-	}
-	entries, _ := os.ReadDir(dir)
-	return isCluster(path.Base(dir)) || slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isCluster(e.Name()) })
 }
 
 // readingFlags returns the flags of the command line that are needed to list a source.

@@ -13,14 +13,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
-const hashKVHelp = `Computes the hash of the key history in a file, as "endpoint hashkv" does for a
-member. Compare two hashes only if both the revision and the compact revision
-are equal. The file is never changed.
+const hashKVHelp = `Computes the hash of the key history in a file, a backup or a data directory, as
+"endpoint hashkv" does for a member. Compare two hashes only if both the
+revision and the compact revision are equal. Nothing is changed.
 
 Exit codes: 0 done; 1 failed; 2 wrong usage; 3 damaged or not a database; 4 the
 file is unreadable, or locked by a running etcd for longer than --timeout.`
@@ -33,6 +34,7 @@ func newHashKVCmd(t *tree) *cobra.Command {
 		RunE: t.run(func(ctx context.Context, args []string) error { return runHashKV(ctx, t, args[0], rev) }),
 	}
 	cmd.Flags().Int64Var(&rev, "rev", 0, t.text("maximum revision to hash (default: latest revision)", "maximum revision to hash (default the latest revision)"))
+	t.bindSource(cmd)
 	return t.native(cmd, hashKVHelp, "  etcdkit hashkv backup.db\n  etcdkit hashkv backup.db --rev 1000 -o json", cobra.ExactArgs(1), output.Fields)
 }
 
@@ -68,7 +70,7 @@ func runHashKV(ctx context.Context, t *tree, path string, rev int64) (err error)
 		return t.judged(fmt.Errorf("%s: %w", f.Path, err))
 	}
 	if !t.upstream() {
-		NoteLog(ctx, t.App, f)
+		sources.NoteLog(ctx, t.App, f)
 	}
 	return t.print(hashKV{Hash: h.Hash, HashRevision: h.Revision, CompactRevision: h.CompactRevision}.result())
 }

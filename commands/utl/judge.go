@@ -8,14 +8,14 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/etcdkit/etcdkit/commands/internal/damage"
-	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
-	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/restore"
-	"github.com/etcdkit/etcdkit/snapshot/verify"
 )
 
 // openToJudge opens a file for a command that judges it. Its errors have exit codes:
@@ -26,11 +26,36 @@ func (t *tree) openToJudge(ctx context.Context, path string) (*dbfile.File, erro
 			return nil, err
 		}
 	}
+	// A local database is checked as it is, whatever ETCDKIT_TRUST says about backups.
+	kind, _ := sources.KindAt(path)
+	if !t.upstream() && (!kind.Has(sources.File|sources.DataDir) || t.source.FlagSet.Changed("trust")) {
+		f, err := t.openSource(ctx, path)
+		return f, sources.Unreachable(sources.Judged(err))
+	}
 	f, err := dbfile.Open(ctx, path, t.lockWait)
 	if err != nil {
 		return nil, t.judged(err)
 	}
 	return f, nil
+}
+
+func (t *tree) openSource(ctx context.Context, text string) (*dbfile.File, error) {
+	source, err := t.source.Resolve(ctx, t.App, text, sources.Stored)
+	if err != nil {
+		return nil, err
+	}
+	f, _, err := t.source.OpenDatabase(ctx, t.App, source)
+	return f, err
+}
+
+// bindSource lets a native command read backups, too. A rebuilt database has other pages and hashes, so it accepts no moment.
+func (t *tree) bindSource(cmd *cobra.Command) {
+	if t.upstream() {
+		return
+	}
+	cmd.Use, cmd.Annotations = cmd.Name()+" SOURCE", app.ChangesNothing().Takes(app.ArgSource).ReadsStoredBytes()
+	t.source.IgnoreLog = true
+	t.source.Bind(cmd)
 }
 
 // upstreamCannotOpen returns upstream's errors for files that are too short and for
@@ -61,10 +86,10 @@ func upstreamCannotOpen(path string) error {
 // errInvalidDatabase is upstream's error for a file that is not a database.
 var errInvalidDatabase = errors.New("invalid database")
 
-// exists returns an error if a file is missing. Upstream checks this first; etcdkit only refuses a moment here.
+// exists returns an error if a file is missing. Only upstream checks this first.
 func (t *tree) exists(path string) error {
 	if !t.upstream() {
-		return RefuseMoment(t.App, path)
+		return nil
 	}
 	_, err := os.Stat(path)
 	return err
@@ -75,22 +100,7 @@ func (t *tree) judged(err error) error {
 	if t.upstream() {
 		return upstreamWords(err)
 	}
-	return Judged(err)
-}
-
-// Judged gives an error about a database file its exit code, for commands that
-// judge the file.
-func Judged(err error) error {
-	place, cannotRead := errors.AsType[*fs.PathError](err)
-	switch {
-	case cannotRead && place.Path == "/dev/stdout": // the name of standard output on every system
-		return err
-	case verify.IsDamage(err):
-		return cli.Verdict(err)
-	case errors.Is(err, dbfile.ErrLocked), verify.IsUnknownFormat(err), cannotRead:
-		return cli.CannotTell(err)
-	}
-	return err
+	return sources.Judged(err)
 }
 
 // upstreamWords returns the error that upstream's programs print in the same case,
@@ -109,12 +119,4 @@ func upstreamWords(err error) error {
 		return errInvalidDatabase
 	}
 	return err
-}
-
-// warnOfGaps warns of a database that etcd can use, but did not write this way.
-func warnOfGaps(t *tree, name string, r *mvccdb.Report) {
-	if len(r.Warnings) > 0 {
-		t.Warn("%s may have lost records, although etcd can use it: %v; to recover them from the WAL or a backup, run:%s",
-			name, r.Warnings[0], damage.Command(rescue.Source{Path: name}))
-	}
 }

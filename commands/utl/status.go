@@ -13,7 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
-	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -25,10 +25,10 @@ const statusUpstreamHelp = `When --write-out is set to simple, this command prin
 The items in the lists are hash, revision, total keys, total size.
 `
 
-const statusHelp = `Checks a snapshot file or the database of a data directory: every page, every
-revision, and the SHA-256 at the end of the file or in its manifest. The file is
-never changed. Without a SHA-256 and a manifest, as in a data directory, the
-integrity is unknown.
+const statusHelp = `Checks a snapshot file, a backup, or the database of a data directory: every
+page, every revision, and the SHA-256 at the end of the file or in its manifest.
+Nothing is changed. Without a SHA-256 and a manifest, as in a data directory,
+the integrity is unknown.
 
 Exit codes: 0 good; 2 wrong usage; 3 damaged or not a database; 4 the integrity
 is unknown, or the file is unreadable or locked by a running etcd for longer
@@ -40,6 +40,7 @@ func newStatusCmd(t *tree) *cobra.Command {
 		Use:         "status <filename>", Short: t.text("Gets backend snapshot status of a given file", "Check a snapshot file or the database of a data directory"), Long: statusUpstreamHelp,
 		RunE: t.run(func(ctx context.Context, args []string) error { return runStatus(ctx, t, args) }),
 	}
+	t.bindSource(cmd)
 	return t.native(cmd, statusHelp, "  etcdkit snapshot status backup.db\n  etcdkit snapshot status /var/lib/etcd -o json",
 		cobra.ExactArgs(1), output.Fields)
 }
@@ -69,25 +70,13 @@ func runStatus(ctx context.Context, t *tree, args []string) (err error) {
 	if err != nil {
 		return t.judged(err)
 	}
-	NoteLog(ctx, t.App, f)
-	warnOfGaps(t, f.Path, s.Report)
-	verdict := Verdict(s)
+	sources.NoteLog(ctx, t.App, f)
+	sources.WarnOfGaps(t.App, f.Path, s.Report)
+	verdict := sources.Verdict(s)
 	if s.Integrity == dbfile.Broken && f.DataDir != "" {
 		verdict = hint.Replace(verdict, "%s", damage.Advice(ctx, t.App, rescue.Source{Path: f.DataDir}))
 	}
 	return errors.Join(t.print(nativeStatus(s)), verdict)
-}
-
-// NoteLog notes that the database of a data directory lacks writes that only the
-// write-ahead log holds.
-func NoteLog(ctx context.Context, a *app.App, f *dbfile.File) {
-	missing, err := f.Unapplied(ctx)
-	switch {
-	case err != nil:
-		a.Note("newer writes may be missing from this database, because the write-ahead log could not be read: %v", err)
-	case missing > 0:
-		a.Note("this database lacks %s of the write-ahead log; a restore from %s applies the whole WAL", output.Count(int(missing), "entry"), f.DataDir)
-	}
 }
 
 // upstreamStatus checks only what upstream checks: not the SHA-256, and not a
@@ -230,15 +219,4 @@ func orNone(s string) string {
 		return "none (etcd 3.5 or older)"
 	}
 	return s
-}
-
-// Verdict returns an error if a file is damaged or its integrity is unknown.
-func Verdict(s *dbfile.FileStatus) error {
-	switch s.Integrity {
-	case dbfile.Broken:
-		return cli.Verdict(hint.With(fmt.Errorf("%s: %s", s.Path, s.Reason), "do not restore it; use another backup or member"))
-	case dbfile.Unknown:
-		return cli.CannotTell(fmt.Errorf("%s: integrity unknown: %s", s.Path, s.Reason))
-	}
-	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -23,6 +24,7 @@ import (
 type tree struct {
 	*app.App
 	lockWait time.Duration
+	source   sources.Flags  // see bindSource
 	cmd      *cobra.Command // the one that runs, nil before
 }
 
@@ -106,11 +108,10 @@ func (t *tree) print(r output.Result) error {
 
 // meter shows the progress of a job, natively.
 func (t *tree) meter(job string) (update progress.Func, done func()) {
-	if t.upstream() || t.Global.Quiet {
+	if t.upstream() {
 		return progress.Discard, func() {}
 	}
-	m := progress.To(t.Err, t.Redraws(), t.Now, job)
-	return m.Update, m.Done
+	return sources.Meter(t.App, job)
 }
 
 // log returns the logger for upstream's packages. It writes to standard error under

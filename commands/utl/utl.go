@@ -25,7 +25,7 @@ func New(env *cli.Env) (*cobra.Command, func(error) int) {
 	global.StringVarP(&t.Global.WriteOut, "write-out", "w", "simple", "set the output format (fields, json, protobuf, simple, table)")
 	t.CompleteValues(root, "write-out", app.UpstreamFormats()...)
 	snapshot := &cobra.Command{Use: "snapshot <subcommand>", Short: "Manages etcd node snapshots"}
-	snapshot.AddCommand(newRestoreCmd(t, nil), newStatusCmd(t))
+	snapshot.AddCommand(newRestoreCmd(t), newStatusCmd(t))
 	root.AddCommand(newDefragCmd(t), snapshot, newHashKVCmd(t), newVersionCmd(t), newCompletionCmd(t), newMigrateCmd(t))
 	root.SetHelpTemplate(`{{.UsageString}}`)
 	return root, t.report
@@ -37,10 +37,5 @@ func NativeHashKV(a *app.App) *cobra.Command { return newHashKVCmd(&tree{App: a}
 // NativeMigrate returns migrate for the root of the etcdkit tree.
 func NativeMigrate(a *app.App) *cobra.Command { return newMigrateCmd(&tree{App: a}) }
 
-// NativeSnapshot returns etcdutl's commands for etcdkit's snapshot group.
-// Besides files and data directories, restore accepts the backups that sources
-// opens.
-func NativeSnapshot(a *app.App, sources Sources) []*cobra.Command {
-	t := &tree{App: a}
-	return []*cobra.Command{newStatusCmd(t), newRestoreCmd(t, sources)}
-}
+// NativeStatus returns status for etcdkit's snapshot group.
+func NativeStatus(a *app.App) *cobra.Command { return newStatusCmd(&tree{App: a}) }

@@ -79,6 +79,7 @@ func mayBeForeign(o store.Object) bool {
 type Single struct {
 	Store store.Store
 	store.Object
+	path string // of a local file, which can have a manifest beside it
 }
 
 // SingleAt returns the file or the object at a location, or nil if the location may be a repository or a backup in one.
@@ -89,7 +90,7 @@ func SingleAt(ctx context.Context, location string, open func(context.Context, s
 		if err != nil || !info.Mode().IsRegular() {
 			return nil
 		}
-		return &Single{store.NewFolder(parent), store.Object{Key: name, Size: info.Size(), Modified: info.ModTime()}}
+		return &Single{store.NewFolder(parent), store.Object{Key: name, Size: info.Size(), Modified: info.ModTime()}, location}
 	}
 	if place := ParsePlace(location); name == "" || strings.HasSuffix(parent, "://") || place.Name != "" || place.Cluster != "" {
 		return nil
@@ -103,11 +104,14 @@ func SingleAt(ctx context.Context, location string, open func(context.Context, s
 	if err != nil || o.Size == 0 { // some stores have an empty object for a folder
 		return nil
 	}
-	return &Single{around, o}
+	return &Single{Store: around, Object: o}
 }
 
-// Open opens the snapshot, which has no manifest. name is for messages.
+// Open opens the snapshot. name is for messages.
 func (s *Single) Open(ctx context.Context, name string, opts OpenOptions) (*Opened, error) {
+	if s.path != "" {
+		return openFile(ctx, s.path, opts)
+	}
 	if opts.Signing.Trusting() {
 		return nil, fmt.Errorf("%s: %w: the file has no manifest", name, ErrUntrusted)
 	}

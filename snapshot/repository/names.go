@@ -1,12 +1,10 @@
 package repository
 
 import (
-	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -164,11 +162,6 @@ func ParsePlace(location string) Place {
 	return Place{Repository: repo, Cluster: cluster, Name: name}
 }
 
-// Source returns the SOURCE of a backup in the repository of p.
-func (p Place) Source(b *Backup) string {
-	return store.WithSlash(p.Repository) + b.Key(b.Name)
-}
-
 // splitSource splits a source into the repository, the folder of a cluster if given, and
 // the name of the backup.
 func splitSource(source string) (location, cluster, name string) {
@@ -223,43 +216,6 @@ func isCalled(base, name string) bool {
 		return true
 	}
 	return base == name || (IsShortID(name) && ShortID(base) == name)
-}
-
-// NameAt returns the name of the backup at REPO/ID or REPO/CLUSTERID/ID. It returns "" if the location
-// is something else: a date such as 20260131 has the form of an ID, and can name a file or a repository.
-func NameAt(ctx context.Context, location string, open func(location string) (store.Store, error)) (string, error) {
-	if !store.IsRemote(location) {
-		if _, err := os.Lstat(location); !errors.Is(err, os.ErrNotExist) {
-			return "", nil
-		}
-	} else if l := listingAt(ctx, location+"/", "", open); len(l.Keys) > 0 {
-		return "", nil
-	}
-	parent, id := filepath.Split(location)
-	place := ParsePlace(parent)
-	var all []*Backup
-	l := listingAt(ctx, place.Repository, place.Cluster, open)
-	for _, o := range l.Manifests {
-		all = append(all, &Backup{Manifest: Manifest{Name: o.Base}})
-	}
-	if len(all) == 0 {
-		return "", nil
-	}
-	b, err := findNamed(all, id)
-	if err != nil {
-		return "", l.SuggestList(err)
-	}
-	return b.Name, nil
-}
-
-// listingAt returns an empty listing after an error, which the command reports when it opens the location.
-func listingAt(ctx context.Context, location, cluster string, open func(string) (store.Store, error)) *Listing {
-	if repo, err := open(location); err == nil {
-		if l, err := ReadListing(ctx, repo, cluster); err == nil {
-			return l
-		}
-	}
-	return &Listing{}
 }
 
 // SuggestList adds the command that lists the repository to ErrNoBackup. It returns other errors as they are.

@@ -6,18 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"filippo.io/age"
 
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -50,7 +45,7 @@ type Opened struct {
 	// Provisional means that the log has not reached Revision. Once it has, the same source can select another backup.
 	Provisional bool
 
-	// Stored is the location of the backup, "" for a file.
+	// Stored is the location of the backup, "" for a file. Only OpenSource sets it.
 	Stored string
 
 	// OlderOK reports whether an older backup may replace this one if its data is damaged: the options allow
@@ -70,14 +65,6 @@ type Opened struct {
 	older    *Backup // the newest good one before this backup, nil if it is not known
 	backup   *Backup // nil for a file
 	location string  // of its repository, "" if it is part of the source
-}
-
-// Pinned returns a source that always refers to this snapshot, unlike latest.
-func (o *Opened) Pinned(source string) string {
-	if o.backup == nil {
-		return source
-	}
-	return o.Repository(source) + o.backup.ClusterID + "/" + o.backup.Name
 }
 
 // Repository returns the repository of the backup in the form of source, or "" if it is a file.
@@ -138,69 +125,6 @@ func (o OpenOptions) withoutIdentity() bool { return o.IdentityOptional && len(o
 // typedLocation returns the repository for hints. It ends with a slash.
 func (o OpenOptions) typedLocation(repo store.Store) string {
 	return cmp.Or(o.Typed.Repository, store.WithSlash(repo.URL()))
-}
-
-// OpenSource opens the snapshot that source refers to: a file, a repository (its latest
-// backup), or a repository followed by latest or the name of a backup.
-func OpenSource(ctx context.Context, source string, opts OpenOptions) (*Opened, error) {
-	if !store.IsRemote(source) {
-		if info, err := os.Stat(source); err == nil && info.Mode().IsRegular() {
-			return openFile(ctx, source, opts)
-		}
-	}
-	if object := SingleAt(ctx, source, opts.OpenStore); object != nil {
-		return object.Open(ctx, source, opts)
-	}
-	location, cluster, name := splitSource(source)
-	if err := checkExists(location); err != nil {
-		return nil, err
-	}
-	repo, err := opts.OpenStore(ctx, location)
-	if err != nil {
-		return nil, err
-	}
-	o, err := OpenBackup(ctx, repo, cluster, name, opts)
-	if err == nil {
-		o.Stored = o.Pinned(source)
-	}
-	if cluster == "" || !errors.Is(err, ErrNoBackup) {
-		return o, err
-	}
-	// The last folder may be a repository with a name that looks like a cluster ID.
-	location += cluster + "/"
-	repo, openErr := opts.OpenStore(ctx, location)
-	if openErr != nil {
-		return nil, err
-	}
-	inside, insideErr := OpenBackup(ctx, repo, "", name, opts)
-	if errors.Is(insideErr, ErrNoBackup) {
-		return nil, err
-	}
-	if insideErr == nil {
-		inside.location = location
-		inside.Stored = inside.Pinned(source)
-	}
-	return inside, insideErr
-}
-
-// checkExists returns an error if location is a local folder that does not exist.
-func checkExists(location string) error {
-	if strings.Contains(location, "://") {
-		return nil
-	}
-	name := cmp.Or(strings.TrimRight(location, "/"), "/")
-	info, err := os.Stat(name)
-	switch {
-	case err != nil:
-	case info.IsDir(), info.Mode().IsRegular():
-		_, err = os.Stat(location) // fails for a file if location ends with a slash
-	default:
-		err = &fs.PathError{Op: "open", Path: name, Err: regular.ErrNotRegular}
-	}
-	if err != nil {
-		return hint.With(err, "SOURCE is a snapshot file, a repository, or a backup in a repository")
-	}
-	return nil
 }
 
 // OpenBackup opens a backup of a repository by its name, or the latest one.

@@ -82,7 +82,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	if err != nil {
 		return f.unknown(err)
 	}
-	repo, err := f.Places(ctx, a, location, &f.cluster)
+	repo, err := f.ResolveIn(ctx, a, location, sources.Repositories, &f.cluster)
 	if err != nil {
 		return f.unknown(err)
 	}
@@ -91,13 +91,13 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 	}
 	var age *repository.Freshness
 	err = f.WithOneCluster(ctx, a, location, &f.cluster, func() (err error) {
-		age, err = repository.Age(ctx, repo, f.cluster, time.Duration(f.limit), time.Duration(f.verifiedLimit), a.Now())
+		age, err = repository.Age(ctx, repo.Store, f.cluster, time.Duration(f.limit), time.Duration(f.verifiedLimit), a.Now())
 		return err
 	})
 	if age == nil {
 		return f.unknown(err)
 	}
-	err = judgeAge(judgeSetback(err, location))
+	err = judgeAge(judgeSetback(err, repo))
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}
@@ -121,9 +121,9 @@ func judgeAge(err error) error {
 }
 
 // judgeSetback turns a cluster that may have lost data into a verdict with the next steps. It returns other errors as they are.
-func judgeSetback(err error, source string) error {
+func judgeSetback(err error, source *sources.Source) error {
 	if s, found := errors.AsType[*repository.SetbackError](err); found {
-		return cli.Verdict(hint.With(err, "%s", s.Advice(store.WithSlash(repository.ParsePlace(source).Repository))))
+		return cli.Verdict(hint.With(err, "%s", s.Advice(store.WithSlash(source.Location))))
 	}
 	return err
 }

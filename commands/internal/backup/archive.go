@@ -106,7 +106,7 @@ func runSnapshotArchive(ctx context.Context, a *app.App, f *archiveFlags, args [
 		return cli.Usagef("%q is not a repository: want a folder ending in /, s3://BUCKET/PREFIX/ or @NAME", target)
 	}
 	f.Target = target
-	target, err = f.Locate(a, target, "")
+	target, err = f.Locate(a, target)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,14 @@ or feature is missing; 4 REPO is unreachable.`,
 			if err != nil {
 				return err
 			}
-			repo, err := f.OpenRepository(ctx, a, location)
+			if err := sources.Refuse(a, location, sources.Targets); err != nil {
+				return err
+			}
+			location, err = f.Locate(a, location)
+			if err != nil {
+				return err
+			}
+			repo, err := f.OpenStore(ctx, a, location)
 			if err != nil {
 				return sources.Unreachable(err)
 			}

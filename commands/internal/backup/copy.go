@@ -45,36 +45,32 @@ configuration.`,
 		Example: "  etcdkit snapshot copy @main @offsite latest\n  etcdkit snapshot copy /var/backups/etcd/ s3://vault/etcd/ \\\n      --to-s3-endpoint https://s3.example.com",
 		Args:    app.Named(cobra.MinimumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			first, err := from.Locate(a, args[0], "")
+			src, err := from.ResolveIn(ctx, a, args[0], sources.Files|sources.Repositories|sources.Backup, &opts.Cluster)
 			if err != nil {
 				return err
 			}
-			location, err := to.Locate(a, args[1], "to-")
+			location, err := to.Locate(a, args[1])
 			if err != nil {
 				return err
 			}
-			if err := to.RefuseMisplacedEndpoint(a.Env, first, location); err != nil {
+			if err := to.RefuseMisplacedEndpoint(a.Env, src.Path, location); err != nil {
 				return err
 			}
-			if file := from.Single(ctx, a, first); file != nil {
-				return runImport(ctx, a, &from, &to, file, args, opts.Cluster)
+			if src.Kind.Has(sources.Files) {
+				return runImport(ctx, a, &from, &to, src, args, opts.Cluster)
 			}
 			if from.FlagSet.Changed("encrypt-to") || from.FlagSet.Changed("identity") {
 				return cli.Usagef("--encrypt-to and --identity require a file as FROM: backups are copied as they are stored")
-			}
-			src, name, err := from.Place(ctx, a, args[0], &opts.Cluster)
-			if err != nil {
-				return err
 			}
 			dst, err := to.OpenTarget(ctx, a, location)
 			if err != nil {
 				return err
 			}
 			opts.Names = args[2:]
-			if name != "" {
-				opts.Names = append(opts.Names, name)
+			if src.Backup != "" {
+				opts.Names = append(opts.Names, src.Backup)
 			}
-			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src, dst, opts), args[0]))
+			return sources.StoreKind(repository.AdviseCluster(runSnapshotCopy(ctx, a, src.Store, dst, opts), src.Text))
 		}),
 	}
 	from.BindS3(cmd, "")

@@ -58,35 +58,31 @@ func runSnapshotDelete(ctx context.Context, a *app.App, f *sources.RepoFlags, ar
 	if len(args) == 0 {
 		return missing
 	}
-	source, err := f.BackupOrDefault(a, args[:1])
-	if err != nil {
-		return err
-	}
-	repo, name, err := f.Place(ctx, a, source, &opts.Cluster)
+	source, err := f.ResolveIn(ctx, a, args[0], sources.Repositories|sources.Backup, &opts.Cluster)
 	if err != nil {
 		return err
 	}
 	opts.Names = args[1:]
-	if name != "" {
-		opts.Names = append([]string{name}, opts.Names...)
+	if source.Backup != "" {
+		opts.Names = append([]string{source.Backup}, opts.Names...)
 	}
 	if len(opts.Names) == 0 {
 		return missing
 	}
-	if slices.Contains(opts.Names, "latest") { // an ID means the same backup for every cluster
-		if err := limitDeletion(ctx, a, repo, source, &opts.Cluster); err != nil {
+	if slices.Contains(opts.Names, sources.Latest) { // an ID means the same backup for every cluster
+		if err := limitDeletion(ctx, a, source.Store, source.Text, &opts.Cluster); err != nil {
 			return err
 		}
 	}
 	opts.Runs = repository.Runs{Dir: sources.RunsDir(a)}
-	deleted, err := deleteConfirmed(ctx, a, repo, opts)
+	deleted, err := deleteConfirmed(ctx, a, source.Store, opts)
 	if errors.Is(err, retention.ErrProtected) {
 		return cli.Guard(err)
 	}
 	if deleted != nil {
 		err = errors.Join(a.Print(deletedResult(deleted)), err)
 	}
-	return sources.StoreKind(repository.AdviseCluster(err, source))
+	return sources.StoreKind(repository.AdviseCluster(err, source.Text))
 }
 
 // deleteConfirmed does a dry run and asks for confirmation. It then checks again, because the user may be slow.

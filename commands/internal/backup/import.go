@@ -19,7 +19,7 @@ import (
 )
 
 // runImport is snapshot copy for a single file.
-func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, file *repository.Single, args []string, cluster string) (err error) {
+func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, file *sources.Source, args []string, cluster string) (err error) {
 	if len(args) > 2 {
 		return cli.Usagef("%s is a file, so no NAME can follow", args[0])
 	}
@@ -27,7 +27,7 @@ func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, fil
 	if err != nil {
 		return err
 	}
-	src, err := from.OpenSource(ctx, a, args[0], repository.OpenOptions{})
+	src, err := from.Open(ctx, a, file, repository.OpenOptions{})
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func runImport(ctx context.Context, a *app.App, from, to *sources.RepoFlags, fil
 	if src.Encrypted && len(codec.Recipients) == 0 {
 		return cli.Usage(hint.With(fmt.Errorf("%s is encrypted, but its copy would not be", args[0]), "add --encrypt-to"))
 	}
-	opts := snapshot.ImportOptions{Codec: codec, Cluster: cluster, Modified: file.Modified, ToolVersion: version.String()}
+	opts := snapshot.ImportOptions{Codec: codec, Cluster: cluster, Modified: file.Single.Modified, ToolVersion: version.String()}
 	opts.Host, _ = os.Hostname() // optional
 	if m := src.Manifest; m != nil && cluster == "" {
 		opts.Cluster, opts.Modified = m.ClusterID, m.CreatedAt

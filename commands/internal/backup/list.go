@@ -48,11 +48,11 @@ usage or configuration.`,
 			if err != nil {
 				return err
 			}
-			repo, err := f.Places(ctx, a, location, &cluster)
+			repo, err := f.ResolveIn(ctx, a, location, sources.Repositories, &cluster)
 			if err != nil {
 				return err
 			}
-			found, err := f.ReadSelected(ctx, a, repo, cluster)
+			found, err := f.ReadSelected(ctx, a, repo.Store, cluster)
 			if found == nil {
 				return sources.StoreKind(err)
 			}
@@ -66,7 +66,7 @@ usage or configuration.`,
 			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
 				a.Warn("%s", lost)
 			}
-			return errors.Join(a.Print(listResult(found, foreign, location, a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
+			return errors.Join(a.Print(listResult(found, foreign, repo.Folder(), a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
 		}),
 	}
 	f.BindS3(cmd, "")

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
@@ -47,7 +46,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 		output.Text(w, 2, title)
 		writeHistory(w, own, now)
 	}
-	at := strings.TrimSuffix(sources.EndOfLogIn(location), "end")
+	at := sources.Ref{Location: location}.Folder() + "@"
 	if newest := found.NewestMoment(windows[len(windows)-1].ClusterID); newest != "" {
 		at += newest + ", or @"
 	}

@@ -81,7 +81,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err != nil {
 		return err
 	}
-	location, err := f.Locate(a, target, "")
+	source, err := f.ResolveIn(ctx, a, target, sources.Repositories, &opts.Cluster)
 	if err != nil {
 		return err
 	}
@@ -89,10 +89,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 	if err := opts.Validate(); err != nil {
 		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}
-	repo, err := f.Places(ctx, a, location, &opts.Cluster)
-	if err != nil {
-		return err
-	}
+	repo := source.Store
 	if err := limitPruning(ctx, a, repo, target, &opts.Cluster); err != nil {
 		return err
 	}

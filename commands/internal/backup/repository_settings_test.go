@@ -16,7 +16,7 @@ func TestTheSizeLimitOfARepositoryIsNotTheSizeOfASegment(t *testing.T) {
 	}
 	a := &app.App{Global: config.Flags{File: file}}
 	f := sources.RepoFlags{FlagSet: newSnapshotArchiveCmd(a).Flags()}
-	_, err = f.Locate(a, "@main", "")
+	_, err = f.Locate(a, "@main")
 	if flag := f.FlagSet.Lookup("max-size"); err != nil || flag.Value.String() != flag.DefValue {
 		t.Errorf("--max-size is %s, %v; want its default", flag.Value, err)
 	}

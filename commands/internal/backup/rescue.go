@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -82,7 +82,7 @@ func (o *rescueOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command,
 	for i, arg := range args {
 		source, backup, err := o.open(ctx, a, arg)
 		if err != nil {
-			return sources.Unreachable(utl.Judged(err))
+			return sources.Unreachable(sources.Judged(err))
 		}
 		if backup != nil {
 			defer backup.Close() // only deletes a temporary copy
@@ -98,7 +98,7 @@ func (o *rescueOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command,
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	v := rescueViewOf(a, r.Report, all[0].Path)
-	v.again = slices.Concat([]string{"etcdkit", "snapshot", "rescue"}, args, utl.OwnFlags(cmd))
+	v.again = slices.Concat([]string{"etcdkit", "snapshot", "rescue"}, args, sources.OwnFlags(cmd))
 	switch {
 	case r.Result == rescue.Nothing:
 		err = cli.Verdict(hint.With(fmt.Errorf("nothing can be recovered from %s", args[0]), "add the directories of other members or a backup as further sources"))
@@ -110,7 +110,7 @@ func (o *rescueOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command,
 			return err
 		}
 		v.File = o.to
-		v.Plan, v.script, err = utl.PlanOfFile(ctx, a, o.to, o.plannedDir(all[0]), all[0].WALDir)
+		v.Plan, v.script, err = restore.PlanOfFile(ctx, a, o.to, o.plannedDir(all[0]), all[0].WALDir)
 	}
 	v.isReport = o.to == ""
 	return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
@@ -157,17 +157,14 @@ func resolved(path string) (string, error) {
 
 // open decodes a backup. Other sources are read where they are, with all their damage.
 func (o *rescueOptions) open(ctx context.Context, a *app.App, arg string) (_ rescue.Source, backup *dbfile.File, err error) {
-	arg, err = o.Qualify(a, arg)
+	from, err := o.Resolve(ctx, a, arg, sources.Stored)
 	if err != nil {
 		return rescue.Source{}, nil, err
 	}
-	if err := utl.RefuseMoment(a, arg); err != nil {
-		return rescue.Source{}, nil, err
+	if from.IsReadInPlace() || from.Kind == sources.Folder { // with --wal-dir, it can be all that is left of a data directory
+		return rescue.Source{Path: from.Path}, nil, nil
 	}
-	if kind, err := o.KindOf(arg); err != nil || kind != sources.Backup {
-		return rescue.Source{Path: arg}, nil, err
-	}
-	backup, _, err = o.OpenDatabase(ctx, a, arg)
+	backup, _, err = o.OpenDatabase(ctx, a, from)
 	if err != nil {
 		return rescue.Source{}, nil, err
 	}
@@ -188,7 +185,7 @@ func (o *rescueOptions) rescue(ctx context.Context, a *app.App, all []rescue.Sou
 	if errors.Is(err, rescue.ErrNoData) {
 		return nil, cli.Verdict(err)
 	}
-	return r, utl.Judged(err)
+	return r, sources.Judged(err)
 }
 
 // plannedDir returns the data directory for the restore commands, or "" for the default of a restore.

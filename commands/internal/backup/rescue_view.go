@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
-	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -20,19 +20,19 @@ import (
 
 // rescueView is the result of a rescue.
 type rescueView struct {
-	Result        rescue.Result   `json:"result"`
-	Revision      int64           `json:"revision"` // of the recovered state
-	Keys          int             `json:"keys"`
-	File          string          `json:"file"` // the snapshot; "" if nothing was written
-	From          string          `json:"from"` // the state to which the WAL was applied
-	Voters        []rescuedVoter  `json:"voters"`
-	Damage        []rescueFinding `json:"damage"`
-	Unused        []rescueFinding `json:"unused"`  // sources that do not belong to the first one
-	Reasons       []string        `json:"reasons"` // why the result is not complete
-	LostRevisions []rescueRange   `json:"lostRevisions"`
-	LostEntries   []rescueRange   `json:"lostEntries"` // entries of the WAL that are not in the result and cannot be read
-	Losses        []rescueLoss    `json:"losses"`      // as far as they can be named
-	Plan          []utl.PlanStep  `json:"plan"`        // the restore of each voter, if the snapshot was written
+	Result        rescue.Result      `json:"result"`
+	Revision      int64              `json:"revision"` // of the recovered state
+	Keys          int                `json:"keys"`
+	File          string             `json:"file"` // the snapshot; "" if nothing was written
+	From          string             `json:"from"` // the state to which the WAL was applied
+	Voters        []rescuedVoter     `json:"voters"`
+	Damage        []rescueFinding    `json:"damage"`
+	Unused        []rescueFinding    `json:"unused"`  // sources that do not belong to the first one
+	Reasons       []string           `json:"reasons"` // why the result is not complete
+	LostRevisions []rescueRange      `json:"lostRevisions"`
+	LostEntries   []rescueRange      `json:"lostEntries"` // entries of the WAL that are not in the result and cannot be read
+	Losses        []rescueLoss       `json:"losses"`      // as far as they can be named
+	Plan          []restore.PlanStep `json:"plan"`        // the restore of each voter, if the snapshot was written
 
 	report   rescue.Report
 	preserve string // the advice to stop etcd, "" for a file
@@ -71,7 +71,7 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 	v := rescueView{
 		Result: r.Result, Revision: r.Revision, Keys: r.Keys, From: r.From, Reasons: append([]string{}, r.Reasons...), report: r,
 		Damage: findingsOf(r.Damage), Unused: findingsOf(r.Unused), LostRevisions: rangesOf(r.LostRevisions), LostEntries: rangesOf(r.LostEntries),
-		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []utl.PlanStep{},
+		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []restore.PlanStep{},
 	}
 	if rescue.MemberDir(first) != "" {
 		v.preserve = damage.Preserve(a, first)

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -224,7 +223,7 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 		a.Remind("%s", advice)
 	}
 	f.Target = target
-	if err := utl.RefuseMoment(a, target); err != nil {
+	if err := sources.Refuse(a, target, sources.Targets); err != nil {
 		return "", err
 	}
 	if !sources.IsRepository(target) {
@@ -233,7 +232,7 @@ func (f *saveFlags) target(a *app.App, args []string) (string, error) {
 	if err := f.ConfirmTypedRules(a); err != nil {
 		return "", err
 	}
-	return f.Locate(a, target, "")
+	return f.Locate(a, target)
 }
 
 // printSaved prints the result of a save, unless the snapshot itself went to standard output.

@@ -39,19 +39,20 @@ wrong usage or configuration.`,
 }
 
 func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, cluster string, args []string) error {
-	source, err := f.BackupOrDefault(a, args)
+	text, err := f.OrDefault(a, args)
 	if err != nil {
 		return err
 	}
-	repo, name, err := f.Place(ctx, a, source, &cluster)
+	source, err := f.ResolveIn(ctx, a, text, sources.Repositories|sources.Backup, &cluster)
 	if err != nil {
 		return err
 	}
+	name := source.Backup
 	if len(args) == 2 {
 		name = args[1]
 	}
-	return f.WithOneCluster(ctx, a, source, &cluster, func() error {
-		b, all, err := repository.Choose(ctx, repo, repository.Choice{Cluster: cluster, Name: cmp.Or(name, "latest")})
+	return f.WithOneCluster(ctx, a, source.Text, &cluster, func() error {
+		b, all, err := repository.Choose(ctx, source.Store, repository.Choice{Cluster: cluster, Name: cmp.Or(name, sources.Latest)})
 		if err != nil {
 			return sources.StoreKind(err)
 		}

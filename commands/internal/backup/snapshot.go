@@ -5,6 +5,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
+	"github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/utl"
 )
@@ -37,7 +38,7 @@ creates a repository.
   etcdkit snapshot list
   etcdkit snapshot verify --drill
   etcdkit snapshot restore latest --data-dir /var/lib/etcd --plan`
-	cmd.AddCommand(utl.NativeSnapshot(a, &restoreSources{a: a})...)
+	cmd.AddCommand(utl.NativeStatus(a), restore.NewCmd(a))
 	app.KeepAbbreviations(cmd, "age", "archive", "check-store", "copy", "delete", "keygen", "list", "prune", "rescue", "show", "verify")
 	return cmd
 }

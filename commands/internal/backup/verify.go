@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -75,7 +73,7 @@ func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 			"  etcdkit snapshot verify @main --drill --scratch /var/tmp\n  etcdkit snapshot verify backup.db",
 		Args: app.Named(cobra.MaximumNArgs(2)),
 		RunE: a.Run(func(ctx context.Context, args []string) error {
-			source, err := f.BackupOrDefault(a, args)
+			source, err := f.OrDefault(a, args)
 			if err != nil {
 				return sources.Unreachable(err)
 			}
@@ -100,12 +98,12 @@ func newSnapshotVerifyCmd(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source string, names []string) error {
-	if err := utl.RefuseMoment(a, source); err != nil {
-		return err
+func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text string, names []string) error {
+	accepted := sources.Repositories | sources.Backup
+	if len(names) == 0 && !f.chain {
+		accepted |= sources.Files
 	}
-	// Locate REPO first: its settings can include the identity.
-	location, err := f.Locate(a, source, "")
+	source, err := f.ResolveIn(ctx, a, text, accepted, &f.cluster) // first, because its settings can include the identity
 	if err != nil {
 		return err
 	}
@@ -118,8 +116,8 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		opts.Progress = meter.Update
 	}
 	defer meter.Done()
-	if file := f.Single(ctx, a, location); file != nil && len(names) == 0 && !f.chain {
-		v, err := verifySingle(ctx, file, location, opts)
+	if source.Kind.Has(sources.Files) {
+		v, err := verifySingle(ctx, source, opts)
 		if err != nil {
 			return err
 		}
@@ -130,11 +128,8 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		}
 		return err
 	}
-	repo, name, err := f.Place(ctx, a, location, &f.cluster)
-	if err != nil {
-		return err
-	}
-	if name != "" && name != "latest" {
+	repo, name := source.Store, source.Backup
+	if name != "" && name != sources.Latest {
 		names = append(names, name)
 	}
 	if f.chain {
@@ -142,7 +137,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 		meter.Done()
 		return reportChain(a, links, err)
 	}
-	chosen, results, err := f.chooseAndVerify(ctx, a, repo, source, names, opts)
+	chosen, results, err := f.chooseAndVerify(ctx, a, repo, source.Text, names, opts)
 	if len(chosen) == 0 {
 		return err
 	}
@@ -152,25 +147,25 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, source s
 	}
 	verdict := reportVerified(a, results)
 	if errors.Is(verdict, cli.ErrVerdict) && !f.all && !verify.OnlyFilesDamaged(results[0]) {
-		verdict = f.adviseFallback(ctx, repo, source, chosen[0], len(names) == 0, verdict)
+		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
 	}
-	if err == nil && verdict == nil && (len(names) == 0 || names[0] == "latest") {
+	if err == nil && verdict == nil && (len(names) == 0 || names[0] == sources.Latest) {
 		verdict = f.checkSetback(ctx, source, chosen)
 	}
 	return errors.Join(err, verdict)
 }
 
 // verifySingle verifies a file or an object. Only a file can have a manifest beside it.
-func verifySingle(ctx context.Context, file *repository.Single, location string, opts verify.Options) (*repository.Verification, error) {
-	if store.IsRemote(location) {
-		return verify.Object(ctx, file, location, opts)
+func verifySingle(ctx context.Context, file *sources.Source, opts verify.Options) (*repository.Verification, error) {
+	if file.Kind == sources.Object {
+		return verify.Object(ctx, file.Single, file.Path, opts)
 	}
-	return verify.File(ctx, location, opts)
+	return verify.File(ctx, file.Path, opts)
 }
 
 // checkSetback returns a verdict if the latest backup is intact, but lacks the data of an earlier history. It skips
 // backups of several clusters, because a restore leaves the emptied cluster behind under its old ID.
-func (f *verifyFlags) checkSetback(ctx context.Context, source string, chosen []*repository.Backup) error {
+func (f *verifyFlags) checkSetback(ctx context.Context, source *sources.Source, chosen []*repository.Backup) error {
 	if latest, _ := repository.NewestGood(chosen, false); latest != nil {
 		return judgeSetback(f.listing.CheckSetback(ctx, latest), source)
 	}
@@ -181,7 +176,7 @@ func (f *verifyFlags) checkSetback(ctx context.Context, source string, chosen []
 // meanwhile, its result is lost, so the new latest backup is verified instead.
 func (f *verifyFlags) chooseAndVerify(ctx context.Context, a *app.App, repo store.Store, source string, names []string, opts verify.Options) ([]*repository.Backup, []*repository.Verification, error) {
 	const attempts = 5 // each member of a large cluster can save one backup in the same hour
-	latest := !f.all && (len(names) == 0 || names[0] == "latest")
+	latest := !f.all && (len(names) == 0 || names[0] == sources.Latest)
 	for attempt := 1; ; attempt++ {
 		var chosen []*repository.Backup
 		err := f.WithOneCluster(ctx, a, source, &f.cluster, func() (err error) {
@@ -205,20 +200,17 @@ func (f *verifyFlags) chooseAndVerify(ctx context.Context, a *app.App, repo stor
 }
 
 // adviseFallback adds to the verdict on one damaged backup that the others were not checked, and which one to check next.
-func (f *verifyFlags) adviseFallback(ctx context.Context, repo store.Store, source string, damaged *repository.Backup, latest bool, verdict error) error {
-	c := repository.Choice{Cluster: damaged.ClusterID, Name: "latest", OlderOK: true, Damaged: []string{damaged.Name}}
+func (f *verifyFlags) adviseFallback(ctx context.Context, source *sources.Source, damaged *repository.Backup, latest bool, verdict error) error {
+	c := repository.Choice{Cluster: damaged.ClusterID, Name: sources.Latest, OlderOK: true, Damaged: []string{damaged.Name}}
 	if latest {
 		verdict = fmt.Errorf("%w; only the latest backup was checked", verdict)
 	}
-	next, _, err := repository.Choose(ctx, repo, c)
+	next, _, err := repository.Choose(ctx, source.Store, c)
 	if err != nil {
 		return hint.With(verdict, "found no good backup to fall back on; save a new backup now")
 	}
-	if parent, last := filepath.Split(source); last == repository.ShortID(damaged.Name) {
-		source = parent
-	}
-	args := []string{"etcdkit", "snapshot", "verify", repository.ParsePlace(source).Repository, repository.ShortID(next.Name)}
-	args = append(args, utl.AccessFlags(f.FlagSet)...)
+	args := []string{"etcdkit", "snapshot", "verify", source.Location, repository.ShortID(next.Name)}
+	args = append(args, sources.AccessFlags(f.FlagSet)...)
 	return hint.With(verdict, "save a new backup. The fallback is %s (%s, revision %s); verify it, or all backups with --all:%s",
 		repository.ShortID(next.Name), output.Time(next.CreatedAt), revisions(&next.Manifest), hint.Command(args...))
 }
@@ -309,7 +301,7 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 		}
 		return all, nil
 	}
-	name := "latest"
+	name := sources.Latest
 	if len(names) == 1 {
 		name = names[0]
 	}

@@ -122,12 +122,12 @@ func storedMembers(ctx context.Context, a *app.App, path string) (stored *upgrad
 // newestBackup looks for the newest good backup of the cluster.
 func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster string) *upgrade.BackupAge {
 	b := &upgrade.BackupAge{Where: u.repository}
-	repo, err := u.repo.Places(ctx, a, u.repository, &cluster)
+	repo, err := u.repo.ResolveIn(ctx, a, u.repository, sources.Repositories, &cluster)
 	if err != nil {
 		b.Error = err.Error()
 		return b
 	}
-	age, err := repository.Age(ctx, repo, cluster, 0, 0, a.Now())
+	age, err := repository.Age(ctx, repo.Store, cluster, 0, 0, a.Now())
 	switch {
 	case age == nil && err != nil && !errors.Is(err, repository.ErrTooOld):
 		b.Error = err.Error()

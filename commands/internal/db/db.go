@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -99,7 +98,7 @@ func runDBInfo(ctx context.Context, d *sources.Database, path string) error {
 		s.Integrity, s.Reason = dbfile.Broken, faults[0]
 	}
 	v := dbInfoOf(s)
-	v.WAL, v.Damage, err = wal, append(v.Damage, faults...), utl.Verdict(s)
+	v.WAL, v.Damage, err = wal, append(v.Damage, faults...), sources.Verdict(s)
 	switch {
 	case s.Integrity == dbfile.Broken && datadir.Is(path):
 		v.Rescue = forecastRescue(ctx, d, path)

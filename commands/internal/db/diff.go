@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 const dbDiffHelp = `Lists the keys that B has and A lacks (added), that A has and B lacks (removed), and
@@ -58,7 +57,7 @@ func (o *dbDiffOptions) run(ctx context.Context, a *app.App, names ...string) (e
 			return cli.Usagef("revision %d: a revision cannot be negative", o.revs[i])
 		}
 		o.Revision = o.revs[i]
-		open[i], err = o.OpenKeys(ctx, a, sources.LiveOr(name), progress.Discard)
+		open[i], err = o.OpenKeys(ctx, a, sources.LiveOr(name))
 		if err != nil {
 			return sources.ErrorOf(name, err)
 		}

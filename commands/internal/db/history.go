@@ -79,7 +79,7 @@ func runDBHistory(ctx context.Context, a *app.App, o *histories.Options, source,
 	if len(events) == 0 {
 		err := fmt.Errorf("key %q was not found in %s", key, source)
 		if r.HasLog {
-			err = hint.With(err, "show the changes of all keys that begin with it:%s", hint.Command("etcdkit", "db", "history", o.From, key, "--prefix"))
+			err = hint.With(err, "show the changes of all keys that begin with it:%s", hint.Command("etcdkit", "db", "history", r.Source.Whole().String(), key, "--prefix"))
 		}
 		return r.OrIncomplete(hint.With(err, "list the keys:%s", hint.Command("etcdkit", "db", "keys", source)))
 	}
@@ -87,7 +87,7 @@ func runDBHistory(ctx context.Context, a *app.App, o *histories.Options, source,
 		return err
 	}
 	if last := events[len(events)-1]; last.Action == objects.Deleted && last.Source == histories.LogSource {
-		noteBeforeDeletion(a, o.From, last.Revision)
+		noteBeforeDeletion(a, r.Source.Ref, last.Revision)
 	}
 	return r.OrIncomplete(nil)
 }

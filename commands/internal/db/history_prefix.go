@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/histories"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -36,7 +36,7 @@ func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, f
 	}
 	for _, t := range slices.Backward(all) {
 		if t.Deleted > 0 {
-			noteBeforeDeletion(r.App, source, t.Revision)
+			noteBeforeDeletion(r.App, r.Source.Ref, t.Revision)
 			break
 		}
 	}
@@ -44,8 +44,8 @@ func runPrefixHistory(ctx context.Context, r *histories.Reader, source string, f
 }
 
 // noteBeforeDeletion explains how to restore the keys that a revision in the log of a repository has deleted.
-func noteBeforeDeletion(a *app.App, repo string, revision int64) {
-	at := func(revision int64) string { return fmt.Sprintf("%s/@%d", strings.TrimSuffix(repo, "/"), revision) }
+func noteBeforeDeletion(a *app.App, repo sources.Ref, revision int64) {
+	at := func(revision int64) string { return repo.AtRevision(revision).String() }
 	a.Note("to list what revision %d deleted, or to restore the state before it:%s%s", revision,
 		hint.Command("etcdkit", "db", "diff", at(revision-1), at(revision)),
 		hint.Command("etcdkit", "snapshot", "restore", at(revision-1), "--data-dir", "restored"))

@@ -14,7 +14,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
@@ -26,7 +25,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
 )
 
 const putBackHelp = `Writes the keys with a prefix from SOURCE into the live cluster, for example after
@@ -103,7 +101,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return sources.JudgeOpening(sources.LiveOr(source), err)
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
-	to, err := o.OpenKeys(ctx, a, "", progress.Discard)
+	to, err := o.OpenKeys(ctx, a, "")
 	if err != nil {
 		return err
 	}
@@ -125,7 +123,7 @@ func (o *putBackOptions) run(ctx context.Context, a *app.App, source string) (er
 		return sources.JudgeSource(err)
 	}
 	if from.File != nil {
-		utl.NoteLog(ctx, a, from.File)
+		sources.NoteLog(ctx, a, from.File)
 	}
 	if err := o.checkPlan(a, source, p.Outcome); err != nil {
 		return err
@@ -151,7 +149,7 @@ func (o *putBackOptions) open(ctx context.Context, a *app.App, source string) (*
 		defer file.Close()
 	}
 	if err != nil || sources.LiveOr(source) == "" || !keyspace.IsDump(file) {
-		return o.OpenKeys(ctx, a, sources.LiveOr(source), progress.Discard)
+		return o.OpenKeys(ctx, a, sources.LiveOr(source))
 	}
 	if o.Revision != 0 {
 		return nil, cli.Usagef("--rev cannot be used with a dump, which has no history")
@@ -204,7 +202,7 @@ func (o *putBackOptions) checkPlan(a *app.App, source string, plan mirror.Outcom
 		extract = append(extract, "--rev", fmt.Sprint(o.Revision))
 	}
 	return cli.Guard(hint.With(fmt.Errorf("refusing to write %s of Kubernetes below %s without --force", output.Count(plan.BelowGuard, "key"), plan.GuardedPrefix),
-		"a write to etcd bypasses the API server; write the objects to files for kubectl apply instead:%s", hint.Command(append(extract, utl.AccessFlags(o.FlagSet)...)...)))
+		"a write to etcd bypasses the API server; write the objects to files for kubectl apply instead:%s", hint.Command(append(extract, sources.AccessFlags(o.FlagSet)...)...)))
 }
 
 // replacedKeys is the file for what --overwrite replaces. It appears only before the first write.

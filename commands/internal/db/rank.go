@@ -13,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -73,8 +72,8 @@ func placesOf(dirs, walDirs []string) ([]dbfile.Place, error) {
 
 func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time.Duration) (verdict error) {
 	for _, p := range places {
-		if err := utl.RefuseMoment(a, p.DataDir); err != nil {
-			return err
+		if err := sources.Refuse(a, p.DataDir, sources.DataDir|sources.Folder|sources.File|sources.Pipe); err != nil {
+			return sources.Unreachable(err)
 		}
 	}
 	all, best, err := dbfile.Compare(ctx, places, wait)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/internal/stream"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -53,6 +54,9 @@ type walEntry struct {
 }
 
 func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
+	if err := sources.Refuse(a, dir, sources.DataDir|sources.Folder); err != nil {
+		return sources.Unreachable(err)
+	}
 	l, err := readWAL(ctx, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = hint.With(err, "name a data directory, or the folder in etcd's --wal-dir flag")

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -81,11 +80,7 @@ func changesIn(ctx context.Context, log *archive.Log, w archive.Window, all []*r
 // readWindowBefore adds the revisions and times in the log before a moment, back to the last gap. Only this part has certainly
 // the same history.
 func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened) error {
-	place := repository.ParsePlace(r.From)
-	repo, err := r.Existing(ctx, r.App, place.Repository)
-	if err != nil {
-		return sources.Unreachable(err)
-	}
+	repo := r.Source.Store
 	found, err := repository.ReadContents(ctx, repo, moment.Manifest.ClusterID)
 	if err != nil {
 		r.App.Warn("changes may be missing: %v", err)
@@ -109,9 +104,9 @@ func (r *Reader) readWindowBefore(ctx context.Context, moment *repository.Opened
 	r.HasLog, found = true, &repository.Contents{Backups: bases, Windows: []archive.Window{w}}
 	r.Revision = 0
 	if w.Bases[0] != moment.Manifest.Name || !r.hasResource() { // all its revisions are earlier
-		r.readBackup(ctx, place, bases[0])
+		r.readBackup(ctx, bases[0])
 	}
-	if err := r.readEarly(ctx, place, repo, found); err != nil || !r.hasResource() {
+	if err := r.readEarly(ctx, repo, found); err != nil || !r.hasResource() {
 		return err
 	}
 	return errors.Join(r.readLogs(ctx, repo, found), context.Cause(ctx))
@@ -143,27 +138,19 @@ func recordOf(c archive.Change) *keyspace.Record {
 
 // ReadTransactions reads the logs of a repository. A log that cannot be read is reported and counted.
 func (r *Reader) ReadTransactions(ctx context.Context, source string, filter archive.Filter) (all []archive.Transaction, total int, err error) {
-	source, err = r.Qualify(r.App, source)
+	r.Source, err = r.Resolve(ctx, r.App, sources.LiveOr(source), sources.Databases|sources.Live|sources.Pipe)
 	if err != nil {
 		return nil, 0, sources.Unreachable(err)
 	}
-	source, err = r.ExpandID(ctx, r.App, source)
-	if err != nil {
-		return nil, 0, sources.Unreachable(err)
-	}
-	place := repository.ParsePlace(source)
-	if kind, err := r.KindOf(source); place.Name != "" || sources.LiveOr(source) == "" || strings.Contains(source, "/@") || (err == nil && kind != sources.Backup) {
+	if r.Source.Kind != sources.Repository {
 		return nil, 0, cli.Usagef("--prefix requires a whole repository as SOURCE, because it reads the change log")
 	}
 	identities, err := r.ReadIdentities(r.App)
 	if err != nil {
 		return nil, 0, err
 	}
-	repo, err := r.Existing(ctx, r.App, place.Repository)
-	if err != nil {
-		return nil, 0, sources.Unreachable(err)
-	}
-	found, err := r.ReadSelected(ctx, r.App, repo, place.Cluster)
+	repo := r.Source.Store
+	found, err := r.ReadSelected(ctx, r.App, repo, r.Source.Cluster)
 	if err != nil {
 		return nil, 0, sources.Unreachable(err)
 	}
@@ -171,7 +158,7 @@ func (r *Reader) ReadTransactions(ctx context.Context, source string, filter arc
 		return nil, 0, cli.Usage(repository.AdviseCluster(err, source))
 	}
 	if len(found.Windows) == 0 {
-		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", place.Repository+"ID", place.Repository+"latest")))
+		return nil, 0, cli.CannotTell(hint.With(repository.ErrNoLog, "compare two backups instead:%s", hint.Command("etcdkit", "db", "diff", r.Source.Named("ID").String(), r.Source.Named(sources.Latest).String())))
 	}
 	for _, w := range r.windowsOf(found) {
 		for _, gap := range sources.GapsOf(w) {

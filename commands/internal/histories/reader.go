@@ -6,10 +6,8 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -33,6 +31,7 @@ type Options struct {
 type Reader struct {
 	*Options
 	App     *app.App
+	Source  *sources.Source // set by ReadAll and ReadTransactions
 	Target  objects.Target
 	History objects.History
 	Unread  int // number of sources that could not be read
@@ -46,33 +45,18 @@ type Reader struct {
 
 // ReadAll reads the source, or all backups if it is a repository.
 func (r *Reader) ReadAll(ctx context.Context) (err error) {
-	r.From, err = r.Qualify(r.App, r.From)
-	if err != nil {
+	r.Source, err = r.Resolve(ctx, r.App, r.From, sources.Databases|sources.Live)
+	switch {
+	case err != nil:
 		return sources.Unreachable(err)
+	case r.WALDir != "" && r.Source.Kind != sources.DataDir:
+		return cli.Usagef("--wal-dir requires a data directory in --from")
+	case r.Source.Kind == sources.Repository && r.Revision == 0:
+		return r.readBackups(ctx)
 	}
-	if r.WALDir != "" {
-		if kind, err := r.KindOf(r.From); r.From == "" || (err == nil && kind != sources.DataDir) {
-			return cli.Usagef("--wal-dir requires a data directory in --from")
-		}
-	}
-	repo, moment, err := utl.SplitMoment(r.From, r.App.Now())
-	if err != nil {
+	if _, err = r.read(ctx, r.Source); (err != nil && !lacksResource(err)) || r.Replayed == nil {
 		return err
 	}
-	r.From, err = r.ExpandID(ctx, r.App, r.From)
-	if err != nil {
-		return sources.Unreachable(err)
-	}
-	place := repository.ParsePlace(r.From)
-	if r.From != "" && place.Name == "" && !moment.IsSet() && r.Revision == 0 {
-		if kind, err := r.KindOf(r.From); err == nil && kind == sources.Backup {
-			return r.readBackups(ctx, place)
-		}
-	}
-	if _, err = r.read(ctx, r.From); (err != nil && !lacksResource(err)) || r.Replayed == nil || place.Name != "" {
-		return err
-	}
-	r.From = repo // hints add their own moment
 	if logErr := r.readWindowBefore(ctx, r.Replayed); logErr != nil || r.hasResource() {
 		return logErr
 	}
@@ -88,11 +72,11 @@ func (r *Reader) Where() string {
 }
 
 // openSource opens a source. An opaque key needs neither the prefix of Kubernetes nor what decrypts its objects.
-func (r *Reader) openSource(ctx context.Context, source string) (*sources.Objects, error) {
+func (r *Reader) openSource(ctx context.Context, source *sources.Source) (*sources.Objects, error) {
 	if !r.History.Opaque {
-		return r.OpenObjects(ctx, r.App, source)
+		return r.ObjectsOf(ctx, r.App, source)
 	}
-	keys, err := r.OpenKeys(ctx, r.App, source, progress.Discard)
+	keys, err := r.KeysOf(ctx, r.App, source)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +85,7 @@ func (r *Reader) openSource(ctx context.Context, source string) (*sources.Object
 
 // read adds the revisions of a source. It returns the last revision of the object, 0 if it
 // does not exist at the end of the source.
-func (r *Reader) read(ctx context.Context, source string) (last int64, err error) {
+func (r *Reader) read(ctx context.Context, source *sources.Source) (last int64, err error) {
 	s, err := r.openSource(ctx, source)
 	if err != nil {
 		return 0, sources.ErrorOf(sourceName(source), err)
@@ -129,11 +113,11 @@ func (r *Reader) read(ctx context.Context, source string) (last int64, err error
 	return last, nil
 }
 
-func sourceName(source string) string {
-	if source == "" {
+func sourceName(source *sources.Source) string {
+	if source.Kind == sources.Live {
 		return "live"
 	}
-	return source
+	return source.Text
 }
 
 // readLog adds the requests in the write-ahead log of a data directory. Without them, the

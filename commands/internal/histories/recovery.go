@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdkit/etcdkit/commands/utl"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/objects"
 )
@@ -40,11 +40,11 @@ func (r *Reader) NoteRecovery(events []objects.Event) {
 	}
 	switch before := events[len(events)-2]; {
 	case last.Source == LogSource:
-		words = append(words, "--from", fmt.Sprintf("%s/@%d", strings.TrimSuffix(r.From, "/"), last.Revision-1))
+		words = append(words, "--from", r.Source.AtRevision(last.Revision-1).String())
 	case before.Revision == 0 || before.LogIndex != 0 || before.Action == objects.Deleted:
 		return
 	case before.Source == LogSource:
-		words = append(words, "--from", fmt.Sprintf("%s/@%d", strings.TrimSuffix(r.From, "/"), before.Revision))
+		words = append(words, "--from", r.Source.AtRevision(before.Revision).String())
 	default:
 		if r.From != "" {
 			words = append(words, "--from", before.Source)
@@ -65,5 +65,5 @@ func (r *Reader) NoteRecovery(events []objects.Event) {
 	if r.FlagSet.Changed("etcd-prefix") {
 		words = append(words, "--etcd-prefix", strings.Join(r.Prefixes, ","))
 	}
-	r.App.Note("to recover the deleted object, write it to a file for kubectl apply:%s", hint.Command(append(words, utl.AccessFlags(r.FlagSet)...)...))
+	r.App.Note("to recover the deleted object, write it to a file for kubectl apply:%s", hint.Command(append(words, sources.AccessFlags(r.FlagSet)...)...))
 }

@@ -70,7 +70,7 @@ func (r *Reader) chooseWith(find func(name string) (objects.Resource, error)) er
 	}
 	found, err := find(r.Target.Resource)
 	if err != nil {
-		return sources.ErrorOf(sourceName(r.From), sources.AdviseResource(err))
+		return sources.ErrorOf(sourceName(r.Source), sources.AdviseResource(err))
 	}
 	if r.Target.Key != "" && found.Custom { // an earlier definition can have had another scope
 		found.Namespaced = namespace != ""
@@ -91,10 +91,11 @@ func (r *Reader) chooseInLogs(ctx context.Context, repo store.Store, found *repo
 		r.Prefixes = finder.Prefixes()
 	}
 	if len(r.Prefixes) == 0 && len(found.Windows) > 0 && unread == nil { // with few objects, only base and log together show the prefix
-		unread = r.With(ctx, r.App, store.WithSlash(r.From)+"@end", func(s *sources.Objects) error {
-			r.Prefixes = s.Prefixes
-			return nil
-		})
+		s, err := r.ObjectsOf(ctx, r.App, r.Source.Select(r.Source.AtRevision(archive.End)))
+		if err != nil {
+			return sources.JudgeOpening(r.From, err)
+		}
+		r.Prefixes, unread = s.Prefixes, s.Close()
 	}
 	if len(r.Prefixes) == 0 || len(found.Windows) == 0 {
 		return cmp.Or(unread, r.earlyErr)

@@ -14,7 +14,6 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/describe"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/objects"
@@ -73,7 +72,7 @@ func (o *kubeGetOptions) newDescriptions(ctx context.Context, a *app.App, s *sou
 		selections[n].Partial = !exists
 	}
 	d := &descriptions{Describer: describe.New(s.Taken), a: a, names: namesOf(selections), skip: skip}
-	d.source, d.SkipEvents = utl.AccessFlags(o.FlagSet), !o.showEvents
+	d.source, d.SkipEvents = sources.AccessFlags(o.FlagSet), !o.showEvents
 	for _, name := range []string{"from", "rev", "encryption-config"} {
 		if name == "from" && o.Pinned != "" {
 			d.source = append(d.source, "--from", o.Pinned)

@@ -133,8 +133,8 @@ func (o *kubeDiffOptions) checkNamespace(ctx context.Context, a *app.App, names 
 		}
 	}
 	err := fmt.Errorf("namespace %q does not exist in A or B", o.namespace)
-	for i, name := range names {
-		older := o.newestWithNamespace(ctx, a, sourcescmd.LiveOr(name))
+	for i, s := range sources {
+		older := o.newestWithNamespace(ctx, a, s.From)
 		if older == "" {
 			continue
 		}
@@ -147,24 +147,19 @@ func (o *kubeDiffOptions) checkNamespace(ctx context.Context, a *app.App, names 
 
 // newestWithNamespace returns the newest backup of a repository that has the namespace, or "". It assumes that the
 // namespace was deleted once, so it reads few backups: it goes back in growing steps, then halves the last one.
-func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, source string) string {
-	place := repository.ParsePlace(source)
-	if kind, err := o.KindOf(source); source == "" || place.Name != "" || err != nil || kind != sourcescmd.Backup {
+func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, source *sourcescmd.Source) string {
+	if source.Kind != sourcescmd.Repository {
 		return ""
 	}
-	repo, named, err := o.Place(ctx, a, source, &place.Cluster)
-	if err != nil || named != "" {
-		return ""
-	}
-	all, err := repository.List(ctx, repo, place.Cluster)
+	all, err := repository.List(ctx, source.Store, source.Cluster)
 	if err != nil {
 		return ""
 	}
 	all = slices.DeleteFunc(all, func(b *repository.Backup) bool { return !b.Good() })
 	slices.Reverse(all) // newest first
-	name := func(i int) string { return place.Source(all[i]) }
+	backup := func(i int) *sourcescmd.Source { return source.SelectBackup(&all[i].Manifest) }
 	has := func(i int) bool {
-		s, err := o.OpenObjects(ctx, a, name(i))
+		s, err := o.ObjectsOf(ctx, a, backup(i))
 		if err != nil {
 			return false
 		}
@@ -189,7 +184,7 @@ func (o *kubeDiffOptions) newestWithNamespace(ctx context.Context, a *app.App, s
 			without = middle
 		}
 	}
-	return name(with)
+	return backup(with).Text
 }
 
 // checkNamed returns an error if neither source has an object that --resource names.

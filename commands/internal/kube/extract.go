@@ -17,7 +17,6 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -109,7 +108,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 	}
 	report, err := extract.Run(ctx, source.Reader, catalog, dir, f.Options)
 	if err == nil && source.File != nil {
-		utl.NoteLog(ctx, a, source.File)
+		sources.NoteLog(ctx, a, source.File)
 	}
 	return report, f.judge(source.AdviseMissing(ctx, adviseSeveral(catalog, err)))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
@@ -90,7 +89,7 @@ func runKubeWriters(ctx context.Context, a *app.App, f writersFlags) (err error)
 // openWritten opens the live cluster, and finds the etcd prefixes of Kubernetes unless some are given.
 // There may be none. The caller closes the keys.
 func openWritten(ctx context.Context, a *app.App, given []string) (keys *sources.Keyspace, prefixes []string, err error) {
-	keys, err = new(sources.Flags).OpenKeys(ctx, a, "", progress.Discard)
+	keys, err = new(sources.Flags).OpenKeys(ctx, a, "")
 	if err != nil {
 		return nil, nil, err
 	}

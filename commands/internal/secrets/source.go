@@ -5,18 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
-	"github.com/etcdkit/etcdkit/commands/utl"
-	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -24,8 +20,8 @@ import (
 // checkSource refuses flags that do not fit the source, and a --fail-on for a
 // place that is not scanned, because it could never fail.
 func (f *secretsFlags) checkSource(source string, places []secrets.Place, failOn secrets.FailOn) error {
-	info, err := os.Stat(source)
-	dir := err == nil && info.IsDir()
+	kind, _ := sources.KindAt(source)
+	dir := kind.Has(sources.DataDir | sources.Folder)
 	has := []secrets.Place{secrets.Live, secrets.History}
 	switch {
 	case dir:
@@ -78,33 +74,26 @@ func (f *secretsFlags) scan(ctx context.Context, a *app.App, opts secrets.Option
 	if source == "" {
 		return f.scanCluster(ctx, a, opts)
 	}
-	source, err := f.Qualify(a, source)
+	from, err := f.Resolve(ctx, a, source, sources.Stored)
 	if err != nil {
 		return nil, err
 	}
-	report, err := f.scanStored(ctx, a, opts, source)
+	report, err := f.scanStored(ctx, a, opts, from)
 	if err != nil {
 		return nil, err
 	}
-	report.Source = source
+	report.Source = from.Text
 	return report, nil
 }
 
-func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source string) (*secrets.Report, error) {
-	if repo, moment, _ := utl.SplitMoment(source, a.Now()); moment.IsSet() {
-		return nil, cli.Usage(hint.With(errors.New("a scan reads stored bytes, so SOURCE cannot be a moment"), "scan a backup, such as %slatest", repo))
+func (f *secretsFlags) scanStored(ctx context.Context, a *app.App, opts secrets.Options, source *sources.Source) (*secrets.Report, error) {
+	switch {
+	case source.Kind == sources.DataDir:
+		return secrets.ScanDataDir(ctx, source.Path, secrets.DataDirOptions{Options: opts, WALDir: f.walDir})
+	case source.IsReadInPlace():
+		return scanSecretsFile(ctx, source.Path, opts)
 	}
-	kind, err := f.KindOf(source)
-	if err != nil {
-		return nil, fmt.Errorf("scan: %w", err)
-	}
-	switch kind {
-	case sources.DataDir:
-		return secrets.ScanDataDir(ctx, source, secrets.DataDirOptions{Options: opts, WALDir: f.walDir})
-	case sources.File:
-		return scanSecretsFile(ctx, source, opts)
-	}
-	file, _, _, err := f.Decode(ctx, a, source)
+	file, err := f.Decode(ctx, a, source)
 	if err != nil {
 		return nil, err
 	}

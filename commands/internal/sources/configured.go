@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -17,7 +17,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // inheritance is what the flags have taken from a configured repository that the user has named by its URL.
@@ -38,13 +37,8 @@ func isSigningFlag(flag string) bool {
 // contains reports whether location is a repository, or a cluster, a backup or a moment in it. Any other folder
 // below it is a repository of its own.
 func contains(r config.Repository, location string) bool {
-	if r.IsAt(location) {
-		return true
-	}
-	if parent, last := filepath.Split(location); parent != "" && (strings.HasPrefix(last, "@") || repository.BeginsShortID(last)) {
-		location = parent
-	}
-	return r.IsAt(repository.ParsePlace(location).Repository)
+	ref, _ := Parse(location, time.Time{}) // the moment does not matter
+	return location != "" && (r.IsAt(location) || r.IsAt(ref.Location))
 }
 
 // inherit gives a URL the access settings and the keys of the configured repository that it names. Rules for deleting
@@ -73,13 +67,15 @@ func (f *RepoFlags) inherit(a *app.App, location string) error {
 		return nil
 	}
 	deletes := f.Deletes || !f.Retention.Rules().IsZero()
+	// The keys for signatures must fit each other, so all of them are inherited or none.
+	signs := before.signWith == "" && len(before.trust) == 0 && f.canSignAs(a, name, r)
 	var taken []string
 	for _, setting := range slices.Sorted(maps.Keys(r.Settings)) {
 		flag := f.lookup(setting)
 		switch {
 		case flag == nil, !isKeyFlag(setting) && !config.IsStoreFlag(setting), isSet(flag):
 			continue
-		case isSigningFlag(setting) && (before.signWith != "" || len(before.trust) > 0): // these keys must fit each other
+		case isSigningFlag(setting) && !signs:
 			continue
 		case deletes && config.IsEndpointFlag(setting) && strings.Contains(r.URL, "://") && f.given(a, r, setting) == "":
 			return cli.Guard(hint.With(fmt.Errorf("refusing to delete in %s: only the configured repository @%s names its endpoint", r.URL, name),
@@ -101,6 +97,20 @@ func (f *RepoFlags) inherit(a *app.App, location string) error {
 		a.Note("using these settings of @%s, which has this URL: %s", name, strings.Join(taken, ", "))
 	}
 	return nil
+}
+
+// canSignAs reports whether this machine has what the command needs to sign for a repository, and warns if not.
+func (f *RepoFlags) canSignAs(a *app.App, name string, r config.Repository) bool {
+	if f.lookup("sign-with") == nil {
+		return true
+	}
+	for _, path := range slices.Concat(r.Settings["sign-with"].Values, r.Settings["sign-password-file"].Values) {
+		if areMissing([]string{path}) {
+			a.Warn("%s is not on this machine, so this command neither signs nor checks signatures, unlike with @%s", path, name)
+			return false
+		}
+	}
+	return true
 }
 
 // areMissing reports whether none of the files exists.

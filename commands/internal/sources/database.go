@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
@@ -25,26 +24,30 @@ func (d *Database) Bind(cmd *cobra.Command) {
 }
 
 // With opens the file, calls fn with it and a progress meter, and closes both.
-func (d *Database) With(ctx context.Context, path string, fn func(f *dbfile.File, update progress.Func) error) (err error) {
-	f, _, err := d.OpenDatabase(ctx, d.App, path)
+func (d *Database) With(ctx context.Context, text string, fn func(f *dbfile.File, update progress.Func) error) (err error) {
+	source, err := d.Resolve(ctx, d.App, text, Databases)
 	if err != nil {
-		return Unreachable(utl.Judged(err))
+		return Unreachable(Judged(err))
+	}
+	f, _, err := d.OpenDatabase(ctx, d.App, source)
+	if err != nil {
+		return Unreachable(Judged(err))
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	update, done := d.meter("reading " + f.Path)
+	update, done := Meter(d.App, "reading "+f.Path)
 	err = fn(f, update)
 	done()
 	if err == nil {
-		utl.NoteLog(ctx, d.App, f)
+		NoteLog(ctx, d.App, f)
 	}
-	return utl.Judged(app.Unread(err))
+	return Judged(app.Unread(err))
 }
 
-// meter returns a progress meter, and what to call at the end.
-func (d *Database) meter(job string) (update progress.Func, done func()) {
-	if d.App.Global.Quiet {
+// Meter returns a progress meter, and what to call at the end.
+func Meter(a *app.App, job string) (update progress.Func, done func()) {
+	if a.Global.Quiet {
 		return progress.Discard, func() {}
 	}
-	m := progress.To(d.App.Err, d.App.Redraws(), d.App.Now, job)
+	m := progress.To(a.Err, a.Redraws(), a.Now, job)
 	return m.Update, m.Done
 }

@@ -12,13 +12,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/kube"
-	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -68,11 +66,20 @@ type Objects struct {
 }
 
 // OpenObjects opens a source; "" is the live cluster. The caller closes it.
-func (f *KubeFlags) OpenObjects(ctx context.Context, a *app.App, source string) (_ *Objects, err error) {
+func (f *KubeFlags) OpenObjects(ctx context.Context, a *app.App, text string) (*Objects, error) {
+	source, err := f.Resolve(ctx, a, text, Databases|Live)
+	if err != nil {
+		return nil, err
+	}
+	return f.ObjectsOf(ctx, a, source)
+}
+
+// ObjectsOf is OpenObjects for a resolved source.
+func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (_ *Objects, err error) {
 	if f.Revision < 0 {
 		return nil, cli.Usagef("--rev %d: a revision cannot be negative", f.Revision)
 	}
-	keys, err := f.OpenKeys(ctx, a, source, progress.Discard)
+	keys, err := f.KeysOf(ctx, a, source)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +89,7 @@ func (f *KubeFlags) OpenObjects(ctx context.Context, a *app.App, source string) 
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	opener, closeOpener, err := OpenerOf(ctx, a, f.Config, source)
+	opener, closeOpener, err := OpenerOf(ctx, a, f.Config, source.Path)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +132,7 @@ func (f *KubeFlags) With(ctx context.Context, a *app.App, source string, fn func
 	}
 	err = fn(s)
 	if err == nil && s.File != nil {
-		utl.NoteLog(ctx, a, s.File)
+		NoteLog(ctx, a, s.File)
 	}
 	return JudgeSource(errors.Join(err, s.Close()))
 }
@@ -211,7 +218,7 @@ func JudgeSource(err error) error {
 	case errors.Is(err, keyspace.ErrFuture):
 		return cli.Usage(hint.With(err, "without a revision, the newest one is read"))
 	}
-	return utl.Judged(err)
+	return Judged(err)
 }
 
 // OpenerOf returns what decrypts the values of a source, or nil if --encryption-config has

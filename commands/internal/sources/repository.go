@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -138,7 +137,7 @@ func IsRepository(target string) bool {
 
 // Locate resolves @NAME to the repository's location and takes its settings
 // from the configuration file where no flag or variable gave one. Its URL gets some of them, see inherit.
-func (f *RepoFlags) Locate(a *app.App, location, prefix string) (string, error) {
+func (f *RepoFlags) Locate(a *app.App, location string) (string, error) {
 	if own := fromRestic(location); own != "" {
 		return "", cli.Usage(hint.With(fmt.Errorf("invalid location %s", location), "use: %s", own))
 	}
@@ -160,7 +159,7 @@ func (f *RepoFlags) Locate(a *app.App, location, prefix string) (string, error) 
 		if flag == "max-size" && f.FlagSet.Lookup("keep-last") == nil {
 			continue // the setting is a retention rule, but --max-size of snapshot archive is the size of a segment
 		}
-		if err := config.FillFrom(f.FlagSet, prefix+flag, repository.Settings[flag]); err != nil {
+		if err := config.FillFrom(f.FlagSet, f.prefix+flag, repository.Settings[flag]); err != nil {
 			return "", badRepositorySetting(a.Global.File, name, flag, err)
 		}
 	}
@@ -220,156 +219,6 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 	return signing.Repository(s), nil
 }
 
-// OpenRepository resolves and opens a repository.
-func (f *RepoFlags) OpenRepository(ctx context.Context, a *app.App, location string) (store.Store, error) {
-	if err := utl.RefuseMoment(a, location); err != nil {
-		return nil, err
-	}
-	location, err := f.Locate(a, location, "")
-	if err != nil {
-		return nil, err
-	}
-	return f.OpenStore(ctx, a, location)
-}
-
-// Existing resolves and opens a repository for a command that only reads it. A
-// missing folder is an error and not an empty repository: the path may be
-// mistyped, or its disk not mounted.
-func (f *RepoFlags) Existing(ctx context.Context, a *app.App, location string) (store.Store, error) {
-	location, err := f.Locate(a, location, "")
-	if err != nil {
-		return nil, err
-	}
-	repo, err := f.OpenStore(ctx, a, location)
-	if err != nil || store.IsRemote(location) {
-		return repo, err
-	}
-	if name, slash := strings.CutSuffix(location, "/"); slash {
-		if info, err := os.Stat(name); err == nil && !info.IsDir() {
-			return nil, hint.With(fmt.Errorf("%s is a file, not a repository", name), "if the command accepts a file, omit the slash")
-		}
-	}
-	info, err := os.Stat(location)
-	switch {
-	case err != nil && MissingAtSign(a, location) != "":
-		return nil, hint.With(err, "%s", MissingAtSign(a, location))
-	case err != nil:
-		return nil, hint.With(err, "check the path, and that its disk is mounted; REPO is a folder, s3://BUCKET/PREFIX/ or @NAME")
-	case !info.IsDir():
-		return nil, hint.With(fmt.Errorf("%s is a file, not a repository", location), "REPO is a folder, s3://BUCKET/PREFIX/ or @NAME")
-	}
-	return repo, nil
-}
-
-// Place opens the repository that location names, for a command that only reads it. location can also name one of its
-// clusters, REPO/CLUSTERID/, which place writes to the value of --cluster-id, and one backup, whose name place returns.
-func (f *RepoFlags) Place(ctx context.Context, a *app.App, location string, cluster *string) (repo store.Store, name string, err error) {
-	if err := utl.RefuseMoment(a, location); err != nil {
-		return nil, "", err
-	}
-	location, err = f.Locate(a, location, "")
-	if err != nil {
-		return nil, "", err
-	}
-	location, err = f.ExpandID(ctx, a, location)
-	if err != nil {
-		return nil, "", err
-	}
-	p := repository.ParsePlace(location)
-	if p.Cluster == "" {
-		repo, err = f.Existing(ctx, a, p.Repository)
-		return repo, p.Name, err
-	}
-	repo, err = f.Existing(ctx, a, p.Repository+p.Cluster+"/")
-	if err != nil {
-		return nil, "", err
-	}
-	if isRepository, err := repository.HasClusters(ctx, repo); err != nil || isRepository { // its name only looks like a cluster ID
-		return repo, p.Name, err
-	}
-	if f.FlagSet.Changed("cluster-id") && *cluster != p.Cluster { // the location takes precedence over the variable
-		return nil, "", cli.Usagef("%s and --cluster-id %s name different clusters", location, *cluster)
-	}
-	*cluster = p.Cluster
-	repo, err = f.Existing(ctx, a, p.Repository)
-	return repo, p.Name, err
-}
-
-// ExpandID replaces the short ID in REPO/ID by the name of the backup. It returns any other source as it is, but
-// refuses one that looks like a mistyped backup.
-func (f *RepoFlags) ExpandID(ctx context.Context, a *app.App, source string) (string, error) {
-	parent, id := filepath.Split(source)
-	if _, rest := store.CutScheme(parent); rest == "" {
-		return source, nil
-	}
-	mistyped := id != "latest" && config.Nearest(id, []string{"latest"}) != ""
-	if !mistyped && !repository.BeginsShortID(id) {
-		return source, nil
-	}
-	location, err := f.Locate(a, source, "")
-	if err != nil {
-		return "", err
-	}
-	if mistyped {
-		if _, err := os.Lstat(location); errors.Is(err, os.ErrNotExist) && isRepositoryDir(filepath.Dir(location)) {
-			return "", hint.With(fmt.Errorf("find backup %s: %w", id, repository.ErrNoBackup), "did you mean %slatest?", parent)
-		}
-		return source, nil
-	}
-	name, err := repository.NameAt(ctx, location, func(location string) (store.Store, error) { return f.OpenStore(ctx, a, location) })
-	return parent + cmp.Or(name, id), err
-}
-
-// Places is place for a command that considers all backups of a repository or a cluster.
-func (f *RepoFlags) Places(ctx context.Context, a *app.App, location string, cluster *string) (store.Store, error) {
-	repo, name, err := f.Place(ctx, a, location, cluster)
-	if err == nil && name != "" && name != "latest" { // latest is the newest of all
-		all, _ := filepath.Split(location)
-		err = cli.Usage(hint.With(fmt.Errorf("%s names one backup, but this command considers all", location), "name the repository, or the cluster:\n%s%s", hint.Indent, hint.ShellLine(all)))
-	}
-	return repo, err
-}
-
-// OpenSource opens the snapshot named source, with the keys given by the flags.
-func (f *RepoFlags) OpenSource(ctx context.Context, a *app.App, source string, opts repository.OpenOptions) (*repository.Opened, error) {
-	source, err := f.ExpandID(ctx, a, source)
-	if err != nil {
-		return nil, err
-	}
-	location, err := f.Locate(a, source, "")
-	if err != nil {
-		return nil, err
-	}
-	opts.Typed = repository.ParsePlace(source)
-	opts.Identities, err = f.ReadIdentities(a)
-	if err != nil {
-		return nil, err
-	}
-	opts.Signing, err = f.ReadSigning(a)
-	if err != nil {
-		return nil, err
-	}
-	opts.OpenStore = func(ctx context.Context, location string) (store.Store, error) { return f.OpenStore(ctx, a, location) }
-	o, err := repository.OpenSource(ctx, location, opts)
-	if ambiguous, ok := errors.AsType[*repository.AmbiguousError](err); ok {
-		cluster, askErr := f.selectedCluster(ctx, a, ambiguous)
-		if cluster == "" {
-			return nil, cmp.Or(askErr, err)
-		}
-		o, err = repository.OpenSource(ctx, repository.InCluster(location, cluster), opts)
-	}
-	if err == nil && o.Manifest != nil {
-		WarnOtherContext(a, o.Manifest)
-	}
-	if err == nil && o.Warning != "" {
-		a.Warn("%s", o.Warning)
-	}
-	if errors.Is(err, repository.ErrEmptied) {
-		return nil, cli.Guard(err)
-	}
-	return o, StoreKind(err)
-}
-
 // StoreKind marks configuration errors of backups and stores as usage errors.
 func StoreKind(err error) error {
 	if errors.Is(err, store.ErrConfig) || errors.Is(err, snapshot.ErrOptions) {
@@ -414,30 +263,6 @@ func (f *RepoFlags) Storable(a *app.App, unset []string) (r config.Repository, e
 	}
 	r.Settings, err = config.RepositoryChanges(f.FlagSet, unset)
 	return r, err
-}
-
-// OpenTarget opens a repository that receives backups. It refuses REPO/CLUSTERID/, because a repository
-// in that folder would hide the backups of the cluster from everyone who reads this path.
-func (f *RepoFlags) OpenTarget(ctx context.Context, a *app.App, location string) (store.Store, error) {
-	if err := utl.RefuseMoment(a, location); err != nil {
-		return nil, err
-	}
-	repo, err := f.OpenStore(ctx, a, location)
-	p := repository.ParsePlace(location)
-	if err != nil || p.Cluster == "" {
-		return repo, err
-	}
-	if isRepository, err := repository.HasClusters(ctx, repo); isRepository || err != nil {
-		return repo, nil //nolint:nilerr // saving needs no permission to list
-	}
-	parent, err := f.OpenStore(ctx, a, p.Repository)
-	if err != nil {
-		return nil, err
-	}
-	if l, err := repository.ReadListing(ctx, parent, p.Cluster); err == nil && len(l.Manifests) > 0 {
-		return nil, cli.Usage(hint.With(fmt.Errorf("%s is the folder of one cluster, not a repository", location), "remove %s/ from the path", p.Cluster))
-	}
-	return repo, nil
 }
 
 // RefuseMisplacedEndpoint checks the flags of a second repository, at the location to. An endpoint that was typed for the first

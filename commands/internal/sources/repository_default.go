@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -46,24 +45,19 @@ func (f *RepoFlags) OrDefault(a *app.App, args []string) (string, error) {
 	return found.Location, nil
 }
 
-// BackupOrDefault is OrDefault for a command whose first argument can also be a backup of the default repository.
-func (f *RepoFlags) BackupOrDefault(a *app.App, args []string) (string, error) {
-	if len(args) != 1 || !LacksRepository(a, args[0]) {
-		return f.OrDefault(a, args)
+// qualify adds the default repository to a SOURCE that names only a backup or a moment.
+func (f *RepoFlags) qualify(a *app.App, text string) (string, error) {
+	if !LacksRepository(a, text) {
+		return text, nil
+	}
+	if f.byDefault.Location != "" { // a second SOURCE: the repository has been announced
+		return store.WithSlash(f.byDefault.Location) + text, nil
 	}
 	if _, err := a.Global.DefaultRepository(a.Env); errors.Is(err, config.ErrNoRepository) {
-		return "", hint.With(fmt.Errorf("%s: no such file, and %w", args[0], err), "%swrite REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", a.Global.File.Searched(), args[0])
+		return "", hint.With(fmt.Errorf("%s: no such file, and %w", text, err), "%swrite REPO/%s, where REPO is a folder or s3://BUCKET/PREFIX", a.Global.File.Searched(), text)
 	}
 	repo, err := f.OrDefault(a, nil)
-	return store.WithSlash(repo) + args[0], err
-}
-
-// Qualify adds the default repository to a SOURCE that names only a backup or a moment.
-func (f *RepoFlags) Qualify(a *app.App, source string) (string, error) {
-	if f.byDefault.Location != "" && LacksRepository(a, source) { // a second SOURCE: the repository has been announced
-		return store.WithSlash(f.byDefault.Location) + source, nil
-	}
-	return f.BackupOrDefault(a, []string{source})
+	return store.WithSlash(repo) + text, err
 }
 
 // LacksRepository reports whether arg is only latest, @MOMENT, or the ID or name of a backup. Files, configured
@@ -74,11 +68,10 @@ func LacksRepository(a *app.App, arg string) bool {
 	}
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
 		_, configured := a.Global.File.Repositories[a.Global.File.RepositoryName(name)]
-		_, _, err := utl.SplitMoment("./"+arg, a.Now())
+		_, err := parseMoment("", name, a.Now())
 		return !configured && (err == nil || errors.Is(err, app.ErrNoZone) || name == "0") // a refused moment has the better error
 	}
-	clusters, _ := filepath.Glob(strings.Repeat("[0-9a-f]", 16)) //nolint:forbidigo // the pattern is constant and valid
-	return len(clusters) == 0 && (repository.IsShortID(arg) || repository.ParsePlace(arg).Name != "")
+	return IsBackup(arg) && !HasClusterFolder(".")
 }
 
 // ConfirmTypedRules asks before flags decide what is deleted from a repository that the user has not named. They may be
@@ -134,7 +127,7 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 	if *cluster != "" {
 		return read()
 	}
-	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, utl.OwnFlags(f.cmd), f.asked)
+	return repository.AdviseClusterCommand(err, strings.Fields(f.cmd.CommandPath()), source, OwnFlags(f.cmd), f.asked)
 }
 
 // askUsualCluster sets cluster to that of the current context, or of the endpoints in the environment. It must answer, and

@@ -16,8 +16,12 @@ import (
 
 // ReadIdentities reads the identity files.
 func (f *RepoFlags) ReadIdentities(a *app.App) ([]age.Identity, error) {
+	return readIdentities(a, f.identity)
+}
+
+func readIdentities(a *app.App, files []string) ([]age.Identity, error) {
 	var all []age.Identity
-	for _, name := range f.identity {
+	for _, name := range files {
 		raw, err := a.ReadFile(name, cli.MaxSecretFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			err = hint.With(err, "copy the secret key of the backups to this machine, or name its file with --identity FILE")

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -94,7 +93,7 @@ func (s namedSource) Each(ctx context.Context, r keyspace.Range, fn func(*keyspa
 func NoteLogs(ctx context.Context, a *app.App, sources ...*Keyspace) {
 	for _, s := range sources {
 		if s.File != nil {
-			utl.NoteLog(ctx, a, s.File)
+			NoteLog(ctx, a, s.File)
 		}
 	}
 }

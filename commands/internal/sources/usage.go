@@ -55,7 +55,7 @@ type ReadRevisions struct {
 }
 
 func (d *Database) measureCluster(ctx context.Context, o usage.Options) (u *usage.Usage, size DatabaseSize, err error) {
-	keys, err := d.OpenKeys(ctx, d.App, "", progress.Discard)
+	keys, err := d.OpenKeys(ctx, d.App, "")
 	if err != nil {
 		return nil, size, err
 	}
@@ -64,7 +64,7 @@ func (d *Database) measureCluster(ctx context.Context, o usage.Options) (u *usag
 	if err != nil {
 		return nil, size, err
 	}
-	update, done := d.meter("reading " + keys.Name)
+	update, done := Meter(d.App, "reading "+keys.Name)
 	defer done()
 	read := int64(0)
 	keys.Live.Throttle = func(_ context.Context, bytes int) error {

@@ -59,9 +59,9 @@ func resultTitles() map[string][]string {
 		"utl/defrag.go":                         {"defrag --data-dir"},
 		"utl/hashkv.go":                         {"hashkv"},
 		"utl/migrate.go":                        {"migrate"},
-		"utl/restore.go":                        {"snapshot restore"},
-		"utl/restore_files.go":                  {"snapshot restore --files-to"},
-		"utl/restore_plan.go":                   {"snapshot restore --plan"},
+		"internal/restore/restore.go":           {"snapshot restore"},
+		"internal/restore/files.go":             {"snapshot restore --files-to"},
+		"internal/restore/plan.go":              {"snapshot restore --plan"},
 		"utl/status.go":                         {undocumented, "snapshot status"},
 	}
 }

@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
@@ -21,28 +22,27 @@ func (o *restoreOptions) wantsOnlyFiles() bool {
 }
 
 // hasOnlySnapshot reports whether the source is a backup or a packed snapshot, and has no files.
-func (s *restoreSource) hasOnlySnapshot() bool {
-	return s.opened != nil && (s.manifest == nil || s.manifest.Files == nil)
+func (s *source) hasOnlySnapshot() bool {
+	return s.opened.ReadCloser != nil && (s.opened.Manifest == nil || s.opened.Manifest.Files == nil)
 }
 
 // ownSteps returns how the distribution of the source restores a plain snapshot, or else that of this node.
-func (s *restoreSource) ownSteps(node distro.Node) distro.Steps {
-	if s.hasOnlySnapshot() || s.manifest.Files.Distribution == node.Name {
+func (s *source) ownSteps(node distro.Node) distro.Steps {
+	if s.hasOnlySnapshot() || s.opened.Manifest.Files.Distribution == node.Name {
 		return node.Advice.Restore // it has the folders of this node
 	}
-	return distro.AdviceOf(s.manifest.Files.Distribution).Restore
+	return distro.AdviceOf(s.opened.Manifest.Files.Distribution).Restore
 }
 
 // extractFiles writes the files of the source to --files-to. It returns nil without this flag.
-func (s *restoreSource) extractFiles(ctx context.Context, t *tree, o restoreOptions) (files *snapshot.Extracted, err error) {
+func (s *source) extractFiles(ctx context.Context, a *app.App, o restoreOptions) (files *snapshot.Extracted, err error) {
 	if o.filesTo == "" {
 		return nil, nil
 	}
-	err = repository.ErrNoFiles
 	switch {
 	case o.onlyFiles && s.hasOnlySnapshot():
 		files, err = snapshot.WithoutFiles(absolute(o.filesTo))
-	case s.opened != nil:
+	default:
 		files, err = snapshot.ExtractFiles(ctx, s.opened, absolute(o.filesTo))
 	}
 	switch {
@@ -56,10 +56,10 @@ func (s *restoreSource) extractFiles(ctx context.Context, t *tree, o restoreOpti
 		return nil, err
 	}
 	if files.Omitted > 0 {
-		t.Warn("the files are incomplete: the save could not read %s; an earlier backup may have all of them", output.Count(files.Omitted, "path"))
+		a.Warn("the files are incomplete: the save could not read %s; an earlier backup may have all of them", output.Count(files.Omitted, "path"))
 	}
 	if !files.Owned {
-		t.Warn("some files belong to you instead of their old owners; to keep the owners, run the command as root")
+		a.Warn("some files belong to you instead of their old owners; to keep the owners, run the command as root")
 	}
 	return files, nil
 }
@@ -77,16 +77,14 @@ func finishFiles(files *snapshot.Extracted, failure error) error {
 
 // restoreOnlyFiles writes the files of the source, and the plain snapshot if its distribution restores that itself
 // or if there are no files.
-func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *restoreSource) error {
-	for _, note := range src.notes {
-		t.Note("%s", note)
-	}
-	withSnapshot := snapshot.RestoresItself(src.manifest) || src.hasOnlySnapshot()
+func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, src *source) error {
+	src.printNotes(a)
+	withSnapshot := snapshot.RestoresItself(src.opened.Manifest) || src.hasOnlySnapshot()
 	if withSnapshot && o.point.selected().IsSet() {
 		return cli.Usage(hint.With(errors.New("--files-to writes a plain snapshot here, which cannot contain another moment than that of its backup"),
 			"name a backup, or latest, in place of the moment"))
 	}
-	files, err := src.extractFiles(ctx, t, o)
+	files, err := src.extractFiles(ctx, a, o)
 	if err == nil && withSnapshot {
 		err = files.AddSnapshot(src.opened)
 	}
@@ -94,13 +92,13 @@ func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *resto
 		return err
 	}
 	if withSnapshot && src.later != nil {
-		t.Warn("%s", src.later.summary)
+		a.Warn("%s", src.later.summary)
 	}
 	if src.hasOnlySnapshot() {
-		t.Warn("%v, so the folder has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
+		a.Warn("%v, so the folder has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
 	}
 	result := map[string]any{"source": src.Name, "files": files}
-	return t.print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
+	return a.Print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
 		what, where := output.Count(files.Files, "file"), "Each file is below this folder under its old path. "
 		if src.hasOnlySnapshot() {
 			what, where = "the snapshot", ""
@@ -116,7 +114,7 @@ func restoreOnlyFiles(ctx context.Context, t *tree, o restoreOptions, src *resto
 		if !withSnapshot {
 			return
 		}
-		if steps := src.ownSteps(t.Global.Node()); steps != nil {
+		if steps := src.ownSteps(a.Global.Node()); steps != nil {
 			fmt.Fprintln(w)
 			printSteps(w, steps.At(files.Snapshot))
 		}

@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"strings"
@@ -12,7 +12,7 @@ import (
 // name its folder.
 func TestThePlanNamesTheWALDirectory(t *testing.T) {
 	opts := restore.Options{DataDir: "m1.etcd", WALDir: "/wal/m1.etcd", Name: "m1", InitialCluster: "m1=http://a:1,m2=http://b:1"}
-	o := restoreOptions{walDir: opts.WALDir, sourceWALDir: "/old/wal"}
+	o := restoreOptions{walDir: opts.WALDir, from: &Flags{SourceWALDir: "/old/wal"}}
 	m := restore.Member{Name: "m2", PeerURLs: []string{"http://b:1"}}
 	if got := startOf(opts, m).Line(); !strings.Contains(got, " --wal-dir /wal/m2.etcd ") {
 		t.Errorf("start: %s", got)

@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -26,9 +27,9 @@ func printSteps(w io.Writer, steps distro.Steps) {
 }
 
 // warnOwnRestore warns if the distribution of this node writes its data directory itself.
-func warnOwnRestore(t *tree, node distro.Node) {
+func warnOwnRestore(a *app.App, node distro.Node) {
 	if node.Advice.Restore != nil {
-		t.Warn("%s restores with a program of its own, and may not accept a data directory from etcdkit. Use these steps instead; "+
+		a.Warn("%s restores with a program of its own, and may not accept a data directory from etcdkit. Use these steps instead; "+
 			"--files-to FOLDER, without --data-dir, writes SNAPSHOT from a backup\n%s", node.Name, node.Advice.Restore)
 	}
 }

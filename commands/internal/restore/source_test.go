@@ -1,6 +1,6 @@
 //go:build unix
 
-package utl
+package restore
 
 import (
 	"context"
@@ -24,11 +24,12 @@ func TestAPipeEndsWithTheContext(t *testing.T) {
 			if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 				t.Fatal(err)
 			}
+			var src source
 			ctx, cancel := context.WithCancelCause(t.Context())
 			if written == "" {
 				time.AfterFunc(10*time.Millisecond, func() { cancel(errSignal) })
-				if src, err := openPipe(ctx, fifo); !errors.Is(err, errSignal) {
-					t.Fatalf("got %v, %v; want the signal", src, err)
+				if err := src.openPipe(ctx, fifo); !errors.Is(err, errSignal) {
+					t.Fatalf("got %v; want the signal", err)
 				}
 				// Frees the one that still waits for a writer.
 				w, err := os.OpenFile(fifo, os.O_WRONLY, 0)
@@ -42,8 +43,7 @@ func TestAPipeEndsWithTheContext(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer w.Close()
-			src, err := openPipe(ctx, fifo)
-			if err != nil {
+			if err := src.openPipe(ctx, fifo); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := w.WriteString(written); err != nil {
@@ -61,32 +61,5 @@ func TestAPipeEndsWithTheContext(t *testing.T) {
 				t.Error(err)
 			}
 		})
-	}
-}
-
-// Under upstream's name the file is opened late, and a pipe ends no later.
-func TestAPipeOfEtcdutlEndsWithTheContext(t *testing.T) {
-	t.Parallel()
-	fifo := filepath.Join(t.TempDir(), "fifo")
-	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	w, err := os.OpenFile(fifo, os.O_RDWR, 0) // a writer who is stuck
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.Close()
-	ctx, cancel := context.WithCancelCause(t.Context())
-	src := &lazyFile{ctx: ctx, path: fifo}
-	f, err := src.File()
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.AfterFunc(10*time.Millisecond, func() { cancel(errSignal) })
-	if _, err := f.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("read ended with %v", err)
-	}
-	if err := src.close(); err != nil {
-		t.Error(err)
 	}
 }

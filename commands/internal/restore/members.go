@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"net"
@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -17,20 +18,20 @@ import (
 
 // plannedCluster returns the --initial-cluster of a plan. Without flags that describe
 // members, it has the voters of the source. unread means that the source could not be decrypted.
-func plannedCluster(t *tree, o restoreOptions, state *mvccdb.State, unread bool) string {
+func plannedCluster(a *app.App, o restoreOptions, state *mvccdb.State, unread bool) string {
 	if !o.noMembers {
 		return o.cluster
 	}
 	names, cluster := storedVoters(state)
 	switch {
 	case len(names) == 0 && unread:
-		t.Warn("the names of the old members are encrypted, so this plan has a single member; for a cluster, add --identity or --initial-cluster")
+		a.Warn("the names of the old members are encrypted, so this plan has a single member; for a cluster, add --identity or --initial-cluster")
 	case len(names) == 0:
-		t.Warn("the names of the old members are unknown or ambiguous, so this plan has a single member; for a cluster, add --initial-cluster")
+		a.Warn("the names of the old members are unknown or ambiguous, so this plan has a single member; for a cluster, add --initial-cluster")
 	case o.name != defaultName && !slices.Contains(names, o.name):
-		t.Note("%s is not an old member (%s), so this plan has a single member; for a cluster, add --initial-cluster", o.name, strings.Join(names, ", "))
+		a.Note("%s is not an old member (%s), so this plan has a single member; for a cluster, add --initial-cluster", o.name, strings.Join(names, ", "))
 	default:
-		t.Note("planning for the %s stored in the snapshot: %s; if names or peer URLs have changed since, add --initial-cluster",
+		a.Note("planning for the %s stored in the snapshot: %s; if names or peer URLs have changed since, add --initial-cluster",
 			output.Count(len(names), "voting member"), strings.Join(names, ", "))
 		return cluster
 	}
@@ -43,7 +44,7 @@ func (o restoreOptions) isAloneByDefault(state *mvccdb.State) bool {
 }
 
 // warnSingleMember warns if the member is alone by default.
-func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source string) {
+func warnSingleMember(a *app.App, o restoreOptions, state *mvccdb.State, source string) {
 	if !o.isAloneByDefault(state) {
 		return
 	}
@@ -51,7 +52,7 @@ func warnSingleMember(t *tree, o restoreOptions, state *mvccdb.State, source str
 		return strings.HasPrefix(flag, "--name=") || strings.HasPrefix(flag, "--initial-advertise-peer-urls=") || strings.HasPrefix(flag, "--to-") ||
 			strings.HasPrefix(flag, "--"+leaseTTLFlag+"=")
 	})
-	t.Remind("the source had %d members, but the restored cluster has only ONE member, because --initial-cluster is missing. "+
+	a.Remind("the source had %d members, but the restored cluster has only ONE member, because --initial-cluster is missing. "+
 		"Members that are restored this way form separate clusters. To restore one cluster, print the commands for all members:%s",
 		len(state.Members), hint.Command(slices.Concat([]string{"etcdkit", "snapshot", "restore", source, "--plan"}, o.point.args(), flags)...))
 }

@@ -1,9 +1,8 @@
-package utl
+package restore
 
 import (
 	"fmt"
 	"io"
-	"os/user"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -211,33 +209,6 @@ func disarming(alarms []string) string {
 		return "fix the cause, then disarm them:\n  etcdkit alarm disarm"
 	}
 	return "restore with --compact, or free space after the start:\n  etcdkit alarm recover"
-}
-
-// ownerName converts UID:GID to names if the system knows them.
-func ownerName(ids string) string {
-	uid, gid, _ := strings.Cut(ids, ":")
-	if u, err := user.LookupId(uid); err == nil {
-		uid = u.Username
-	}
-	if g, err := user.LookupGroupId(gid); err == nil {
-		gid = g.Name
-	}
-	return uid + ":" + gid
-}
-
-// ownerWarning returns a warning if the restored files have another owner than the
-// old files, so that etcd may not be able to read them, else "".
-func ownerWarning(r *restore.Restored) string {
-	if r.Owner == nil || r.Before == nil || r.Owner.UID == r.Before.UID {
-		return ""
-	}
-	name := func(o *owner.IDs) string { return ownerName(fmt.Sprintf("%d:%d", o.UID, o.GID)) }
-	paths := []string{r.DataDir}
-	if !strings.HasPrefix(r.WALDir, r.DataDir) {
-		paths = append(paths, r.WALDir)
-	}
-	return fmt.Sprintf("the restored files belong to %s, but the old files belonged to %s. If etcd runs as %s, it cannot open the restored files: restore with --owner, or change the owner:%s",
-		name(r.Owner), name(r.Before), name(r.Before), hint.Command(append([]string{"chown", "-R", name(r.Before)}, paths...)...))
 }
 
 // logLine describes what the write-ahead log added.

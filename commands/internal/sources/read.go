@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,11 +14,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
-	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/rescue"
@@ -60,6 +56,11 @@ func (f *Flags) Bind(cmd *cobra.Command) {
 	f.BindS3(cmd, "")
 	f.BindTrust()
 	f.BindIdentity()
+	f.BindScratch(cmd)
+}
+
+// BindScratch defines the flag for temporary copies.
+func (f *Flags) BindScratch(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Scratch, "scratch", "", "folder for a temporary copy of the database (default the system's temporary folder)")
 }
 
@@ -74,94 +75,32 @@ func (f *Flags) BindConsistency(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.Consistency, "consistency", "l", "l for linearizable reads of the live cluster; s for serializable reads, which need no quorum and may be outdated")
 }
 
-// Kind says what a SOURCE is.
-type Kind int
-
-// The kinds of a SOURCE.
-const (
-	File    Kind = iota // a snapshot or database file that is neither compressed nor encrypted
-	DataDir             // a data directory
-	Backup              // a backup in a repository, or an encoded one in a file
-)
-
-// KindOf finds out what a SOURCE is. A file counts as a backup if its signature must be
-// checked.
-func (f *Flags) KindOf(source string) (Kind, error) {
-	f.disinherit(source)
-	info, err := os.Stat(source)
-	switch {
-	case err == nil && info.IsDir() && !isRepositoryDir(source):
-		if len(f.trust) > 0 {
-			return 0, cli.Usagef("--trust applies only to backups: %s has no manifest to verify", source)
-		}
-		return DataDir, nil
-	case err == nil && !info.IsDir() && !IsEncoded(source) && len(f.trust) == 0:
-		return File, nil
-	case err != nil && !IsRepository(source) && !strings.Contains(source, "://"):
-		if _, parentErr := os.Stat(filepath.Dir(source)); parentErr != nil || !isRepositoryDir(filepath.Dir(source)) {
-			return 0, err
-		}
-	}
-	return Backup, nil
-}
-
-// isRepositoryDir reports whether a folder holds backups and not a member.
-func isRepositoryDir(dir string) bool {
-	for _, below := range []string{"member", "snap"} {
-		if _, err := os.Stat(filepath.Join(dir, below)); err == nil {
-			return false
-		}
-	}
-	folders, _ := regular.WithEnding(dir, "") // one that cannot be read holds none
-	for _, folder := range append(folders, dir) {
-		if manifests, _ := regular.WithEnding(folder, ".json"); len(manifests) > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// IsEncoded reports whether a file is a snapshot that was compressed or
-// encrypted. An unreadable file counts as not encoded; reading it reports the error.
-func IsEncoded(name string) bool {
-	file, err := regular.Open(name)
-	if err != nil {
-		return false
-	}
-	defer file.Close()
-	return codec.IsEncoded(file)
-}
-
 // ReadOptions selects the backup that a restore would select, so that the user inspects what would be restored. Reading
 // harms nothing, so a backup without quorum is accepted if there is no other.
-func ReadOptions(moment repository.Moment) repository.OpenOptions {
-	return repository.OpenOptions{AnyTrailer: true, ElseAnyQuorum: true, Moment: moment}
+func ReadOptions() repository.OpenOptions {
+	return repository.OpenOptions{AnyTrailer: true, ElseAnyQuorum: true}
 }
 
 // Decode writes a backup without its compression and encryption to a temporary file.
-// taken is when the backup was taken, or zero.
-func (f *Flags) Decode(ctx context.Context, a *app.App, source string) (file *scratch.File, name string, taken time.Time, err error) {
-	backup, err := f.OpenSource(ctx, a, source, ReadOptions(repository.Moment{}))
+func (f *Flags) Decode(ctx context.Context, a *app.App, source *Source) (file *scratch.File, err error) {
+	backup, err := f.Open(ctx, a, source, ReadOptions())
 	if err != nil {
-		return nil, "", taken, repository.AdviseCluster(err, source)
+		return nil, repository.AdviseCluster(err, source.Text)
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
 	return f.decodeOpened(ctx, a, source, backup)
 }
 
 // decodeOpened is decode for a backup that is open.
-func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source string, backup *repository.Opened) (file *scratch.File, name string, taken time.Time, err error) {
+func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source *Source, backup *repository.Opened) (file *scratch.File, err error) {
 	for _, note := range backup.Notes {
 		a.Note("%s", note)
 	}
 	if omitted := backup.Omitted(ctx); omitted != nil {
 		f.warnLaterChanges(a, source, backup, omitted)
 	}
-	if backup.Manifest != nil {
-		taken = backup.Manifest.CreatedAt
-	}
 	if err := freespace.Require(f.Scratch, backup.Size, "--scratch"); err != nil {
-		return nil, "", taken, fmt.Errorf("decode backup %s: %w", backup.Name, err)
+		return nil, fmt.Errorf("decode backup %s: %w", backup.Name, err)
 	}
 	file, err = scratch.NewFile(f.Scratch, "etcdkit-backup-")
 	if err == nil {
@@ -171,37 +110,21 @@ func (f *Flags) decodeOpened(ctx context.Context, a *app.App, source string, bac
 		err = errors.Join(err, file.Close())
 	}
 	if err != nil {
-		return nil, "", taken, fmt.Errorf("decode backup %s: %w", backup.Name, err)
+		return nil, fmt.Errorf("decode backup %s: %w", backup.Name, err)
 	}
-	return file, backup.Name, taken, nil
+	return file, nil
 }
 
 // OpenDatabase opens the database of a SOURCE. taken is when its data was current. For a
 // file without a manifest, that is the time of its last change.
-func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source string) (db *dbfile.File, taken time.Time, err error) {
+func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source *Source) (db *dbfile.File, taken time.Time, err error) {
 	if f.rescued != nil {
-		return f.openRescued(ctx, source)
+		return f.openRescued(ctx, source.Text)
 	}
-	source, err = f.Qualify(a, source)
-	if err != nil {
-		return nil, taken, err
-	}
-	repo, moment, err := utl.SplitMoment(source, a.Now())
-	if err != nil {
-		return nil, taken, err
-	}
-	if moment.IsSet() {
-		db, taken, err = f.openMoment(ctx, a, repo, moment)
-		return db, taken, repository.AdviseCluster(err, source)
-	}
-	kind, err := f.KindOf(source)
-	if err != nil {
-		return nil, taken, err
-	}
-	if kind == Backup {
+	if !source.IsReadInPlace() {
 		return f.openStored(ctx, a, source)
 	}
-	db, err = dbfile.OpenInUse(ctx, source, f.Scratch, f.Wait)
+	db, err = dbfile.OpenInUse(ctx, source.Path, f.Scratch, f.Wait)
 	if err != nil {
 		return nil, taken, err
 	}
@@ -214,6 +137,7 @@ func (f *Flags) OpenDatabase(ctx context.Context, a *app.App, source string) (db
 // Keyspace is the keyspace of a SOURCE or of the live cluster.
 type Keyspace struct {
 	keyspace.Source
+	From  *Source
 	Name  string
 	Live  *keyspace.Cluster // nil for a SOURCE
 	File  *dbfile.File      // nil for the live cluster
@@ -221,13 +145,22 @@ type Keyspace struct {
 	Close func() error
 }
 
-// OpenKeys opens the keyspace of a SOURCE, or that of the live cluster if source is "". The
+// OpenKeys opens the keyspace of a SOURCE, or that of the live cluster if text is "". The
 // caller closes it.
-func (f *Flags) OpenKeys(ctx context.Context, a *app.App, source string, update progress.Func) (*Keyspace, error) {
+func (f *Flags) OpenKeys(ctx context.Context, a *app.App, text string) (*Keyspace, error) {
+	source, err := f.Resolve(ctx, a, text, Databases|Live)
+	if err != nil {
+		return nil, err
+	}
+	return f.KeysOf(ctx, a, source)
+}
+
+// KeysOf is OpenKeys for a resolved source.
+func (f *Flags) KeysOf(ctx context.Context, a *app.App, source *Source) (*Keyspace, error) {
 	if !slices.Contains([]string{"", "l", "s"}, f.Consistency) {
 		return nil, cli.Usagef("invalid --consistency %q: want l (linearizable) or s (serializable)", f.Consistency)
 	}
-	if source == "" {
+	if source.Kind == Live {
 		client, err := a.Client(ctx)
 		if err != nil {
 			return nil, err
@@ -243,13 +176,13 @@ func (f *Flags) OpenKeys(ctx context.Context, a *app.App, source string, update 
 	if err != nil {
 		return nil, err
 	}
-	return &Keyspace{Source: db.Keyspace(update), File: db, Name: source, Taken: taken, Close: db.Close}, nil
+	return &Keyspace{Source: db.Keyspace(progress.Discard), From: source, File: db, Name: source.Text, Taken: taken, Close: db.Close}, nil
 }
 
 // LiveKeys returns the keys of a running cluster. Closing them closes the client.
 func LiveKeys(a *app.App, client *clientv3.Client) *Keyspace {
 	live := &keyspace.Cluster{Client: client, Timeout: a.Global.CommandTimeout, Stall: WatchStall}
-	return &Keyspace{Source: live, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}
+	return &Keyspace{Source: live, From: &Source{Kind: Live}, Live: live, Name: strings.Join(client.Endpoints(), ","), Taken: a.Now(), Close: client.Close}
 }
 
 // WatchStall bounds how long a watch of the history may send nothing.

@@ -9,22 +9,14 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
-// Single returns the file or the object at a location that Locate has resolved, or nil.
-func (f *RepoFlags) Single(ctx context.Context, a *app.App, location string) *repository.Single {
-	return repository.SingleAt(ctx, location, func(ctx context.Context, location string) (store.Store, error) {
-		return f.OpenStore(ctx, a, location)
-	})
-}
-
-// OpenForImport opens the second repository of a command for new backups. They are compressed, encrypted and signed as its
+// OpenForImport opens the second repository of a command for new backups, after Locate. They are compressed, encrypted and signed as its
 // configuration says, except that an --encrypt-to of the command takes precedence. first has the flags without a prefix.
 func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string, first *RepoFlags) (repo store.Store, c snapshot.Codec, err error) {
 	var configured RepoFlags
 	configured.BindSettings(&cobra.Command{})
-	location, err := configured.Locate(a, typed, "")
+	location, err := configured.Locate(a, typed)
 	if err != nil {
 		return nil, c, err
 	}
@@ -38,9 +30,6 @@ func (f *RepoFlags) OpenForImport(ctx context.Context, a *app.App, typed string,
 	c.Compression = cmp.Or(configured.FlagSet.Lookup("compress").Value.String(), "zstd")
 	if c.Compression == "none" {
 		c.Compression = ""
-	}
-	if _, err := f.Locate(a, typed, f.prefix); err != nil {
-		return nil, c, err
 	}
 	f.signFlags = configured.signFlags
 	repo, err = f.OpenTarget(ctx, a, location)

@@ -1,23 +1,21 @@
-package utl
+package restore
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/codec"
-	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -29,12 +27,12 @@ import (
 
 // showPlan prints the commands that restore all members, with the same token and
 // revision.
-func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Options, src *restoreSource) error {
+func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
 	opts.PlanState = true
 	facts, err := restore.Plan(ctx, src.Source, opts)
-	unread := src.withoutIdentity && errors.Is(err, codec.ErrNoIdentity)
+	unread := src.opened.WithoutIdentity && errors.Is(err, codec.ErrNoIdentity)
 	if unread {
-		facts, err = restore.PlanUnread(src.Source, src.manifest.Outline(), opts)
+		facts, err = restore.PlanUnread(src.Source, src.opened.Manifest.Outline(), opts)
 	}
 	if err != nil {
 		return err
@@ -44,25 +42,25 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 	if !remote {
 		source = absolute(source)
 	}
-	access := effectiveFlags(t, o.flags, source, func(flag string) bool { return isAccess(flag) && flag != "config" })
-	files := append(filesOnNodes(o, src), filesIn(access)...)
-	t.warn(o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
+	access := sources.EffectiveFlags(a, o.flags, source, func(flag string) bool { return sources.IsAccess(flag) && flag != "config" })
+	files := append(filesOnNodes(o, src), sources.FilesIn(access)...)
+	warnAll(a, o.point.warnings(opts.ToRevision, facts.UnknownTTLs, facts.OldUsers))
 	switch {
 	case opts.ToRevision > 0 && facts.Bump.Auto:
-		src.warnSmallBump(t, opts.ToRevision, restore.KubernetesBump)
+		src.warnSmallBump(a, opts.ToRevision, restore.KubernetesBump)
 	case src.later != nil:
-		src.warnSmallBump(t, src.manifest.LatestRevision(), facts.Bump.By)
+		src.warnSmallBump(a, src.opened.Manifest.LatestRevision(), facts.Bump.By)
 	}
-	opts.InitialCluster = plannedCluster(t, o, facts.State, unread)
+	opts.InitialCluster = plannedCluster(a, o, facts.State, unread)
 	plan := planSteps(o, opts, facts, source, access)
-	from := src.dataTime(src.manifest != nil && opts.ToRevision > 0 && opts.ToRevision < src.manifest.LatestRevision())
+	from := src.dataTime(src.opened.Manifest != nil && opts.ToRevision > 0 && opts.ToRevision < src.opened.Manifest.LatestRevision())
 	fields := map[string]any{"plan": plan, "files": files, "dataTime": from, "unknownLeases": facts.UnknownLeases, "unknownLeaseKeys": facts.UnknownLeaseKeys}
 	if unread {
 		fields["unknownLeases"], fields["unknownLeaseKeys"] = nil, nil
-		t.Warn("without --identity, the plan cannot check the encrypted data or count keys with an unknown time to live")
-		t.Note("each member derives the default token and the automatic bump itself; all members get the same values")
+		a.Warn("without --identity, the plan cannot check the encrypted data or count keys with an unknown time to live")
+		a.Note("each member derives the default token and the automatic bump itself; all members get the same values")
 	}
-	return t.print(output.Result{
+	return a.Print(output.Result{
 		JSON: fields,
 		Simple: func(w io.Writer) {
 			var script strings.Builder
@@ -75,7 +73,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			for _, step := range plan {
 				step.restore[0] = src.shown(output.IsScreen(w), step.restore[0])
 			}
-			if output.IsScreen(w) && src.stored != "" && !remote { // a pattern with the ID is shorter than the name
+			if output.IsScreen(w) && src.inRepository() && !remote { // a pattern with the ID is shorter than the name
 				files[0] = strings.Replace(files[0], src.Name, "*"+repository.ShortID(src.Name), 1)
 			}
 			if remote && len(plan) > 1 {
@@ -84,7 +82,7 @@ func showPlan(ctx context.Context, t *tree, o restoreOptions, opts restore.Optio
 			if !facts.Bump.Auto && facts.Bump.By == 0 {
 				fmt.Fprintf(&script, "# no bump, so %s\n#   %s\n", strings.Replace(missedWrites, ": ", ":\n# ", 1), bumpFlags())
 			}
-			printPlan(&script, plan, files, opts.DataDir, t.Global.NodeAt(opts.DataDir).Advice, output.IsScreen(w) && len(plan) > 1)
+			printPlan(&script, plan, files, opts.DataDir, a.Global.NodeAt(opts.DataDir).Advice, output.IsScreen(w) && len(plan) > 1)
 			output.Script(w, strings.TrimSuffix(script.String(), "\n"))
 		},
 	})
@@ -102,10 +100,9 @@ func planSteps(o restoreOptions, opts restore.Options, facts restore.Facts, sour
 // PlanOfFile returns the plan that restores all voters of a snapshot file, and a function that prints it.
 // dataDir and walDir may be "".
 func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (plan []PlanStep, script func(io.Writer), err error) {
-	t := &tree{App: a}
-	o := restoreOptions{name: defaultName, dataDir: dataDir, walDir: walDir, bumpText: "auto", plan: true, noMembers: true}
+	o := restoreOptions{from: &Flags{}, name: defaultName, dataDir: dataDir, walDir: walDir, bumpText: "auto", plan: true, noMembers: true}
 	o.point.bind(new(pflag.FlagSet)) // no flag selects a moment
-	opts, err := o.native(t)
+	opts, err := o.options(a)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -119,9 +116,9 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 	if err != nil {
 		return nil, nil, err
 	}
-	opts.InitialCluster = plannedCluster(t, o, facts.State, false)
+	opts.InitialCluster = plannedCluster(a, o, facts.State, false)
 	plan = planSteps(o, opts, facts, absolute(path), nil)
-	own := t.Global.NodeAt(opts.DataDir).Advice
+	own := a.Global.NodeAt(opts.DataDir).Advice
 	return plan, func(w io.Writer) {
 		if own.Restore != nil {
 			printSteps(w, own.Restore.At(absolute(path)))
@@ -134,8 +131,8 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 }
 
 // shown replaces the name of the backup in a text by its ID on a screen, where the name does not fit a line.
-func (s *restoreSource) shown(screen bool, text string) string {
-	if screen && s.repository != "" {
+func (s *source) shown(screen bool, text string) string {
+	if screen && s.inRepository() {
 		return strings.Replace(text, s.Name, repository.ShortID(s.Name), 1)
 	}
 	return text
@@ -189,22 +186,22 @@ func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own
 }
 
 // filesOnNodes returns the local files and folders of the source, with absolute paths.
-func filesOnNodes(o restoreOptions, src *restoreSource) []string {
+func filesOnNodes(o restoreOptions, src *source) []string {
 	files := []string{}
 	if stored := src.location(); !strings.Contains(stored, "://") {
 		path := absolute(stored)
 		switch {
 		case src.Changes != nil: // the folder of the cluster, with the backup and the log
 			path = filepath.Dir(path) + string(filepath.Separator)
-		case src.stored != "": // the manifest, the data, and what was verified
+		case src.inRepository(): // the manifest, the data, and what was verified
 			path += ".*"
-		case src.manifest != nil:
+		case src.opened.Manifest != nil:
 			path += "*"
 		}
 		files = append(files, path)
 	}
-	if o.sourceWALDir != "" {
-		files = append(files, absolute(o.sourceWALDir))
+	if o.from.SourceWALDir != "" {
+		files = append(files, absolute(o.from.SourceWALDir))
 	}
 	return files
 }
@@ -254,14 +251,14 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 	if o.walDir != "" {
 		lines = append(lines, hint.ShellLine("--wal-dir", dirOf(o.walDir, opts, m)))
 	}
-	if o.sourceWALDir != "" {
-		lines = append(lines, hint.ShellLine("--source-wal-dir", absolute(o.sourceWALDir)))
+	if o.from.SourceWALDir != "" {
+		lines = append(lines, hint.ShellLine("--source-wal-dir", absolute(o.from.SourceWALDir)))
 	}
 	args = []string{"--move-aside"}
 	if o.owner != "" {
 		args = append(args, "--owner", o.owner)
 	}
-	if o.skipHash {
+	if o.from.SkipHashCheck {
 		args = append(args, "--skip-hash-check")
 	}
 	if o.compact {
@@ -275,91 +272,6 @@ func restoreLine(o restoreOptions, opts restore.Options, f restore.Facts, m rest
 		lines = append(lines, hint.ShellLine(flag))
 	}
 	return lines
-}
-
-// isAccess reports whether a flag is needed to open SOURCE, so that the commands of a plan repeat it.
-func isAccess(flag string) bool {
-	return slices.Contains([]string{"identity", "trust", "config", "timeout"}, flag) || config.IsStoreFlag(flag)
-}
-
-// AccessFlags returns the given flags that another command needs to open the same repository.
-func AccessFlags(fs *pflag.FlagSet) []string { return givenFlags(fs, isAccess) }
-
-// OwnFlags returns the typed flags with which a hint repeats cmd. Connection flags are left out.
-func OwnFlags(cmd *cobra.Command) []string {
-	return givenFlags(cmd.Flags(), func(flag string) bool {
-		return isAccess(flag) || flag == "write-out" || cmd.LocalNonPersistentFlags().Lookup(flag) != nil
-	})
-}
-
-// givenFlags returns the typed flags for which wanted returns true, to repeat them in a command.
-func givenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string) {
-	fs.VisitAll(func(f *pflag.Flag) {
-		if f.Changed && wanted(f.Name) {
-			args = append(args, argumentsOf(f)...)
-		}
-	})
-	return args
-}
-
-// effectiveFlags is givenFlags for a command that runs in another shell or on another machine. It also has the values
-// that variables and the configuration file give for the store at a location.
-func effectiveFlags(t *tree, fs *pflag.FlagSet, location string, wanted func(flag string) bool) (args []string) {
-	fs.VisitAll(func(f *pflag.Flag) {
-		variable := config.StoreVariable(t.Env, location, f.Name)
-		switch {
-		case !wanted(f.Name):
-		case f.Changed || f.Value.String() != f.DefValue:
-			args = append(args, argumentsOf(f)...)
-		case f.Name == "s3-profile" && t.Getenv("AWS_ACCESS_KEY_ID") != "": // the key takes precedence over the variable, but not over the flag
-		case variable != "":
-			args = append(args, arguments(f.Name, variable)...)
-		}
-	})
-	return args
-}
-
-// argumentsOf returns the arguments that give a flag its value.
-func argumentsOf(f *pflag.Flag) []string {
-	if f.Value.Type() == "bool" && f.Value.String() == "true" {
-		return []string{"--" + f.Name}
-	}
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return arguments(f.Name, list.GetSlice()...)
-	}
-	return arguments(strings.Replace(f.Name, "write-out", "output", 1), f.Value.String()) // the name in the help
-}
-
-// arguments returns a flag with each value. Paths become absolute, and a URL that may contain a password or a token is omitted.
-func arguments(flag string, values ...string) (args []string) {
-	for _, v := range values {
-		if (flag == "s3-proxy" || config.IsEndpointFlag(flag)) && strings.ContainsAny(v, "@?") {
-			continue
-		}
-		if path, exists := fileIn(v); exists {
-			v = strings.TrimSuffix(v, path) + absolute(path)
-		}
-		args = append(args, "--"+flag+"="+v)
-	}
-	return args
-}
-
-// filesIn returns the files that flags for access name.
-func filesIn(access []string) (files []string) {
-	for _, flag := range access {
-		_, value, _ := strings.Cut(flag, "=")
-		if path, exists := fileIn(value); exists {
-			files = append(files, path)
-		}
-	}
-	return files
-}
-
-// fileIn returns the file that the value of a flag names, as in --identity FILE and --s3-sse c:FILE.
-func fileIn(value string) (path string, exists bool) {
-	path = strings.TrimPrefix(value, "c:")
-	info, err := os.Stat(path)
-	return path, err == nil && !info.IsDir()
 }
 
 // startOf describes how to start a restored member.

@@ -1,4 +1,4 @@
-package utl_test
+package sources
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdkit/etcdkit/commands/utl"
 	"github.com/etcdkit/etcdkit/internal/cli"
 )
 
@@ -14,7 +13,7 @@ import (
 func TestJudgedTellsTheOutputFromTheSource(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]bool{"/dev/stdout": false, "backup.db": true} {
-		err := utl.Judged(&fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC})
+		err := Judged(&fs.PathError{Op: "write", Path: path, Err: syscall.ENOSPC})
 		if got := errors.Is(err, cli.ErrCannotTell); got != want {
 			t.Errorf("%s: cannot tell is %v, want %v", path, got, want)
 		}

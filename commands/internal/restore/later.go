@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -24,34 +26,34 @@ type laterChanges struct {
 }
 
 // findLaterChanges returns nil unless source selects the latest backup, and a log continues it.
-func findLaterChanges(ctx context.Context, o *repository.Opened, source string) *laterChanges {
+func findLaterChanges(ctx context.Context, o *repository.Opened, source *sources.Source) *laterChanges {
 	omitted := o.Omitted(ctx)
 	if omitted == nil {
 		return nil
 	}
-	l := &laterChanges{last: omitted.Archived, bare: repository.ParsePlace(source).Name == ""}
-	own, cluster := o.Manifest.LatestRevision(), o.Repository(source)+o.Manifest.ClusterID
+	l := &laterChanges{last: omitted.Archived, bare: source.Backup == ""}
+	own, cluster := o.Manifest.LatestRevision(), source.In(o.Manifest.ClusterID)
 	l.summary = fmt.Sprintf("this backup ends at revision %d, but the change log continues up to %s", own, archive.Dated(omitted.Revision, omitted.Mark))
 	switch {
 	case omitted.Revision == own:
 		l.summary = fmt.Sprintf("this backup ends at revision %d; the change log had reached revision %d, but cannot be restored", own, omitted.Archived)
 	case omitted.Base != "":
-		l.source, l.upTo = cluster+"/"+omitted.Base, omitted.Revision
+		l.source, l.upTo = cluster.Named(omitted.Base).String(), omitted.Revision
 	default:
-		l.source = cluster + "/@end"
+		l.source = cluster.AtRevision(archive.End).String()
 	}
 	return l
 }
 
 // confirm warns before the restore. It asks a person who has named only the repository, and may therefore expect its
 // newest state. Scripts are not asked, so they keep working when a log is added to their repository.
-func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
+func (l *laterChanges) confirm(a *app.App, o restoreOptions) error {
 	if l == nil || o.plan {
 		return nil
 	}
-	t.Warn("%s", l.summary)
-	mayAsk := l.bare && l.source != "" && t.InTTY && t.OneTTY
-	if !mayAsk || t.Confirm("restore the backup without the later changes?") == nil {
+	a.Warn("%s", l.summary)
+	mayAsk := l.bare && l.source != "" && a.InTTY && a.OneTTY
+	if !mayAsk || a.Confirm("restore the backup without the later changes?") == nil {
 		return nil
 	}
 	return cli.Guard(hint.With(errors.New("nothing was restored, because the later changes would be missing"),
@@ -59,18 +61,18 @@ func (l *laterChanges) confirm(t *tree, o restoreOptions) error {
 }
 
 // warn follows the result, where it cannot scroll away.
-func (l *laterChanges) warn(t *tree, o restoreOptions) {
+func (l *laterChanges) warn(a *app.App, o restoreOptions) {
 	switch {
 	case l == nil:
 	case l.source == "":
-		t.Warn("this is NOT the newest state: %s; if the repository has a copy, restore from there", l.summary)
+		a.Warn("this is NOT the newest state: %s; if the repository has a copy, restore from there", l.summary)
 	case o.plan:
-		t.Warn("this plan does NOT restore the newest state: %s; to include these changes, run:%s", l.summary, l.command(o))
+		a.Warn("this plan does NOT restore the newest state: %s; to include these changes, run:%s", l.summary, l.command(o))
 	default:
 		if !o.moveAside { // the data directory is no longer empty
 			o.given = append(slices.Clone(o.given), "--move-aside")
 		}
-		t.Warn("this is NOT the newest state; to include the change log, run this before you start etcd:%s", l.command(o))
+		a.Warn("this is NOT the newest state; to include the change log, run this before you start etcd:%s", l.command(o))
 	}
 }
 
@@ -83,4 +85,15 @@ func (l *laterChanges) command(o restoreOptions) string {
 	return hint.Command(slices.DeleteFunc(args, func(arg string) bool {
 		return strings.HasPrefix(arg, "--initial-cluster-token=") && restore.IsToken(o.token)
 	})...)
+}
+
+// warnBefore is for a command that shows its steps before it restores.
+func (l *laterChanges) warnBefore(a *app.App) {
+	switch {
+	case l == nil:
+	case l.source == "" || l.upTo > 0:
+		a.Warn("this is NOT the newest state: %s; snapshot list shows what can be restored", l.summary)
+	default:
+		a.Warn("this is NOT the newest state: %s; to include these changes, restore %s", l.summary, l.source)
+	}
 }

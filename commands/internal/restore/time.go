@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"fmt"
@@ -16,18 +16,18 @@ type dataTime struct {
 }
 
 // dataTime returns the time of the restored data, or nil if it is unknown. rewound means that the snapshot has later revisions.
-func (s *restoreSource) dataTime(rewound bool) *dataTime {
+func (s *source) dataTime(rewound bool) *dataTime {
 	switch {
-	case !s.after.IsZero():
-		return &dataTime{s.after, s.at}
-	case !s.at.IsZero():
-		return &dataTime{s.at, s.at}
-	case s.manifest == nil || s.Changes != nil:
+	case !s.opened.After.IsZero():
+		return &dataTime{s.opened.After, s.opened.At}
+	case !s.opened.At.IsZero():
+		return &dataTime{s.opened.At, s.opened.At}
+	case s.opened.Manifest == nil || s.Changes != nil:
 		return nil
 	case rewound:
-		return &dataTime{Latest: s.manifest.CreatedAt}
+		return &dataTime{Latest: s.opened.Manifest.CreatedAt}
 	}
-	return &dataTime{s.manifest.CreatedAt, s.manifest.CreatedAt}
+	return &dataTime{s.opened.Manifest.CreatedAt, s.opened.Manifest.CreatedAt}
 }
 
 // String returns one time, or both edges if they are in different seconds.

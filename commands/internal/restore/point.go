@@ -1,4 +1,4 @@
-package utl
+package restore
 
 import (
 	"errors"
@@ -24,7 +24,6 @@ type restorePoint struct {
 	revision revisionFlag
 	moment   string
 	time     time.Time // that of moment
-	inSource bool      // SOURCE is REPO/@MOMENT
 	leaseTTL time.Duration
 }
 
@@ -71,27 +70,14 @@ func (p *restorePoint) bind(fs *pflag.FlagSet) {
 		"with --to-revision or --to-time, time to live of leases that SOURCE no longer contains")
 }
 
-// takeFrom returns the repository of a source REPO/@MOMENT, and selects the moment. It
-// returns any other source as it is.
-func (p *restorePoint) takeFrom(sources Sources, source string) (string, error) {
-	if sources == nil {
-		return source, nil
-	}
-	repo, moment, err := sources.Split(source)
-	if err == nil && moment.IsSet() {
-		p.revision, p.time, p.inSource = revisionFlag(moment.Revision), moment.Time, true
-	}
-	return repo, err
-}
-
-// apply sets the options of a restore. resolve completes them.
-func (p *restorePoint) apply(opts *restore.Options, now time.Time) (err error) {
+// apply sets the options of a restore. inSource is the moment of REPO/@MOMENT. resolve completes the options.
+func (p *restorePoint) apply(opts *restore.Options, inSource repository.Moment, now time.Time) (err error) {
 	revision, moment := p.fs.Changed(toRevisionFlag), p.fs.Changed(toTimeFlag)
-	selected := revision || moment || p.inSource
+	selected := revision || moment || inSource.IsSet()
 	switch {
 	case revision && moment:
 		return cli.Usagef("--%s and --%s cannot be used together", toRevisionFlag, toTimeFlag)
-	case p.inSource && (revision || moment):
+	case inSource.IsSet() && (revision || moment):
 		return cli.Usagef("--%s and --%s cannot be used with REPO/@MOMENT", toRevisionFlag, toTimeFlag)
 	case !selected && p.fs.Changed(leaseTTLFlag):
 		return cli.Usagef("--%s requires --%s or --%s", leaseTTLFlag, toRevisionFlag, toTimeFlag)
@@ -99,6 +85,8 @@ func (p *restorePoint) apply(opts *restore.Options, now time.Time) (err error) {
 		return nil
 	case p.leaseTTL < time.Second, p.leaseTTL%time.Second != 0:
 		return cli.Usagef("invalid --%s %s: want whole seconds, at least 1s", leaseTTLFlag, p.leaseTTL)
+	case inSource.IsSet():
+		p.revision, p.time = revisionFlag(inSource.Revision), inSource.Time
 	case moment:
 		p.time, err = app.ParseMoment(p.moment, now)
 		if err != nil {
@@ -115,12 +103,12 @@ func (p *restorePoint) selected() repository.Moment {
 }
 
 // resolve replaces a relative moment by the revision that was found in the source.
-func (p *restorePoint) resolve(opts *restore.Options, src *restoreSource) error {
-	if p.selected().RequiresLog() && src.revision == 0 {
+func (p *restorePoint) resolve(opts *restore.Options, src *source) error {
+	if p.selected().RequiresLog() && src.opened.Revision == 0 {
 		return cli.Usage(hint.With(fmt.Errorf("%s: %w", src.Name, repository.ErrNoLog), "use --%s with a revision that the snapshot contains; db info prints them", toRevisionFlag))
 	}
-	if src.revision > 0 {
-		opts.ToRevision, p.revision = src.revision, revisionFlag(src.revision)
+	if src.opened.Revision > 0 {
+		opts.ToRevision, p.revision = src.opened.Revision, revisionFlag(src.opened.Revision)
 	}
 	return nil
 }
@@ -176,35 +164,35 @@ func (o *restoreOptions) parseBump() (restore.Bump, error) {
 
 // checkBump returns an error if the bump of an earlier revision does not exceed the newest revision in the repository.
 // A pinned command, as in a plan, is accepted: it must work for the last member too, even if the log has grown.
-func (s *restoreSource) checkBump(opts restore.Options, pinned bool) error {
+func (s *source) checkBump(opts restore.Options, pinned bool) error {
 	if pinned || opts.ToRevision == 0 {
 		return nil
 	}
-	return opts.Bump.CheckPasses(opts.ToRevision, s.reached)
+	return opts.Bump.CheckPasses(opts.ToRevision, s.opened.Reached)
 }
 
 // warnSmallBump warns about a bump that is too small, but was not refused. The bump is never adjusted, because
 // members that are restored at different times would get different revisions.
-func (s *restoreSource) warnSmallBump(t *tree, revision int64, by uint64) {
-	reached := s.reached
+func (s *source) warnSmallBump(a *app.App, revision int64, by uint64) {
+	reached := s.opened.Reached
 	if s.later != nil {
 		reached = s.later.last
 	}
 	if err := (restore.Bump{By: by}).CheckPasses(revision, reached); err != nil {
-		t.Warn("%v; restore all members with the same larger --bump-revision, or restart all clients", err)
+		a.Warn("%v; restore all members with the same larger --bump-revision, or restart all clients", err)
 	}
 }
 
 // adviseOthers names the source that gives the other members the same data and the same token.
-func (s *restoreSource) adviseOthers(t *tree, o restoreOptions) {
-	source := strings.Join(append([]string{s.pinned}, o.point.args()...), " ")
+func (s *source) adviseOthers(a *app.App, o restoreOptions) {
+	source := strings.Join(append([]string{s.pinned.Text}, o.point.args()...), " ")
 	if o.bumpText != "auto" {
 		source += " with the same --bump-revision"
 	}
-	if s.provisional {
-		t.Warn("the change log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
-			"so restore the other members from %s", s.revision, source)
+	if s.opened.Provisional {
+		a.Warn("the change log has not reached revision %d; when it does, this command selects another backup and another cluster token, "+
+			"so restore the other members from %s", s.opened.Revision, source)
 		return
 	}
-	t.Note("restore the other members from %s, so that all members get the same data", source)
+	a.Note("restore the other members from %s, so that all members get the same data", source)
 }

@@ -1,0 +1,169 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/files/freespace"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/dbfile"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+// Pinned is a SOURCE that selects the same data later and in another folder. It can be stored.
+type Pinned struct {
+	Source    string    `json:"source"`
+	Revision  int64     `json:"revision"` // 0 for the newest one of Source
+	DataDir   bool      `json:"dataDir"`
+	ClusterID string    `json:"clusterID"` // "" without a manifest
+	Backup    string    `json:"backup"`    // its name, "" outside a repository
+	Highest   int64     `json:"highest"`   // the highest revision of any cluster in its repository, or 0
+	Taken     time.Time `json:"taken,omitzero"`
+	Modified  time.Time `json:"modified,omitzero"` // of a file, which a job can overwrite
+}
+
+// Pin resolves a SOURCE. It does not open a data directory, whose member may still run.
+func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, err error) {
+	from, err := f.resolve(ctx, a, text, sources.Databases)
+	if err != nil {
+		return nil, err
+	}
+	if from.Kind == sources.DataDir {
+		return &Pinned{Source: absolute(from.Path), DataDir: true}, nil
+	}
+	src, err := f.open(ctx, a, from, repository.OpenOptions{})
+	if err != nil {
+		return nil, repository.AdviseCluster(err, from.Text)
+	}
+	defer func() { err = errors.Join(err, src.close()) }()
+	src.printNotes(a)
+	src.later.warnBefore(a)
+	p = &Pinned{Source: src.pinned.Text, Revision: src.opened.Revision, Taken: from.Taken(src.opened)}
+	if from.Location == from.Path && !store.IsRemote(from.Path) { // @NAME stays, because it has the settings
+		p.Source = absolute(p.Source)
+	}
+	if from.Single != nil {
+		p.Modified = from.Single.Modified
+	}
+	if m := src.opened.Manifest; m != nil {
+		p.ClusterID = m.ClusterID
+	}
+	if src.inRepository() {
+		p.Backup, p.Highest = src.pinned.Backup, src.highestRevision(ctx, a)
+	}
+	return p, context.Cause(ctx)
+}
+
+// highestRevision returns the highest revision that the repository shows. All clusters count, because clients may have
+// seen the revisions of an earlier restore.
+func (s *source) highestRevision(ctx context.Context, a *app.App) int64 {
+	highest := max(s.opened.Reached, s.opened.Revision, s.opened.Manifest.LatestRevision())
+	if s.later != nil {
+		highest = max(highest, s.later.last)
+	}
+	found, err := repository.ReadContents(ctx, s.from.Store, "")
+	if err != nil {
+		a.Warn("the repository may have higher revisions than those that could be read: %v", err)
+	}
+	if found == nil {
+		return highest
+	}
+	for _, b := range found.Backups {
+		highest = max(highest, b.LatestRevision(), b.RevisionAfter)
+	}
+	for _, w := range found.Windows {
+		highest = max(highest, w.Last+w.MissingAfter, w.BrokenUpTo)
+	}
+	return highest
+}
+
+// with opens a pinned source, calls fn, and closes it.
+func (f *Flags) with(ctx context.Context, a *app.App, p *Pinned, fn func(*source) error) error {
+	from, err := f.resolve(ctx, a, p.Source, sources.Stored)
+	if err != nil {
+		return err
+	}
+	if from.Single != nil && !from.Single.Modified.Equal(p.Modified) {
+		return cli.Guard(fmt.Errorf("%s has changed since it was selected; it was from %s", p.Source, output.Time(p.Modified)))
+	}
+	src, err := f.open(ctx, a, from, repository.OpenOptions{Moment: repository.Moment{Revision: p.Revision}})
+	if err == nil {
+		err = errors.Join(fn(src), src.close())
+	}
+	return f.explain(ctx, a, err, from)
+}
+
+// Restore restores a pinned source. opts describes the member.
+func (f *Flags) Restore(ctx context.Context, a *app.App, p *Pinned, opts restore.Options) (*restore.Restored, error) {
+	return f.run(ctx, a, p, opts, "restoring")
+}
+
+func (f *Flags) run(ctx context.Context, a *app.App, p *Pinned, opts restore.Options, job string) (r *restore.Restored, err error) {
+	a.SaveMemory()
+	opts.ToRevision, opts.SkipHashCheck, opts.Log, opts.Now = p.Revision, f.SkipHashCheck, a.Logger(), a.Now
+	err = f.with(ctx, a, p, func(src *source) (err error) {
+		r, err = src.run(ctx, a, opts, job)
+		if err == nil && !f.warned {
+			f.warned = true
+			warnAll(a, src.warnings)
+			src.warnAbout(a, r, &restorePoint{leaseTTL: cmp.Or(opts.UnknownLeaseTTL, restore.DefaultLeaseTTL)})
+		}
+		return err
+	})
+	return r, err
+}
+
+// Check restores a pinned source to a temporary folder, without a bump, and removes the result.
+func (f *Flags) Check(ctx context.Context, a *app.App, p *Pinned) (*restore.Restored, error) {
+	r, remove, err := f.try(ctx, a, p)
+	if err != nil {
+		return nil, err
+	}
+	return r, remove()
+}
+
+// Keys opens the keys that a restore of a pinned source would give. The caller closes them.
+func (f *Flags) Keys(ctx context.Context, a *app.App, p *Pinned) (*sources.Keyspace, error) {
+	r, remove, err := f.try(ctx, a, p)
+	if err != nil {
+		return nil, err
+	}
+	db, err := dbfile.OpenTemporary(ctx, r.DataDir, p.Source, remove)
+	if err != nil {
+		return nil, err
+	}
+	return &sources.Keyspace{Source: db.Keyspace(progress.Discard), File: db, Name: p.Source, Taken: p.Taken, Close: db.Close}, nil
+}
+
+func (f *Flags) try(ctx context.Context, a *app.App, p *Pinned) (r *restore.Restored, remove func() error, err error) {
+	folder, err := sources.TemporaryFolder(f.Scratch)
+	if err != nil {
+		return nil, nil, err
+	}
+	opts := restore.Throwaway(folder.Through())
+	opts.NoWAL = true
+	r, err = f.run(ctx, a, p, opts, "checking")
+	if err != nil {
+		return nil, nil, errors.Join(folder.Dir().Named(freespace.SuggestFlag(err, "--scratch")), folder.Remove())
+	}
+	return r, folder.Remove, nil
+}
+
+// NodeFiles returns the files that were saved with a pinned backup, or repository.ErrNoFiles.
+func (f *Flags) NodeFiles(ctx context.Context, a *app.App, p *Pinned) (files []bundle.File, err error) {
+	err = f.with(ctx, a, p, func(src *source) (err error) {
+		files, err = src.opened.ReadFiles(ctx)
+		return err
+	})
+	return files, err
+}
