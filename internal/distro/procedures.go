@@ -37,6 +37,23 @@ func (n Node) RestoreSteps() Steps {
 	}, n.StartSteps())
 }
 
+// RebuildSteps are the steps of "node rebuild". The kubelet sees no manifest until the data is in place.
+func RebuildSteps(hasEncryptedSecrets bool) Steps {
+	steps := Steps{
+		{Action: CheckMachine, Why: "let kubeadm check this machine and pull the images"},
+		{Action: PlaceFiles, Why: "put the keys of the backup in place"},
+		{Action: Configure, Why: "write the certificates and manifests of this node"},
+		{Action: RestoreData, Why: "restore the source as the only member of a new cluster"},
+		{Action: SetAside, Why: "set old data aside, if there is any"},
+		{Action: PlaceData, Why: "move the restored data into place"},
+		{Action: StartEtcd, Why: "start the control plane with kubeadm init, without add-ons"},
+	}
+	if hasEncryptedSecrets {
+		steps = append(steps, Step{Action: CheckSecrets, Why: "check that the API server reads and writes encrypted Secrets"})
+	}
+	return steps
+}
+
 // RejoinSteps are the steps of "node rejoin". The data directory becomes empty only when the settings
 // can no longer start a new cluster from it.
 func (n Node) RejoinSteps() Steps {

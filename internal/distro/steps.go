@@ -27,6 +27,9 @@ const (
 	Promote        Action = "promote"
 	StartAPIServer Action = "start-api-server"
 	Abandon        Action = "abandon"
+	CheckMachine   Action = "check-machine"
+	PlaceFiles     Action = "place-files"
+	CheckSecrets   Action = "check-secrets"
 )
 
 // Step is an instruction, with a shell command if there is one.

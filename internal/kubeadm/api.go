@@ -46,7 +46,7 @@ func (c *ControlPlane) dialAPI() (*apiClient, error) {
 	}
 	config := &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	config.RootCAs.AppendCertsFromPEM(ca)
-	return &apiClient{&http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: time.Minute}, c.APIAddress()}, nil
+	return &apiClient{&http.Client{Transport: &http.Transport{TLSClientConfig: config}, Timeout: time.Minute}, c.apiAddress()}, nil
 }
 
 // send sends a request for a path below the namespaces. It reads only the answer to a failed one.

@@ -15,6 +15,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
@@ -38,10 +39,17 @@ type Backup struct {
 	ToJSON func(key string, value []byte) ([]byte, error)
 }
 
-// Options describe the new machine. kubeadm chooses what is empty.
+// Host is what differs between the nodes of a cluster. kubeadm chooses what is empty.
+type Host struct {
+	Name      string `json:"name"`
+	Address   string `json:"address"`
+	CRISocket string `json:"criSocket"`
+}
+
+// Options describe the new machine.
 type Options struct {
-	Name, Address, CRISocket string
-	IgnoredChecks            []string // of kubeadm's preflight
+	Host
+	IgnoredChecks []string // of kubeadm's preflight
 
 	Root    string // stands for the root folder
 	Scratch string // folder for temporary files
@@ -141,7 +149,7 @@ func (c *ControlPlane) movePods(plain map[string]*pod) error {
 	}
 	switch endpoint := c.config.Endpoint; {
 	case endpoint != "":
-		c.warn("the control-plane endpoint %s must lead to this machine, %s, and to no other cluster: kubeadm and the kubelet write through it", endpoint, c.APIAddress())
+		c.warn("the control-plane endpoint %s must lead to this machine, %s, and to no other cluster: kubeadm and the kubelet write through it", endpoint, c.apiAddress())
 	case from != to:
 		c.warn("the cluster has no control-plane endpoint, so kube-proxy and the kubelets of the workers still connect to %s; "+
 			"give this machine that address, or change it in the ConfigMap kube-proxy and in each kubelet.conf", from)
@@ -153,19 +161,35 @@ func (c *ControlPlane) warn(format string, args ...any) {
 	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
 }
 
-// Address returns the IP address of this node.
-func (c *ControlPlane) Address() string { return c.opts.Address }
+// Host returns the settings of this node, with the address that kubeadm has chosen.
+func (c *ControlPlane) Host() Host { return c.opts.Host }
 
-// APIAddress returns the host and the port of this node's API server.
-func (c *ControlPlane) APIAddress() string { return net.JoinHostPort(c.opts.Address, c.apiPort()) }
+// Node returns what discovery will find on this machine after the rebuild.
+func (c *ControlPlane) Node() (distro.Node, error) {
+	future := fstest.MapFS{}
+	for name, p := range c.pods {
+		future[manifestOf(name)[1:]] = &fstest.MapFile{Data: p.raw}
+	}
+	for _, name := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
+		future[path.Join(c.config.CertificatesDir, "etcd", name)[1:]] = &fstest.MapFile{}
+	}
+	n, err := distro.Discover(future, "kubeadm")
+	if err != nil || !n.Operable() {
+		return n, fmt.Errorf("%w: its manifest of etcd lacks the data directory, the peer URL or kubeadm's certificates", ErrOtherKind)
+	}
+	return n, nil
+}
+
+// apiAddress returns the host and the port of this node's API server.
+func (c *ControlPlane) apiAddress() string { return net.JoinHostPort(c.opts.Address, c.apiPort()) }
 
 func (c *ControlPlane) apiPort() string { return cmp.Or(c.pods[apiServer].flag("secure-port"), "6443") }
 
-// Manifests returns the manifests of this node by their paths.
+// Manifests returns the manifests of this node by their programs.
 func (c *ControlPlane) Manifests() map[string][]byte {
 	all := map[string][]byte{}
 	for name, p := range c.pods {
-		all[manifestOf(name)] = p.raw
+		all[name] = p.raw
 	}
 	return all
 }
@@ -174,7 +198,7 @@ func (c *ControlPlane) Manifests() map[string][]byte {
 func Trace(root fs.FS) string {
 	files := []string{home + "/kubelet.conf", home + "/admin.conf"}
 	for _, name := range components() {
-		files = append(files, manifestOf(name), path.Join(distro.StoppedManifests, name+".yaml"))
+		files = append(files, manifestOf(name))
 	}
 	for _, file := range files {
 		if _, err := fs.Stat(root, file[1:]); err == nil {

@@ -40,7 +40,7 @@ const (
 // plainManifest has the parts of kubeadm's manifest that depend on the node.
 func plainManifest(component, name, address string) string {
 	flags := map[string]string{
-		etcdPod:   "--name=NAME --data-dir=/var/lib/etcd --initial-cluster=NAME=https://IP:2380 --listen-client-urls=https://127.0.0.1:2379,https://IP:2379",
+		etcdPod:   "--name=NAME --initial-advertise-peer-urls=https://IP:2380 --data-dir=/var/lib/etcd --initial-cluster=NAME=https://IP:2380 --listen-client-urls=https://127.0.0.1:2379,https://IP:2379",
 		apiServer: "--advertise-address=IP --allow-privileged=true --tls-cert-file=/etc/kubernetes/pki/apiserver.crt",
 	}[component]
 	return strings.NewReplacer("NAME", name, "IP", address).Replace(`metadata:
@@ -169,6 +169,9 @@ func TestTheNewNodeKeepsWhatWasSetByHand(t *testing.T) {
 	wantEdits := []string{"etcd: --listen-metrics-urls", "kube-apiserver: --encryption-provider-config, --etcd-servers, --service-account-issuer, no --allow-privileged, mount /enc"}
 	if !slices.Equal(c.Edits, wantEdits) || !c.HasEncryptedSecrets || len(c.Manifests()) != 4 {
 		t.Errorf("edits %q, want %q, encrypted Secrets and four manifests", c.Edits, wantEdits)
+	}
+	if n, err := c.Node(); err != nil || n.MemberName != "cp4" || n.DataDir != "/var/lib/etcd" || n.PeerURLs[0] != "https://10.0.0.4:2380" {
+		t.Errorf("the new node is %+v, %v", n, err)
 	}
 	if err := c.Start(t.Context()); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kubeadm"
 	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
@@ -39,6 +40,7 @@ const (
 	Start   Procedure = "start"
 	Restore Procedure = "restore"
 	Rejoin  Procedure = "rejoin"
+	Rebuild Procedure = "rebuild"
 )
 
 // Job is one procedure, across all runs that it takes.
@@ -54,6 +56,8 @@ type Job struct {
 	Lost   []string        `json:"lost,omitempty"` // names of Peers
 	// Continues are the clusters whose backups the new one continues, according to the operator.
 	Continues []string `json:"continues,omitempty"`
+	// Host is this machine according to the first run of a rebuild.
+	Host kubeadm.Host `json:"host,omitzero"`
 
 	OldMemberID uint64 `json:"oldMemberID,omitempty"` // the member to remove
 	ClusterID   uint64 `json:"clusterID,omitempty"`   // of the cluster that is made or joined
@@ -136,7 +140,7 @@ func (j *Job) rewind() {
 
 // refuseOtherCommand returns an error if the job, which can be nil, has done more than to stop the node.
 func (j *Job) refuseOtherCommand() error {
-	harmless := []distro.Action{distro.AwaitLearner, distro.StopAPIServer, distro.StopEtcd}
+	harmless := []distro.Action{distro.CheckMachine, distro.AwaitLearner, distro.StopAPIServer, distro.StopEtcd}
 	if j == nil || !slices.ContainsFunc(j.Done, func(a distro.Action) bool { return !slices.Contains(harmless, a) }) {
 		return nil
 	}

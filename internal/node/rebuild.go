@@ -1,0 +1,145 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/keyspace"
+	"github.com/etcdkit/etcdkit/internal/kubeadm"
+)
+
+// IsRebuilding reports whether a rebuild is unfinished. Until it has written the manifests, discovery finds no node.
+func IsRebuilding() bool {
+	job, _ := unfinished() // the next command reports the error
+	return job != nil && job.Procedure == Rebuild
+}
+
+// HostOfRebuild refuses a machine that is a node already, and returns its settings. They are fixed as soon as
+// certificates may exist for them.
+func (j *Job) HostOfRebuild(wanted kubeadm.Host) (kubeadm.Host, error) {
+	if !j.IsDone(distro.PlaceFiles) {
+		if file := kubeadm.Trace(root()); file != "" {
+			return wanted, hint.With(refuse("this machine is a node already: it has %s", file),
+				"restore it instead:%s\nif it is not a working control-plane node, save its data, and empty it with \"kubeadm reset\"", hint.Command("etcdkit", "node", "restore", j.Source))
+		}
+		return wanted, nil
+	}
+	first := j.Host
+	if cmp.Or(wanted.Name, first.Name) != first.Name || cmp.Or(wanted.Address, first.Address) != first.Address {
+		return first, hint.With(refuse("the unfinished rebuild has another --node-name or --advertise-address"), "%s", j.ways())
+	}
+	first.CRISocket = cmp.Or(wanted.CRISocket, first.CRISocket)
+	return first, nil
+}
+
+// PlanRebuild plans to make a new machine the only node of a control plane, and sets m.Node to what it will be.
+// If only missing files or other nodes are in the way, it returns the plan with the error.
+func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plane *kubeadm.ControlPlane) (_ *Plan, err error) {
+	m.Node, err = plane.Node()
+	if err != nil {
+		return nil, err
+	}
+	m.Client.TLS, job.Host = m.TLS, plane.Host()
+	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
+	for _, old := range source.Members {
+		if m.owns(old.PeerURLs) { // this machine has taken its address
+			job.Lost = slices.DeleteFunc(job.Lost, func(name string) bool { return name == old.Name })
+		}
+	}
+	p := m.newPlan(job, distro.RebuildSteps(plane.HasEncryptedSecrets))
+	p.do[distro.CheckMachine] = plane.Preflight
+	p.do[distro.PlaceFiles] = func(context.Context) error { return plane.PlaceFiles() }
+	p.do[distro.Configure] = func(ctx context.Context) error { return m.configurePlane(ctx, job, plane) }
+	p.do[distro.RestoreData] = func(ctx context.Context) error { return m.restoreData(ctx, job, source) }
+	p.do[distro.PlaceData] = func(context.Context) error { return m.placeData(job) }
+	p.do[distro.StartEtcd] = func(ctx context.Context) error { return m.startPlane(ctx, job, plane) }
+	p.do[distro.CheckSecrets] = func(ctx context.Context) error {
+		return withLogs(m.APIServer, withClient(ctx, m.Client.At(m.LocalURL), func(client *clientv3.Client) error {
+			return plane.CheckSecrets(ctx, &keyspace.Cluster{Client: client, Timeout: m.Timeout})
+		}))
+	}
+	p.Warnings, p.Next = plane.Warnings, m.afterRebuild(job)
+	if plane.Edits != nil {
+		p.warn("these edits of the manifests are kept, but \"kubeadm upgrade\" drops them, and a node that joins lacks them; add them to the ConfigMap kubeadm-config:%s", listOf(plane.Edits))
+	}
+	const missing = "the control plane needs what neither the backup nor this machine has:%s"
+	switch {
+	case plane.Missing == nil:
+	case m.Force:
+		p.warn(missing, listOf(plane.Missing))
+	default:
+		return p, hint.With(refuse(missing, listOf(plane.Missing)), "put each file there, and start each KMS plugin; if a static pod creates them, add --force")
+	}
+	return p, m.refuseOthers(ctx, job)
+}
+
+func listOf(lines []string) string { return "\n- " + strings.Join(lines, "\n- ") }
+
+func staticPod(program string) distro.Service {
+	return distro.Service{Manager: distro.Kubelet, Program: program}
+}
+
+// configurePlane makes the machine a stopped node.
+func (m *Machine) configurePlane(ctx context.Context, job *Job, plane *kubeadm.ControlPlane) error {
+	if err := plane.IssueCertificates(ctx); err != nil {
+		return err
+	}
+	if old := job.aside(distro.StoppedManifests); exists(distro.StoppedManifests) && !exists(old) { // kubeadm reset leaves them
+		if err := move(distro.StoppedManifests, old); err != nil {
+			return err
+		}
+	}
+	for program, manifest := range plane.Manifests() {
+		if err := writeFile(staticPod(program).StoppedManifest(), manifest, 0o600); err != nil {
+			return err
+		}
+	}
+	edited, err := m.WithFlags(root(), map[string]string{distro.FlagClusterState: existing})
+	for path, content := range edited {
+		err = errors.Join(err, rewrite(path, content))
+	}
+	return err
+}
+
+func (m *Machine) startPlane(ctx context.Context, job *Job, plane *kubeadm.ControlPlane) error {
+	if err := m.refuseOthers(ctx, job); err != nil { // the earlier steps can take long
+		return err
+	}
+	for program := range plane.Manifests() {
+		if err := start(ctx, staticPod(program)); err != nil {
+			return err
+		}
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, m.Deadline, errors.New("kubeadm init was not done by --deadline"))
+	defer cancel()
+	if err := plane.Start(limited); err != nil {
+		return err
+	}
+	if err := m.startEtcd(ctx, job.ClusterID); err != nil {
+		return err
+	}
+	return m.startAPIServer(ctx)
+}
+
+func (m *Machine) afterRebuild(job *Job) (next distro.Steps) {
+	rejoin := distro.RejoinCommand + " --endpoints " + hint.ShellLine("https://"+net.JoinHostPort(job.Host.Address, portOf(m.LocalURL)))
+	for _, step := range afterRestore(job) {
+		if step.Command == distro.RejoinCommand { // the old nodes do not know this address
+			step.Command = rejoin
+		}
+		next = append(next, step)
+	}
+	if gone := slices.DeleteFunc(slices.Clone(job.Lost), func(name string) bool { return name == m.MemberName }); len(gone) > 0 {
+		line := append([]string{"kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "delete", "node"}, gone...)
+		next = append(next, distro.Step{Why: "on this node, delete the nodes that are gone, before new ones join with kubeadm", Command: hint.ShellLine(line...)})
+	}
+	return next
+}
