@@ -22,14 +22,15 @@ import (
 
 // Pinned is a SOURCE that selects the same data later and in another folder. It can be stored.
 type Pinned struct {
-	Source    string    `json:"source"`
-	Revision  int64     `json:"revision"` // 0 for the newest one of Source
-	DataDir   bool      `json:"dataDir"`
-	ClusterID string    `json:"clusterID"` // "" without a manifest
-	Backup    string    `json:"backup"`    // its name, "" outside a repository
-	Highest   int64     `json:"highest"`   // the highest revision of any cluster in its repository, or 0
-	Taken     time.Time `json:"taken,omitzero"`
-	Modified  time.Time `json:"modified,omitzero"` // of a file, which a job can overwrite
+	Source     string    `json:"source"`
+	Revision   int64     `json:"revision"` // 0 for the newest one of Source
+	DataDir    bool      `json:"dataDir"`
+	ClusterID  string    `json:"clusterID"` // "" without a manifest
+	Backup     string    `json:"backup"`    // its name, "" outside a repository
+	Highest    int64     `json:"highest"`   // the highest revision of any cluster in its repository, or 0
+	Taken      time.Time `json:"taken,omitzero"`
+	BackupTime time.Time `json:"backupTime,omitzero"` // when Backup was saved; a moment can be later
+	Modified   time.Time `json:"modified,omitzero"`   // of a file, which a job can overwrite
 }
 
 // Pin resolves a SOURCE. It does not open a data directory, whose member may still run.
@@ -59,6 +60,7 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 		p.ClusterID = m.ClusterID
 	}
 	if src.inRepository() {
+		p.BackupTime = src.opened.Manifest.CreatedAt
 		p.Backup, p.Highest = src.pinned.Backup, src.highestRevision(ctx, a)
 	}
 	return p, context.Cause(ctx)
