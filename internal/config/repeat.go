@@ -1,6 +1,9 @@
 package config
 
 import (
+	"cmp"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -44,15 +47,12 @@ func (f *Flags) BucketArgs() (args []string) {
 	if f.filled == nil || f.filled.Lookup("to-s3-endpoint") != nil {
 		return nil
 	}
-	for _, name := range []string{"s3-endpoint", "s3-region", "s3-addressing", "s3-ca-file", "s3-profile", "azure-endpoint"} {
-		flag := f.filled.Lookup(name)
-		if flag == nil || strings.HasPrefix(f.sources[name], sourcePrefix) { // a variable applies anyway
-			continue
+	f.filled.VisitAll(func(flag *pflag.Flag) {
+		byVariable := strings.HasPrefix(f.sources[flag.Name], sourcePrefix) // it applies anyway
+		if IsStoreFlag(flag.Name) && !byVariable && flag.Value.String() != flag.DefValue {
+			args = append(args, ArgumentsOf(flag)...)
 		}
-		if value := flag.Value.String(); value != flag.DefValue && !strings.ContainsAny(value, "@?") {
-			args = append(args, "--"+name+"="+value)
-		}
-	}
+	})
 	return args
 }
 
@@ -72,4 +72,37 @@ func repeatedValue(flag *pflag.Flag) (string, bool) {
 		return "", false
 	}
 	return value, value != ""
+}
+
+// ArgumentsOf returns the arguments that give a flag its value.
+func ArgumentsOf(f *pflag.Flag) []string {
+	if f.Value.Type() == "bool" && f.Value.String() == "true" {
+		return []string{"--" + f.Name}
+	}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		return Arguments(f.Name, list.GetSlice()...)
+	}
+	return Arguments(strings.Replace(f.Name, "write-out", "output", 1), f.Value.String()) // the name in the help
+}
+
+// Arguments returns a flag with each value. Paths become absolute, and a URL that may contain a password or a token is omitted.
+func Arguments(flag string, values ...string) (args []string) {
+	for _, v := range values {
+		if (flag == "s3-proxy" || IsEndpointFlag(flag)) && strings.ContainsAny(v, "@?") {
+			continue
+		}
+		if path, exists := FileIn(v); exists {
+			full, _ := filepath.Abs(path) // "" without a current folder
+			v = strings.TrimSuffix(v, path) + cmp.Or(full, path)
+		}
+		args = append(args, "--"+flag+"="+v)
+	}
+	return args
+}
+
+// FileIn returns the file that the value of a flag names, as in --identity FILE and --s3-sse c:FILE.
+func FileIn(value string) (path string, exists bool) {
+	path = strings.TrimPrefix(value, "c:")
+	info, err := os.Stat(path)
+	return path, err == nil && !info.IsDir()
 }

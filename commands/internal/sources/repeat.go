@@ -1,9 +1,6 @@
 package sources
 
 import (
-	"cmp"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,7 +30,7 @@ func OwnFlags(cmd *cobra.Command) []string {
 func GivenFlags(fs *pflag.FlagSet, wanted func(flag string) bool) (args []string) {
 	fs.VisitAll(func(f *pflag.Flag) {
 		if f.Changed && wanted(f.Name) {
-			args = append(args, argumentsOf(f)...)
+			args = append(args, config.ArgumentsOf(f)...)
 		}
 	})
 	return args
@@ -47,38 +44,12 @@ func EffectiveFlags(a *app.App, fs *pflag.FlagSet, location string, wanted func(
 		switch {
 		case !wanted(f.Name):
 		case f.Changed || f.Value.String() != f.DefValue:
-			args = append(args, argumentsOf(f)...)
+			args = append(args, config.ArgumentsOf(f)...)
 		case f.Name == "s3-profile" && a.Getenv("AWS_ACCESS_KEY_ID") != "": // the key takes precedence over the variable, but not over the flag
 		case variable != "":
-			args = append(args, arguments(f.Name, variable)...)
+			args = append(args, config.Arguments(f.Name, variable)...)
 		}
 	})
-	return args
-}
-
-// argumentsOf returns the arguments that give a flag its value.
-func argumentsOf(f *pflag.Flag) []string {
-	if f.Value.Type() == "bool" && f.Value.String() == "true" {
-		return []string{"--" + f.Name}
-	}
-	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return arguments(f.Name, list.GetSlice()...)
-	}
-	return arguments(strings.Replace(f.Name, "write-out", "output", 1), f.Value.String()) // the name in the help
-}
-
-// arguments returns a flag with each value. Paths become absolute, and a URL that may contain a password or a token is omitted.
-func arguments(flag string, values ...string) (args []string) {
-	for _, v := range values {
-		if (flag == "s3-proxy" || config.IsEndpointFlag(flag)) && strings.ContainsAny(v, "@?") {
-			continue
-		}
-		if path, exists := fileIn(v); exists {
-			full, _ := filepath.Abs(path) // "" without a current folder
-			v = strings.TrimSuffix(v, path) + cmp.Or(full, path)
-		}
-		args = append(args, "--"+flag+"="+v)
-	}
 	return args
 }
 
@@ -86,16 +57,9 @@ func arguments(flag string, values ...string) (args []string) {
 func FilesIn(access []string) (files []string) {
 	for _, flag := range access {
 		_, value, _ := strings.Cut(flag, "=")
-		if path, exists := fileIn(value); exists {
+		if path, exists := config.FileIn(value); exists {
 			files = append(files, path)
 		}
 	}
 	return files
-}
-
-// fileIn returns the file that the value of a flag names, as in --identity FILE and --s3-sse c:FILE.
-func fileIn(value string) (path string, exists bool) {
-	path = strings.TrimPrefix(value, "c:")
-	info, err := os.Stat(path)
-	return path, err == nil && !info.IsDir()
 }
