@@ -9,33 +9,24 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // NewestIn returns the segment with which the log in a listing ends, or nil if there is no log. revision is that of the cluster.
-// It prefers the lineage of l, because the times in a copy do not show which one is the newest.
-func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int64) (*Manifest, error) {
-	all, tag := manifestsIn(objects), tagOf(l.Lineage)
-	if own := slices.DeleteFunc(slices.Clone(all), func(o store.Object) bool { return parseName(path.Base(o.Key)).tag != tag }); len(own) > 0 {
-		all = own
+// It prefers the lineage of l.
+func (l *Log) NewestIn(ctx context.Context, objects []store.Object, revision int64) (m *Manifest, err error) {
+	var stored []timeline.ListedSegment
+	for _, o := range manifestsIn(objects) {
+		s := parseName(path.Base(o.Key))
+		stored = append(stored, timeline.ListedSegment{Key: o.Key, Tag: s.tag, Last: s.last})
 	}
-	if len(all) == 0 {
-		return nil, nil
+	for _, s := range timeline.LastSegments(stored, l.Lineage, revision) {
+		m, err = l.segment(ctx, s.Key)
+		if err == nil {
+			break
+		}
 	}
-	// A writer that was paused may have stored an old segment after a newer one of another writer.
-	last := all[len(all)-1].Key
-	further := slices.MaxFunc(all, func(a, b store.Object) int { return cmp.Compare(reach(a.Key, revision), reach(b.Key, revision)) })
-	if reach(further.Key, revision) <= LastIn(last) {
-		return l.segment(ctx, last)
-	}
-	other, _ := l.segment(ctx, further.Key) // without it, the newest one is good enough
-	if other != nil && other.Lineage == l.Lineage {
-		return other, nil
-	}
-	newest, err := l.segment(ctx, last)
-	if err == nil && other != nil && other.Lineage == newest.Lineage {
-		return other, nil
-	}
-	return newest, err
+	return m, err
 }
 
 // segment reads the manifest of a segment.
@@ -64,14 +55,6 @@ func NewestManifest(objects []store.Object) string {
 		return all[len(all)-1].Key
 	}
 	return ""
-}
-
-// reach returns the last revision of a segment, or 0 if the cluster has not reached it.
-func reach(key string, revision int64) int64 {
-	if last := LastIn(key); last <= revision {
-		return last
-	}
-	return 0
 }
 
 // LastIn returns the last revision in the name of a segment's manifest, or 0 for other objects. A pack never

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
@@ -104,8 +105,9 @@ func (o Options) withDefaults() Options {
 // archiver is one run.
 type archiver struct {
 	Options
+	*owner
+	cursor
 	out      *outbox
-	state    state
 	outage   outage
 	saving   sync.Mutex     // held while a base is saved
 	unlocked []unlockedBase // guarded by saving
@@ -129,24 +131,28 @@ type archiver struct {
 	differs atomic.Bool // from the clock of this machine; only used by compareClocks
 
 	standbyEnd *archive.Manifest // see followEnd; nil after this run has become active
+}
 
-	// The rest is only used by the goroutine that follows the cluster.
-	writer    archive.Writer
-	secret    *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
-	end       *follower.Position // of the log, nil if a base must be saved first
-	overdue   int64              // see fallBehind
-	fresh     bool               // end is the end of a base that was just saved
-	nextBase  time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
-	basePause time.Duration      // before nextBase, if the log was refused after the last base
-	unsure    bool               // nothing proves that the cluster continues end, so the log begins again after a new base
-	skipped   bool               // changes after end are lost; the next base shows how many
-	baseFirst baseNeed           // why a base is needed before the log continues at end
-	lastBase  string             // name of the last base for a backlog or for baseFirst; it never requires another one
-	absent    bool               // a watch has failed, so a backup may have been saved in another history since
-	member    int                // index of the endpoint to watch
-	begun     bool               // something was archived, so every failure counts as transient
-	behind    bool               // the clock is behind the last time in the log, which was reported
-	problems  follower.Problems  // that were reported
+// cursor is where a run reads and writes. Only the goroutine that follows the cluster uses it.
+type cursor struct {
+	writer      archive.Writer
+	secret      *mvccpb.KeyValue   // the key of this run's lock, nil if the cluster lacks it
+	end         *follower.Position // where the next watch begins; nil for the reasons in archiving.NoEnd
+	overdue     int64              // see fallBehind
+	nextBase    time.Time          // earliest start of a base for a backlog; zero until this goroutine has saved a base
+	basePause   time.Duration      // before nextBase, if the log was refused after the last base
+	member      int                // index of the endpoint to watch
+	begun       bool               // something was archived, so every failure counts as transient
+	clockBehind bool               // the clock is behind the last time in the log, which was reported
+	problems    follower.Problems  // that were reported
+}
+
+// behind returns the number of revisions up to one that the log lacks, or 0 if there is no log.
+func (c *cursor) behind(revision int64) int64 {
+	if c.end == nil {
+		return 0
+	}
+	return revision - c.end.First + 1
 }
 
 func (a *archiver) note(format string, args ...any) {
@@ -160,8 +166,11 @@ func (a *archiver) warn(format string, args ...any) {
 // Run archives a cluster until ctx is done. It then stores what it has received, and returns nil if that
 // succeeded. It also returns an error if it cannot begin.
 func Run(ctx context.Context, o Options) (err error) {
-	a := &archiver{Options: o.withDefaults(), lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
-	a.state.changed, a.endpoints, a.surveyor.restart = make(chan struct{}, 1), newEndpoints(o.Source.Endpoints), func(error) {}
+	o = o.withDefaults()
+	owner, stopOwner := startOwner(o)
+	defer stopOwner()
+	a := &archiver{Options: o, owner: owner, lockOwner: rand.Text(), indexDue: make(chan struct{}, 1)}
+	a.endpoints, a.surveyor.restart = newEndpoints(o.Source.Endpoints), func(error) {}
 	a.isStopped = func() bool { return ctx.Err() != nil }
 	defer a.surveyor.closeClients()
 	a.clock.local, a.Save.Now = a.Save.Now, a.clock.now
@@ -179,7 +188,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer stop()
 	wg.Go(func() { a.keepClock(background) })
 	wg.Go(func() { a.keepSurveying(background) })
-	wg.Go(func() { a.observe(background) })
+	wg.Go(func() { a.keepReporting(background) })
 	wg.Go(func() { a.out.upload(background) })
 	if !a.Once {
 		wg.Go(func() { a.keepIndex(background) })
@@ -227,14 +236,15 @@ func (a *archiver) archiveWithLock(ctx context.Context) error {
 		case <-active.Done():
 		}
 	}()
+	a.observe(archiving.LockHeld{})
 	ended := a.reportIfStuck(active)
 	err = a.archive(active)
 	ended()
-	a.state.setActive(false)
+	a.observe(archiving.LockEnded{})
 	if cause := context.Cause(active); errors.Is(cause, ErrLost) {
 		err = errors.Join(err, cause)
 	}
-	if ctx.Err() != nil && a.state.awaitsBase() {
+	if ctx.Err() != nil && a.state().Need.Has(archiving.Gap) {
 		err = errors.Join(err, hint.With(ErrNoBase, "run the command again; it saves the base"))
 	}
 	if releaseErr := lock.release(ctx); releaseErr != nil && !errors.Is(err, ErrLost) {

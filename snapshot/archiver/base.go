@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/files/freespace"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -27,7 +28,7 @@ const maxBasePause = 10 * time.Minute
 
 // positionAfter returns the position after a base.
 func positionAfter(base *repository.Manifest) follower.Position {
-	at := follower.Position{Origin: archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: revisionOf(base) + 1}}
+	at := follower.Position{Origin: archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage, First: base.EarliestRevision() + 1}}
 	if base.Revision > 0 && base.AppliedIndex > 0 {
 		offset := int64(base.AppliedIndex) - base.Revision
 		at.RaftOffset = &offset
@@ -35,35 +36,28 @@ func positionAfter(base *repository.Manifest) follower.Position {
 	return at
 }
 
-// revisionOf returns the lowest revision that a base can have.
-func revisionOf(base *repository.Manifest) int64 {
-	if base.Revision > 0 {
-		return base.Revision
-	}
-	return base.RevisionBefore
-}
-
-// save saves a base, if possible from a member other than the watched one. Only the goroutine that follows the
-// cluster may pass a copy, or a function for SaveOptions.Confirm.
-func (a *archiver) save(ctx context.Context, reason string, role archive.Role, copied *databaseCopy, confirm func(context.Context, snapshot.Client) error) (*repository.Manifest, error) {
+// save saves a base, if possible from a member other than the watched one. copied is only set for archiving.CatchUp.
+func (a *archiver) save(ctx context.Context, task archiving.Action, copied *databaseCopy) (*repository.Manifest, error) {
 	a.saving.Lock()
 	defer a.saving.Unlock()
-	a.note("saving a base: %s", reason)
-	a.state.startBase()
-	opts := a.Save
-	opts.Apart, opts.Continues, opts.Base = a.state.apartLineage, a.state.continued, role
-	opts.RequireQuorum, opts.Confirm = true, confirm
-	opts.Required = a.state.requiresBase() || (copied != nil && a.baseFirst.required)
-	if copied != nil {
-		opts.Copy, opts.Continues = copied.create, func(string) string {
-			db, err := copied.openDatabase()
-			afterOwnBase := a.fresh && a.end.LastTransaction == "" // only a watch of the backlog would show this transaction
-			follows := (err == nil && (afterOwnBase || a.end.IsIn(ctx, db))) || (err != nil && a.watchProvesEnd(ctx))
-			a.state.setFollowing(follows)
-			if !follows && err == nil && a.end.DiffersIn(ctx, db) {
-				a.state.setApart(a.end.Lineage) // the base may still continue an earlier backup
-			}
-			return a.state.continued("")
+	a.note("saving a base: %s", a.state().describe(task.Why))
+	a.observe(archiving.BaseStarted{})
+	opts, need := a.Save, a.state().Need
+	opts.Base, opts.Required = archive.LaterBase, need.Requires(task.Do)
+	opts.RequireQuorum, opts.Confirm = true, nil
+	opts.Apart = func() string { return a.state().apart }
+	opts.Continues = func(logged string) string { return a.state().continued(logged) }
+	switch task.Do {
+	case archiving.BeginLog:
+		opts.Confirm = a.checkSameCluster
+		if !need.Has(archiving.Gap) {
+			opts.Base = archive.FirstBase
+		}
+	case archiving.CatchUp:
+		opts.Copy = copied.create
+		opts.Continues = func(string) string {
+			a.compareEnd(ctx, copied, task.FromOwnBase)
+			return a.state().continued("")
 		}
 	}
 	if a.Protect != nil {
@@ -76,9 +70,9 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	if err != nil {
 		return nil, err
 	}
-	src.Avoid = a.state.watchedID()
+	src.Avoid = a.state().watched.id
 	saved, err := snapshot.Save(ctx, src, a.Repository, opts)
-	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (role == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
+	if errors.Is(err, snapshot.ErrNotLocked) && !a.Once && (opts.Base == archive.LaterBase || store.IsTransient(err)) { // another base would not be locked either
 		a.warn("%v", err)
 		if store.IsTransient(err) {
 			a.unlocked = append(a.unlocked, unlockedBase{saved.Manifest, opts.Lock})
@@ -89,16 +83,33 @@ func (a *archiver) save(ctx context.Context, reason string, role archive.Role, c
 	if a.Saved != nil {
 		defer a.Saved(saved)
 	}
-	a.state.setBase(saved.Manifest)
+	a.observe(archiving.BaseSaved{For: task.Do, Name: saved.Manifest.Name, Revision: saved.Manifest.EarliestRevision()}, baseStored{saved.Manifest})
 	a.requestIndex()
 	return saved.Manifest, nil
+}
+
+// compareEnd records whether the copy of a base continues the log.
+func (a *archiver) compareEnd(ctx context.Context, copied *databaseCopy, fromOwnBase bool) {
+	db, err := copied.openDatabase()
+	switch {
+	case err != nil:
+		a.record(endProven(a.watchProvesEnd(ctx)))
+	case fromOwnBase && a.end.LastTransaction == "": // only a watch of the backlog would show this transaction
+		a.record(endProven(true))
+	case a.end.IsIn(ctx, db):
+		a.record(endProven(true))
+	case a.end.DiffersIn(ctx, db):
+		a.record(endProven(false), lineageLeft(a.end.Lineage)) // the base may still continue an earlier backup
+	default:
+		a.record(endProven(false))
+	}
 }
 
 // watchProvesEnd reports whether a watch shows that the cluster continues the log. It never watches a large backlog.
 func (a *archiver) watchProvesEnd(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	client, now, err := a.connectTo(ctx, a.state.watched())
+	client, now, err := a.connectTo(ctx, a.state().watched.endpoint)
 	if err != nil {
 		return false
 	}
@@ -106,32 +117,40 @@ func (a *archiver) watchProvesEnd(ctx context.Context) bool {
 	return a.end.LastTransaction != "" && now.Header.GetRevision()-a.end.First < a.MaxBacklog && a.end.Check(ctx, client) == nil
 }
 
-// begin saves the first base, after which the log begins.
-func (a *archiver) begin(ctx context.Context, reason string) error {
-	role := archive.FirstBase
-	if a.state.awaitsBase() {
-		role = archive.LaterBase
-	}
-	base, err := a.save(ctx, reason, role, nil, a.checkSameCluster)
+// begin saves a base after which the log begins.
+func (a *archiver) begin(ctx context.Context, task archiving.Action) error {
+	afterGap := a.state().Need.Has(archiving.Gap)
+	base, err := a.save(ctx, task, nil)
 	if err != nil {
-		if role == archive.FirstBase && a.isStopped() {
+		if !afterGap && a.isStopped() {
 			a.warn("stopped before the first base was saved; nothing was archived")
 		}
 		return err
 	}
-	if (a.end == nil && role == archive.LaterBase) || (a.end != nil && base.Lineage != a.end.Lineage) {
+	if (a.end == nil && afterGap) || (a.end != nil && base.Lineage != a.end.Lineage) {
 		a.reportRejoinedLog(ctx, base)
 	}
+	if task.Why.Has(archiving.SkipsChanges) {
+		a.reportSkipped(base)
+	}
 	a.continueAfter(base)
-	a.state.setBase(base)
-	a.begun = true
 	return nil
+}
+
+// continueAfter begins a new part of the log after a base that this run has just saved.
+func (a *archiver) continueAfter(base *repository.Manifest) {
+	next := positionAfter(base)
+	if a.end != nil {
+		next.LastMark = a.end.LastMark // times never decrease
+	}
+	a.end, a.overdue, a.begun = &next, 0, true
+	a.observe(archiving.LogBegun{Revision: base.EarliestRevision()}, endMoved(next), baseStored{base})
 }
 
 // checkSameCluster returns an error unless a member and the watched one agree on the lock of this run. Behind a load balancer,
 // the base could otherwise come from a first member that was started with an empty disk, and has the same IDs.
 func (a *archiver) checkSameCluster(ctx context.Context, member snapshot.Client) error {
-	key := a.state.lockKey()
+	key := a.state().lock
 	if key == "" {
 		return nil
 	}
@@ -147,35 +166,20 @@ func (a *archiver) checkSameCluster(ctx context.Context, member snapshot.Client)
 	return nil
 }
 
-// reportRejoinedLog reports the gap before a base that belongs to an older log than the one with which the repository ended.
-func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manifest) {
-	_, newest, err := findEnd(ctx, a.Repository, base.ClusterID, revisionOf(base))
-	if err != nil || newest == nil || newest.Lineage != base.Lineage {
-		return
-	}
-	if gap := archive.GapBefore(base.AsBase(), newest.Last+1); gap.First <= gap.Last {
-		a.warn("gap in the change log: %s", gap)
-		a.state.addGap()
-	}
-}
-
 // catchUp saves a base and continues the log with the changes in it.
-func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason string) error {
+func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, task archiving.Action) error {
 	if err := a.end.CheckWithoutWatch(ctx, f.Client); err != nil { // the base may have compacted every other sign of a rollback
 		a.member++
-		return fmt.Errorf("%s: %w", a.state.watched(), err)
+		return fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
 	}
 	c := &databaseCopy{dir: a.Temp, now: a.Save.Now, taken: follower.Taken{From: a.Save.Now()}}
 	defer c.close()
-	base, err := a.save(ctx, reason, archive.LaterBase, c, nil)
-	if err != nil && a.baseFirst.reason != "" { // the log continues without it, because the changes could be lost meanwhile
-		a.state.renew(reason)
-	}
-	a.fresh, a.baseFirst = false, baseNeed{}
+	base, err := a.save(ctx, task, c)
 	if err != nil {
+		a.observe(archiving.CatchUpFailed{})
 		return err
 	}
-	a.begun, a.lastBase = true, base.Name
+	a.begun = true
 	db, err := c.openDatabase()
 	switch {
 	case base.Lineage != a.end.Lineage:
@@ -184,16 +188,16 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 		if err = a.fill(ctx, f, db, c.taken); !errors.Is(err, follower.ErrCompacted) {
 			return err
 		}
-	case revisionOf(base)-a.end.First < a.MaxBacklog: // a watch can read these changes
+	case base.EarliestRevision()-a.end.First < a.MaxBacklog: // a watch can read these changes
 		return nil
 	}
-	a.state.addGap()
+	a.observe(archiving.GapPassed{})
 	if errors.Is(err, follower.ErrCompacted) {
 		a.reportCompacted(err)
 	} else {
-		a.skipped = true
 		a.warn("gap in the change log: %v; the change log ends at %s, and continues after the new base", err, archive.Dated(a.end.First-1, a.end.LastMark))
 	}
+	a.reportSkipped(base)
 	a.continueAfter(base)
 	return nil
 }
@@ -201,7 +205,7 @@ func (a *archiver) catchUp(ctx context.Context, f *follower.Follower, reason str
 // fill continues the log with the changes in a base. It waits for room in the spool even
 // while the repository fails, because the cluster may have compacted these changes by now.
 func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB, taken follower.Taken) error {
-	segments := a.state.current().Segments
+	segments := a.state().segments
 	waiting := *f
 	waiting.Store = func(storing context.Context, m *archive.Manifest, data []byte) error {
 		a.out.awaitRoom(ctx, m.StoredBytes, !a.Once)
@@ -209,8 +213,10 @@ func (a *archiver) fill(ctx context.Context, f *follower.Follower, db *mvccdb.DB
 	}
 	end, err := waiting.Fill(ctx, *a.end, db, taken)
 	a.end = &end
-	a.fresh = err == nil
-	if a.Once || !errors.Is(err, errStore) || a.state.current().Segments > segments {
+	if err == nil {
+		a.observe(archiving.CaughtUp{})
+	}
+	if a.Once || !errors.Is(err, errStore) || a.state().segments > segments {
 		a.basePause = 0
 		return err
 	}
@@ -273,19 +279,19 @@ func untilMerge(now time.Time) time.Duration {
 
 // merge merges the segments of hours that are over, so that the log consists of few objects.
 func (a *archiver) merge(ctx context.Context) {
-	cluster, lineage := a.state.log()
-	if lineage == "" {
+	end := a.state().end
+	if end.Lineage == "" {
 		return
 	}
-	log := repository.TrustedLog(a.Repository, cluster, lineage)
+	log := repository.TrustedLog(a.Repository, end.ClusterID, end.Lineage)
 	log.CanLock = a.Protect != nil && !a.Protect().Until.IsZero()
 	removed, err := log.Merge(ctx, a.Save.Now(), newRun())
 	if err != nil && ctx.Err() == nil {
 		a.warn("merge the change log: %v", err)
 	}
-	base := a.state.latestBase()
-	if damaged, ok := errors.AsType[*archive.MergeError](err); ok && base != nil && damaged.Last[lineage] >= revisionOf(base) {
-		a.state.renew("the change log after the last base may be damaged")
+	base := a.state().base
+	if damaged, ok := errors.AsType[*archive.MergeError](err); ok && base != nil && damaged.Last[end.Lineage] >= base.EarliestRevision() {
+		a.needBase(archiving.DamagedLog)
 	}
 	if removed > 0 { // a reader needs the manifest of a pack that overlaps a segment
 		a.requestIndex()
@@ -351,9 +357,9 @@ func (a *archiver) lockBases(ctx context.Context) error {
 // saveIfDue saves a new base if one is due.
 func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	a.saving.Lock() // a base that is being saved can make this one unnecessary
-	reason := a.state.due(a.Save.Now(), a.BaseEvery)
+	reason := a.state().due(a.Save.Now())
 	a.saving.Unlock()
-	if reason == "" {
+	if reason == 0 {
 		return false, nil
 	}
 	if ctx.Err() != nil {
@@ -361,12 +367,12 @@ func (a *archiver) saveIfDue(ctx context.Context) (saved bool, err error) {
 	}
 	ctx, stop := a.dueBaseContext(ctx)
 	defer stop()
-	base, err := a.save(ctx, reason, archive.LaterBase, nil, nil)
+	base, err := a.save(ctx, archiving.Action{Do: archiving.SaveBeside, Why: reason}, nil)
 	if err != nil && errors.Is(context.Cause(ctx), follower.ErrHistory) {
 		return false, errors.New("discarded a base, because the history of the cluster changed while it was saved")
 	}
-	if err == nil {
-		a.state.checkLineage(base)
+	if end := a.state().end; err == nil && base.Lineage != end.Lineage { // no watch has proven its history
+		a.observeLatest(base, end)
 	}
 	return err == nil, err
 }

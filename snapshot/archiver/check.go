@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -18,11 +19,10 @@ import (
 // damaged. Otherwise, all changes up to the next regular base would be impossible to restore. It returns false if
 // the check must wait until the spool is uploaded.
 func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
-	cluster, lineage := a.state.log()
-	end := a.state.current().Revision
+	s := a.state()
 	waiting, _ := a.out.waiting()
-	if waiting == 0 && lineage != "" && a.state.due(a.Save.Now(), a.BaseEvery) == "" {
-		a.checkEnd(ctx, cluster, lineage, end)
+	if waiting == 0 && !s.Need.Has(archiving.EndsLog) && s.due(a.Save.Now()) == 0 {
+		a.checkEnd(ctx, s.end.ClusterID, s.end.Lineage, s.archived())
 	}
 	return waiting == 0
 }
@@ -31,7 +31,7 @@ func (a *archiver) checkRestorable(ctx context.Context) (done bool) {
 func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end int64) {
 	base, _, err := repository.Choose(ctx, a.Repository, repository.Choice{Cluster: cluster, Name: "latest"})
 	if err == nil && base.Lineage != lineage {
-		a.state.renew("the latest backup is not proven to continue the change log")
+		a.needBase(archiving.OtherLineage)
 		return
 	}
 	if err == nil && !a.checkSignature(ctx, base) {
@@ -49,13 +49,13 @@ func (a *archiver) checkEnd(ctx context.Context, cluster, lineage string, end in
 			size += m.StoredBytes
 			a.requireRecipients(m.Recipients)
 		}
-		a.state.setLogBytes(size)
+		a.record(logMeasured(size))
 		if h.Uncompared { // if they differ, a restore stops there
-			a.state.renew("two runs have archived the same revisions, and their segments cannot be compared")
+			a.needBase(archiving.Overlap)
 		}
 	case isUnusable(err), errors.Is(err, repository.ErrNoBackup):
 		a.warn("the end of the archive cannot be restored: %v", err)
-		a.state.lose()
+		a.needBase(archiving.Gap)
 	case ctx.Err() == nil:
 		a.warn("check the archive: %v", err)
 	}
@@ -72,7 +72,7 @@ func (a *archiver) handleProblems(now follower.Problems) {
 	case now.Corrupt && !a.problems.Corrupt:
 		a.warn("the cluster has the alarm CORRUPT, so the last base may have wrong data; a new base follows when the alarm is disarmed")
 	case !now.Corrupt && a.problems.Corrupt:
-		a.state.renew("the alarm CORRUPT was disarmed")
+		a.needBase(archiving.WasCorrupt)
 	}
 	a.problems.Corrupt = now.Corrupt
 }
@@ -88,7 +88,7 @@ func (a *archiver) checkSignature(ctx context.Context, base *repository.Backup) 
 	}
 	_, err := readAll(ctx, repository.Trusted(a.Repository), key)
 	if errors.Is(err, repository.ErrUntrusted) {
-		a.state.renew("the last base is not signed with the key of this run")
+		a.needBase(archiving.Unsigned)
 		return false
 	}
 	return true
@@ -106,7 +106,7 @@ func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Ma
 	if len(a.Save.RecipientNames()) == 0 && len(slices.Concat(used...)) > 0 {
 		a.warn("new changes are NOT ENCRYPTED, but the earlier ones in the archive are; to encrypt them, restart with --encrypt-to")
 	}
-	if base != nil && newest != nil && (newest.Lineage != base.Lineage || newest.Last <= revisionOf(base)) { // a restore needs only the base
+	if base != nil && newest != nil && (newest.Lineage != base.Lineage || newest.Last <= base.EarliestRevision()) { // a restore needs only the base
 		used = used[:1]
 	}
 	for _, recipients := range used {
@@ -117,7 +117,7 @@ func (a *archiver) checkRecipients(base *repository.Manifest, newest *archive.Ma
 // requireRecipients makes a new base due unless the recipients of a base or a segment include those of this run.
 func (a *archiver) requireRecipients(recipients []string) {
 	if slices.ContainsFunc(a.Save.RecipientNames(), func(name string) bool { return !slices.Contains(recipients, name) }) {
-		a.state.renew("the archive is not encrypted to all recipients of this run")
+		a.needBase(archiving.OtherRecipients)
 	}
 }
 
@@ -140,7 +140,7 @@ func (a *archiver) checkProtection(ctx context.Context, base *repository.Manifes
 	if err != nil || !lock.Until.Before(needed) { // a user may have the right to set locks, but not to read them
 		return nil //nolint:nilerr // the next regular base is locked
 	}
-	a.state.renew("the last base is not locked for as long as new changes")
+	a.needBase(archiving.Unlocked)
 	if !lock.Until.IsZero() {
 		return nil
 	}

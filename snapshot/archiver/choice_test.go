@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -81,7 +82,8 @@ func TestOnlyALongSilenceRemovesAnEndpoint(t *testing.T) {
 
 func TestABaseDuringAReconnectNeedsTheLockAsProof(t *testing.T) {
 	t.Parallel()
-	s := &state{lineage: "l"}
+	var s state
+	s.end.Lineage = "l"
 	for logged, want := range map[string]string{"": "", "other": "", "l": "l"} {
 		if got := s.continued(logged); got != want {
 			t.Errorf("the lock belongs to %q: continues %q, want %q", logged, got, want)
@@ -91,11 +93,10 @@ func TestABaseDuringAReconnectNeedsTheLockAsProof(t *testing.T) {
 
 func TestARegularBaseDoesNotEndAGap(t *testing.T) {
 	t.Parallel()
-	s := &state{lineage: "l"}
-	s.forget()
-	s.lose()
-	s.setBase(&repository.Manifest{Lineage: "l"})
-	if !s.awaitsBase() {
+	var s state
+	s.apply(archiving.Found{Reason: archiving.Compacted})
+	s.apply(archiving.BaseSaved{For: archiving.SaveBeside}, baseStored{&repository.Manifest{Lineage: "l"}})
+	if !s.Need.Has(archiving.Gap) {
 		t.Error("the next base would count as the first one of the archive")
 	}
 }

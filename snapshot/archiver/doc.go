@@ -8,6 +8,40 @@
 // Of several runs that archive one cluster, only the one that holds the lock is active. A run that starts while an
 // alarm keeps etcd from granting leases has no lock, and says so.
 //
+// # Phases
+//
+// The pure function Next of internal/archiving decides what a run does, and its type Reason lists why a base is taken. One
+// goroutine owns the state. The others send it what they observe, carry out the action that it returns, and read a published
+// copy. internal/timeline says where the log ends.
+//
+// In this table, "with a log" stands for AtBase, CatchingUp, Following, Reconnecting and WaitingForRoom.
+//
+//	phase         observation                                 next phase      action
+//	Starting      another run holds the lock                  Standby
+//	Starting      this run gets the lock                      FindingEnd
+//	Standby       this run gets the lock                      FindingEnd
+//	FindingEnd    the log has an end                          Following
+//	FindingEnd    the repository is away, the own end holds   Reconnecting
+//	FindingEnd    there is no log                             NeedsBase
+//	FindingEnd    the end is damaged or lost                  NeedsBase       ReportGap
+//	NeedsBase     connected                                   the same        BeginLog
+//	NeedsBase     a log has begun after the base              AtBase
+//	Following     connected; the spool is full                WaitingForRoom  AwaitRoom
+//	with a log    connected; a backlog soon after a base      the same        Pause, or Finish a single run
+//	with a log    connected; a backlog, or a base is first    CatchingUp      CatchUp
+//	with a log    connected                                   the same        Watch
+//	CatchingUp    the log has reached the base, or a gap      AtBase
+//	CatchingUp    the base has failed                         Following
+//	AtBase        the watch has failed during the upload      NeedsBase
+//	Reconnecting  a watch begins                              the same
+//	with a log    a watch begins                              Following
+//	Following     the watch has failed                        Reconnecting
+//	Reconnecting  the latest backup was read                  Following
+//	with a log    the latest backup is outside the log        the same        EndWatch; a base is first
+//	with a log    a tick; there is a reason for a base        the same        SaveBeside
+//	with a log    a compaction, or another history            NeedsBase       ReportGap
+//	any           the lock has ended                          Starting
+//
 // # Rollbacks
 //
 // Before a run continues the log, it compares the last archived transaction with the cluster. Three rollbacks can go

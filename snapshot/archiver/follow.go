@@ -7,19 +7,17 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
-	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 const (
@@ -41,7 +39,6 @@ func (a *archiver) archive(ctx context.Context) error {
 	}
 	a.standbyEnd = nil
 	a.compareClocks(ctx) // a bucket has sent its time with the listing
-	a.state.setActive(true)
 	if !a.Once {
 		a.note("storing new changes every %s in %s, until stopped", output.Duration(a.Interval), a.Repository.URL())
 		background, stop := context.WithCancel(ctx)
@@ -69,7 +66,7 @@ func (a *archiver) archive(ctx context.Context) error {
 		case time.Since(started) > steady:
 			retry, failures = pause{}, 0
 		}
-		if !a.repair(err) {
+		if !a.endLogAt(err) {
 			endpoints := len(a.endpoints.list())
 			failures++
 			if ((a.Once || !a.begun) && failures > endpoints) || errors.Is(err, snapshot.ErrNotLocked) {
@@ -123,8 +120,7 @@ func (a *archiver) connect(ctx context.Context) (client Client, now *clientv3.Ge
 			err = errors.Join(errors.New("another cluster answers there"), client.Close())
 		}
 		if err == nil {
-			a.state.setWatched(endpoint, now.Header.GetMemberId())
-			a.state.setReached(now.Header.GetRevision())
+			a.record(memberChosen{endpoint, now.Header.GetMemberId()}, revisionRead(now.Header.GetRevision()))
 			return client, now, nil
 		}
 		if err = fmt.Errorf("%s: %w", endpoint, err); ctx.Err() != nil {
@@ -154,12 +150,8 @@ func readRevision(ctx context.Context, client Client) (*clientv3.GetResponse, er
 	return client.Get(ctx, probeKey, clientv3.WithCountOnly())
 }
 
-// step saves the first base, reads a large backlog, or follows a member until that fails. done is true if
-// the log is complete and the run is to end.
+// step connects to a member, and does what archiving.Next says. done is true if the log is complete and the run is to end.
 func (a *archiver) step(ctx context.Context) (done bool, err error) {
-	if base := a.state.takeStray(); base != nil && a.end != nil {
-		a.checkLatest(base)
-	}
 	from := a.Save.Now()
 	client, now, err := a.connect(ctx)
 	if err != nil {
@@ -168,56 +160,60 @@ func (a *archiver) step(ctx context.Context) (done bool, err error) {
 	defer client.Close()
 	defer a.checkFinalLag(ctx, client)
 	defer a.trackRevision(ctx, client)()
-	if size := a.out.segmentBytes(); a.out.checkRoom(size) != nil && a.end != nil { // the changes would be received again and again
-		a.fallBehind(now.Header.GetRevision())
-		a.out.awaitRoom(ctx, size, false)
-		return false, a.out.checkRoom(size)
-	}
-	if key := a.state.lockKey(); key != "" { // read for each connection, because a rollback can remove it
+	if key := a.state().lock; key != "" { // read for each connection, because a rollback can remove it
 		a.secret, err = follower.ReadSecret(ctx, client, key, 0)
 		if err != nil {
 			return false, err
 		}
 	}
-	if a.end == nil || a.unsure {
-		return a.saveAndWatch(ctx, client, now, "a new change log begins")
+	revision, size := now.Header.GetRevision(), a.out.segmentBytes()
+	isFull := a.out.checkRoom(size) != nil
+	if a.state().Phase == archiving.Reconnecting && !isFull {
+		a.readLatest(ctx)
 	}
-	a.checkAbsence(ctx)
-	a.dropLostBacklog(now.Header.GetRevision())
-	a.noteBacklog(now.Header.GetRevision())
-	switch behind := now.Header.GetRevision() - a.end.First + 1; {
-	case behind > a.MaxBacklog && a.Once && !a.nextBase.IsZero(): // the base contains all changes from before this run
-		return true, nil
-	case behind > a.MaxBacklog && time.Now().Before(a.nextBase):
+	next := a.observe(archiving.Connected{
+		Behind: a.behind(revision), SpoolFull: isFull, HasSaved: !a.nextBase.IsZero(), TooSoon: time.Now().Before(a.nextBase),
+	})
+	if !a.state().Need.Has(archiving.EndsLog) {
+		a.dropLostBacklog(revision)
+		a.noteBacklog(revision)
+	}
+	switch next.Do {
+	case archiving.AwaitRoom:
+		a.fallBehind(revision)
+		a.out.awaitRoom(ctx, size, false)
+		return false, a.out.checkRoom(size)
+	case archiving.Pause:
 		return false, sleep.For(ctx, time.Until(a.nextBase))
-	case behind > a.MaxBacklog:
-		return a.saveAndWatch(ctx, client, now, fmt.Sprintf("the change log is %s behind", output.Count(int(behind), "revision")))
-	case a.baseFirst.reason != "":
-		return a.saveAndWatch(ctx, client, now, a.baseFirst.reason)
-	case a.fresh && a.end.LastTransaction == "":
-		a.learnLastTransaction(ctx, client)
+	case archiving.BeginLog, archiving.CatchUp:
+		return a.saveAndWatch(ctx, client, now, next)
+	case archiving.Watch:
+		if next.FromOwnBase && a.end.LastTransaction == "" {
+			a.learnLastTransaction(ctx, client)
+		}
+		return a.watch(ctx, a.newFollower(client), nil, archive.Mark{Revision: revision, From: from, To: a.Save.Now()})
 	}
-	return a.watch(ctx, a.newFollower(client), nil, archive.Mark{Revision: now.Header.GetRevision(), From: from, To: a.Save.Now()})
+	return next.Do == archiving.Finish, nil
 }
 
 // saveAndWatch saves a base and continues the log after it. The watch starts before the base, so the changes during the upload
 // never become a backlog. A failure of the watch does not affect the base.
-func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, reason string) (done bool, err error) {
+func (a *archiver) saveAndWatch(ctx context.Context, client Client, now *clientv3.GetResponse, next archiving.Action) (done bool, err error) {
 	f, started := a.newFollower(client), time.Now()
 	w, watchErr := f.WatchFrom(ctx, output.ID(now.Header.GetClusterId()), now.Header.GetRevision())
 	if watchErr == nil {
 		defer w.Close()
 	} else if errors.Is(watchErr, follower.ErrProxy) { // no log would ever follow the base
 		a.member++
-		return false, fmt.Errorf("%s: %w", a.state.watched(), watchErr)
+		return false, fmt.Errorf("%s: %w", a.state().watched.endpoint, watchErr)
 	}
 	saving, stop := a.outlastLock(ctx, client, now)
-	if a.end == nil || a.unsure {
-		err = a.begin(saving, reason)
+	if next.Do == archiving.BeginLog {
+		err = a.begin(saving, next)
 	} else {
-		err = a.catchUp(saving, f, reason)
+		err = a.catchUp(saving, f, next)
 	}
-	a.noteBacklog(a.state.reachedRevision())
+	a.noteBacklog(a.state().reached)
 	stop()
 	if err != nil {
 		return false, err
@@ -249,7 +245,7 @@ func (a *archiver) leaveWatch(ctx context.Context, f *follower.Follower, w *foll
 	}
 	a.setEnd(f, w.Complete(ctx, *a.end))
 	if failed && a.end.LastTransaction == "" {
-		a.unsure = true
+		a.needBase(archiving.Unproven)
 	}
 }
 
@@ -257,28 +253,27 @@ func (a *archiver) leaveWatch(ctx context.Context, f *follower.Follower, w *foll
 func (a *archiver) setEnd(f *follower.Follower, end follower.Position) {
 	end.Proof = f.ProofOf(end.LastContent)
 	a.end = &end
-	a.state.begin(end)
+	a.record(endMoved(end))
 }
 
 // watch is the part of step that follows a member. If w is nil, it starts a new watch. A single run ends at the present revision.
 func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.Watch, present archive.Mark) (done bool, err error) {
-	a.fresh = false
 	if a.Once {
 		f.UpTo = present.Revision
 		if a.end.LastMark == nil || present.To.After(a.end.LastMark.To) { // else the clock is behind
-			a.state.seen(present, mvccdb.Auth{})
+			a.record(markRead{mark: present})
 		}
 	}
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
-	a.state.setInterrupt(cancel)
+	a.observe(archiving.Watching{}, watchOpened(cancel))
 	var end follower.Position
 	if w == nil {
 		end, err = f.Follow(running, *a.end)
 	} else {
 		end, err = f.FollowWatch(running, w, *a.end)
 	}
-	a.state.setFollowing(err == nil)
+	a.record(endProven(err == nil))
 	a.begun = a.begun || err == nil || end.First > a.end.First
 	a.end = &end
 	if errors.Is(err, follower.ErrBacklog) { // the next step reads a large one from a base
@@ -287,9 +282,9 @@ func (a *archiver) watch(ctx context.Context, f *follower.Follower, w *follower.
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, errStore) {
-		a.absent = true
+		a.observe(archiving.WatchFailed{})
 		a.member++
-		err = fmt.Errorf("%s: %w", a.state.watched(), err)
+		err = fmt.Errorf("%s: %w", a.state().watched.endpoint, err)
 	}
 	return a.Once && err == nil, err
 }
@@ -311,12 +306,12 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 		Seen: a.seen, MaxBacklog: a.MaxBacklog, Temp: a.Temp, MaxTemp: a.MaxSpool,
 		Store: func(ctx context.Context, m *archive.Manifest, data []byte) error {
 			a.out.awaitRoom(ctx, m.StoredBytes, false)
-			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state.lockKey()
+			m.ToolVersion, m.Lock = a.Save.ToolVersion, a.state().lock
 			if err := a.out.put(ctx, m, bytes.Clone(data)); err != nil {
 				a.fallBehind(m.Last)
 				return fmt.Errorf("%w: %w", errStore, err)
 			}
-			a.state.stored(m)
+			a.record(segmentStored{m})
 			a.reportRecovery(true)
 			return nil
 		},
@@ -325,70 +320,16 @@ func (a *archiver) newFollower(client Client) *follower.Follower {
 
 // seen is called with everything that was read from the cluster. It reports if the clock is behind the times in the log.
 func (a *archiver) seen(s follower.Seen) {
-	a.state.setFollowing(true)
-	a.state.seen(s.Mark, s.Auth)
+	a.record(endProven(true), markRead{s.Mark, s.Auth})
 	a.reportRecovery(false)
 	a.handleProblems(s.Problems)
 	switch behind := output.Duration(s.Behind.Round(time.Second)); {
 	case s.Corrected:
 		a.warn("times in the change log before revision %d are up to %s ahead, because a clock was wrong", s.Revision, behind)
-		a.state.renew("earlier times in the change log are wrong")
-	case s.Behind > 0 && !a.behind:
+		a.needBase(archiving.WrongTimes)
+	case s.Behind > 0 && !a.clockBehind:
 		a.warn("the clock is %s behind the last time in the change log; for up to %s, earlier times are continued, so --to-time may select an older revision",
 			behind, output.Duration(follower.TrustAfter))
 	}
-	a.behind = s.Behind > 0 && !s.Corrected
-}
-
-// repair decides how the log continues if changes were lost. It returns false for other errors.
-func (a *archiver) repair(err error) bool {
-	switch {
-	case a.end == nil:
-		return false
-	case errors.Is(err, follower.ErrHistory):
-		a.warn("%v; the change log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
-		a.state.setApart(a.end.Lineage)
-		a.end = nil
-		a.state.forget()
-		a.state.lose()
-		return true
-	case errors.Is(err, follower.ErrCompacted):
-		a.skip(err)
-		return true
-	}
-	return false
-}
-
-// skip ends the log before changes that the cluster has compacted. The log only continues after a new base, because
-// nothing proves that an earlier backup has the same history as the changes after the gap.
-func (a *archiver) skip(err error) {
-	a.reportCompacted(err)
-	a.unsure = true
-	a.state.forget()
-	a.state.lose()
-}
-
-func (a *archiver) reportCompacted(err error) {
-	a.skipped = true
-	compacted, ok := errors.AsType[*follower.CompactedError](err)
-	if !ok || compacted.Revision < a.end.First {
-		a.warn("cannot prove that the cluster continues the change log, because it has compacted revision %d; a new part begins", a.end.First-1)
-		return
-	}
-	a.warn("gap in the change log: the cluster has compacted changes before they were archived; archiving stopped at %s, and continues after a new base",
-		archive.Dated(a.end.First-1, a.end.LastMark))
-}
-
-// continueAfter begins a new part of the log after a base that this run has just saved.
-func (a *archiver) continueAfter(base *repository.Manifest) {
-	next := positionAfter(base)
-	if a.end != nil {
-		next.LastMark = a.end.LastMark // times never decrease
-		if gap := archive.GapBefore(base.AsBase(), a.end.First); a.skipped && gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
-			a.warn("%s", gap)
-		}
-	}
-	a.end, a.unsure, a.fresh, a.baseFirst, a.absent, a.skipped = &next, false, true, baseNeed{}, false, false
-	a.overdue = 0
-	a.state.begin(next)
+	a.clockBehind = s.Behind > 0 && !s.Corrected
 }

@@ -1,39 +1,59 @@
 package archiver
 
-func (s *state) addGap() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Gaps++
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/archiving"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/follower"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// endLogAt reports whether a failure has ended the log, and tells the user if so.
+func (a *archiver) endLogAt(err error) bool {
+	switch {
+	case a.end == nil:
+		return false
+	case errors.Is(err, follower.ErrHistory):
+		a.warn("%v; the change log of lineage %s ends at %s, and a new one begins with a new base", err, a.end.Lineage, archive.Dated(a.end.First-1, a.end.LastMark))
+		a.observe(archiving.Found{Reason: archiving.OtherHistory}, lineageLeft(a.end.Lineage))
+		a.end = nil
+	case errors.Is(err, follower.ErrCompacted):
+		a.reportCompacted(err)
+		a.needBase(archiving.Compacted)
+	default:
+		return false
+	}
+	return true
 }
 
-// lose adds a gap inside the log, after which a new base is due.
-func (s *state) lose() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Gaps++
-	s.why = noBase
+func (a *archiver) reportCompacted(err error) {
+	compacted, ok := errors.AsType[*follower.CompactedError](err)
+	if !ok || compacted.Revision < a.end.First {
+		a.warn("cannot prove that the cluster continues the change log, because it has compacted revision %d; a new part begins", a.end.First-1)
+		return
+	}
+	a.warn("gap in the change log: the cluster has compacted changes before they were archived; archiving stopped at %s, and continues after a new base",
+		archive.Dated(a.end.First-1, a.end.LastMark))
 }
 
-// loseUpTo adds a gap that ends with a revision. A new base is only due if the latest one is older than this revision.
-func (s *state) loseUpTo(revision int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.Gaps++
-	if s.base == nil || revisionOf(s.base) < revision {
-		s.why, s.lostUpTo = noBase, max(s.lostUpTo, revision)
+// reportSkipped reports the changes between the end of the log and a new base that cannot be restored.
+func (a *archiver) reportSkipped(base *repository.Manifest) {
+	if gap := archive.GapBefore(base.AsBase(), a.end.First); gap.First <= gap.Last && !slices.Contains(base.Apart, a.end.Lineage) {
+		a.warn("%s", gap)
 	}
 }
 
-// startBase is called before a base is saved. That base follows all gaps so far, even if a rollback has lowered the revision.
-func (s *state) startBase() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lostUpTo = 0
-}
-
-// awaitsBase reports whether the base after a gap is still missing.
-func (s *state) awaitsBase() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.why == noBase
+// reportRejoinedLog reports the gap before a base that belongs to an older log than the one with which the repository ended.
+func (a *archiver) reportRejoinedLog(ctx context.Context, base *repository.Manifest) {
+	_, newest, err := findEnd(ctx, a.Repository, base.ClusterID, base.EarliestRevision())
+	if err != nil || newest == nil || newest.Lineage != base.Lineage {
+		return
+	}
+	if gap := archive.GapBefore(base.AsBase(), newest.Last+1); gap.First <= gap.Last {
+		a.warn("gap in the change log: %s", gap)
+		a.observe(archiving.GapPassed{})
+	}
 }

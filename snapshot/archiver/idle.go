@@ -10,14 +10,14 @@ import (
 
 // storeIdle stores since when the cluster has not changed, if the repository contains every change.
 func (a *archiver) storeIdle(ctx context.Context) error {
-	idle := a.state.idle()
+	idle := a.state().idle()
 	if waiting, _ := a.out.waiting(); idle == nil || waiting > 0 {
 		return nil
 	}
 	if err := a.checkMounted(); err != nil {
 		return err
 	}
-	if base := a.state.latestBase(); base != nil && base != a.idleBase {
+	if base := a.state().base; base != nil && base != a.idleBase {
 		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
 	}
 	idle.Earlier = a.earlierIdles
@@ -40,7 +40,7 @@ func (a *archiver) keepIdle(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if a.state.idle() != nil {
+		if a.state().idle() != nil {
 			tick.Reset(a.Interval)
 			stored = true
 		}

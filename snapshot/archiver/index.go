@@ -20,7 +20,7 @@ func (a *archiver) keepIndex(ctx context.Context) {
 			return
 		case <-timer.C:
 			timer.Reset(indexEvery)
-			if !requested && !a.state.isActive() {
+			if !requested && !a.state().Phase.IsActive() {
 				continue
 			}
 			requested = false
@@ -42,7 +42,7 @@ func (a *archiver) requestIndex() {
 
 // updateIndex reports each failure once. Without an index, readers only send more requests.
 func (a *archiver) updateIndex(ctx context.Context) {
-	base := a.state.latestBase()
+	base := a.state().base
 	if base == nil {
 		return
 	}

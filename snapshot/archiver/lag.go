@@ -24,7 +24,7 @@ func (a *archiver) trackRevision(ctx context.Context, client Client) (stop func(
 	reading.Go(func() {
 		for sleep.For(ctx, time.Second) == nil {
 			if now, err := readRevision(ctx, client); err == nil {
-				a.state.setReached(now.Header.GetRevision())
+				a.record(revisionRead(now.Header.GetRevision()))
 			}
 		}
 	})
@@ -40,7 +40,7 @@ func (a *archiver) fallBehind(revision int64) { a.overdue = max(a.overdue, revis
 
 // noteBacklog calls fallBehind if the log is further behind a revision of the cluster than usual.
 func (a *archiver) noteBacklog(revision int64) {
-	if a.end != nil && revision-a.end.First+1 > min(a.MaxBacklog, usualLag) {
+	if a.behind(revision) > min(a.MaxBacklog, usualLag) {
 		a.fallBehind(revision)
 	}
 }
@@ -56,12 +56,12 @@ func (a *archiver) dropLostBacklog(revision int64) {
 // checkFinalLag looks for a large backlog at the end of a run. A process that was paused has not seen it yet. If the lock
 // is gone, another run may have archived these changes.
 func (a *archiver) checkFinalLag(ctx context.Context, client Client) {
-	if ctx.Err() == nil || a.end == nil || a.state.lockKey() == "" {
+	if ctx.Err() == nil || a.end == nil || a.state().lock == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	lock, err := client.Get(ctx, a.state.lockKey())
+	lock, err := client.Get(ctx, a.state().lock)
 	if err == nil && lock.Count > 0 && lock.Header.GetRevision()-a.end.First >= a.MaxBacklog {
 		a.fallBehind(lock.Header.GetRevision())
 	}
@@ -70,7 +70,7 @@ func (a *archiver) checkFinalLag(ctx context.Context, client Client) {
 // unstored returns the error of a stopped run. It names the first missing revision if the log lacks changes that were
 // passed to fallBehind. A standby leaves them to the active run. cause can be nil.
 func (a *archiver) unstored(cause error) error {
-	if a.end == nil || a.end.First > a.overdue || a.state.current().Standby {
+	if a.end == nil || a.end.First > a.overdue || a.state().standby {
 		return cause
 	}
 	lacking := "the archive lacks"

@@ -6,24 +6,32 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 // dueBaseContext returns the context for a base beside a running log. If that log cannot be restored, only this base has the
 // newest data. Any other base is discarded if the history changes.
 func (a *archiver) dueBaseContext(ctx context.Context) (_ context.Context, stop func()) {
-	if !a.state.awaitsBase() {
-		return a.state.untilApart(ctx)
+	if !a.state().Need.Has(archiving.Gap) {
+		return a.untilApart(ctx)
 	}
-	client, before, err := a.connectTo(ctx, a.state.watched())
+	client, before, err := a.connectTo(ctx, a.state().watched.endpoint)
 	if err != nil { // the save tries the other members
-		return a.state.untilApart(ctx)
+		return a.untilApart(ctx)
 	}
 	ctx, cancel := a.outlastLock(ctx, client, before)
 	return ctx, func() {
 		cancel()
 		_ = client.Close() // it has only read
 	}
+}
+
+// untilApart returns a context that ends with follower.ErrHistory if the cluster leaves the lineage of the log.
+func (a *archiver) untilApart(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	a.record(discardIfApart(cancel))
+	return ctx, func() { cancel(nil) }
 }
 
 // outlastLock returns a context that ends with ctx, unless a base that is being stored may be the last copy of the cluster. That

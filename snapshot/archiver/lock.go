@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/etcdlock"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -49,7 +50,7 @@ func (a *archiver) lock(ctx context.Context) (*held, error) {
 		if !errors.Is(err, ErrActive) || a.Once {
 			return h, err
 		}
-		a.state.setStandby()
+		a.observe(archiving.LockBusy{})
 		if tries == 1 { // without a lease, this run cannot wait for the lock in etcd
 			a.note("%v; this one is on standby", err)
 		}
@@ -78,7 +79,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 		err = fmt.Errorf("%w: it holds the lock %s/", ErrActive, LockKey)
 	case errors.Is(err, etcdlock.ErrHeld):
 		a.begun = true // the cluster has answered, so the settings are right
-		a.state.setStandby()
+		a.observe(archiving.LockBusy{})
 		a.note("on standby: another run holds the lock, or was just killed; this one takes over at most %s after that run has ended", output.Duration(lockTTL))
 		stop := a.followEnd(ctx, client)
 		lock, err = etcdlock.Wait(ctx, client, LockKey, a.lockOwner+rand.Text(), lockTTL)
@@ -89,7 +90,7 @@ func (a *archiver) tryLock(ctx context.Context) (*held, error) {
 	if err != nil {
 		return nil, errors.Join(err, client.Close())
 	}
-	a.state.setLock(lock.Key())
+	a.record(lockGranted(lock.Key()))
 	h := &held{make(chan struct{}), func(ctx context.Context) error { return errors.Join(lock.Release(ctx), client.Close()) }}
 	go func() {
 		awaitLoss(context.WithoutCancel(ctx), lock) // the release ends it
@@ -168,7 +169,7 @@ func (a *archiver) lockLater(ctx context.Context, client *clientv3.Client) *etcd
 		}
 		lock, err := a.acquire(ctx, client)
 		if err == nil {
-			a.state.setLock(lock.Key())
+			a.record(lockGranted(lock.Key()))
 			a.note("etcd grants leases again; this run now holds the lock")
 			return lock
 		}

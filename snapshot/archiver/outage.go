@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -53,7 +54,7 @@ func (a *archiver) reportRecovery(storedSegment bool) {
 	if o.since.IsZero() || o.unstored || a.out.stopped.Load() { // changes in the spool are not archived yet
 		return
 	}
-	a.note("archiving works again after %s, with %s", output.Duration(max(time.Second, time.Since(o.since).Round(time.Second))), a.state.watched())
+	a.note("archiving works again after %s, with %s", output.Duration(max(time.Second, time.Since(o.since).Round(time.Second))), a.state().watched.endpoint)
 	o.since, o.reported = time.Time{}, nil
 }
 
@@ -86,7 +87,7 @@ func (a *archiver) reportIfStuck(ctx context.Context) (ended func()) {
 		case <-waiting.Done():
 		}
 		if sleep.For(waiting, slowUpload) == nil {
-			a.state.setActive(false)
+			a.observe(archiving.LockEnded{})
 			a.warn("new changes are not archived: %v, and the last write has not ended yet; if this continues, check the repository and the spool", context.Cause(ctx))
 		}
 	})

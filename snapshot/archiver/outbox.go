@@ -148,7 +148,7 @@ func (s checkedStore) Put(ctx context.Context, key string, src io.Reader, opts s
 // base, and is hidden when the disk returns. If only the base or the last segment is missing, a check is due: another disk may be there now.
 func (a *archiver) checkMounted() error {
 	folder, isFolder := repository.FolderOf(a.Repository)
-	base := a.state.latestBase()
+	base := a.state().base
 	if !isFolder || base == nil {
 		return nil
 	}
@@ -176,7 +176,7 @@ func (o *outbox) store(ctx context.Context, m *archive.Manifest, data []byte) er
 	if err := m.Store(ctx, checkedStore{o.Repository}, bytes.NewReader(data)); err != nil {
 		return err
 	}
-	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state.isActive() { // another run may have these revisions, too
+	if before := o.lastStored.Swap(m); before == nil || before.Writer != m.Writer || !o.state().Phase.IsActive() { // another run may have these revisions, too
 		o.requestIndex()
 	}
 	return o.protect(ctx, m, repository.StoredKeys(o.Repository, m.DataKey(), m.Key())...) // a listing may not show them yet

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
@@ -24,22 +25,27 @@ func TestWhenABaseIsDue(t *testing.T) {
 		change  func(*state)
 		want    string // part of the reason
 	}{
-		"nothing new":                 {time.Hour, "l", func(*state) {}, ""},
-		"a day later":                 {24 * time.Hour, "l", func(*state) {}, "older than"},
-		"a base of another log":       {time.Hour, "x", func(*state) {}, "has no base"},
-		"a gap after the base":        {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
-		"a log that begins with it":   {time.Hour, "l", func(s *state) { s.begin(follower.Position{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
-		"a small log":                 {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog}) }, ""},
-		"a large change log":          {time.Hour, "l", func(s *state) { s.stored(&archive.Manifest{Last: 100, StoredBytes: leastLog + 1}) }, "larger"},
-		"changed users":               {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, "users"},
-		"changed users, a young base": {time.Minute, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 6}) }, ""},
-		"authentication turned on":    {time.Hour, "l", func(s *state) { s.seen(archive.Mark{}, mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}) }, "users"},
-		"another log begins":          {48 * time.Hour, "l", (*state).forget, ""},
+		"nothing new":               {time.Hour, "l", func(*state) {}, ""},
+		"a day later":               {24 * time.Hour, "l", func(*state) {}, "older than"},
+		"a base of another log":     {time.Hour, "x", func(*state) {}, "has no base"},
+		"a gap after the base":      {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: archive.Origin{Lineage: "l", First: 200}}) }, "has no base"},
+		"a log that begins with it": {time.Hour, "l", func(s *state) { s.apply(nil, endMoved{Origin: archive.Origin{Lineage: "l", First: 51}}) }, ""},
+		"a small log": {time.Hour, "l", func(s *state) {
+			s.apply(nil, segmentStored{&archive.Manifest{Last: 100, StoredBytes: archiving.LeastLog}})
+		}, ""},
+		"a large change log": {time.Hour, "l", func(s *state) {
+			s.apply(nil, segmentStored{&archive.Manifest{Last: 100, StoredBytes: archiving.LeastLog + 1}})
+		}, "larger"},
+		"changed users":               {time.Hour, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 6}}) }, "users"},
+		"changed users, a young base": {time.Minute, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 6}}) }, ""},
+		"authentication turned on":    {time.Hour, "l", func(s *state) { s.apply(nil, markRead{auth: mvccdb.Auth{AuthRevision: 5, AuthEnabled: true}}) }, "users"},
+		"another log begins":          {48 * time.Hour, "l", func(s *state) { s.apply(archiving.Found{Reason: archiving.OtherHistory}) }, ""},
 	} {
 		var s state
-		s.resume(end, &repository.Manifest{Lineage: tc.lineage, Revision: 50, CreatedAt: now.Add(-tc.age), StoredBytes: 1000})
+		s.BaseEvery = DefaultBaseEvery
+		s.apply(nil, logFound{&end, &repository.Manifest{Lineage: tc.lineage, Revision: 50, CreatedAt: now.Add(-tc.age), StoredBytes: 1000}})
 		tc.change(&s)
-		if got := s.due(now, DefaultBaseEvery); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+		if got := s.describe(s.due(now)); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 			t.Errorf("%s: %q, want %q", name, got, tc.want)
 		}
 	}
@@ -57,11 +63,12 @@ func TestAnHourIsMergedSoonAfterItsEnd(t *testing.T) {
 
 func TestTheBacklogInABaseDoesNotRequireAnotherBase(t *testing.T) {
 	t.Parallel()
-	s, now := &state{lineage: "l"}, time.Now()
-	s.setBase(&repository.Manifest{Revision: 10, CreatedAt: now})
+	s, now := new(state), time.Now()
+	s.BaseEvery = time.Hour
+	s.apply(nil, baseStored{&repository.Manifest{Revision: 10, CreatedAt: now}})
 	for last := int64(9); last <= 11; last++ {
-		s.stored(&archive.Manifest{Last: last, StoredBytes: 2 * leastLog})
-		if reason := s.due(now, time.Hour); (reason != "") != (last > 10) {
+		s.apply(nil, segmentStored{&archive.Manifest{Last: last, StoredBytes: 2 * archiving.LeastLog}})
+		if reason := s.describe(s.due(now)); (reason != "") != (last > 10) {
 			t.Errorf("after revision %d, the reason for a new base is %q", last, reason)
 		}
 	}
@@ -79,19 +86,11 @@ func TestAFailureIsReportedOnceForAllSegments(t *testing.T) {
 	}
 }
 
-func TestALossDuringABaseRequiresAtMostOneMore(t *testing.T) {
+func TestEachReasonForABaseHasAText(t *testing.T) {
 	t.Parallel()
-	for lost, want := range map[int64]bool{10: false, 11: true} {
-		s, base := &state{lineage: "l"}, &repository.Manifest{Revision: 10}
-		s.loseUpTo(lost)
-		s.setBase(base)
-		if s.awaitsBase() != want {
-			t.Errorf("after the loss of revision %d, want another base: %t", lost, want)
-		}
-		s.startBase()
-		s.setBase(base)
-		if s.awaitsBase() {
-			t.Errorf("the loss of revision %d requires a third base", lost)
+	for why := archiving.NoLog; why <= archiving.NewUsers; why <<= 1 {
+		if new(state).describe(why) == "" {
+			t.Errorf("reason %b has none", why)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (a *archiver) survey(ctx context.Context) {
 			a.endpoints.addMembers(chosen, s.ended)
 		}
 	}
-	now, watched := a.endpoints.forLock(), a.state.watched()
+	now, watched := a.endpoints.forLock(), a.state().watched.endpoint
 	switch {
 	case replaced, slices.Contains(before, watched) && !slices.Contains(a.endpoints.matching(isUsable), watched):
 		s.restart(errReplaced)

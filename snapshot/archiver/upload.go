@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/archiving"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -19,7 +20,10 @@ const lastUpload = time.Minute
 // UploadSpool uploads what an earlier run has left in the spool, and reports failures. It needs no cluster: if that is
 // lost, the spool has the only copy of its last changes.
 func UploadSpool(ctx context.Context, o Options) {
-	a := &archiver{Options: o.withDefaults()}
+	o = o.withDefaults()
+	owner, stopOwner := startOwner(o)
+	defer stopOwner()
+	a := &archiver{Options: o, owner: owner}
 	out, err := openOutbox(ctx, a)
 	if err == nil {
 		err = out.close(ctx)
@@ -70,7 +74,11 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	for _, key := range o.queue() {
 		switch err := o.uploadOne(ctx, key); {
 		case errors.Is(err, errVanished), archive.IsDamage(err):
-			o.state.loseUpTo(archive.LastIn(key))
+			lost := archiving.SegmentLost{Last: archive.LastIn(key)}
+			if base := o.state().base; base != nil {
+				lost.Base = base.EarliestRevision()
+			}
+			o.observe(lost)
 			o.warn("gap in the change log: %v", err)
 			if archive.IsDamage(err) {
 				o.setAside(ctx, key)
@@ -82,7 +90,7 @@ func (o *outbox) uploadAll(ctx context.Context) error {
 	}
 	o.stuckAt.Store(nil)
 	o.stopped.Store(false)
-	o.state.notify()
+	o.requestStatus()
 	return nil
 }
 
