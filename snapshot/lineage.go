@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -61,7 +62,19 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	s.addOtherHistories(heads(all), e.answers)
 	s.setSupersedes(s.candidates(all), e.history)
+	if s.Manifest.Unproven != "" && s.Manifest.Quorum {
+		s.setUndisputed(all)
+	}
 	return nil
+}
+
+// setUndisputed records how far back the backups are known not to contradict each other. all are the newest ones, without a gap.
+func (s *Saved) setUndisputed(all []*repository.Backup) {
+	var facts timeline.Facts
+	for _, b := range append(slices.Clone(all), &repository.Backup{Manifest: *s.Manifest}) {
+		facts.Backups, facts.Listed = append(facts.Backups, b.Facts()), append(facts.Listed, b.Name)
+	}
+	s.Manifest.UndisputedSince = cmp.Or(timeline.New(facts).UndisputedSince(), s.Manifest.Name)
 }
 
 // candidates returns the backups whose lineage the new one may continue.

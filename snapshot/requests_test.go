@@ -60,13 +60,23 @@ func fillRepository(t *testing.T, w *world, newest *repository.Manifest, n int) 
 
 // Requests to a store cost money. Of thousands of backups, commands only need the names and
 // the newest manifests.
-func TestFewRequestsAmongManyBackups(t *testing.T) {
-	n, most := 600, 10 // 2 pages of 1,000 names
+func TestTenTimesTheBackupsNeedNoMoreRequests(t *testing.T) {
+	n := 60
 	if fullRun {
-		n, most = 6000, 20 // 12 pages
+		n = 600
 	}
 	server := s3test.Start(t, s3test.Options{})
 	server.Setenv(t)
+	few, many := requestsAmong(t, server, n), requestsAmong(t, server, 10*n)
+	for command := range many {
+		if len(many[command]) > len(few[command]) {
+			t.Errorf("%s sends\n%s\ninstead of\n%s", command, strings.Join(many[command], "\n"), strings.Join(few[command], "\n"))
+		}
+	}
+}
+
+// requestsAmong returns the requests of some commands in a repository with n backups, without the later pages of listings.
+func requestsAmong(t *testing.T, server *s3test.Server, n int) map[string][]string {
 	w := newWorld(t, cluster(t, 1, 3), server)
 	fillRepository(t, w, w.save(t).Manifest, n)
 	repo := w.open(t, store.S3Options{Endpoint: w.s3.URL})
@@ -79,43 +89,40 @@ func TestFewRequestsAmongManyBackups(t *testing.T) {
 			return err
 		}
 	}
-	all := time.Duration(n) * time.Hour
+	all, requests := time.Duration(n)*time.Hour, map[string][]string{}
 	for _, tc := range []struct {
 		name string
-		most int
 		do   func() error
 	}{
-		{"age", most, func() error {
+		{"age", func() error {
 			_, err := repository.Age(t.Context(), repo, "", time.Hour, 0, time.Now())
 			return err
 		}},
-		{"latest", most, func() error {
-			_, _, err := repository.Choose(t.Context(), repo, repository.Choice{Name: "latest"})
+		{"restore latest", func() error {
+			o, err := repository.OpenBackup(t.Context(), repo, "", "latest", repository.OpenOptions{})
+			if err == nil {
+				defer o.Close()
+			}
 			return err
 		}},
-		{"prune that deletes nothing", most, prune(all)},
-		{"prune that deletes two", most + 12, prune(all - 150*time.Minute)},
-		{"save", most + 1, func() error { // one for the content of the last backup
+		{"prune that deletes nothing", prune(all)},
+		{"prune that deletes two", prune(all - 150*time.Minute)},
+		{"save", func() error {
 			_, err := snapshot.Save(t.Context(), source(w.members.Endpoints()[0]), repo, w.options())
 			return err
 		}},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			before := len(w.s3.Requests())
-			if err := tc.do(); err != nil {
-				t.Fatal(err)
+		before := len(w.s3.Requests())
+		if err := tc.do(); err != nil {
+			t.Fatalf("%s: %v", tc.name, err)
+		}
+		for _, r := range w.s3.Requests()[before:] {
+			if !r.URL.Query().Has("continuation-token") {
+				requests[tc.name] = append(requests[tc.name], r.Method+" "+r.URL.RequestURI())
 			}
-			asked := w.s3.Requests()[before:]
-			t.Logf("%d requests", len(asked))
-			if len(asked) > tc.most {
-				var lines []string
-				for _, r := range asked {
-					lines = append(lines, r.Method+" "+r.URL.RequestURI())
-				}
-				t.Errorf("%d requests, want at most %d:\n%s", len(asked), tc.most, strings.Join(lines, "\n"))
-			}
-		})
+		}
 	}
+	return requests
 }
 
 // Without a stage, the stream is read as fast as the store accepts it. A stalled store

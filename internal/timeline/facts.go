@@ -32,6 +32,7 @@ type Backup struct {
 	// Lineage is shared by backups that are proven to have one history. The other fields are as in a manifest.
 	Lineage                   string
 	Joined, Apart, Supersedes []string
+	UndisputedSince           string
 	FromArchiver, Required    bool
 
 	// Its revision lies between Earliest and Latest. The cluster had at most revision Reached when the backup was

@@ -147,10 +147,7 @@ func (t *Timeline) needSamples() Need {
 
 // needBoundary asks for the backup in the middle between each two that have different histories.
 func (t *Timeline) needBoundary() (n Need) {
-	read := make(map[string]*Backup, len(t.Backups))
-	for _, b := range t.Backups {
-		read[b.Name] = b
-	}
+	read := t.backupsByName()
 	var before *History
 	var between []string
 	for _, name := range t.facts.Listed {

@@ -39,6 +39,8 @@ type Manifest struct {
 	Joined   []string `json:"joined,omitempty"`
 	Apart    []string `json:"apart,omitempty"`
 	Unproven string   `json:"unproven,omitempty"`
+	// UndisputedSince is only set with Unproven. From the backup with this name up to this one, no backup contradicts the next.
+	UndisputedSince string `json:"undisputedSince,omitempty"`
 	// Supersedes are the lineages in Apart that the operator has replaced on purpose. They are not reported as lost data.
 	Supersedes []string `json:"supersedes,omitempty"`
 	// Ordered is set if clocks disagree. It is later than the times of all backups that

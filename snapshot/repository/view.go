@@ -144,7 +144,7 @@ func (b *Backup) Facts() *timeline.Backup {
 	f := &timeline.Backup{
 		Name: b.Name, Known: b.Schema != 0 || b.Problem == "", Unread: b.Unread() != "", Intact: b.isIntact(), Quorum: b.Quorum,
 		Lineage: b.Lineage, Joined: b.Joined, Apart: b.Apart, Supersedes: b.Supersedes, FromArchiver: b.IsFromArchiver(), Required: b.Writer.Required,
-		Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys,
+		Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
 		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived,
 	}
 	if !b.OpenEnded() {

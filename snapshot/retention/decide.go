@@ -18,7 +18,8 @@ import (
 var ErrLoss = errors.New("refusing to prune")
 
 // decider plans the prune of one cluster. It reads only the backups on which a deletion depends: those that a rule counts,
-// and those to be deleted. As long as these have one lineage, it knows the others by name, and assumes that they have it, too.
+// and those to be deleted. As long as these have one lineage or are undisputed, it knows the others by name, and assumes that
+// they have the same history.
 type decider struct {
 	PruneOptions
 	*repository.Listing
@@ -141,10 +142,13 @@ func (d *decider) need() timeline.Need {
 		return t.NeedAll()
 	case !hasLog && !dooms(d.decisions):
 		return timeline.Need{}
-	case !t.IsProven(), d.history() != t.Current(), hasLog && d.Log > 0, slices.ContainsFunc(d.decisions, isDoomedBase):
+	case !t.IsProven() && d.Lineage != "", d.history() != t.Current(), hasLog && d.Log > 0, slices.ContainsFunc(d.decisions, isDoomedBase):
 		return t.NeedAll()
 	}
 	var need timeline.Need
+	if !t.IsProven() {
+		need = t.NeedToDelete(doomedNames(d.decisions))
+	}
 	deletes := dooms(d.decisions)
 	for _, decision := range d.decisions {
 		takesRoom := decision.counted || d.MaxSize > 0 // it may displace another backup
@@ -171,6 +175,15 @@ func (d *decider) oldestKept() []string {
 		}
 	}
 	return nil
+}
+
+func doomedNames(decisions []*Decision) (names []string) {
+	for _, d := range decisions {
+		if !d.Keep {
+			names = append(names, d.Backup.Name)
+		}
+	}
+	return names
 }
 
 func dooms(decisions []*Decision) bool {
