@@ -29,6 +29,7 @@ type absent struct {
 }
 
 func (a *absent) List(ctx context.Context, prefix string) ([]store.Object, error) {
+	a.asked.Add(1)
 	if a.down.Load() {
 		return nil, store.ErrUnreachable
 	}
@@ -36,7 +37,6 @@ func (a *absent) List(ctx context.Context, prefix string) ([]store.Object, error
 }
 
 func (a *absent) ListAfter(ctx context.Context, prefix, after string) ([]store.Object, error) {
-	a.asked.Add(1)
 	if a.down.Load() {
 		return nil, store.ErrUnreachable
 	}
