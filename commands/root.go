@@ -21,6 +21,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/disk"
 	"github.com/etcdkit/etcdkit/commands/internal/kube"
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
+	"github.com/etcdkit/etcdkit/commands/internal/node"
 	"github.com/etcdkit/etcdkit/commands/internal/playground"
 	"github.com/etcdkit/etcdkit/commands/internal/secrets"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
@@ -171,6 +172,7 @@ func branches(a *app.App) []app.Branch {
 		{"db", groupBackup, nextstep.Local, db.NewCmd},
 		{"snapshot", groupBackup, nextstep.Local, backup.NewCmd},
 		{"health", groupCluster, nextstep.Cluster, cluster.NewHealthCmd},
+		{"node", groupCluster, nextstep.Local, node.NewCmd},
 		{"top", groupCluster, nextstep.Cluster, top.NewCmd},
 		{"defrag-all", groupCluster, nextstep.Cluster, cluster.NewDefragAllCmd},
 		{"disk", groupProof, nextstep.Local, disk.NewCmd},

@@ -1,6 +1,7 @@
 package distro
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/hint"
@@ -68,17 +69,24 @@ func (n Node) RejoinSteps() Steps {
 // RejoinCommand gives the member of a node new data from its cluster.
 const RejoinCommand = "etcdkit node rejoin"
 
-// ToReplace returns how to replace a member of this node's cluster, while the others have quorum. It
-// is nil if the node has no procedure of its own. where names the node of that member.
+// BeforeReplacing precedes steps that replace a member without a guard.
+func BeforeReplacing() Steps {
+	return Steps{{ByHand, "these steps can delete the member's data, so check first that the other members have quorum without it; if not, restore the cluster instead", "etcdkit health"}}
+}
+
+// ToReplace returns how to replace a member of this node's cluster, while the others have quorum. where
+// names the node of that member.
 func (n Node) ToReplace(where string) Steps {
-	if n.Operable() {
+	switch {
+	case n.Operable():
 		return Steps{{ByHand, "on " + where + ", set the data aside and join the cluster again", RejoinCommand}}
+	case n.Advice.Replace != nil:
+		return n.Advice.Replace
 	}
-	return n.Advice.Replace
+	return Steps{{ByHand, "read the plan of the replacement", "etcdkit member replace OLD --name NEW --peer-urls URL --dry-run"}}
 }
 
 // ToRestore returns how to restore the cluster of this node from a source, which is followed by the flags that open it.
-// It is nil if each member is restored by "snapshot restore".
 func (n Node) ToRestore(source ...string) Steps {
 	switch {
 	case n.Operable():
@@ -91,5 +99,6 @@ func (n Node) ToRestore(source ...string) Steps {
 		write := hint.ShellLine(slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--files-to", "FOLDER"})...)
 		return append(Steps{{ByHand, "write the plain file SNAPSHOT into a new FOLDER", write}}, n.Advice.Restore...)
 	}
-	return nil
+	plan := slices.Concat([]string{"etcdkit", "snapshot", "restore"}, source, []string{"--plan", "--data-dir", cmp.Or(n.DataDir, "DIR")})
+	return Steps{{ByHand, "print the steps for all members", hint.ShellLine(plan...)}}
 }

@@ -128,7 +128,7 @@ func (m *Machine) Begin(procedure Procedure, source string) (*Job, error) {
 
 // rewind forgets the steps whose effect may have ended since the last run.
 func (j *Job) rewind() {
-	again := []distro.Action{distro.StartEtcd, distro.StartAPIServer}
+	again := []distro.Action{distro.StartEtcd, distro.Promote, distro.StartAPIServer}
 	if !j.IsDone(distro.SetAside) {
 		again = append(again, distro.StopAPIServer, distro.StopEtcd)
 	}

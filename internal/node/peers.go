@@ -84,6 +84,8 @@ func (m *Machine) others(lists ...[]Peer) (all []Peer) {
 	return all
 }
 
+func (p Peer) isVoter() bool { return p.ID != 0 && !p.Learner }
+
 // host returns the node's own address. Unlike a client URL, a peer URL cannot lead to a load balancer.
 func (p Peer) host() string { return hostOf(p.PeerURLs[0]) }
 

@@ -24,6 +24,8 @@ type joining struct {
 	*Machine
 	job    *Job
 	voters etcd.Config // the other voters that serve
+	// isPromoted means that an earlier run has made all changes in the cluster.
+	isPromoted bool
 }
 
 // PlanRejoin plans to replace this node's member by a new one in the cluster that its peers run.
@@ -45,6 +47,10 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 			return err
 		}
 		return m.awaitQuorum(ctx)
+	}
+	if j.isPromoted {
+		p.do[distro.Configure] = func(context.Context) error { return nil }
+		p.do[distro.Promote] = m.awaitQuorum
 	}
 	return p, nil
 }

@@ -27,6 +27,10 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if err := j.refuseTwoClusters(answered); err != nil {
 		return err
 	}
+	if first := answered[0]; j.job.IsDone(distro.SetAside) && j.own(first.members).isVoter() { // the quorum may need this node
+		j.isPromoted, p.Next = true, j.afterRejoin(first.members)
+		return j.refuseChangedCluster(first.clusterID)
+	}
 	cluster, err := j.findVoters(ctx, answered)
 	if err != nil {
 		return err
@@ -142,11 +146,7 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 	if serving != nil || ctx.Err() != nil {
 		return cluster, context.Cause(ctx)
 	}
-	next := startOrRestore
-	if j.job.IsDone(distro.SetAside) { // after the promotion, the quorum may need this node
-		next = "if this node was stopped after its promotion, start it:\n" + hint.Indent + AbandonCommand + "\n" + hint.Indent + j.Advice.Start + "\notherwise, " + next
-	}
-	return cluster, hint.With(errors.Join(refuse("the other members have no quorum, or do not serve this node"), err), "%s", next)
+	return cluster, hint.With(errors.Join(refuse("the other members have no quorum, or do not serve this node"), err), "%s", startOrRestore)
 }
 
 // refuseMissingVoters returns an error unless the others can remove the old member, and add a new one.

@@ -21,10 +21,11 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: "etcdkit node start"}}
 	if m.Operable() {
 		m.warnOfLostQuorum(ctx, p)
-		p.Next = append(distro.Steps{
+		p.Next = distro.Steps{
 			{Why: "for a restore, stop all nodes but one, and run there", Command: "etcdkit node restore SOURCE"},
 			{Why: "then on this node", Command: distro.RejoinCommand},
-		}, distro.Step{Why: "without a restore, start this node again", Command: "etcdkit node start"})
+			{Why: "without a restore, start this node again", Command: "etcdkit node start"},
+		}
 	}
 	switch {
 	case job == nil:

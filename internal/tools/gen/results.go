@@ -53,6 +53,7 @@ func resultTitles() map[string][]string {
 		"internal/kube/du.go":                   {"kube du"},
 		"internal/kube/extract.go":              {"kube extract"},
 		"internal/kube/resources.go":            {"kube api-resources"},
+		"internal/node/view.go":                 {"node"},
 		"internal/kube/writers.go":              {"kube writers"},
 		"internal/secrets/scan.go":              {"secrets scan", undocumented},
 		"internal/top/top.go":                   {"top"},

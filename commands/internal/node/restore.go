@@ -1,0 +1,241 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
+	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	restoring "github.com/etcdkit/etcdkit/commands/internal/restore"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/continuation"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
+)
+
+const restoreHelp = `Makes this node a working cluster of one member. SOURCE is a backup, a moment of
+a change log, a snapshot file, or a data directory, also the node's own. Name,
+peer URL, directories and owner come from the node. The old data stays as
+member.old-TIME. The other nodes follow with "node rejoin".
+
+Begin with --dry-run, which checks the whole source before it reports running
+members. The command refuses while an etcd or an API server answers on another
+node: run "node stop" there. A node that does not answer at all must be named
+with --lost.
+
+The cluster gets a new ID, and continues the backups of the one that it replaces.
+For Kubernetes, the revision is bumped above all that the old data and the
+repository show.`
+
+// restoreOptions are the flags of the commands that make a new cluster.
+type restoreOptions struct {
+	options
+	from              restoring.Flags
+	lost, continues   []string
+	apiServersStopped bool
+
+	pinned  *restoring.Pinned
+	checked *restore.Restored // nil until the source was read
+}
+
+func newRestoreCmd(a *app.App) *cobra.Command {
+	var o restoreOptions
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).FlagTakes("lost", app.ArgText).CommonFlags("dry-run lost identity"),
+		Use:         "restore SOURCE", Short: "Make this node a new cluster from a backup or its own data", Long: restoreHelp + sharedHelp,
+		Example: "  etcdkit node restore @main/latest --dry-run\n  etcdkit node restore @main/@end --identity backup.key\n  etcdkit node restore /var/lib/etcd --lost cp2,cp3",
+		Args:    app.Named(cobra.ExactArgs(1)),
+	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		if err := refuseRemote(a); err != nil {
+			return err
+		}
+		found, err := discover(a)
+		if err != nil {
+			return err
+		}
+		if !found.Operable() {
+			return byHand(found, found.ToRestore(append([]string{"SOURCE"}, sources.AccessFlags(cmd.Flags())...)...))
+		}
+		return o.onMachine(a, found, func(m *node.Machine) error { return o.restore(ctx, a, m, args[0]) })
+	})
+	o.bind(cmd)
+	cmd.Flags().BoolVar(&o.apiServersStopped, "api-servers-stopped", false, "confirm that all API servers are stopped, where etcd has a machine of its own")
+	return cmd
+}
+
+func (o *restoreOptions) bind(cmd *cobra.Command) {
+	o.options.bind(cmd)
+	o.from.Bind(cmd)
+	cmd.Flags().StringSliceVar(&o.lost, "lost", nil, "names of the nodes that do not answer, and are certainly off or gone")
+	flagvalue.BindContinues(cmd.Flags(), &o.continues)
+}
+
+func (o *restoreOptions) restore(ctx context.Context, a *app.App, m *node.Machine, text string) error {
+	job, err := o.begin(ctx, a, m, node.Restore, text)
+	if err != nil {
+		return err
+	}
+	isOwn := o.isDataOf(m)
+	if isOwn && o.from.SourceWALDir == "" {
+		o.from.SourceWALDir = m.WALDir
+	}
+	isChanging := isOwn && damage.InUse(m.DataDir)
+	if !job.IsDone(distro.RestoreData) && !isChanging {
+		if err := o.check(ctx, a); err != nil {
+			return err
+		}
+	}
+	p, refusal := m.PlanRestore(ctx, job, o.source(a, job))
+	if p == nil || (refusal != nil && !o.dryRun) {
+		return refusal
+	}
+	if !job.IsDone(distro.RestoreData) {
+		p.Warnings = append(p.Warnings, o.warnings(job, isChanging)...)
+	}
+	if err := o.confirmAPIServers(a, m, p); err != nil {
+		return err
+	}
+	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)
+}
+
+// begin returns the job of this command. Only its first run resolves the source.
+func (o *restoreOptions) begin(ctx context.Context, a *app.App, m *node.Machine, procedure node.Procedure, text string) (*node.Job, error) {
+	job, err := m.Begin(procedure, text)
+	if err != nil {
+		return nil, err
+	}
+	job.Lost, job.Continues = union(job.Lost, o.lost), union(job.Continues, o.continues)
+	if job.Pinned != nil {
+		o.pinned = new(restoring.Pinned)
+		if err := json.Unmarshal(job.Pinned, o.pinned); err != nil {
+			return nil, adviseResuming(err, job)
+		}
+		a.Note("finishing the %s of %s that began at %s; to select the source anew, first run:\n%s", procedure, o.pinned.Source, job.Stamp, hint.Indent+node.AbandonCommand)
+		return job, nil
+	}
+	o.pinned, err = o.from.Pin(ctx, a, text)
+	if err != nil {
+		return nil, err
+	}
+	job.Pinned, err = json.Marshal(o.pinned)
+	return job, err
+}
+
+func union(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
+
+// isDataOf reports whether the source is the data that the node's etcd uses.
+func (o *restoreOptions) isDataOf(m *node.Machine) bool {
+	dir, findErr := datadir.Find(o.pinned.Source)
+	source, sourceErr := os.Stat(dir.Member)
+	own, ownErr := os.Stat(datadir.At(m.DataDir).Member)
+	return errors.Join(findErr, sourceErr, ownErr) == nil && os.SameFile(source, own)
+}
+
+// check reads the whole source, once.
+func (o *restoreOptions) check(ctx context.Context, a *app.App) (err error) {
+	if o.checked == nil {
+		o.checked, err = o.from.Check(ctx, a, o.pinned)
+	}
+	return err
+}
+
+func (o *restoreOptions) warnings(job *node.Job, isChanging bool) (all []string) {
+	if isChanging {
+		all = append(all, "etcd is using "+o.pinned.Source+", so it is read and checked only after the stop")
+	}
+	if o.pinned.DataDir && len(job.Peers) > len(job.Lost) {
+		all = append(all, "another node may have newer data; compare copies of all surviving directories first:"+hint.Command("etcdkit", "db", "rank", o.pinned.Source, "COPY"))
+	}
+	return all
+}
+
+// confirmAPIServers asks about the API servers that this machine cannot find. --yes is no answer to that.
+func (o *restoreOptions) confirmAPIServers(a *app.App, m *node.Machine, p *node.Plan) error {
+	isOtherData := o.checked != nil && o.checked.Kubernetes == ""
+	if m.APIServer.Manager != distro.Unmanaged || isOtherData {
+		return nil
+	}
+	p.Next = append(p.Next, distro.Step{Why: "on each machine with an API server, start it", Command: m.Advice.Start})
+	const unknown = "this machine has no API server, and cannot check those that use its etcd"
+	switch {
+	case o.apiServersStopped || len(p.Job.Done) > 0:
+		return nil
+	case o.dryRun:
+		p.Warnings = append(p.Warnings, unknown+": stop them before the restore")
+		return nil
+	case !a.Global.Yes:
+		if yes, err := a.Ask("are all API servers that use this etcd stopped?"); err == nil && yes {
+			return nil
+		}
+	}
+	return cli.Guard(hint.With(errors.New(unknown), "on each of their machines, run:\n%s\nthen add --api-servers-stopped, also if there are none", hint.Indent+m.Advice.Stop))
+}
+
+// source returns the pinned source for package node.
+func (o *restoreOptions) source(a *app.App, job *node.Job) node.Source {
+	s := node.Source{Write: func(ctx context.Context, target node.Target) (node.Written, error) {
+		return o.write(ctx, a, job, target)
+	}}
+	if o.checked != nil {
+		s.Members = o.checked.Report.State.Members
+	}
+	return s
+}
+
+func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, to node.Target) (node.Written, error) {
+	if err := o.check(ctx, a); err != nil {
+		return node.Written{}, err
+	}
+	r, err := o.from.Restore(ctx, a, o.pinned, restore.Options{
+		DataDir: to.DataDir, WALDir: to.WALDir, Name: to.Name, PeerURLs: to.PeerURLs, Owner: to.Owner,
+		InitialCluster: to.InitialCluster, Token: to.Token, Bump: o.bump(to),
+	})
+	if err != nil {
+		return node.Written{}, err
+	}
+	if r.BumpedBy == 0 && r.Revision < max(to.HighestRevision, o.pinned.Highest) {
+		a.Warn("the revision goes back to %d, so restart all clients that watch: they would miss writes", r.Revision)
+	}
+	for _, alarm := range r.Report.State.Alarms {
+		a.Warn("the source has the alarm %s, so etcd refuses writes; when it runs, follow the advice of:%s", alarm.Type, hint.Command("etcdkit", "health"))
+	}
+	if to.OldClusterID == 0 && len(job.Continues) == 0 && o.pinned.Backup != "" {
+		a.Note("this node had no data, so the backups do not follow the new cluster; unless this is a rehearsal, run this afterwards:%s",
+			hint.Command("etcdkit", "snapshot", "save", "REPO", "--continues", o.pinned.ClusterID))
+	}
+	claim := continuation.Restore{DataDir: to.DataDir, ClusterID: r.ClusterID, Replaced: to.OldClusterID, ReplacedDB: to.OldDatabase, Continues: job.Continues, Now: a.Now()}
+	if o.pinned.Backup != "" {
+		claim.BackupTime = o.pinned.Taken
+	}
+	return node.Written{ClusterID: r.ClusterID, Revision: r.Revision}, continuation.Record(ctx, claim)
+}
+
+// bump passes every revision that a client of Kubernetes may have seen. The usual bump on top covers the writes that only other members had.
+func (o *restoreOptions) bump(to node.Target) restore.Bump {
+	if o.checked.Kubernetes == "" {
+		return restore.Bump{}
+	}
+	own := o.checked.SourceRevision
+	return restore.Bump{By: uint64(max(own, to.HighestRevision, o.pinned.Highest)-own) + restore.KubernetesBump, Compacted: true}
+}
+
+func (o *restoreOptions) view() *sourceView {
+	v := &sourceView{Name: o.pinned.Source, Revision: o.pinned.Revision, Time: o.pinned.Taken}
+	if o.checked != nil {
+		v.Checked, v.Revision, v.Keys = true, o.checked.SourceRevision, o.checked.Report.LiveKeys
+	}
+	return v
+}

@@ -1,0 +1,397 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"math/big"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdkit/etcdkit/commands"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
+)
+
+// The variables that tell the test binary what it is.
+const (
+	asProgram = "NODE_TEST_PROGRAM"
+	dieAt     = "NODE_TEST_DIE_AT"
+	inRig     = "NODE_TEST_ETCD"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) == "" {
+		os.Exit(m.Run())
+	}
+	env := cli.System()
+	env.Err = deadly(os.Getenv(dieAt))
+	os.Exit(commands.Main(context.Background(), append([]string{"etcdkit"}, os.Args[1:]...), env))
+}
+
+// deadly is a standard error that kills the process when it prints this text.
+type deadly string
+
+const killed = -1
+
+func (d deadly) Write(p []byte) (int, error) {
+	if d != "" && bytes.Contains(p, []byte(d)) {
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+		select {}
+	}
+	return os.Stderr.Write(p)
+}
+
+// A machine has its own address, /etc, /run and /var/lib, and a real etcd. The test plays its kubelet or its
+// systemd, and its API server. "make test-nodes" has the real ones.
+type machine struct {
+	t                   *testing.T
+	name, address, root string
+	systemd             bool
+
+	mu    sync.Mutex
+	etcd  *exec.Cmd
+	ended chan struct{}
+	api   *http.Server
+	off   bool
+	order []string // of the starts and stops
+}
+
+const (
+	manifests = "/etc/kubernetes/manifests/"
+	pki       = "/etc/kubernetes/pki/etcd/"
+	variables = "/etc/default/etcd"
+	jobFile   = "/var/lib/etcdkit-node/job.json"
+	namespace = `/registry/namespaces/default {"apiVersion":"v1","kind":"Namespace","metadata":{"uid":"8f0a3f0e-7c3c-4b0e-9b53-3d0a8c1f2f11"}}`
+)
+
+// isolated runs the test again in a network without a route out, and reports whether this is that run.
+func isolated(t *testing.T) bool {
+	if os.Getenv(inRig) != "" {
+		must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
+		return true
+	}
+	t.Parallel()
+	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
+		t.Skip("SKIPPED: machines of their own need root, and ip from iproute2")
+	}
+	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=9m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, reference.Etcd37)}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		t.Skipf("SKIPPED: no namespaces here: %v", err)
+	}
+	t.Logf("%s", out)
+	must(t, err)
+	return false
+}
+
+func self(t *testing.T) string {
+	path, err := os.Executable()
+	must(t, err)
+	return path
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func certificate(name string) *x509.Certificate {
+	return &x509.Certificate{
+		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), KeyUsage: x509.KeyUsageDigitalSignature,
+	}
+}
+
+// newCluster starts machines with some keys of Kubernetes. As with kubeadm, the settings of the first one name only itself.
+func newCluster(t *testing.T, size int, systemd bool, flags ...string) (all []*machine) {
+	var ca issuer.CA
+	authority, dir := certificate("ca"), t.TempDir()
+	authority.IsCA, authority.BasicConstraintsValid, authority.KeyUsage = true, true, x509.KeyUsageCertSign
+	must(t, ca.Issue(authority, dir+"/ca.crt", dir+"/ca.key"))
+	caFile, err := os.ReadFile(dir + "/ca.crt")
+	must(t, err)
+	var members []string
+	for i := range size {
+		m := &machine{t: t, name: fmt.Sprint("cp", i+1), address: fmt.Sprint("10.0.0.", i+1), root: t.TempDir(), systemd: systemd}
+		m.write(pki+"ca.crt", string(caFile))
+		cert := certificate(m.name)
+		cert.IPAddresses = []net.IP{{10, 0, 0, 1}, {10, 0, 0, 2}, {10, 0, 0, 3}} // the source of a connection is its target
+		must(t, ca.Issue(cert, m.root+pki+"server.crt", m.root+pki+"server.key"))
+		all, members = append(all, m), append(members, m.name+"=https://"+m.address+":2380")
+	}
+	for _, m := range all {
+		m.install(append(flags, "initial-cluster="+strings.Join(members, ",")))
+		m.link("add")
+		go m.supervise()
+		t.Cleanup(m.powerOff)
+	}
+	all[0].await("put --yes " + namespace)
+	all[0].want(0, "put --yes /registry/configmaps/default/c {}")
+	all[0].want(0, "put state first")
+	for _, m := range all {
+		m.await("get state", "first")
+	}
+	all[0].write(all[0].settings(), strings.Replace(all[0].read(all[0].settings()), strings.Join(members, ","), members[0], 1))
+	return all
+}
+
+// systemctl records what is wanted, and refuses to start a unit with a drop-in.
+const systemctl = `#!/bin/sh
+case $1 in
+stop) : >/run/stopped ;;
+start) ! grep -qs Assert /etc/systemd/system/etcd.service.d/* && rm -f /run/stopped ;;
+esac
+`
+
+func (m *machine) install(more []string) {
+	client, peer := "https://"+m.address+":2379", "https://"+m.address+":2380"
+	flags := append([]string{
+		"name=" + m.name, "data-dir=/var/lib/etcd", "unsafe-no-fsync=true",
+		"listen-client-urls=" + client, "advertise-client-urls=" + client, "listen-peer-urls=" + peer, "initial-advertise-peer-urls=" + peer,
+	}, more...)
+	for _, side := range []string{"", "peer-"} {
+		flags = append(flags, side+"client-cert-auth=true", side+"trusted-ca-file="+pki+"ca.crt", side+"cert-file="+pki+"server.crt", side+"key-file="+pki+"server.key")
+	}
+	m.write("/run/bin/systemctl", systemctl)
+	m.write("/var/lib/keep", "")
+	if !m.systemd {
+		m.write(manifests+"etcd.yaml", pod("etcd", flags...))
+		m.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+m.address, "etcd-servers="+client))
+		return
+	}
+	text := ""
+	for _, flag := range flags {
+		name, value, _ := strings.Cut(flag, "=")
+		text += "ETCD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_")) + "=" + value + "\n"
+	}
+	m.write(variables, text)
+	m.write("/etc/passwd", "root:x:0:0::/:\netcd:x:123:124::/:\n")
+	m.write("/etc/systemd/system/etcd.service", "[Service]\nUser=etcd\nEnvironmentFile=-/etc/default/%p\nExecStart=/usr/bin/etcd\n")
+}
+
+func pod(program string, flags ...string) string {
+	return "spec:\n  containers:\n  - name: " + program + "\n    command:\n    - " + program + "\n    - --" + strings.Join(flags, "\n    - --") + "\n"
+}
+
+func (m *machine) settings() string {
+	if m.systemd {
+		return variables
+	}
+	return manifests + "etcd.yaml"
+}
+
+func (m *machine) write(name, text string) {
+	must(m.t, os.MkdirAll(filepath.Dir(m.root+name), 0o755))
+	must(m.t, os.WriteFile(m.root+"/new", []byte(text), 0o700))
+	must(m.t, os.Rename(m.root+"/new", m.root+name))
+}
+
+// read returns a file, or "".
+func (m *machine) read(name string) string {
+	raw, _ := os.ReadFile(m.root + name)
+	return string(raw)
+}
+
+func (m *machine) glob(pattern string) []string {
+	names, _ := filepath.Glob(m.root + pattern)
+	return names
+}
+
+// link adds or deletes the address of the machine.
+func (m *machine) link(verb string) {
+	must(m.t, exec.Command("ip", "addr", verb, m.address+"/32", "dev", "lo").Run())
+}
+
+// command returns a process that sees the files of the machine.
+func (m *machine) command(line ...string) *exec.Cmd {
+	const enter = `for d in /var/lib /run /etc; do mount -n --bind "$0$d" $d || exit; done; exec "$@"`
+	cmd := exec.Command("sh", append([]string{"-c", enter, m.root}, line...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setsid: true}
+	cmd.Env = []string{"PATH=/run/bin:" + os.Getenv("PATH"), "HOME=" + m.root, "TMPDIR=" + os.TempDir(), "ETCDCTL_COMMAND_TIMEOUT=15s", "ETCDCTL_DIAL_TIMEOUT=15s"}
+	return cmd
+}
+
+func (m *machine) supervise() {
+	for ; m.t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+		m.mu.Lock()
+		m.reconcile()
+		m.mu.Unlock()
+	}
+}
+
+// wantedEtcd returns the process that the settings describe, or nil.
+func (m *machine) wantedEtcd() *exec.Cmd {
+	text := m.read(m.settings())
+	if m.off || text == "" || m.glob("/run/stopped") != nil {
+		return nil
+	}
+	must(m.t, os.MkdirAll(m.root+"/bin", 0o700))
+	server := m.root + "/bin/server" // discovery on the other machines would find a process called etcd
+	_ = os.Symlink(os.Getenv(inRig), server)
+	cmd := m.command(server)
+	if m.systemd {
+		cmd.Env = append(cmd.Env, strings.Fields(text)...)
+		return cmd
+	}
+	var manifest struct {
+		Spec struct{ Containers []struct{ Command []string } }
+	}
+	must(m.t, yaml.Unmarshal([]byte(text), &manifest))
+	cmd.Args = append(cmd.Args, manifest.Spec.Containers[0].Command[1:]...)
+	return cmd
+}
+
+// reconcile starts and stops both programs. An etcd that crashes stays down until its next start.
+func (m *machine) reconcile() {
+	switch wanted := m.wantedEtcd(); {
+	case wanted == nil && m.etcd != nil:
+		_ = m.etcd.Process.Signal(syscall.SIGTERM)
+		<-m.ended
+		m.etcd, m.order = nil, append(m.order, "-etcd")
+	case wanted != nil && m.etcd == nil:
+		must(m.t, wanted.Start())
+		ended := make(chan struct{})
+		go func() { _ = wanted.Wait(); close(ended) }()
+		m.etcd, m.ended, m.order = wanted, ended, append(m.order, "+etcd")
+	}
+	switch wanted := !m.off && m.read(manifests+"kube-apiserver.yaml") != ""; {
+	case !wanted && m.api != nil:
+		_ = m.api.Close()
+		m.api, m.order = nil, append(m.order, "-api")
+	case wanted && m.api == nil:
+		api := &http.Server{Addr: m.address + ":6443", Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ErrorLog: log.New(io.Discard, "", 0)}
+		go func() { _ = api.ListenAndServeTLS(m.root+pki+"server.crt", m.root+pki+"server.key") }()
+		m.api, m.order = api, append(m.order, "+api")
+	}
+}
+
+// events returns the starts and stops since the last call.
+func (m *machine) events() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer func() { m.order = nil }()
+	return strings.Join(m.order, " ")
+}
+
+func (m *machine) powerOff() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.etcd != nil {
+		_ = m.etcd.Process.Kill()
+	}
+	m.off = true
+	m.reconcile()
+}
+
+func (m *machine) reboot() {
+	m.powerOff()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.glob("/etc/systemd/system/etcd.service.d/*.conf") == nil {
+		_ = os.Remove(m.root + "/run/stopped")
+	}
+	m.off = false
+	m.reconcile()
+}
+
+// run runs a command line of etcdkit, and returns its output with single spaces.
+func (m *machine) run(line string, environ ...string) (code int, stdout, both string) {
+	cmd := m.command(append([]string{self(m.t)}, strings.Fields(line)...)...)
+	var out, errs strings.Builder
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(append(cmd.Env, asProgram+"=1"), environ...), &out, &errs
+	_ = cmd.Run()
+	m.t.Logf("%s# etcdkit %s\n%s%s", m.name, line, &errs, &out)
+	return cmd.ProcessState.ExitCode(), out.String(), strings.Join(strings.Fields(out.String()+" "+errs.String()), " ")
+}
+
+// hasAll reports whether out contains the texts, except those that begin with "!".
+func hasAll(out string, texts []string) bool {
+	for _, text := range texts {
+		if absent, negated := strings.CutPrefix(text, "!"); strings.Contains(out, absent) == negated {
+			return false
+		}
+	}
+	return true
+}
+
+func (m *machine) want(code int, line string, texts ...string) (stdout string) {
+	m.t.Helper()
+	got, stdout, out := m.run(line)
+	if got != code || !hasAll(out, texts) {
+		m.t.Fatalf("%s: exit %d, want %d and %q", line, got, code, texts)
+	}
+	return stdout
+}
+
+// refuses also checks that the command has stopped and started nothing.
+func (m *machine) refuses(line string, texts ...string) {
+	m.t.Helper()
+	m.events()
+	m.want(5, line, append(texts, "![1/")...)
+	if events := m.events(); events != "" {
+		m.t.Fatalf("%s was refused after %s", line, events)
+	}
+}
+
+func (m *machine) await(line string, texts ...string) {
+	m.t.Helper()
+	etcdtest.Until(m.t, line, func(context.Context) bool {
+		code, _, out := m.run(line)
+		return code == 0 && hasAll(out, texts)
+	})
+}
+
+type result struct {
+	ClusterID string
+	Revision  int64
+	Steps     []struct{ Action string }
+	WayBack   []string
+}
+
+func (m *machine) result(line string) (r result) {
+	m.t.Helper()
+	must(m.t, json.Unmarshal([]byte(m.want(0, line+" -o json")), &r))
+	return r
+}
+
+// interrupt kills a command before a step, which counts from 1.
+func (m *machine) interrupt(line string, step int) {
+	m.t.Helper()
+	if code, _, _ := m.run(line, fmt.Sprintf("%s=[%d/", dieAt, step)); code != killed {
+		m.t.Fatalf("%s: exit %d before step %d", line, code, step)
+	}
+}
+
+// forgetLastStep leaves the record of a process that has died between a step and its note.
+func (m *machine) forgetLastStep() {
+	var job map[string]json.RawMessage
+	var done []string
+	must(m.t, json.Unmarshal([]byte(m.read(jobFile)), &job))
+	must(m.t, json.Unmarshal(job["done"], &done))
+	job["done"], _ = json.Marshal(done[:max(0, len(done)-1)])
+	raw, _ := json.Marshal(job)
+	m.write(jobFile, string(raw))
+}

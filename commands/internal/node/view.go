@@ -1,0 +1,152 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// nodeView is the result of a node command.
+type nodeView struct {
+	Command   node.Procedure `json:"command"`
+	DryRun    bool           `json:"dryRun"`
+	Name      string         `json:"name"` // of the member; "" on a node with only an API server
+	PeerURLs  []string       `json:"peerURLs"`
+	DataDir   string         `json:"dataDir"`
+	ClusterID string         `json:"clusterID"` // of the cluster that is made or joined, else ""
+	Revision  int64          `json:"revision"`  // of the restored data after the bump, else 0
+	Source    *sourceView    `json:"source"`    // nil if the command restores nothing
+	Steps     []stepView     `json:"steps"`
+	Warnings  []string       `json:"warnings"`
+	Kept      []node.Kept    `json:"kept"`    // where the old data and the old settings are
+	WayBack   []string       `json:"wayBack"` // commands that put them back, between node stop and node start
+	Next      []nextView     `json:"next"`
+	Seconds   float64        `json:"seconds"` // that the steps of this run took
+
+	next distro.Steps
+}
+
+type sourceView struct {
+	Name     string    `json:"name"`
+	Checked  bool      `json:"checked"`       // this run has read all of it before the first step
+	Revision int64     `json:"revision"`      // 0 if unknown
+	Keys     int       `json:"keys"`          // 0 unless it was checked
+	Time     time.Time `json:"time,omitzero"` // of its data
+}
+
+type stepView struct {
+	Action distro.Action `json:"action"`
+	Text   string        `json:"text"`
+	Done   bool          `json:"done"`
+}
+
+type nextView struct {
+	Text    string `json:"text"` // also says on which node
+	Command string `json:"command"`
+}
+
+func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) nodeView {
+	job := p.Job
+	v := nodeView{
+		Command: job.Procedure, DryRun: dryRun, Name: m.MemberName, PeerURLs: append([]string{}, m.PeerURLs...), DataDir: m.DataDir,
+		Revision: job.Revision, Source: source, Warnings: append([]string{}, p.Warnings...), next: p.Next,
+		Kept: append(append([]node.Kept{}, job.OldData...), job.OldSettings...), WayBack: append([]string{}, job.WayBack()...),
+	}
+	if job.ClusterID != 0 {
+		v.ClusterID = output.ID(job.ClusterID)
+	}
+	for _, step := range p.Steps {
+		v.Steps = append(v.Steps, stepView{step.Action, step.Why, job.IsDone(step.Action)})
+	}
+	for _, step := range p.Next {
+		v.Next = append(v.Next, nextView{step.Why, step.Command})
+	}
+	return v
+}
+
+func (v nodeView) result() output.Result {
+	simple := v.outcome
+	if v.DryRun {
+		simple = v.plan
+	}
+	return output.Result{JSON: v, Simple: simple}
+}
+
+func (v nodeView) subject() string { return cmp.Or(v.Name, "this node") }
+
+func screenOfErrors(a *app.App) io.Writer { return output.Screen(a.Err, a.ErrWidth) }
+
+func row(w io.Writer, label, text string) {
+	const width = 10
+	if text != "" {
+		output.Lead(w, width, output.Strong, label, strings.Repeat(" ", width-len(label))+output.Printable(text))
+	}
+}
+
+func (v nodeView) facts(w io.Writer) {
+	row(w, "peer URL", strings.Join(v.PeerURLs, ","))
+	row(w, "data", v.DataDir)
+	row(w, "cluster", v.ClusterID)
+	s := v.Source
+	if s == nil {
+		return
+	}
+	if output.IsScreen(w) {
+		row(w, "source", repository.Label(s.Name))
+	} else {
+		row(w, "source", s.Name)
+	}
+	if !s.Time.IsZero() {
+		row(w, "data from", output.Time(s.Time))
+	}
+	if s.Checked {
+		row(w, "checked", fmt.Sprintf("it can be restored: revision %d, %s", s.Revision, output.Count(s.Keys, "key")))
+	}
+}
+
+func (v nodeView) plan(w io.Writer) {
+	output.Lead(w, 2, output.Strong, "Plan", fmt.Sprintf(": %s %s", v.Command, v.subject()))
+	v.facts(w)
+	fmt.Fprintln(w)
+	for i, step := range v.Steps {
+		if step.Done {
+			step.Text += " (done)"
+		}
+		output.Lead(w, 4, output.Strong, fmt.Sprintf("%2d. ", i+1), step.Text)
+	}
+	fmt.Fprintln(w)
+}
+
+func (v nodeView) outcome(w io.Writer) {
+	output.Lead(w, 2, output.Good, "Done", fmt.Sprintf(": %s of %s in %s", v.Command, v.subject(), output.Took(v.Seconds)))
+	if v.ClusterID != "" {
+		v.facts(w)
+	}
+	if v.Revision > 0 {
+		row(w, "revision", fmt.Sprint(v.Revision))
+	}
+	if len(v.WayBack) > 0 {
+		fmt.Fprintln(w)
+		output.Advice(w, "", v.wayBack())
+	}
+	fmt.Fprintln(w)
+	output.Advice(w, "Next: ", v.next.String())
+}
+
+func (v nodeView) wayBack() string {
+	lines := strings.Join(v.WayBack, "\n"+hint.Indent)
+	text := "What this node had before is kept. To return to it, stop all nodes, and run this before you start them:\n" + hint.Indent + lines
+	if v.Command == node.Rejoin {
+		text += "\nA member that was removed cannot start again, but \"node restore\" accepts its data."
+	}
+	return text
+}
