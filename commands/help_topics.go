@@ -179,9 +179,11 @@ runs, save its data before you change anything:
   etcdkit snapshot save before.db --cluster
 
 One member is lost
-The others have quorum, so you need no restore. Read the plan, then run it:
+The others have quorum, so you need no restore. If etcd is a static pod or a
+systemd service, run this on the node of that member:
+  etcdkit node rejoin
+Elsewhere, or for another machine, read the plan, then run it:
   etcdkit member replace OLD --name NEW --peer-urls URL --dry-run
-On kubeadm, remove the member and run "kubeadm join --control-plane" instead.
 
 One member is corrupt
 Do not disarm the alarm while this member is in the cluster. This command finds
@@ -196,7 +198,9 @@ API servers on all nodes. Copy the surviving data directories to one machine,
 and compare them with the backups:
   etcdkit db rank DIR...
   etcdkit snapshot list REPO
-Print the commands that restore all members from the best SOURCE:
+Restore one node from the best SOURCE. The command prints the further steps:
+  etcdkit node restore SOURCE --dry-run
+If etcd is started by hand, print the commands for all members instead:
   etcdkit snapshot restore SOURCE --plan --data-dir /var/lib/etcd
 Do not use etcd's --force-new-cluster: it can drop acknowledged writes.
 

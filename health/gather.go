@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -56,6 +57,8 @@ type Local struct {
 	Endpoint string
 	PeerURLs []string // those that the member is configured to advertise
 	Renew    string   // the next step for a certificate that expires
+	// Node has the steps that start, replace and restore members. The zero value selects those of a bare etcd.
+	Node distro.Node
 }
 
 // serves reports whether a member was asked at the local endpoint.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // loginNext is the next step for a silent member if no login has succeeded. It may be the last member that runs.
@@ -73,7 +75,7 @@ func (j *judge) reach() {
 			j.find(Warning, m.Label(), KindReach, m.advice()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
 				"%s", noAnswer(m))
 		case m.Listed:
-			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it:"+ReplaceCommand(m)),
+			j.find(Warning, m.Label(), KindReach, j.unlessLost(j.startNext(m), "\nif the member cannot be recovered, replace it"+j.replaceNext(m)),
 				"%s", noAnswer(m))
 		case m.LoginFailed:
 			j.find(Warning, m.Label(), KindReach, m.hint, "%s", noAnswer(m))
@@ -105,9 +107,25 @@ func (j *judge) startNext(m Member) string {
 	case !m.refused():
 		return m.advice()
 	case j.mayLackQuorum(): // the same for all members, so that they are one entry
-		return "start etcd there"
+		return "start etcd there" + j.facts.local.startCommand()
 	}
-	return "start etcd on the host of " + m.Label()
+	return "start etcd on the host of " + m.Label() + j.facts.local.startCommand()
+}
+
+// startCommand ends an instruction to start etcd.
+func (l Local) startCommand() string {
+	if l.Node.Advice.Start == "" {
+		return ""
+	}
+	return ":\n" + hint.Indent + l.Node.Advice.Start
+}
+
+// replaceNext ends an instruction to replace a member.
+func (j *judge) replaceNext(m Member) string {
+	if node := j.facts.local.Node; node.ReplacesMembers() {
+		return "; " + node.ToReplace(m.Label()).String()
+	}
+	return ":" + ReplaceCommand(m)
 }
 
 // unlessLost returns a next step, and its alternative that changes the members. Without quorum,

@@ -49,7 +49,7 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
 		Now:       a.Now,
-		Local:     health.Local{Endpoint: node.LocalURL, PeerURLs: node.PeerURLs, Renew: node.Advice.Renew.String()},
+		Local:     health.Local{Endpoint: node.LocalURL, PeerURLs: node.PeerURLs, Renew: node.Advice.Renew.String(), Node: node},
 	}, conn.Endpoints, nil
 }
 

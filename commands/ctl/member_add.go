@@ -129,6 +129,10 @@ func (t *tree) printStartCommand(name, peerURLs string, r *pb.MemberAddResponse)
 	if t.upstream() || t.Global.Quiet {
 		return
 	}
+	if node := t.Global.Found; node.Name != "" {
+		fmt.Fprintf(t.Err, "%s\n\n", node.ToJoin())
+		return
+	}
 	fmt.Fprintf(t.Err, "start the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(splitURLs(peerURLs)),
 		maintain.StartCommand(name, splitURLs(peerURLs), health.Listed(r.GetMembers())))
 }

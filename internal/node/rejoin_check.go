@@ -39,13 +39,7 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 	if j.job.IsDone(distro.RemoveMember) {
 		return j.refuseChangedCluster(cluster.clusterID)
 	}
-	j.job.ClusterID, j.job.OldMemberID = cluster.clusterID, j.own(cluster.members).ID
-	if old := j.identity(ctx); j.job.OldMemberID == 0 && old.clusterID == cluster.clusterID {
-		// The node has a new address, unless its disk is a copy of that of another node.
-		if slices.ContainsFunc(cluster.members, func(p Peer) bool { return p.ID == old.memberID && p.Name == j.MemberName }) {
-			j.job.OldMemberID = old.memberID
-		}
-	}
+	j.job.ClusterID, j.job.OldMemberID = cluster.clusterID, j.oldMember(cluster, j.identity(ctx))
 	if err := j.refuseMissingVoters(cluster.members, answered); err != nil {
 		return err
 	}
@@ -58,6 +52,21 @@ func (j *joining) check(ctx context.Context, p *Plan) error {
 		}
 		return j.refuseOtherHistory(ctx, client, p)
 	})
+}
+
+// oldMember returns the ID of the member to remove, or 0.
+func (j *joining) oldMember(cluster answer, stored identity) uint64 {
+	own := j.own(cluster.members)
+	isUnused := own.Learner && own.Name == "" && own.ID != stored.memberID // "member add" or "member replace" waits for it
+	if own.ID != 0 && !isUnused {
+		return own.ID
+	}
+	// The node has a new address. With another name, its disk is a copy of that of another node.
+	hasMoved := slices.ContainsFunc(cluster.members, func(p Peer) bool { return p.ID == stored.memberID && p.Name == j.MemberName })
+	if hasMoved && stored.clusterID == cluster.clusterID {
+		return stored.memberID
+	}
+	return 0
 }
 
 // findPeers asks all nodes that this one knows, and those that they know.

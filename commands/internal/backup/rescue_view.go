@@ -35,6 +35,7 @@ type rescueView struct {
 	Plan          []restore.PlanStep `json:"plan"`        // the restore of each voter, if the snapshot was written
 
 	report   rescue.Report
+	replace  string // the advice for a member of a larger cluster
 	preserve string // the advice to stop etcd, "" for a file
 	script   func(io.Writer)
 	again    []string // the command line
@@ -76,6 +77,7 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 	if rescue.MemberDir(first) != "" {
 		v.preserve = damage.Preserve(a, first)
 	}
+	v.replace = damage.PreferReplace(a)
 	for _, m := range r.Members {
 		isRead := !slices.ContainsFunc(r.Unseen, func(other mvccdb.Member) bool { return other.ID == m.ID })
 		if !m.Learner {
@@ -119,7 +121,7 @@ func rangesOf(all []rescue.Range) []rescueRange {
 
 func (v rescueView) simple(w io.Writer) {
 	if len(v.Voters) > 1 {
-		output.Advice(w, "", fmt.Sprintf("this cluster has %d voters; ", len(v.Voters))+damage.PreferReplace)
+		output.Advice(w, "", fmt.Sprintf("this cluster has %d voters; ", len(v.Voters))+v.replace)
 		fmt.Fprintln(w)
 	}
 	v.facts(w)

@@ -45,7 +45,10 @@ differ; 4 not all members could be compared.`,
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			for i := range found.Suspects {
+			for i, suspect := range found.Suspects {
+				if node := a.Global.Found; node.ReplacesMembers() {
+					found.Suspects[i].Next = "replace it; " + node.ToReplace(suspect.Member).String()
+				}
 				found.Suspects[i].Next = a.NextStep(found.Suspects[i].Next)
 			}
 			for i := range found.Differences {

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 )
@@ -31,8 +32,9 @@ it.
 If OLD is not alive, or if the new member takes over its peer URL, OLD is
 removed first. Otherwise OLD stays until the new member has a vote.
 
-On a node of a distribution that adds members itself, such as k3s, the command
-changes nothing and prints the steps of that distribution.
+If the member keeps its machine, and etcd is a static pod or a systemd service,
+run "etcdkit node rejoin" there instead. On a node of a distribution that adds
+members itself, such as k3s, the command changes nothing and prints its steps.
 
 All steps are checked before the first one starts. If the command is
 interrupted, run it again to resume, or cancel the replacement with --abort,
@@ -85,11 +87,13 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	node := a.Global.Found
 	if node.Advice.OwnsMembers {
 		return cli.Guard(hint.With(fmt.Errorf("%w: %s adds, names and starts its members itself", maintain.ErrRefused, node.Name),
-			"these steps can delete the member's data, so check first that the other members have quorum without it; if not, restore the cluster instead:%s\n%s",
-			hint.Command("etcdkit", "health"), node.Advice.Replace))
+			"%s\n%s", distro.BeforeReplacing(), node.Advice.Replace))
+	}
+	if node.Operable() {
+		a.Note("if the member keeps its machine, one command does everything; %s", node.ToReplace("that node"))
 	}
 	if node.Advice.Replace != nil {
-		a.Note("this command replaces only the member, and you must start it by hand; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
+		a.Note("this command replaces only the member; %s can replace the whole node:\n%s", node.Name, node.Advice.Replace)
 	}
 	if opts.Name == "" || len(opts.PeerURLs) == 0 {
 		return cli.Usagef("--name and --peer-urls of the new member are required")
@@ -106,6 +110,10 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	report.follow(&tools)
 	opts.Added = func(command string) {
 		report.clear()
+		if node.Name != "" {
+			fmt.Fprintf(a.Err, "\n%s\n\n", node.ToJoin())
+			return
+		}
 		fmt.Fprintf(a.Err, "\nstart the new member with an empty data directory%s:\n\n%s\n\n", etcd.AddTLS(opts.PeerURLs), command)
 	}
 	opts.Progress = app.TellPromotion(report.progress)

@@ -21,9 +21,11 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
-// PreferReplace is the first advice for a member of a larger cluster.
-const PreferReplace = "while the other members have quorum, replace this member instead, because a rescue makes a new cluster:\n" +
-	"  etcdkit member replace OLD --name NEW --peer-urls URL --dry-run"
+// PreferReplace returns the first advice for a member of a larger cluster.
+func PreferReplace(a *app.App) string {
+	return "while the other members have quorum, replace this member instead, because a rescue makes a new cluster; " +
+		a.Global.Node().ToReplace("its node").String()
+}
 
 // Advice returns the next steps for damaged sources of one cluster.
 func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text string) {
@@ -36,9 +38,9 @@ func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text str
 	case voters == 1 || (len(sources) > voters/2 && len(sources) > 1):
 		then = ""
 	case voters == 0:
-		text = "the cluster may have further members; " + PreferReplace + "\n"
+		text = "the cluster may have further members; " + PreferReplace(a) + "\n"
 	default:
-		text = PreferReplace + "\n"
+		text = PreferReplace(a) + "\n"
 	}
 	return text + then + Preserve(a, first.Path) + "\nthen recover its data:" + Command(sources...)
 }

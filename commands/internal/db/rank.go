@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/rescue"
@@ -83,6 +84,9 @@ func runDBRank(ctx context.Context, a *app.App, places []dbfile.Place, wait time
 	}
 	v := comparisonOf(all, best)
 	v.undecided = mixed
+	if node := a.Global.Node(); best >= 0 && node.DataDir != "" {
+		v.steps = node.ToRestore(sourceOf(all[best])...)
+	}
 	if err := a.Print(output.Result{JSON: v, Simple: v.simple, Table: v.table, WideOnly: wideInRank(), Optional: optionalInRank()}); err != nil {
 		return err
 	}
@@ -133,7 +137,8 @@ type comparison struct {
 	Restore     string          `json:"restore"` // command that restores from Best, "" without Best
 	Directories []candidateView `json:"directories"`
 
-	undecided bool // several directories are usable, but the best one is unclear
+	undecided bool         // several directories are usable, but the best one is unclear
+	steps     distro.Steps // replace Restore on a node
 }
 
 type candidateView struct {
@@ -154,6 +159,18 @@ type candidateView struct {
 	LogProblem    string `json:"logProblem"`
 	UnappliedWALs uint64 `json:"unappliedEntries"`
 	BeyondCommit  uint64 `json:"entriesBeyondCommit"`
+}
+
+// sourceOf returns the arguments with which a restore reads a candidate.
+func sourceOf(c *dbfile.Candidate) []string {
+	args := []string{c.DataDir}
+	if c.WALDir != "" {
+		args = append(args, "--source-wal-dir", c.WALDir)
+	}
+	if c.IsFile && !c.HasHash {
+		args = append(args, "--skip-hash-check")
+	}
+	return args
 }
 
 func comparisonOf(all []*dbfile.Candidate, best int) comparison {
@@ -221,6 +238,10 @@ func (v comparison) simple(w io.Writer) {
 	}
 	if v.Best == "" {
 		fmt.Fprintln(w, "no data directory is usable for recovery")
+		return
+	}
+	if v.steps != nil {
+		output.Advice(w, "", "recover from "+v.Best+"; "+v.steps.String())
 		return
 	}
 	output.Advice(w, "", "recover from "+v.Best+":\n"+hint.Indent+v.Restore)

@@ -85,6 +85,7 @@ func TestLostQuorum(t *testing.T) {
 		m.link("del")
 	}
 	const own = "node restore /var/lib/etcd --yes"
+	cp1.want(3, "health --sample 1ms --command-timeout 5s", "etcdkit node restore /var/lib/etcd")
 	cp1.refuses(own, "--lost cp2,cp3")
 	cp1.refuses(own+" --lost cp2 --dry-run", "--lost cp3", "db rank", "only after the stop")
 	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back")
@@ -111,6 +112,10 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	cp1.want(0, stop)
 	const db = "/var/lib/etcd/member/snap/db"
 	cp1.write(db, strings.Repeat("x", 8192)+cp1.read(db)[8192:])
+	const bare = "!--listen-peer-urls"
+	cp2.await("health --sample 1ms --max-latency 1m", "on cp1, set the data aside and join the cluster again: etcdkit node rejoin", "!member replace")
+	cp1.want(3, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
+	cp2.want(1, "member replace cp1 --name cp1 --peer-urls https://10.0.0.1:2380 --deadline 1ms", "etcdkit node rejoin --endpoints", bare, "!empty data")
 	cp1.want(0, rejoin, "!not compared")
 	wantVoters(t, "first", all...)
 
@@ -139,6 +144,7 @@ func TestNobodyJoinsAClusterThatStartedEmpty(t *testing.T) {
 	cp2.refuses(rejoin, "lacks the oldest keys", "etcdkit node restore /var/lib/etcd")
 
 	cp1.want(0, stop)
+	cp2.want(0, "db rank /var/lib/etcd", "etcdkit node restore /var/lib/etcd", "!NEW")
 	cp2.want(0, "node restore /var/lib/etcd --yes")
 	cp1.refuses(rejoin, "name one of its members")
 	cp1.refuses(rejoin+" --endpoints https://10.0.0.2:2379", "lacks the oldest keys")
