@@ -231,8 +231,16 @@ func (m *Machine) placeMember(job *Job) error {
 func (m *Machine) removeStaged(job *Job) (err error) {
 	for _, folder := range m.dataFolders() {
 		if staged := job.staged(folder); exists(staged) {
-			err = errors.Join(err, dirfd.RemoveFolder(staged))
+			err = errors.Join(err, removeAll(staged))
 		}
 	}
 	return err
+}
+
+func removeAll(path string) error {
+	parent, err := dirfd.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(parent.RemoveAll(filepath.Base(path)), parent.Close())
 }

@@ -33,6 +33,7 @@ type Target struct {
 	PeerURLs              []string
 	InitialCluster, Token string
 	Owner                 *owner.IDs
+	HasAPIServer          bool
 
 	// These describe the data that the node has now. They are 0 if it has none.
 	HighestRevision int64
@@ -85,7 +86,7 @@ func (m *Machine) restoreData(ctx context.Context, job *Job, source Source) erro
 	}
 	target := Target{
 		DataDir: job.staged(m.data().Member), Name: m.MemberName, PeerURLs: m.PeerURLs, Owner: m.dataOwner(),
-		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(),
+		InitialCluster: m.initialCluster(nil), Token: "node-" + rand.Text(), HasAPIServer: m.APIServer.Manager != distro.Unmanaged,
 		HighestRevision: m.highestRevision(ctx), OldClusterID: m.identity(ctx).clusterID, OldDatabase: m.data().Database(),
 	}
 	if m.WALDir != "" {

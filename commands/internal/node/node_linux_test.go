@@ -4,10 +4,11 @@ import (
 	"encoding/json"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/owner"
+	"github.com/etcdkit/etcdkit/internal/scratch"
 )
 
 const (
@@ -114,7 +115,7 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	cp1.write(db, strings.Repeat("x", 8192)+cp1.read(db)[8192:])
 	const bare = "!--listen-peer-urls"
 	cp2.await("health --sample 1ms --max-latency 1m", "on cp1, set the data aside and join the cluster again: etcdkit node rejoin", "!member replace")
-	cp1.want(3, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
+	cp1.want(4, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
 	cp2.want(1, "member replace cp1 --name cp1 --peer-urls https://10.0.0.1:2380 --deadline 1ms", "etcdkit node rejoin --endpoints", bare, "!empty data")
 	cp1.want(0, rejoin, "!not compared")
 	wantVoters(t, "first", all...)
@@ -140,7 +141,7 @@ func TestNobodyJoinsAClusterThatStartedEmpty(t *testing.T) {
 	must(t, os.RemoveAll(cp1.root+"/var/lib/etcd"))
 	cp1.reboot()
 	cp1.await("put --yes " + strings.Replace(namespace, "8f0a", "1234", 1))
-	cp1.want(0, "put --yes /registry/configmaps/default/c {}")
+	cp1.want(0, "put --yes "+configMap)
 	cp2.refuses(rejoin, "lacks the oldest keys", "etcdkit node restore /var/lib/etcd")
 
 	cp1.want(0, stop)
@@ -169,9 +170,11 @@ func TestStopAndStartOfAllNodes(t *testing.T) {
 	cp1.refuses(start, "force-new-cluster")
 	cp1.write(stopped, manifest)
 
-	lock, err := os.Open(cp1.root + "/run/etcdkit-node.lock")
+	run, err := dirfd.Open(cp1.root + "/run")
 	must(t, err)
-	must(t, syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
+	defer run.Close()
+	lock, err := scratch.Open(run, "etcdkit-node.lock")
+	must(t, err)
 	cp1.refuses(start, "another node command")
 	must(t, lock.Close())
 

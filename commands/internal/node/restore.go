@@ -216,16 +216,16 @@ func (o *restoreOptions) write(ctx context.Context, a *app.App, job *node.Job, t
 		a.Note("this node had no data, so the backups do not follow the new cluster; unless this is a rehearsal, run this afterwards:%s",
 			hint.Command("etcdkit", "snapshot", "save", "REPO", "--continues", o.pinned.ClusterID))
 	}
-	claim := continuation.Restore{DataDir: to.DataDir, ClusterID: r.ClusterID, Replaced: to.OldClusterID, ReplacedDB: to.OldDatabase, Continues: job.Continues, Now: a.Now()}
-	if o.pinned.Backup != "" {
-		claim.BackupTime = o.pinned.Taken
+	claim := continuation.Restore{
+		DataDir: to.DataDir, ClusterID: r.ClusterID, Replaced: to.OldClusterID, ReplacedDB: to.OldDatabase,
+		Continues: job.Continues, BackupTime: o.pinned.BackupTime, Now: a.Now(),
 	}
 	return node.Written{ClusterID: r.ClusterID, Revision: r.Revision}, continuation.Record(ctx, claim)
 }
 
 // bump passes every revision that a client of Kubernetes may have seen. The usual bump on top covers the writes that only other members had.
 func (o *restoreOptions) bump(to node.Target) restore.Bump {
-	if o.checked.Kubernetes == "" {
+	if o.checked.Kubernetes == "" && !to.HasAPIServer {
 		return restore.Bump{}
 	}
 	own := o.checked.SourceRevision

@@ -80,6 +80,7 @@ const (
 	pki       = "/etc/kubernetes/pki/etcd/"
 	variables = "/etc/default/etcd"
 	jobFile   = "/var/lib/etcdkit-node/job.json"
+	configMap = `/registry/configmaps/default/c {"apiVersion":"v1","kind":"ConfigMap"}`
 	namespace = `/registry/namespaces/default {"apiVersion":"v1","kind":"Namespace","metadata":{"uid":"8f0a3f0e-7c3c-4b0e-9b53-3d0a8c1f2f11"}}`
 )
 
@@ -149,7 +150,7 @@ func newCluster(t *testing.T, size int, systemd bool, flags ...string) (all []*m
 		t.Cleanup(m.powerOff)
 	}
 	all[0].await("put --yes " + namespace)
-	all[0].want(0, "put --yes /registry/configmaps/default/c {}")
+	all[0].want(0, "put --yes "+configMap)
 	all[0].want(0, "put state first")
 	for _, m := range all {
 		m.await("get state", "first")

@@ -127,7 +127,7 @@ func (v nodeView) plan(w io.Writer) {
 }
 
 func (v nodeView) outcome(w io.Writer) {
-	output.Lead(w, 2, output.Good, "Done", fmt.Sprintf(": %s of %s in %s", v.Command, v.subject(), output.Took(v.Seconds)))
+	output.Lead(w, 2, output.Good, "Done", fmt.Sprintf(": %s of %s%s", v.Command, v.subject(), output.Took(v.Seconds)))
 	if v.ClusterID != "" {
 		v.facts(w)
 	}
