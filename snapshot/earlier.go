@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/follower"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -211,18 +213,16 @@ func namesItsCluster(b *repository.Backup) bool {
 // heads returns the newest backup of each lineage that a new one can be compared with,
 // a good one if there is any, the newest lineage first.
 func heads(all []*repository.Backup) (newest []*repository.Backup) {
+	facts := make([]*timeline.Backup, len(all))
+	for i, b := range all {
+		facts[i] = b.Facts()
+		facts[i].ID = i
+	}
 	for _, lineage := range repository.Lineages(all) {
-		var head *repository.Backup
-		for _, b := range all {
-			if b.Lineage != lineage || !namesItsCluster(b) || (head != nil && head.Good() && !b.Good()) {
-				continue
-			}
-			if head == nil || (b.Good() && !head.Good()) || b.EarliestRevision() >= head.EarliestRevision() {
-				head = b
-			}
-		}
-		if head != nil && len(newest) < maxHeads {
-			newest = append(newest, head)
+		canCompare := func(b *timeline.Backup) bool { return b.Lineage == lineage && namesItsCluster(all[b.ID]) }
+		good := timeline.Newest(facts, func(b *timeline.Backup) bool { return canCompare(b) && b.Intact })
+		if head := cmp.Or(good, timeline.Newest(facts, canCompare)); head != nil && len(newest) < maxHeads {
+			newest = append(newest, all[head.ID])
 		}
 	}
 	return newest

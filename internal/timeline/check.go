@@ -1,12 +1,16 @@
 package timeline
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Loss is something that the rules promise, and that a plan would delete.
 type Loss struct {
 	Kind     LossKind
 	Backup   *Backup // that it is about
 	Revision int64   // that could no longer be restored
+	Window   *Window // that has this revision; nil for the end of a history
 }
 
 // LossKind says what is lost.
@@ -19,8 +23,7 @@ const (
 	LostRevision                 // the end of a history, or a revision within KeepLog
 )
 
-// Check compares what can be restored before and after a plan, and returns the first loss, or nil. It does not depend on how
-// the plan was made.
+// Check returns the first thing that the rules promise and a plan would delete, or nil. It does not depend on how the plan was made.
 func (p Pruning) Check(plan *Plan) *Loss {
 	t := p.History.t
 	for _, b := range t.Backups {
@@ -28,37 +31,56 @@ func (p Pruning) Check(plan *Plan) *Loss {
 			return &Loss{Kind: LostBackup, Backup: b}
 		}
 	}
+	if all := t.Losses(plan, p.Windows, p.Now.Add(-p.KeepLog)); len(all) > 0 {
+		return &all[0]
+	}
+	return nil
+}
+
+// Losses compares what can be restored before and after a plan: the end of each history, and the moments of some windows since
+// a time. Every deletion of a backup or a segment passes this check.
+func (t *Timeline) Losses(plan *Plan, windows Windows, since time.Time) (all []Loss) {
 	left := t.without(plan.Doomed, plan.Cuts)
-	if misplaced := left.misplaced(); len(misplaced) > 0 {
-		return &Loss{Kind: LostEvidence, Backup: misplaced[0]}
+	for _, b := range left.misplaced() {
+		all = append(all, Loss{Kind: LostEvidence, Backup: b})
 	}
 	for _, h := range t.Histories {
 		switch end := h.End(false); {
 		case end == nil:
 		case plan.Doomed[end.Latest]:
-			return &Loss{Kind: LostBackup, Backup: end.Latest}
+			all = append(all, Loss{Kind: LostBackup, Backup: end.Latest})
 		case !left.restores(h, Span{end.Revision, end.Revision}):
-			return &Loss{LostRevision, end.Base, end.Revision}
+			all = append(all, Loss{Kind: LostRevision, Backup: end.Base, Revision: end.Revision})
 		}
 	}
-	since := p.Now.Add(-p.KeepLog)
-	for _, w := range p.Windows {
-		first := w.Bases[0] // the last one from before KeepLog
-		for _, b := range w.Bases {
-			if !b.Completed.After(since) {
-				first = b
-			}
-		}
-		if !w.To.Before(since) && !left.restores(first.History(), Span{first.Latest, min(w.Last, first.Reach())}) {
-			return &Loss{LostRevision, first, first.Latest}
+	for _, w := range windows {
+		if lost := left.firstLost(w, since); lost != nil {
+			all = append(all, Loss{LostRevision, lost, lost.Latest, w})
 		}
 	}
-	return nil
+	return all
 }
 
-// Misplaced returns the backups that would seem to belong to another history without some others.
-func (t *Timeline) Misplaced(deleted map[*Backup]bool) []*Backup {
-	return t.without(deleted, nil).misplaced()
+// firstLost returns the first base of a window whose moments since a time can no longer be restored, or nil.
+func (r remains) firstLost(w *Window, since time.Time) *Backup {
+	if !w.lastsUntil(since) {
+		return nil
+	}
+	needed := w.Bases // from the last one before that time
+	for i, b := range w.Bases {
+		if !b.Completed.After(since) {
+			needed = w.Bases[i:]
+		}
+	}
+	checked := int64(0)
+	for _, b := range needed {
+		reach := b.Reach()
+		if reach > checked && !r.restores(b.History(), Span{b.Latest, reach}) {
+			return b
+		}
+		checked = max(checked, reach)
+	}
+	return nil
 }
 
 // remains is a timeline after a deletion.

@@ -18,25 +18,38 @@ func (t *Timeline) Latest(anyQuorum bool) *Backup {
 	return nil
 }
 
-// Latest returns the usable backup with the highest revision, whatever its time is, or nil. h can be nil.
-func (h *History) Latest(anyQuorum bool) (latest *Backup) {
+// Latest returns the newest usable backup, or nil. h can be nil.
+func (h *History) Latest(anyQuorum bool) *Backup {
 	if h == nil {
 		return nil
 	}
-	hasQuorum := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Quorum }) // else the members may have different histories
-	for _, b := range h.Backups {
-		if b.IsUsable(anyQuorum) && (latest == nil || !hasQuorum || b.Earliest >= latest.Earliest) {
-			latest = b
+	return Newest(h.Backups, func(b *Backup) bool { return b.IsUsable(anyQuorum) })
+}
+
+// Newest returns the newest backup that fits among some of one history, oldest first, or nil. It is the last one with the highest
+// revision, whatever its time is.
+func Newest(all []*Backup, fits func(*Backup) bool) (newest *Backup) {
+	hasQuorum := slices.ContainsFunc(all, func(b *Backup) bool { return b.Quorum }) // else the members may have different histories
+	for _, b := range all {
+		if fits(b) && (newest == nil || !hasQuorum || b.Earliest >= newest.Earliest) {
+			newest = b
 		}
 	}
-	return latest
+	return newest
+}
+
+// lastSaved returns the backup that was saved last among those that fit, in any history, or nil.
+func (t *Timeline) lastSaved(fits func(*Backup) bool) *Backup {
+	for _, b := range slices.Backward(t.Backups) {
+		if fits(b) {
+			return b
+		}
+	}
+	return nil
 }
 
 // Last returns the backup with quorum that was saved last, whatever its state is. If there is none, it returns the last one without.
 func (h *History) Last() *Backup { return h.last }
-
-// Reach returns the last revision to which the log leads from a backup. A log is only applied to its own lineage.
-func (b *Backup) Reach() int64 { return b.log().reach(b.Latest) }
 
 // log returns the log of the lineage of a backup, or nil.
 func (b *Backup) log() *Log {
@@ -59,8 +72,6 @@ type End struct {
 	// this log continues; it is nil if no such backup is usable.
 	Archived int64
 	Tip      *Backup
-	// Orphaned is the last revision of a log that goes further, but has no backup that shows its history. Otherwise it is 0.
-	Orphaned int64
 	// Doubt is a backup with a lower revision than Archived that may be newer than the log, or nil.
 	Doubt *Backup
 }
@@ -90,9 +101,6 @@ func (h *History) End(anyQuorum bool) *End {
 			e.Revision, e.Base = reach, base
 		}
 	}
-	for _, log := range h.unknownLogs(e.Archived + 1) {
-		e.Orphaned = max(e.Orphaned, log.Last)
-	}
 	for _, s := range h.t.suspects() {
 		leadsToEnd := e.Tip != nil && s.log == e.Tip.log()
 		if leadsToEnd && s.log.End != nil && s.pause() > 0 {
@@ -100,6 +108,41 @@ func (h *History) End(anyQuorum bool) *End {
 		}
 	}
 	return e
+}
+
+// IsSelected reports whether the query for the end leads to Revision without a doubt. Otherwise it must be named. w is the
+// window of Base, and can be nil.
+func (e *End) IsSelected(w *Window) bool {
+	h := e.Latest.History()
+	w = cmp.Or(w, &Window{})
+	isBroken := e.Archived > e.Revision || w.BrokenUpTo > 0 || w.EndInDoubt
+	if isBroken || len(h.t.Orphans()) > 0 || len(h.t.damagedAfter(e.Latest, e.Revision, w.To)) > 0 {
+		return false
+	}
+	s := h.Setback(false)
+	return s == nil || !s.IsEmptied()
+}
+
+// Written returns the last revision that is known to have been archived, even if its segments or all its bases are lost. w is
+// the window of Tip, and can be nil.
+func (e *End) Written(w *Window) int64 {
+	last := max(e.Archived, cmp.Or(w, &Window{}).BrokenUpTo)
+	for _, log := range e.Latest.History().t.Orphans() {
+		last = max(last, log.Last)
+	}
+	return last
+}
+
+// LastLogged returns the highest revision that an archiver has begun to store, in any history, or 0.
+func (t *Timeline) LastLogged() int64 { return t.facts.LastLogged }
+
+// Reached returns the highest revision that the cluster is known to have had, in any history.
+func (t *Timeline) Reached() int64 {
+	revision := t.LastLogged()
+	for _, b := range t.Backups {
+		revision = max(revision, b.Latest, b.Reached)
+	}
+	return revision
 }
 
 // logged returns the lineages of the history that have a log.
@@ -127,9 +170,9 @@ func (h *History) unknownLogs(revision int64) []*Log {
 	return slices.DeleteFunc(slices.Clone(h.t.facts.Logs), func(log *Log) bool { return log.Last < revision || known[log] || h.callsApart(log.Tag) })
 }
 
-// DamagedAfter returns the damaged backups that may have a newer state than a usable one and the log after it. The log is
+// damagedAfter returns the damaged backups that may have a newer state than a usable one and the log after it. The log is
 // complete up to a revision and a time.
-func (t *Timeline) DamagedAfter(latest *Backup, revision int64, until time.Time) (newer []*Backup) {
+func (t *Timeline) damagedAfter(latest *Backup, revision int64, until time.Time) (newer []*Backup) {
 	for _, b := range t.Backups {
 		isCovered := (b.Known && b.History() == latest.History() && b.Latest <= revision) || (!b.Known && b.Created.Unix() < until.Unix())
 		if b.IsDamaged() && !b.IsOlder(latest) && !isCovered {
@@ -160,55 +203,6 @@ func (h *History) FirstWith(revision int64, anyQuorum bool) (first *Backup) {
 		}
 	}
 	return first
-}
-
-// LeadingTo returns the bases from before a revision whose logs lead to it, in the same order. If there is none, it returns those
-// whose logs are broken before it, or else all from before the revision. Reading their logs then shows the cause.
-func LeadingTo(bases []*Backup, revision int64) (leading []*Backup, broken bool) {
-	before := slices.DeleteFunc(slices.Clone(bases), func(b *Backup) bool { return b.Latest >= revision })
-	logged := slices.DeleteFunc(slices.Clone(before), func(b *Backup) bool { return b.log() == nil || b.log().Last < revision })
-	leading = slices.DeleteFunc(slices.Clone(logged), func(b *Backup) bool { return b.Reach() < revision })
-	switch {
-	case len(leading) > 0:
-		return leading, false
-	case len(logged) > 0:
-		return logged, true
-	}
-	return before, false // their logs may have grown since the listing
-}
-
-// Before returns the last usable backup that was complete at a time, in any history, or nil.
-func (t *Timeline) Before(at time.Time, anyQuorum bool) *Backup {
-	return t.lastBefore(at, func(b *Backup) bool { return b.IsUsable(anyQuorum) })
-}
-
-func (t *Timeline) lastBefore(at time.Time, fits func(*Backup) bool) *Backup {
-	for _, b := range slices.Backward(t.Backups) {
-		if !b.Completed.After(at) && fits(b) {
-			return b
-		}
-	}
-	return nil
-}
-
-// Around returns the backups between which the log says what was written at a time. Either can be nil. Backups without a log
-// do not hide one that they do not contradict. One that was being taken at the time is neither: the log has later revisions.
-func (t *Timeline) Around(at time.Time, anyQuorum bool) (before, after *Backup) {
-	last := t.Before(at, anyQuorum)
-	if last == nil {
-		return nil, nil
-	}
-	before = t.lastBefore(at, func(b *Backup) bool { return b.IsUsable(anyQuorum) && b.IsArchived() })
-	if before == nil || last.lineage.isApartFrom(before.Lineage) {
-		before = last
-	}
-	for _, b := range t.Backups {
-		isLater := b.Lineage == before.Lineage && b.Created.After(at) && b.Latest > before.Latest
-		if isLater && b.IsUsable(anyQuorum) && (after == nil || b.Latest < after.Latest) {
-			after = b
-		}
-	}
-	return before, after
 }
 
 // Setback is another history that went further than the newest one. Members that lose their disks start empty with the same

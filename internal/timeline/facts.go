@@ -1,22 +1,29 @@
-// Package timeline says what the backups and change logs of one cluster ID mean: which of them have one history, which
-// backup is the latest, where the log ends, which backups lead to a moment, and what pruning must keep.
+// Package timeline says what the backups and change logs of one cluster ID mean. Each question has one answer:
+//
+//	which backups have one history       [New]
+//	which backup is the newest           [Newest], and [Timeline.Latest] for a whole repository
+//	how far the log leads from a backup  [Backup.Reach]
+//	where the log ends                   [History.End]
+//	what can be restored, and the gaps   [Timeline.Windows]
+//	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
+//	what pruning must keep               [Pruning.Plan]
+//	what a deletion would lose           [Timeline.Losses]
 //
 // It has no store, no clock and no wording. It works on the facts that have been read so far, and its Need methods name
 // those that a question still lacks.
 package timeline
 
-import (
-	"crypto/sha256"
-	"encoding/hex"
-	"slices"
-	"time"
-)
+import "time"
 
 // Facts is what is known about one cluster ID.
 type Facts struct {
 	Backups []*Backup // that were read, in any order
 	Listed  []string  // names of all backups, oldest first
 	Logs    []*Log
+	Records *Records // nil until they have been read
+	// LastLogged is the highest revision in the name of any object of a log, even one without a manifest.
+	LastLogged int64
+	Relisted   bool // the logs were listed again after the Records were read
 }
 
 // Backup is a backup that was read. If its manifest is unusable, only its name and its times are set.
@@ -34,10 +41,14 @@ type Backup struct {
 	Joined, Apart, Supersedes []string
 	UndisputedSince           string
 	FromArchiver, Required    bool
+	FirstBase                 bool // the archiver found neither a log nor a gap before it
+	Unproven                  bool // its lineage may continue an earlier one
+	Bytes                     int64
 
 	// Its revision lies between Earliest and Latest. The cluster had at most revision Reached when the backup was
 	// complete; 0 means that this is unknown.
 	Earliest, Latest, Reached int64
+	Oldest                    int64  // the first revision that can be restored from it, 0 if that is unknown
 	RaftIndex                 uint64 // 0 if it is unknown, or if the revision is not exact
 	Keys                      *Keys  // nil without a fingerprint
 
@@ -53,6 +64,8 @@ type Backup struct {
 func (b *Backup) IsUsable(anyQuorum bool) bool { return b.Intact && (b.Quorum || anyQuorum) }
 
 func (b *Backup) isGood() bool { return b.IsUsable(false) }
+
+func (b *Backup) isLaterBase() bool { return b.FromArchiver && !b.FirstBase }
 
 // IsDamaged reports whether a backup is unusable for another reason than a missing quorum.
 func (b *Backup) IsDamaged() bool { return !b.Intact && (b.Quorum || !b.Known) }
@@ -89,49 +102,4 @@ func (b *Backup) precedes(next *Backup) bool {
 		completed = completed.Add(HostSkew)
 	}
 	return began.Before(nextBegan) && !completed.After(nextBegan)
-}
-
-// Log is the change log of one lineage, as the names of its objects show it.
-type Log struct {
-	Tag    string // see Tag
-	Spans  []Span // that have their data; sorted, with a gap between each two
-	Last   int64  // the last revision that has a manifest
-	Stored time.Time
-	// Touched is Stored, or when the archiver has last confirmed that nothing has changed. Both are times of the store.
-	Touched time.Time
-	// End is nil until it has been read. Unread means that this has failed.
-	End    *Mark
-	Unread bool
-}
-
-// Span is a series of revisions without a gap.
-type Span struct{ First, Last int64 }
-
-// Mark says that a cluster had a revision at a time. The zero value says nothing.
-type Mark struct {
-	Revision int64
-	At       time.Time
-}
-
-// Tag returns what stands for a lineage in the names of its log.
-func Tag(lineage string) string {
-	sum := sha256.Sum256([]byte(lineage))
-	return hex.EncodeToString(sum[:4])
-}
-
-// reach returns the last revision to which the log leads from another one. l can be nil.
-func (l *Log) reach(revision int64) int64 {
-	if l != nil {
-		for _, s := range l.Spans {
-			if s.First <= revision+1 && revision < s.Last {
-				return s.Last
-			}
-		}
-	}
-	return revision
-}
-
-// hasAny reports whether the log has one of the revisions from one up to before another.
-func (l *Log) hasAny(first, before int64) bool {
-	return slices.ContainsFunc(l.Spans, func(s Span) bool { return max(s.First, first) <= min(s.Last, before-1) })
 }

@@ -97,15 +97,15 @@ func newLineages(facts Facts) *Timeline {
 		return t
 	}
 	for name := range t.byName {
-		if log := t.listedLog(name); log != nil {
+		if log := t.LogOf(name); log != nil {
 			t.logs[name] = log
 		}
 	}
 	return t
 }
 
-// listedLog returns the log of a lineage, or nil.
-func (t *Timeline) listedLog(lineage string) *Log {
+// LogOf returns the log of a lineage, or nil.
+func (t *Timeline) LogOf(lineage string) *Log {
 	tag := Tag(lineage)
 	if i := slices.IndexFunc(t.facts.Logs, func(log *Log) bool { return log.Tag == tag }); i >= 0 {
 		return t.facts.Logs[i]
@@ -297,9 +297,9 @@ func (l *lineage) conflictWith(h *History) *conflict {
 	return nil
 }
 
-// History returns the history of a backup, or nil if its manifest is unusable.
+// History returns the history of a backup, or nil if its manifest is unusable. b can be nil.
 func (b *Backup) History() *History {
-	if b.lineage == nil {
+	if b == nil || b.lineage == nil {
 		return nil
 	}
 	return b.lineage.history

@@ -9,13 +9,18 @@ import (
 // Need names facts that are missing for an answer. The caller reads them, and asks again until the Need is empty.
 type Need struct {
 	Backups []string // names
-	Ends    []string // lineages of logs
+	Ends    []*Log
+	Records bool
+	Relist  []string // lineages whose logs seem to have a gap, which one listing does not prove
+	Details []Detail
 	// Optional means that an answer is possible without them, so a failure to read them is no error.
 	Optional bool
 }
 
 // IsEmpty reports whether nothing is missing.
-func (n Need) IsEmpty() bool { return len(n.Backups)+len(n.Ends) == 0 }
+func (n Need) IsEmpty() bool {
+	return len(n.Backups)+len(n.Ends)+len(n.Relist)+len(n.Details) == 0 && !n.Records
+}
 
 // or returns n, or another Need if n is empty.
 func (n Need) or(other func() Need) Need {
@@ -50,7 +55,7 @@ func (t *Timeline) needEnds() (n Need) {
 	for _, name := range t.logged() {
 		log := t.logs[name]
 		if log.End == nil && !log.Unread && slices.ContainsFunc(t.suspects(), func(s suspect) bool { return s.log == log }) {
-			n.Ends = append(n.Ends, name)
+			n.Ends = append(n.Ends, log)
 		}
 	}
 	return n

@@ -15,15 +15,8 @@ type Pruning struct {
 	Now     time.Time
 	// KeepLog is how long each moment must stay restorable. If it is 0, the log after the oldest kept backup stays.
 	KeepLog time.Duration
-	Windows []Window // only needed with KeepLog
+	Windows Windows // only needed with KeepLog
 	Prober
-}
-
-// Window is a span of the log of a lineage that has no gap.
-type Window struct {
-	Bases []*Backup // the lowest revision first
-	Last  int64
-	To    time.Time
 }
 
 // Prober finds the facts that cost a download. Each answer is false in doubt.
@@ -154,7 +147,7 @@ func (n *planner) keepDoubtful() {
 func (n *planner) keepNewBases() {
 	for _, b := range n.History.Backups {
 		isNew := b.FromArchiver && b.isGood() && b.Completed.After(n.since)
-		if isNew && !slices.ContainsFunc(n.Windows, func(w Window) bool { return slices.Contains(w.Bases, b) }) {
+		if isNew && !slices.ContainsFunc(n.Windows, func(w *Window) bool { return slices.Contains(w.Bases, b) }) {
 			n.spare(NeededByLog, b)
 		}
 	}
@@ -244,7 +237,7 @@ func (n *planner) keepBasesOfWindows() map[string]int64 {
 	first := make(map[string]int64)
 	for _, w := range n.Windows {
 		lineage := w.Bases[0].Lineage
-		if w.To.Before(n.since) || !n.covers(lineage) {
+		if !w.lastsUntil(n.since) || !n.covers(lineage) {
 			continue
 		}
 		bases := n.basesOf(w)
@@ -288,7 +281,7 @@ type windowBases struct {
 	lastOwn           int   // index in byAge of the newest backup that an archiver has saved, else 0
 }
 
-func (n *planner) basesOf(w Window) *windowBases {
+func (n *planner) basesOf(w *Window) *windowBases {
 	bases := &windowBases{planner: n, byRevision: w.Bases, last: w.Last}
 	for _, b := range n.History.Backups {
 		if !slices.Contains(w.Bases, b) {

@@ -34,7 +34,7 @@ func draw(drawing string, logs ...*Log) Facts {
 
 //nolint:unparam // the cases name the lineage of their backups
 func logOf(lineage string, first, last int64, end time.Time) *Log {
-	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, End: &Mark{last, end}}
+	return &Log{Tag: Tag(lineage), Spans: []Span{{first, last}}, Last: last, Stored: end, Touched: end, Ending: Ending{End: &Mark{Revision: last, At: end}}}
 }
 
 func names(all []*Backup) string {
@@ -158,7 +158,7 @@ func keepingLast(facts Facts, keepLog time.Duration) Pruning {
 	}
 	if keepLog > 0 {
 		bases := slices.DeleteFunc(slices.Clone(t.Backups), func(b *Backup) bool { return b.Lineage != "a" })
-		p.Windows = []Window{{bases, facts.Logs[0].Last, facts.Logs[0].Stored}}
+		p.Windows = Windows{{Bases: bases, Span: Span{Last: facts.Logs[0].Last}, To: facts.Logs[0].Stored}}
 	}
 	return p
 }

@@ -14,11 +14,7 @@ type Gap struct {
 
 // GapBefore returns the gap from a revision up to a backup.
 func GapBefore(b Base, first int64) Gap {
-	g := Gap{First: first, Last: b.Revision - 1}
-	if b.Oldest > 0 {
-		g.Restorable = max(0, b.Revision-max(first, b.Oldest))
-	}
-	return g
+	return Gap{First: first, Last: b.Revision - 1, Restorable: b.facts().GapFrom(first).Restorable}
 }
 
 // GapBefore returns the revisions that are missing before the window.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 const revisionDigits = 19
@@ -30,6 +31,8 @@ func (s *span) key() string {
 	}
 	return s.folder + s.name + manifestSuffix
 }
+
+func (s *span) revisions() timeline.Span { return timeline.Span{First: s.first, Last: s.last} }
 
 // isSigned reports whether the listing contains a signature of the manifest.
 func (s *span) isSigned() bool {
@@ -80,11 +83,6 @@ func spansIn(lineage string, all []*span) []*span {
 	return slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return s.tag != tag })
 }
 
-// HasLineage reports whether a listing contains a segment or a pack of a lineage.
-func HasLineage(clusterID string, objects []store.Object, lineage string) bool {
-	return len(spansIn(lineage, spansOf(clusterID, objects))) > 0
-}
-
 // withoutMerged removes the segments that are also in a pack of their own run, as during a merge.
 func withoutMerged(all []*span) []*span {
 	packs := slices.DeleteFunc(slices.Clone(all), func(s *span) bool { return !s.packed || !s.listed })
@@ -108,22 +106,4 @@ func parseName(file string) *span {
 
 func isRevision(s string) bool {
 	return len(s) == revisionDigits && strings.Trim(s, "0123456789") == ""
-}
-
-// LastListed returns the highest revision in the log of a cluster, in any lineage, or 0. It trusts the names of the objects.
-func LastListed(clusterID string, objects []store.Object) (last int64) {
-	for _, s := range spansOf(clusterID, objects) {
-		last = max(last, s.last)
-	}
-	return last
-}
-
-// LastOutside returns the highest revision in the log of a cluster that is outside all windows, or 0. It trusts the names of the objects.
-func LastOutside(clusterID string, objects []store.Object, windows []Window) (last int64) {
-	for _, s := range spansOf(clusterID, objects) {
-		if s.listed && !slices.ContainsFunc(windows, func(w Window) bool { return w.First <= s.last && s.last <= w.Last }) {
-			last = max(last, s.last)
-		}
-	}
-	return last
 }

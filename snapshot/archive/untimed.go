@@ -27,7 +27,7 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 		return nil
 	}
 	log := &Log{Repository: repo, ClusterID: w.ClusterID, Lineage: w.Lineage}
-	segments, _, err := log.manifests(ctx, w.joints(objects), w.First, w.Last)
+	segments, _, err := log.manifests(ctx, jointsIn(spansIn(w.Lineage, spansOf(w.ClusterID, objects)), w.First, w.Last), w.First, w.Last)
 	// A joint may have been merged after the listing, or may lack a time.
 	if errors.Is(err, store.ErrNotExist) || slices.ContainsFunc(segments, func(m *Manifest) bool { return m.FirstMark == nil }) {
 		var h *History
@@ -60,9 +60,9 @@ func (w *Window) FindUntimed(ctx context.Context, repo store.Store, objects []st
 	return nil
 }
 
-// joints returns the first segment or pack of a window, and those whose neighbor belongs to another run.
-func (w *Window) joints(objects []store.Object) (some []*span) {
-	all := slices.DeleteFunc(spansIn(w.Lineage, spansOf(w.ClusterID, objects)), func(s *span) bool { return !s.listed || s.last <= w.First || s.first > w.Last })
+// jointsIn returns the first segment or pack after one revision up to another, and those whose neighbor belongs to another run.
+func jointsIn(spans []*span, after, upTo int64) (some []*span) {
+	all := slices.DeleteFunc(slices.Clone(spans), func(s *span) bool { return !s.listed || s.last <= after || s.first > upTo })
 	for i, s := range all {
 		if i == 0 || s.runID() != all[i-1].runID() || (i+1 < len(all) && s.runID() != all[i+1].runID()) {
 			some = append(some, s)

@@ -57,8 +57,7 @@ type Freshness struct {
 // ErrClock if only a backup with a time in the future may be new enough, and ErrUnread if
 // only an unreadable backup may be new enough. It is a *SetbackError if the newest backup may lack lost data.
 func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedLimit time.Duration, now time.Time) (*Freshness, error) {
-	x := newIndexed(repo)
-	l, err := ReadListing(ctx, x.as(repo), cluster)
+	l, err := readIndexed(ctx, repo, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -129,16 +128,17 @@ func (v *View) stampsOf(ctx context.Context, newest *Backup, verifiedLimit time.
 
 // readLogEnd finds the end of the log that continues the history of the newest backup. It returns its time, if there is such a log.
 func (f *Freshness) readLogEnd(ctx context.Context, v *View, newest *Backup) []dated {
-	end, w, err := v.readEnd(ctx, newest)
+	end, found, err := v.readEnd(ctx, newest)
 	if err != nil {
 		f.Notes = append(f.Notes, "the end of the change log could not be read: "+err.Error())
 	}
 	if end.Tip == nil {
 		f.Notes = append(f.Notes, fmt.Sprintf("the change log up to revision %d cannot be restored, because its full backups are unusable", end.Archived))
 	}
-	if w == nil {
+	if found == nil {
 		return nil
 	}
+	w := v.logs.Describe(found)[0]
 	f.LogRevision, f.LogEnd, f.LogMark, f.broken = w.Last, w.To, w.End(), w.BrokenUpTo > 0
 	if f.broken {
 		f.Notes = append(f.Notes, w.Break())

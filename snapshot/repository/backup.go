@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -333,3 +334,9 @@ func (b *Backup) Described() []string {
 func (b *Backup) IsSigned() bool {
 	return slices.Contains(b.signatures, b.Key(b.Name+ManifestSuffix+SignatureSuffix))
 }
+
+// fault names a damaged backup and its damage.
+func (b *Backup) fault() string { return b.Name + ": " + b.Damage() }
+
+// Damage says why a damaged backup is unusable.
+func (b *Backup) Damage() string { return cmp.Or(b.Problem, "a verification has found damage") }

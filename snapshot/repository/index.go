@@ -170,6 +170,7 @@ func (x *indexed) readAll(ctx context.Context, l *Listing, cluster string) error
 	if err := x.load(ctx, cluster); err != nil && !errors.Is(err, errBadIndex) {
 		return err
 	}
+	l.overlaps = x.overlaps
 	l.Manifests = l.Manifests[max(0, len(l.Manifests)-indexedBackups):]
 	found, err := l.contents(ctx)
 	if err != nil {

@@ -28,8 +28,15 @@ type indexed struct {
 	fetched copies                  // from the store
 }
 
-// withIndex returns a repository that uses indexes. What it returns must not decide what is restored or deleted.
-func withIndex(repo store.Store) store.Store { return newIndexed(repo).as(repo) }
+// readIndexed is ReadListing for a command that uses indexes. What it reads must not decide what is restored or deleted.
+func readIndexed(ctx context.Context, repo store.Store, cluster string) (*Listing, error) {
+	x := newIndexed(repo)
+	l, err := ReadListing(ctx, x.as(repo), cluster)
+	if err == nil {
+		l.overlaps = x.overlaps
+	}
+	return l, err
+}
 
 // as returns x with the signing of a repository.
 func (x *indexed) as(repo store.Store) store.Store {

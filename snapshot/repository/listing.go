@@ -36,6 +36,7 @@ type Listing struct {
 	Logs            map[string][]store.Object // objects of the logs, by cluster
 	Probes          []store.Object            // objects of a CheckStore that is running or was killed
 	others          []store.Object            // not written by this program
+	overlaps        archive.Overlaps          // that an index remembers; it can be nil
 	// Brief leaves out the fingerprints, which are the largest part of a manifest. A smaller form remains for comparing them.
 	Brief bool
 }

@@ -178,7 +178,7 @@ func (l *Listing) openSelected(ctx context.Context, cluster, name string, opts O
 	}
 	o.view, o.Revision = l.View(b.ClusterID, all), opts.Revision
 	if o.Revision > 0 {
-		o.Reached = highestRevision(all, b.ClusterID)
+		o.Reached = o.view.Timeline.Reached()
 	}
 	if i := slices.Index(all, b); i >= 0 {
 		o.older, _ = NewestGood(all[:i], opts.AnyQuorum)

@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -16,47 +16,73 @@ import (
 // lineage. An earlier history then looks like the newest one. Any other error means that such a log could not be read.
 func (l *Listing) CheckOrphans(ctx context.Context, all []*Backup) (err error) {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		own := ofCluster(all, cluster)
-		latest, _ := NewestGood(own, false)
-		if latest == nil {
-			continue
-		}
-		known := slices.Clone(latest.Apart)
-		for _, b := range own {
-			known = append(known, b.Lineage)
-		}
-		m, unread := archive.EndOfOtherLineage(ctx, l.Repo, cluster, l.Logs[cluster], known, latest.CreatedAt)
-		if err = errors.Join(err, newerLogError(latest, unread)); m != nil {
-			err = errors.Join(err, fmt.Errorf("%w: the change log up to %s is newer than backup %s, but its lineage %s has no usable backup",
-				ErrBase, archive.Dated(m.Last, m.NewestMark()), ShortID(latest.Name), m.Lineage))
-		}
+		err = errors.Join(err, l.View(cluster, all).checkOrphans(ctx))
 	}
 	return err
 }
 
+func (v *View) checkOrphans(ctx context.Context) error {
+	if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForOrphans() }); err != nil {
+		return err
+	}
+	return v.describeOrphans()
+}
+
+// describeOrphans names a certain orphan if there is one, else a log that could not be read.
+func (v *View) describeOrphans() (unread error) {
+	for _, log := range v.Timeline.Orphans() {
+		latest := ShortID(v.Timeline.Latest(false).Name)
+		if m := log.Final; m != nil {
+			return fmt.Errorf("%w: the change log up to %s is newer than backup %s, but its lineage %s has no usable backup",
+				ErrBase, archive.Dated(m.Last, markOf(m.Mark)), latest, m.Lineage)
+		}
+		unread = fmt.Errorf("check whether a change log is newer than backup %s: %w", latest, log.Cause)
+	}
+	return unread
+}
+
 // EarlierOrphans describes each log of an earlier history that has lost all its backups. logs are listings by cluster.
 func EarlierOrphans(logs map[string][]store.Object, all []*Backup) (lines []string) {
-	seen := make(map[string]bool)
-	for _, b := range all {
-		for _, lineage := range b.Apart {
-			if seen[lineage] {
-				continue
-			}
-			seen[lineage] = true
-			if last := archive.NewListedEnds(b.ClusterID, logs[b.ClusterID]).Of(lineage); last > 0 && !MayHaveLineage(all, lineage) {
-				lines = append(lines, fmt.Sprintf("the change log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
-					"if you have deleted them, delete this change log with snapshot prune --lineage %s --keep-last 1", last, lineage))
-			}
+	for _, cluster := range slices.Sorted(maps.Keys(logs)) {
+		t := (&Listing{Logs: logs}).View(cluster, all).Timeline
+		for _, lineage := range t.EarlierOrphans() {
+			lines = append(lines, fmt.Sprintf("the change log of an earlier history up to revision %d cannot be restored, because all its backups are missing; "+
+				"if you have deleted them, delete this change log with snapshot prune --lineage %s --keep-last 1", t.LogOf(lineage).Last, lineage))
 		}
 	}
 	return lines
 }
 
-// MayHaveLineage reports whether a backup belongs to a lineage, or has a manifest that is too damaged to show that.
-func MayHaveLineage(all []*Backup, lineage string) bool {
-	return slices.ContainsFunc(all, func(b *Backup) bool {
-		return b.Lineage == lineage || b.Schema == 0 || (b.Lineage == "" && b.IsFromArchiver())
-	})
+// LostBases describes each damaged or missing backup without which a part of the log cannot be restored.
+func (c *Contents) LostBases() (lines []string) {
+	for _, cluster := range Clusters(c.Backups) {
+		v := c.view(cluster)
+		windows := v.factsOfWindows(c.Windows)
+		for _, b := range v.all {
+			if v.Timeline.IsLostBase(v.Facts(b), windows) {
+				lines = append(lines, "a part of the change log cannot be restored, because its base is unusable: "+b.fault())
+			}
+		}
+	}
+	if len(lines) == 0 && c.orphans != nil {
+		return []string{c.orphans.Error()}
+	}
+	return append(lines, EarlierOrphans(c.logs, c.Backups)...)
+}
+
+// DamagedBases returns the damaged or unreadable backups that an archiver may have saved, or that a part of the log needs.
+func (l *Listing) DamagedBases(all []*Backup, windows []archive.Window) (damaged []*Backup) {
+	for _, cluster := range Clusters(all) {
+		v := l.View(cluster, all)
+		own := v.factsOfWindows(windows)
+		for _, b := range v.Timeline.Backups {
+			mayBeBase := b.FromArchiver || (!b.Known && len(l.Logs[cluster]) > 0)
+			if (mayBeBase && b.IsDamaged()) || v.Timeline.IsLostBase(b, own) {
+				damaged = append(damaged, v.Backup(b))
+			}
+		}
+	}
+	return damaged
 }
 
 // FirstFailure returns the first error of reading segments, or nil. It ignores a segment that is not trusted, because anyone may
@@ -66,33 +92,6 @@ func FirstFailure(unread []error) error {
 		if !errors.Is(err, ErrUntrusted) {
 			return err
 		}
-	}
-	return nil
-}
-
-// newerLogError explains the FirstFailure to read a log that may be newer than a backup, if there is one.
-func newerLogError(b *Backup, unread []error) error {
-	err := FirstFailure(unread)
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("check whether a change log is newer than backup %s: %w", ShortID(b.Name), err)
-}
-
-// checkNewestHistory refuses a revision of an earlier history, unless a time, a name or --older-ok has selected it.
-func (f *routeFinder) checkNewestHistory(ctx context.Context, r *route) error {
-	if !f.Time.IsZero() || !isLatest(f.choice.Name) || f.listing.CheckOrphans(ctx, f.all) == nil {
-		return nil
-	}
-	if err := f.LoadAll(ctx); err != nil { // the base may be older than those that were read
-		return err
-	}
-	switch err := f.listing.CheckOrphans(ctx, f.all); {
-	case err == nil:
-	case f.choice.OlderOK:
-		r.noteDoubt("%v", err)
-	default:
-		return hint.With(err, "use another copy of the repository, or restore the earlier history:%s", f.planCommand(r.base, r.revision))
 	}
 	return nil
 }

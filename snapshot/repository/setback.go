@@ -45,14 +45,14 @@ func (v *View) checkSetback(ctx context.Context, b *Backup) error {
 	if found == nil {
 		return nil
 	}
-	windows, _ := v.listing.windowsUpToForks(ctx, v.all) // without the log, the backups still show a setback
+	windows, _ := v.loadWindows(ctx, timeline.Restorable, found.Earlier.Base.Lineage) // without the log, the backups still show a setback
 	return v.describeSetback(found, windows)
 }
 
-func (v *View) describeSetback(s *timeline.Setback, windows []archive.Window) *SetbackError {
+func (v *View) describeSetback(s *timeline.Setback, windows timeline.Windows) *SetbackError {
 	earlier := v.Backup(s.Earlier.Base)
 	restorable := earlier.LatestRevision()
-	if w := windowOf(earlier, windows); w != nil {
+	if w := windows.Of(s.Earlier.Base); w != nil {
 		restorable = w.Last
 	}
 	return &SetbackError{
@@ -106,7 +106,7 @@ func (c *Contents) SetbackWarnings(location string) (warnings []string) {
 	for _, cluster := range Clusters(c.Backups) {
 		v := c.view(cluster)
 		if s := v.Timeline.Current().Setback(false); s != nil {
-			warnings = append(warnings, v.describeSetback(s, c.Windows).warning(store.WithSlash(location)))
+			warnings = append(warnings, v.describeSetback(s, v.factsOfWindows(c.Windows)).warning(store.WithSlash(location)))
 		}
 	}
 	return warnings

@@ -2,6 +2,7 @@ package repository
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/etcdkit/etcdkit/internal/timeline"
@@ -17,12 +18,12 @@ type View struct {
 	all     []*Backup // oldest first
 	facts   map[*Backup]*timeline.Backup
 	listed  []string
-	logs    []*timeline.Log
+	logs    *archive.Survey
 }
 
 // View returns the view of a cluster with some backups that were already read. It sends no request.
 func (l *Listing) View(cluster string, read []*Backup) *View {
-	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: archive.Outline(cluster, l.Logs[cluster])}
+	v := &View{listing: l.Of(cluster), cluster: cluster, all: ofCluster(read, cluster), logs: archive.NewSurvey(l.Repo, cluster, l.Logs[cluster], l.overlaps)}
 	for _, o := range v.listing.Manifests {
 		v.listed = append(v.listed, o.Base)
 	}
@@ -33,7 +34,7 @@ func (l *Listing) View(cluster string, read []*Backup) *View {
 
 // viewOf returns the view of some backups of one cluster, without its log. They must be sorted by age.
 func viewOf(all []*Backup) *View {
-	v := &View{all: all}
+	v := &View{all: all, logs: &archive.Survey{}}
 	v.interpret()
 	return v
 }
@@ -42,11 +43,19 @@ func ofCluster(all []*Backup, cluster string) []*Backup {
 	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.ClusterID != cluster })
 }
 
+// interpret replaces the timeline. The facts of a backup stay the same object, so an earlier answer can be used with the new one.
 func (v *View) interpret() {
-	facts := timeline.Facts{Backups: factsOf(v.all), Listed: v.listed, Logs: v.logs}
-	v.facts = make(map[*Backup]*timeline.Backup, len(v.all))
+	if v.facts == nil {
+		v.facts = make(map[*Backup]*timeline.Backup, len(v.all))
+	}
+	facts := v.logs.Facts()
+	facts.Listed = v.listed
 	for i, b := range v.all {
-		v.facts[b] = facts.Backups[i]
+		if v.facts[b] == nil {
+			v.facts[b] = b.Facts()
+		}
+		v.facts[b].ID = i
+		facts.Backups = append(facts.Backups, v.facts[b])
 	}
 	v.Timeline = timeline.New(facts)
 }
@@ -54,40 +63,48 @@ func (v *View) interpret() {
 // Load reads what a question needs, until nothing is missing. It replaces v.Timeline, so need must use the present one.
 func (v *View) Load(ctx context.Context, need func() timeline.Need) error {
 	for n := need(); !n.IsEmpty(); n = need() {
-		asked := make(map[string]bool, len(n.Backups))
-		for _, name := range n.Backups {
-			asked[name] = true
+		err := v.readBackups(ctx, n.Backups)
+		if err == nil {
+			err = v.logs.Read(ctx, n)
 		}
-		read, err := v.listing.ReadEach(ctx, slices.DeleteFunc(slices.Clone(v.listing.Manifests), func(o Object) bool { return !asked[o.Base] }))
+		for _, log := range n.Ends {
+			log.Forged = errors.Is(log.Cause, ErrUntrusted)
+		}
+		v.interpret()
 		if err != nil && n.Optional && ctx.Err() == nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		for _, b := range read {
-			delete(asked, b.Name)
-		}
-		v.listed = slices.DeleteFunc(v.listed, func(name string) bool { return asked[name] }) // deleted since the listing
-		v.all = append(v.all, read...)
-		SortByAge(v.all)
-		for _, log := range v.logs {
-			if i := slices.IndexFunc(n.Ends, func(lineage string) bool { return timeline.Tag(lineage) == log.Tag }); i >= 0 {
-				log.End, log.Unread = v.logOf(n.Ends[i]).ReadEnd(ctx, v.listing.Logs[v.cluster])
-			}
-		}
-		v.interpret()
 	}
+	return nil
+}
+
+func (v *View) readBackups(ctx context.Context, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	asked := make(map[string]bool, len(names))
+	for _, name := range names {
+		asked[name] = true
+	}
+	read, err := v.listing.ReadEach(ctx, slices.DeleteFunc(slices.Clone(v.listing.Manifests), func(o Object) bool { return !asked[o.Base] }))
+	if err != nil {
+		return err
+	}
+	for _, b := range read {
+		delete(asked, b.Name)
+	}
+	v.listed = slices.DeleteFunc(v.listed, func(name string) bool { return asked[name] }) // deleted since the listing
+	v.all = append(v.all, read...)
+	SortByAge(v.all)
 	return nil
 }
 
 // LoadAll reads all backups.
 func (v *View) LoadAll(ctx context.Context) error {
 	return v.Load(ctx, func() timeline.Need { return v.Timeline.NeedAll() })
-}
-
-func (v *View) logOf(lineage string) *archive.Log {
-	return &archive.Log{Repository: v.listing.Repo, ClusterID: v.cluster, Lineage: lineage}
 }
 
 // Backups returns the backups that were read, oldest first.
@@ -99,14 +116,6 @@ func (v *View) Backup(facts *timeline.Backup) *Backup {
 		return nil
 	}
 	return v.all[facts.ID]
-}
-
-func (v *View) backupsOf(facts []*timeline.Backup) []*Backup {
-	all := make([]*Backup, len(facts))
-	for i, b := range facts {
-		all[i] = v.Backup(b)
-	}
-	return all
 }
 
 // Facts returns a backup of the view as the present Timeline knows it.
@@ -122,12 +131,35 @@ func (v *View) historyOf(b *Backup) *timeline.History {
 
 // Windows returns what the log and the backups that were read can restore, like Listing.Windows.
 func (v *View) Windows(ctx context.Context) ([]archive.Window, error) {
-	return v.listing.Windows(ctx, v.all)
+	found, err := v.loadWindows(ctx, timeline.Stored)
+	return v.logs.Describe(found...), err
 }
 
-// indexOf returns the index of the first window that contains the state of a backup, or -1.
-func (v *View) indexOf(b *Backup, windows []archive.Window) int {
-	return slices.IndexFunc(windows, func(w archive.Window) bool { return (b.Schema == 0 || v.historyOf(b).Has(w.Lineage)) && b.isWithin(w) })
+// loadWindows returns the windows of some lineages, or of all.
+func (v *View) loadWindows(ctx context.Context, depth timeline.Depth, lineages ...string) (timeline.Windows, error) {
+	if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForWindows(depth, lineages...) }); err != nil {
+		return nil, err
+	}
+	return v.Timeline.Windows(lineages...), nil
+}
+
+// factsOfWindows returns those of a caller's windows that belong to the cluster, without their gaps.
+func (v *View) factsOfWindows(windows []archive.Window) (all timeline.Windows) {
+	byName := make(map[string]*timeline.Backup, len(v.all))
+	for _, b := range v.Timeline.Backups {
+		byName[b.Name] = b
+	}
+	for _, w := range windows {
+		if w.ClusterID != v.cluster {
+			continue
+		}
+		f := &timeline.Window{Lineage: w.Lineage, Span: timeline.Span{First: w.First, Last: w.Last}, From: w.From, To: w.To, BrokenUpTo: w.BrokenUpTo, EndInDoubt: w.EndInDoubt}
+		for _, name := range w.Bases {
+			f.Bases = append(f.Bases, byName[name])
+		}
+		all = append(all, f)
+	}
+	return all
 }
 
 func factsOf(all []*Backup) []*timeline.Backup {
@@ -144,7 +176,8 @@ func (b *Backup) Facts() *timeline.Backup {
 	f := &timeline.Backup{
 		Name: b.Name, Known: b.Schema != 0 || b.Problem == "", Unread: b.Unread() != "", Intact: b.isIntact(), Quorum: b.Quorum,
 		Lineage: b.Lineage, Joined: b.Joined, Apart: b.Apart, Supersedes: b.Supersedes, FromArchiver: b.IsFromArchiver(), Required: b.Writer.Required,
-		Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
+		FirstBase: b.Writer.Base == archive.FirstBase, Unproven: b.Unproven != "", Bytes: b.StoredBytes,
+		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
 		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived,
 	}
 	if !b.OpenEnded() {

@@ -3,12 +3,14 @@ package repository
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -28,7 +30,7 @@ type Contents struct {
 // read, it returns the backups with the error. It uses the indexes of a bucket, so the result must not decide what is
 // restored or deleted.
 func ReadContents(ctx context.Context, repo store.Store, cluster string) (*Contents, error) {
-	l, err := ReadListing(ctx, withIndex(repo), cluster)
+	l, err := readIndexed(ctx, repo, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -41,14 +43,16 @@ func (l *Listing) contents(ctx context.Context) (*Contents, error) {
 	if err != nil {
 		return nil, err
 	}
-	windows, err := l.Windows(ctx, all)
-	if err != nil {
-		err = fmt.Errorf("find what the change log can restore: %w", err)
-	}
-	c := &Contents{Backups: all, Windows: windows, repo: l.Repo, others: l.others, logs: l.Logs, views: map[string]*View{}, orphans: l.CheckOrphans(ctx, all)}
+	c := &Contents{Backups: all, repo: l.Repo, others: l.others, logs: l.Logs, views: map[string]*View{}}
 	for _, cluster := range Clusters(all) {
 		v := l.View(cluster, all)
-		c.views[cluster], err = v, cmp.Or(err, v.LoadAll(ctx))
+		windows, logErr := v.loadWindows(ctx, timeline.Restorable)
+		if logErr != nil {
+			logErr = fmt.Errorf("find what the change log can restore: %w", logErr)
+		}
+		c.views[cluster], c.Windows = v, append(c.Windows, v.logs.Describe(windows...)...)
+		err = cmp.Or(err, logErr, v.LoadAll(ctx))
+		c.orphans = errors.Join(c.orphans, v.checkOrphans(ctx))
 	}
 	return c, err
 }
@@ -58,7 +62,7 @@ func (c *Contents) view(cluster string) *View {
 	if v := c.views[cluster]; v != nil {
 		return v
 	}
-	return viewOf(ofCluster(c.Backups, cluster))
+	return new(Listing).View(cluster, c.Backups)
 }
 
 // OtherHistory returns "" if a lineage belongs to the current history of its cluster, or is unknown. Otherwise it returns the
@@ -74,7 +78,18 @@ func (c *Contents) OtherHistory(cluster, lineage string) string {
 // NewestMoment returns the moment that selects the newest state of a cluster that can be restored: "end", or else a revision.
 // It returns "" if a backup must be named for it.
 func (c *Contents) NewestMoment(cluster string) string {
-	return c.view(cluster).newestMoment(c.Windows, c.orphans != nil)
+	v := c.view(cluster)
+	end := v.Timeline.Current().End(false)
+	if end == nil || len(v.Timeline.Orphans()) > 0 {
+		return ""
+	}
+	switch w := v.factsOfWindows(c.Windows).Of(end.Base); {
+	case end.IsSelected(w):
+		return "end"
+	case w != nil && !w.EndInDoubt:
+		return fmt.Sprint(w.Last)
+	}
+	return ""
 }
 
 // mayEndForked reports whether the last window ends at a fork, or needs segments that overlap and could not be compared.
@@ -94,45 +109,18 @@ func (c *Contents) FindUntimed(ctx context.Context) error {
 	return nil
 }
 
-// Windows returns what the logs and some backups can restore, oldest first for each cluster. Only for the listings of
-// ReadContents and Age, a window ends at a fork. A restore finds forks by itself, and pruning keeps both histories.
-func (l *Listing) Windows(ctx context.Context, all []*Backup) ([]archive.Window, error) {
-	var overlaps archive.Overlaps
-	if x, ok := WithoutSigning(l.Repo).(*indexed); ok {
-		overlaps = x.overlaps
-	}
-	return l.windows(ctx, all, overlaps)
-}
-
-// windowsUpToForks is Windows for a hint, which must not offer revisions after a fork.
-func (l *Listing) windowsUpToForks(ctx context.Context, all []*Backup) ([]archive.Window, error) {
-	if _, ok := WithoutSigning(l.Repo).(*indexed); ok {
-		return l.Windows(ctx, all)
-	}
-	return l.windows(ctx, all, archive.Overlaps{})
-}
-
-// windows is Windows with the overlaps of archive.Windows.
-func (l *Listing) windows(ctx context.Context, all []*Backup, overlaps archive.Overlaps) (windows []archive.Window, err error) {
+// Windows returns what the logs and some backups can restore, oldest first for each cluster. Unlike those of ReadContents, a
+// window does not end at a fork.
+func (l *Listing) Windows(ctx context.Context, all []*Backup) (windows []archive.Window, _ error) {
+	read := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Assumed })
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		bases := append(basesOf(all, cluster), damagedBasesOf(all, cluster)...)
-		some, err := archive.Windows(ctx, l.Repo, cluster, l.Logs[cluster], bases, overlaps)
+		some, err := l.View(cluster, read).Windows(ctx)
 		if err != nil {
 			return nil, err
 		}
 		windows = append(windows, some...)
 	}
 	return windows, nil
-}
-
-// windowOf returns the window that has a backup among its bases, or nil.
-func windowOf(base *Backup, windows []archive.Window) *archive.Window {
-	for _, w := range windows {
-		if w.Lineage == base.Lineage && slices.Contains(w.Bases, base.Name) {
-			return &w
-		}
-	}
-	return nil
 }
 
 // BasesIn returns the bases of a window in its order. all must contain the backups from which the window was found.
@@ -155,27 +143,23 @@ func basesOf(all []*Backup, cluster string) (bases []archive.Base) {
 	return bases
 }
 
-// damagedBasesOf returns the damaged backups of a cluster after which an archiver may have begun its log anew.
-func damagedBasesOf(all []*Backup, cluster string) (bases []archive.Base) {
-	for _, b := range all {
-		if b.ClusterID == cluster && b.isDamaged() && b.IsFromArchiver() {
-			bases = append(bases, archive.Base{Lineage: b.Lineage, Revision: b.LatestRevision(), Damaged: true})
-		}
-	}
-	return bases
-}
-
 // IsFromArchiver reports whether snapshot archive has saved the backup.
 func (m *Manifest) IsFromArchiver() bool { return m.Writer.Base != "" }
 
 // AsBase describes the backup as the base of a log.
 func (m *Manifest) AsBase() archive.Base {
-	b := archive.Base{Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), At: m.CompletedAt(), Bytes: m.StoredBytes, Role: m.Writer.Base}
-	b.Began, b.Unproven, b.Apart, b.Supersedes = m.CreatedAt, m.Unproven != "", m.Apart, m.Supersedes
-	if m.CompactRevision != nil && m.Revision > 0 {
-		b.Oldest = max(1, *m.CompactRevision)
+	return archive.Base{
+		Name: m.Name, Lineage: m.Lineage, Revision: m.LatestRevision(), Oldest: m.oldestRevision(), Began: m.CreatedAt, At: m.CompletedAt(),
+		Bytes: m.StoredBytes, Role: m.Writer.Base, Unproven: m.Unproven != "", Apart: m.Apart, Supersedes: m.Supersedes,
 	}
-	return b
+}
+
+// oldestRevision returns the first revision that can be restored from the backup, or 0 if that is unknown.
+func (m *Manifest) oldestRevision() int64 {
+	if m.CompactRevision == nil || m.Revision == 0 {
+		return 0
+	}
+	return max(1, *m.CompactRevision)
 }
 
 // LatestBase returns the latest backup in the listing of one cluster if a log can be replayed from it, else nil.

@@ -29,7 +29,7 @@ type decider struct {
 	view      *repository.View
 	blocked   string // why no backup of this cluster may be deleted
 	decisions []*Decision
-	windows   []timeline.Window
+	windows   timeline.Windows
 	cuts      []timeline.Cut
 }
 
@@ -195,14 +195,8 @@ func (d *decider) readWindows(ctx context.Context) error {
 	if d.Log <= 0 {
 		return nil
 	}
-	windows, err := d.view.Windows(ctx)
-	for _, w := range windows {
-		found := timeline.Window{Last: w.Last, To: w.To}
-		for _, b := range repository.BasesIn(w, d.view.Backups()) {
-			found.Bases = append(found.Bases, d.view.Facts(b))
-		}
-		d.windows = append(d.windows, found)
-	}
+	err := d.view.Load(ctx, func() timeline.Need { return d.view.Timeline.NeedForWindows(timeline.Stored) })
+	d.windows = d.view.Timeline.Windows()
 	return err
 }
 
@@ -218,7 +212,7 @@ func (d *decider) plan(ctx context.Context) error {
 	}
 	plan := p.Plan()
 	if loss := p.Check(plan); loss != nil {
-		return hint.With(fmt.Errorf("%w: %s", ErrLoss, describeLoss(loss)), "nothing was deleted; this is a fault of etcdkit, so please report it with the output of snapshot list -o json")
+		return refuseLoss(loss)
 	}
 	for _, decision := range d.decisions {
 		for _, why := range plan.Kept[d.view.Facts(decision.Backup)] {
@@ -239,6 +233,10 @@ func (d *decider) describe(why timeline.Reason) string {
 		timeline.KeysVanished: "kept for " + output.Duration(timeline.ReinstallGrace) + ", because all old keys have vanished, as after a reinstallation",
 		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the change log is unreadable",
 	}[why]
+}
+
+func refuseLoss(loss *timeline.Loss) error {
+	return hint.With(fmt.Errorf("%w: %s", ErrLoss, describeLoss(loss)), "nothing was deleted; this is a fault of etcdkit, so please report it with the output of snapshot list -o json")
 }
 
 func describeLoss(loss *timeline.Loss) string {

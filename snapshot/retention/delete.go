@@ -11,7 +11,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -108,20 +107,24 @@ func losses(ctx context.Context, l *repository.Listing, all, doomed []*repositor
 			return nil, err
 		}
 		lost = append(lost, protections(v, doomed)...)
-	}
-	before, err := l.Windows(ctx, all)
-	if err != nil {
-		return nil, err
-	}
-	after, err := l.Windows(ctx, slices.DeleteFunc(slices.Clone(all), func(b *repository.Backup) bool { return slices.Contains(doomed, b) }))
-	for _, w := range before {
-		if !slices.ContainsFunc(after, func(left archive.Window) bool {
-			return left.Lineage == w.Lineage && left.First <= w.First && left.Last >= w.Last
-		}) {
-			lost = append(lost, fmt.Sprintf("the change log needs %s to restore all revisions from %d to %d", repository.ShortID(w.Bases[0]), w.First, w.Last))
+		plan := &timeline.Plan{Doomed: map[*timeline.Backup]bool{}}
+		for _, b := range doomed {
+			plan.Doomed[v.Facts(b)] = true
+		}
+		if err := v.Load(ctx, func() timeline.Need { return v.Timeline.NeedForWindows(timeline.Restorable) }); err != nil {
+			return nil, err
+		}
+		// The end of a history is its newest backup, which is protected, or lies in a window.
+		for _, loss := range v.Timeline.Losses(plan, v.Timeline.Windows(), time.Time{}) {
+			switch name := repository.ShortID(loss.Backup.Name); {
+			case loss.Kind == timeline.LostEvidence:
+				lost = append(lost, "backup "+name+" would then seem to belong to a later history, and be pruned with it")
+			case loss.Window != nil:
+				lost = append(lost, fmt.Sprintf("the change log needs %s to restore all revisions from %d to %d", name, loss.Window.First, loss.Window.Last))
+			}
 		}
 	}
-	return lost, err
+	return lost, nil
 }
 
 // protections describes the doomed backups of one cluster that are kept regardless of the rules.
@@ -144,9 +147,7 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 			}
 		}
 	}
-	deleted := make(map[*timeline.Backup]bool)
 	for _, b := range doomed {
-		deleted[v.Facts(b)] = true
 		switch name := repository.ShortID(b.Name); {
 		case reasons[b] == "":
 		case b.Good():
@@ -154,9 +155,6 @@ func protections(v *repository.View, doomed []*repository.Backup) (lines []strin
 		default:
 			lines = append(lines, name+" is "+defectOf(b)+", but "+reasons[b])
 		}
-	}
-	for _, b := range v.Timeline.Misplaced(deleted) {
-		lines = append(lines, "backup "+repository.ShortID(b.Name)+" would then seem to belong to a later history, and be pruned with it")
 	}
 	return lines
 }

@@ -21,8 +21,8 @@ var ErrWholeLog = errors.New("refusing to delete the whole change log")
 // A copy of a base would make this log usable again, so deleting it requires Force and a newer backup.
 func (d *decider) cutOrphanedLog(ctx context.Context) error {
 	cluster := d.cluster
-	last := archive.NewListedEnds(cluster, d.Logs[cluster]).Of(d.Lineage)
-	if last == 0 {
+	log := d.view.Timeline.LogOf(d.Lineage)
+	if log == nil {
 		return nil
 	}
 	all, err := repository.List(ctx, d.Repo, cluster) // the first listing may have lacked the base
@@ -34,21 +34,25 @@ func (d *decider) cutOrphanedLog(ctx context.Context) error {
 	}
 	idle := (&archive.Log{Repository: d.Repo, ClusterID: cluster, Lineage: d.Lineage}).LastIdle(ctx)
 	isNewerThan := func(t time.Time) bool {
-		return archive.StoredAfter(d.Logs[cluster], d.Lineage, t) || (idle != nil && idle.To.After(t))
+		return log.Stored.After(t) || (idle != nil && idle.To.After(t))
 	}
-	switch latest, _ := repository.NewestGood(all, false); {
-	case repository.MayHaveLineage(all, d.Lineage):
+	t := d.View(cluster, all).Timeline
+	switch latest := t.Latest(false); {
+	case t.MayHave(d.Lineage):
 		return hint.With(refuse("a backup may still need it"), "look for damaged backups with snapshot list")
 	case d.hasDataOutside(all, cluster):
 		return hint.With(refuse("a backup without a manifest may be its base"), "put the manifest back, or wait until a prune without --lineage has removed this leftover")
 	case d.Log > 0 && isNewerThan(d.now.Add(-d.Log)):
 		return hint.With(refuse("--keep-log keeps it"), "set a shorter --keep-log")
-	case latest == nil || isNewerThan(latest.CreatedAt):
+	case latest == nil || isNewerThan(latest.Created):
 		return hint.With(refuse("it is newer than all good backups"), "save a backup first")
 	case !d.Force && !d.DryRun:
 		return hint.With(refuse("this requires --force"), "the change log has no backup; if you no longer need it, run:%s", d.forcedCommand(d.Repo, cluster))
 	}
-	d.cuts = []timeline.Cut{{Lineage: d.Lineage, Before: last + 1}}
+	d.cuts = []timeline.Cut{{Lineage: d.Lineage, Before: log.Last + 1}}
+	if lost := t.Losses(&timeline.Plan{Cuts: d.cuts}, nil, d.now); len(lost) > 0 {
+		return refuseLoss(&lost[0])
+	}
 	return nil
 }
 

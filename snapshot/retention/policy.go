@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -175,12 +176,7 @@ func (p Policy) rules() []rule {
 // protectNewest keeps the newest good backup and all newer ones, whatever the rules say. If
 // times and revisions disagree about which good backup is the newest, it keeps both.
 func (p Policy) protectNewest(decisions []*Decision) {
-	var newest *Decision
-	for _, d := range decisions {
-		if d.Backup.Good() && !d.future && (newest == nil || d.Backup.EarliestRevision() >= newest.Backup.EarliestRevision()) {
-			newest = d
-		}
-	}
+	newest := newestOf(decisions, (*repository.Backup).Good)
 	if newest != nil {
 		newest.newest = true
 		newest.tooBig = p.MaxSize > 0 && newest.Backup.StoredBytes > p.MaxSize
@@ -217,16 +213,25 @@ func defectOf(b *repository.Backup) string {
 
 // protect keeps the newest backup for which is returns true, whatever the rules say.
 func protect(decisions []*Decision, reason string, is func(*repository.Backup) bool) {
-	var newest *Decision
-	for _, d := range decisions {
-		if is(d.Backup) && !d.future && (newest == nil || d.Backup.EarliestRevision() >= newest.Backup.EarliestRevision()) {
-			newest = d
-		}
-	}
+	newest := newestOf(decisions, is)
 	if newest != nil && !newest.newest {
 		newest.newest = true
 		newest.keep(reason)
 	}
+}
+
+// newestOf returns the decision about the newest backup that fits and has no time in the future, or nil.
+func newestOf(decisions []*Decision, fits func(*repository.Backup) bool) *Decision {
+	facts := make([]*timeline.Backup, len(decisions))
+	for i, d := range decisions {
+		facts[i] = d.Backup.Facts()
+		facts[i].ID = i
+	}
+	newest := timeline.Newest(facts, func(b *timeline.Backup) bool { return fits(decisions[b.ID].Backup) && !decisions[b.ID].future })
+	if newest == nil {
+		return nil
+	}
+	return decisions[newest.ID]
 }
 
 // proofRank returns the rank of a backup: 2 if it was examined, 1 if it is good, else 0. A

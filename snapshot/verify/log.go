@@ -131,7 +131,7 @@ func verifyListed(ctx context.Context, l *repository.Listing, opts Options) ([]*
 // whyNoWindow returns the error for a repository without a log that can be restored.
 func whyNoWindow(l *repository.Listing) error {
 	for _, cluster := range slices.Sorted(maps.Keys(l.Logs)) {
-		if last := archive.LastListed(cluster, l.Logs[cluster]); last > 0 {
+		if last := l.View(cluster, nil).Timeline.LastLogged(); last > 0 {
 			return fmt.Errorf("%w: the change log ends at revision %d, and all backups from before that are missing", repository.ErrBase, last)
 		}
 	}
