@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ import (
 var seeds = flag.Int("seeds", 200, "number of repositories that TestModel generates")
 
 // rareSeeds are always run, because they have found faults that the first seeds miss.
-var rareSeeds = []int{5182, 5292, 5309, 5311, 6042, 7076, 7378, 8119, 9248}
+var rareSeeds = []int{5182, 5292, 5309, 5311, 6042, 7076, 7378, 8119, 9248, 10222, 12069, 12250, 13403, 14313}
 
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
 // one repository again, run TestModel/SEED with enough -seeds.
@@ -75,19 +76,16 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 	defer o.Close()
 	r := restored{state: s.backups[o.Name], said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
 	if log, ok := o.Changes.(*archive.Log); ok {
-		err = log.Each(s.Context(), r.revision, o.Revision, func(change *mvccdb.Record) error {
-			id, err := strconv.Atoi(string(change.Value))
-			if err == nil && s.states[id].parent != r.state {
-				err = errNeverExisted
-			}
-			r.state = s.states[id]
-			return err
-		}, func(int64, int64) error { return nil })
+		r.state, err = s.replay(log, r.state, o.Revision)
 	}
+	isSound := !s.hurt && !s.skewed
 	switch {
-	case errors.Is(err, errNeverExisted) && !s.hurt && !s.skewed:
+	case errors.Is(err, errRolledBack) && isSound:
+		s.checkOtherBase(o)
+		return restored{err: err, said: err.Error()}
+	case errors.Is(err, errNeverExisted) && isSound:
 		s.fail("%s with %+v: %v", name, opts.Moment, err)
-	case err != nil: // a restore compares the base with the log, which needs a real snapshot
+	case err != nil:
 		return restored{err: err, said: err.Error()}
 	case o.Revision > 0:
 		r.state = r.back(o.Revision)
@@ -102,7 +100,43 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 	return r
 }
 
-var errNeverExisted = errors.New("the restored state has never existed")
+var (
+	errNeverExisted = errors.New("the restored state has never existed")
+	errRolledBack   = fmt.Errorf("the base contradicts the change log, or else %w", errNeverExisted)
+)
+
+// replay compares the last change of a base with the log, like a restore, and then applies the log.
+func (s *simulation) replay(log *archive.Log, base *state, revision int64) (*state, error) {
+	refuses, err := log.Contradicts(s.Context(), s.change(base), base.revision)
+	if err != nil {
+		return nil, err
+	}
+	now := base
+	err = log.Each(s.Context(), base.revision, revision, func(change *mvccdb.Record) error {
+		id, err := strconv.Atoi(string(change.Value))
+		if err == nil && s.states[id].parent != now {
+			err = errNeverExisted
+		}
+		now = s.states[id]
+		return err
+	}, func(int64, int64) error { return nil })
+	switch {
+	case refuses && err == nil:
+		s.fail("state %d is refused, although the change log continues it", base.id)
+	case refuses:
+		return nil, errRolledBack
+	}
+	return now, err
+}
+
+// checkOtherBase checks that the backup which a refusal recommends leads to the revision.
+func (s *simulation) checkOtherBase(o *repository.Opened) {
+	if spare := o.Older(s.repo.url); spare != "" {
+		if got := s.restore(path.Base(spare), repository.OpenOptions{Moment: repository.Moment{Revision: o.Revision}}); got.err != nil {
+			s.fail("%s was rolled back, and %s says: %v", o.Name, spare, got)
+		}
+	}
+}
 
 func (s *simulation) restoreLatest(m repository.Moment) restored {
 	s.Helper()
@@ -174,21 +208,11 @@ func (s *simulation) checkListed(r report) {
 				}
 			}
 			got := s.restore(name, repository.OpenOptions{Moment: repository.Moment{Revision: revision}})
-			isHidden := errors.Is(got.err, archive.ErrForeign) && s.hidesRestart(w, revision)
-			if got.err != nil && !errors.Is(got.err, errNeverExisted) && !isHidden {
+			if got.err != nil && !errors.Is(got.err, errNeverExisted) {
 				s.fail("list shows revision %d, but %s says: %v", revision, name, got)
 			}
 		}
 	}
-}
-
-// hidesRestart reports whether the log of a window begins anew before a revision, at a base whose manifest was lost. No name shows
-// this place, and list does not read each manifest of the log.
-func (s *simulation) hidesRestart(w archive.Window, revision int64) bool {
-	return slices.ContainsFunc(s.restarts, func(base *repository.Manifest) bool {
-		isLost := slices.Contains(s.lost, modelCluster+"/"+base.Name+repository.ManifestSuffix)
-		return isLost && base.Lineage == w.Lineage && w.First < base.Revision && base.Revision < revision
-	})
 }
 
 // checkEnd checks that list, age, verify and restore agree on the end, and that a restore behind it warns.

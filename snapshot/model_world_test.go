@@ -367,7 +367,7 @@ func (s *simulation) hasArchive(lineage string) bool {
 	})
 }
 
-// storeSegment archives the revisions up to one. The value of each change is the ID of its state.
+// storeSegment archives the revisions up to one.
 func (s *simulation) storeSegment(last int64) {
 	var data bytes.Buffer
 	at := archive.Origin{ClusterID: modelCluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
@@ -375,16 +375,23 @@ func (s *simulation) storeSegment(last int64) {
 	s.must(err)
 	for n := at.First; n <= last; n++ {
 		next := s.now.back(n)
-		value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), Value: []byte(strconv.Itoa(next.id)), CreateRevision: n, ModRevision: n, Version: 1})
-		s.must(err)
-		r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: mvcc.RevToBytes(mvcc.Revision{Main: n}, mvcc.NewRevBytes()), RawValue: value})
-		s.must(errors.Join(err, w.Event(&r), w.Mark(archive.Mark{Revision: n, From: next.at, To: next.at})))
+		s.must(errors.Join(w.Event(s.change(next)), w.Mark(archive.Mark{Revision: n, From: next.at, To: next.at})))
 	}
 	m, err := w.Seal()
 	s.must(err)
 	m.Lock = s.log.lineage
 	s.must(m.Store(s.Context(), s.repo, &data))
 	s.log.state, s.log.previous = s.now.back(last), m.StoredSHA256
+}
+
+// change returns the change that has led to a state. Its value is the ID of that state.
+func (s *simulation) change(to *state) *mvccdb.Record {
+	n := to.revision
+	value, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte("k"), Value: []byte(strconv.Itoa(to.id)), CreateRevision: n, ModRevision: n, Version: 1})
+	s.must(err)
+	r, err := mvccdb.DecodeRecord(mvccdb.Element{RawKey: mvcc.RevToBytes(mvcc.Revision{Main: n}, mvcc.NewRevBytes()), RawValue: value})
+	s.must(err)
+	return &r
 }
 
 func (s *simulation) merge() {
