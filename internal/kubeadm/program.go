@@ -39,7 +39,7 @@ func Installed(ctx context.Context, variables []string, args ...string) (string,
 	var said strings.Builder
 	lines := slices.Collect(strings.Lines(stderr.String()))
 	for _, line := range lines[max(0, len(lines)-shownLines):] {
-		said.WriteString("\n" + hint.Indent + output.Printable(strings.TrimSpace(line)))
+		said.WriteString("\n" + output.Printable(strings.TrimSpace(line)))
 	}
 	return "", fmt.Errorf("kubeadm failed: %w%s", err, said.String())
 }

@@ -68,20 +68,19 @@ func (m *Machine) PlanRebuild(ctx context.Context, job *Job, source Source, plan
 	}
 	p.Warnings, p.Next = plane.Warnings, m.afterRebuild(job)
 	if plane.Edits != nil {
-		p.warn("these edits of the manifests are kept, but \"kubeadm upgrade\" drops them, and a node that joins lacks them; add them to the ConfigMap kubeadm-config:%s", listOf(plane.Edits))
+		p.warn("these edits of the manifests are kept, but \"kubeadm upgrade\" drops them, and a node that joins lacks them; add them to the ConfigMap kubeadm-config:\n- %s",
+			strings.Join(plane.Edits, "\n- "))
 	}
-	const missing = "the control plane needs what neither the backup nor this machine has:%s"
+	const missing = "the control plane needs what neither the backup nor this machine has: %s"
 	switch {
 	case plane.Missing == nil:
 	case m.Force:
-		p.warn(missing, listOf(plane.Missing))
+		p.warn(missing, strings.Join(plane.Missing, ", "))
 	default:
-		return p, hint.With(refuse(missing, listOf(plane.Missing)), "put each file there, and start each KMS plugin; if a static pod creates them, add --force")
+		return p, hint.With(refuse(missing, strings.Join(plane.Missing, ", ")), "put each file there, and start each KMS plugin; if a static pod creates them, add --force")
 	}
 	return p, m.refuseOthers(ctx, job)
 }
-
-func listOf(lines []string) string { return "\n- " + strings.Join(lines, "\n- ") }
 
 func staticPod(program string) distro.Service {
 	return distro.Service{Manager: distro.Kubelet, Program: program}

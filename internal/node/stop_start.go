@@ -33,6 +33,9 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		p.Steps = append(p.Steps, distro.Step{Action: distro.Abandon, Why: "give up the unfinished " + string(job.Procedure)})
 		p.Job.OldData, p.Job.OldSettings = job.OldData, job.OldSettings
 		p.do[distro.Abandon] = func(context.Context) error { return errors.Join(job.finish(), m.removeStaged(job)) }
+		if job.Procedure == Rebuild && !job.IsDone(distro.PlaceData) {
+			p.Next = distro.Steps{{Why: "on this machine, begin anew", Command: "etcdkit node rebuild SOURCE"}}
+		}
 		if job.IsDone(distro.RemoveMember) {
 			p.Next = distro.Steps{{Why: "this node's old member is gone, and a learner may be left; on this node, join anew", Command: distro.RejoinCommand}}
 		}

@@ -26,7 +26,7 @@ nothing and print the steps of that distribution.
 
 To restore a cluster, run "node stop" on all nodes but one, "node restore" on
 that one, and "node rejoin" on the others. One damaged member needs only
-"node rejoin".`
+"node rejoin". If all nodes are lost, run "node rebuild" on a new machine.`
 
 // sharedHelp ends the help of each command.
 const sharedHelp = `
@@ -40,7 +40,7 @@ usage, or no etcd on this node; 5 refused or not confirmed, also with --dry-run.
 // NewCmd returns the command "node".
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("node", "Stop, start, restore or rejoin the etcd of this machine",
-		newStopCmd(a), newStartCmd(a), newRestoreCmd(a), newRejoinCmd(a))
+		newStopCmd(a), newStartCmd(a), newRestoreCmd(a), newRejoinCmd(a), newRebuildCmd(a))
 	cmd.Long = groupHelp
 	cmd.Example = "  etcdkit node restore @main/latest --dry-run\n  etcdkit node rejoin"
 	return cmd

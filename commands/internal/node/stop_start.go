@@ -36,7 +36,7 @@ func newStopCmd(a *app.App) *cobra.Command {
 		}),
 	}
 	o.bind(cmd)
-	cmd.Flags().BoolVar(&abandon, "abandon", false, "also give up an unfinished restore or rejoin, and show the way back")
+	cmd.Flags().BoolVar(&abandon, "abandon", false, "also give up an unfinished restore, rejoin or rebuild, and show the way back")
 	return cmd
 }
 
@@ -61,11 +61,12 @@ func (o *options) switchServices(ctx context.Context, a *app.App, procedure node
 		return err
 	}
 	found, err := discover(a)
-	if err != nil {
+	isHalfBuilt := procedure == node.Stop && a.Root == nil && !found.Operable() && node.IsRebuilding() // nothing runs yet, but the job can be given up
+	if err != nil && !isHalfBuilt {
 		return err
 	}
 	onlyAPIServer := found.LocalURL == "" && found.Etcd.Manager == distro.Unmanaged && found.APIServer.Manager != distro.Unmanaged
-	if !found.Operable() && !onlyAPIServer {
+	if !found.Operable() && !onlyAPIServer && !isHalfBuilt {
 		step := distro.Step{Why: string(procedure) + " etcd in the way of this node", Command: found.Advice.Start}
 		if procedure == node.Stop {
 			step.Command = found.Advice.Stop

@@ -1,0 +1,163 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kubeadm"
+	"github.com/etcdkit/etcdkit/internal/node"
+	"github.com/etcdkit/etcdkit/objects"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const rebuildHelp = `Makes a new machine the only control-plane node of a kubeadm cluster whose nodes
+are all lost. SOURCE is a backup with --node-files, or a moment after one. The
+machine needs kubeadm and the kubelet in the old version, and the control-plane
+endpoint must lead to it.
+
+The cluster keeps its keys, its stored configuration, its add-ons, and what was
+added to the manifests by hand. If the backup has encrypted Secrets, the command
+succeeds only when the API server reads one, and encrypts a new one.
+
+It refuses while an etcd or an API server answers on an old node. A node that
+does not answer at all must be named with --lost. Without --force, it also
+refuses if the manifests need a file or a KMS socket that is missing.
+
+It asks whether the new cluster continues the backups of the old one. With --yes,
+it does so only with --continues.`
+
+type rebuildOptions struct {
+	restoreOptions
+	machine kubeadm.Options
+}
+
+func newRebuildCmd(a *app.App) *cobra.Command {
+	var o rebuildOptions
+	cmd := &cobra.Command{
+		Annotations: app.Unabbreviated(app.Changes(0, app.Guarded)).Takes(app.ArgSource).CommonFlags("dry-run lost continues identity").
+			FlagTakes("lost", app.ArgText).FlagTakes("node-name", app.ArgText).FlagTakes("advertise-address", app.ArgText).
+			FlagTakes("cri-socket", app.ArgText).FlagTakes("ignore-preflight-errors", app.ArgText),
+		Use: "rebuild SOURCE", Short: "Make a new machine the control plane of a kubeadm backup", Long: rebuildHelp + sharedHelp,
+		Example: "  etcdkit node rebuild @main/latest --dry-run\n  etcdkit node rebuild @main/latest --lost cp1,cp2,cp3",
+		Args:    app.Named(cobra.ExactArgs(1)),
+	}
+	cmd.RunE = a.Run(func(ctx context.Context, args []string) error {
+		if err := refuseRemote(a); err != nil {
+			return err
+		}
+		if _, err := netip.ParseAddr(o.machine.Address); err != nil && o.machine.Address != "" {
+			return cli.Usagef("invalid --advertise-address %q: want an IP address of this machine", o.machine.Address)
+		}
+		access := sources.AccessFlags(cmd.Flags())
+		found, err := discover(a)
+		switch {
+		case err == nil && found.Name != "kubeadm":
+			err = fmt.Errorf("nothing was changed: rebuild is for a new kubeadm node, but this machine has an etcd already (%s)", found.Name)
+			return cli.Guard(hint.With(err, "%s", found.ToRestore(append([]string{"SOURCE"}, access...)...)))
+		case a.Root != nil: // its files are not those that the steps would change
+			return cli.Usagef("rebuild needs the root folder of this machine")
+		}
+		return explainRebuild(o.onMachine(a, distro.Node{}, func(m *node.Machine) error { return o.rebuild(ctx, a, m, args[0]) }), access)
+	})
+	o.bind(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&o.machine.Name, "node-name", "", "name of this node (default the host name)")
+	flags.StringVar(&o.machine.Address, "advertise-address", "", "IP address of this node (default that of the default route)")
+	flags.StringVar(&o.machine.CRISocket, "cri-socket", "", "socket of the container runtime, if the machine has several")
+	flags.StringSliceVar(&o.machine.IgnoredChecks, "ignore-preflight-errors", nil, "checks of kubeadm that may fail, such as NumCPU")
+	config.Filled(flags, "node-name", "advertise-address", "cri-socket")
+	return cmd
+}
+
+// explainRebuild gives the errors about the backup their exit code and their next step.
+func explainRebuild(err error, access []string) error {
+	switch {
+	case errors.Is(err, kubeadm.ErrOtherKeys):
+		return cli.Guard(err)
+	case errors.Is(err, kubeadm.ErrOtherKind):
+		line := append([]string{"etcdkit", "snapshot", "restore", "SOURCE", "--files-to", "FOLDER"}, access...)
+		return cli.Guard(hint.With(err, "write its files to a folder, which also prints the steps of its distribution:%s", hint.Command(line...)))
+	case errors.Is(err, repository.ErrNoFiles):
+		return hint.Replace(err, "use a backup that was saved with --node-files; or set up the node with its old keys yourself, and run \"etcdkit node restore\"")
+	}
+	return err
+}
+
+func (o *rebuildOptions) rebuild(ctx context.Context, a *app.App, m *node.Machine, text string) error {
+	job, err := o.begin(ctx, a, m, node.Rebuild, text)
+	if err != nil {
+		return err
+	}
+	o.machine.Host, err = job.HostOfRebuild(o.machine.Host)
+	if err != nil {
+		return err
+	}
+	plane, err := o.prepare(ctx, a)
+	if err != nil {
+		return err
+	}
+	if err := o.check(ctx, a); err != nil {
+		return err
+	}
+	source := o.source(a, job)
+	source.Write = func(ctx context.Context, to node.Target) (node.Written, error) {
+		to.OldClusterID = 0 // data on a new machine can be a copy for a rehearsal
+		return o.write(ctx, a, job, to)
+	}
+	p, refusal := m.PlanRebuild(ctx, job, source, plane)
+	if p == nil || (refusal != nil && !o.dryRun) {
+		return refusal
+	}
+	if err := o.askToContinue(a, job); err != nil {
+		return err
+	}
+	return errors.Join(o.run(ctx, a, m, p, o.view()), refusal)
+}
+
+// prepare reads the control plane of the source.
+func (o *rebuildOptions) prepare(ctx context.Context, a *app.App) (_ *kubeadm.ControlPlane, err error) {
+	files, err := o.from.NodeFiles(ctx, a, o.pinned)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := o.from.Keys(ctx, a, o.pinned)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, keys.Close()) }()
+	o.machine.Root, o.machine.Scratch, o.machine.Program = "/", o.from.Scratch, kubeadm.Installed
+	return kubeadm.Prepare(ctx, kubeadm.Backup{Files: files, Keys: keys.Source, ToJSON: objectToJSON}, o.machine)
+}
+
+func objectToJSON(key string, value []byte) ([]byte, error) {
+	object, err := objects.NewDecoder().Decode(key, value)
+	if err != nil {
+		return nil, err
+	}
+	return object.MarshalJSON()
+}
+
+// askToContinue asks whether the backups follow the new cluster. --yes is no answer to that.
+func (o *rebuildOptions) askToContinue(a *app.App, job *node.Job) error {
+	if o.dryRun || a.Global.Yes || len(job.Continues) > 0 || job.IsDone(distro.RestoreData) || o.pinned.ClusterID == "" {
+		return nil
+	}
+	yes, err := a.Ask("will the new cluster replace " + o.pinned.ClusterID + ", and continue its backups?\nanswer no in a rehearsal")
+	if yes {
+		job.Continues = []string{o.pinned.ClusterID}
+	}
+	if errors.Is(err, cli.ErrNoTerminal) { // the question about the steps refuses
+		return nil
+	}
+	return cli.Guard(err)
+}
