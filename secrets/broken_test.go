@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
+
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -256,4 +260,21 @@ func TestLongARunningMemberIsScanned(t *testing.T) {
 	}
 	cancel()
 	<-done
+}
+
+// Every member that was restored, or has run for a while, has such a file.
+func TestARaftSnapshotIsNoUnreadableFile(t *testing.T) {
+	dir := stopped(t, 0)
+	folder := filepath.Join(dir, "member", "snap")
+	stored := &raftpb.Snapshot{Data: bytes.Repeat([]byte("{}"), 400), Metadata: &raftpb.SnapshotMetadata{Index: new(uint64(1)), Term: new(uint64(1))}}
+	if err := snap.New(zap.NewNop(), folder).SaveSnap(stored); err != nil {
+		t.Fatal(err)
+	}
+	if got := place(scanDir(t, dir), secrets.Other); !got.Read {
+		t.Errorf("a raft snapshot makes the scan incomplete: %+v", got)
+	}
+	writeFile(t, filepath.Join(folder, "backup.snap"), []byte("\x1f\x8b compressed"))
+	if place(scanDir(t, dir), secrets.Other).Read {
+		t.Error("a compressed file counts as read because of its name")
+	}
 }

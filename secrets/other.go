@@ -6,12 +6,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"math"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap/snappb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 )
@@ -120,6 +124,21 @@ func isPrepared(path string) bool {
 	return err == nil && zeros == size
 }
 
+// isRaftSnapshot reports whether a file is one in which etcd keeps its members. The name alone
+// does not tell, because backups are called so too.
+func isRaftSnapshot(path string, f io.ReaderAt, size int64) bool {
+	const largest = 64 << 20
+	if !strings.HasSuffix(path, ".snap") || size > largest {
+		return false
+	}
+	var stored snappb.Snapshot
+	raw, err := io.ReadAll(io.NewSectionReader(f, 0, size))
+	if err != nil || proto.Unmarshal(raw, &stored) != nil {
+		return false
+	}
+	return len(stored.GetData()) > 0 && stored.GetCrc() == crc32.Checksum(stored.GetData(), crc32.MakeTable(crc32.Castagnoli))
+}
+
 // scanExtra scans a database that is not in use and counts its versions in one
 // place. If the file is not a valid database, its bytes are searched.
 func (s *databaseScan) scanExtra(ctx context.Context, path string, place Place, file string) (size int64, err error) {
@@ -135,7 +154,7 @@ func (s *databaseScan) scanExtra(ctx context.Context, path string, place Place, 
 	switch {
 	case ctx.Err() != nil, errors.Is(err, fs.ErrNotExist):
 		return size, err
-	case err != nil && size > 0 && !errors.Is(err, mvccdb.ErrPacked) && !hasMark(f):
+	case err != nil && size > 0 && (!errors.Is(err, mvccdb.ErrPacked) || isRaftSnapshot(path, f, size)) && !hasMark(f):
 		if err := s.searchBytes(ctx, f, size, place, file); err != nil {
 			return size, err // what was not read may hold anything
 		}
