@@ -23,6 +23,8 @@ var errNoQuorum = errors.New("the member has no quorum, or is a learner")
 type sink struct {
 	// put stores src. If src does not end with io.EOF, put must not store anything.
 	put func(ctx context.Context, m *repository.Manifest, src io.Reader, size int64) error
+	// begin, if set, is called before the snapshot.
+	begin func(ctx context.Context, c *candidate, m *repository.Manifest)
 	// stored, if set, is called after put and before the member is asked for its revision.
 	stored func(ctx context.Context, c *candidate, m *repository.Manifest)
 	// skip, if set, returns the manifest of an existing backup that makes a new one
@@ -133,6 +135,9 @@ func (c *candidate) save(ctx context.Context, opts SaveOptions, run string, put 
 	}
 	m.Name = repository.BaseName(start, c.status.Header.GetMemberId(), run)
 	m.Data = m.Name + repository.DataSuffix + opts.Ending()
+	if put.begin != nil {
+		put.begin(ctx, c, m)
+	}
 
 	plain, err := c.stream(ctx, opts, m, put)
 	if err != nil {

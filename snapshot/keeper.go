@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -67,39 +65,12 @@ func (k *keeper) confirmClearText() error {
 
 func (k *keeper) warn(err error) { k.warnings = append(k.warnings, err.Error()) }
 
-// warnNewCluster warns at the first backup of another cluster, because scheduled checks fail from then on.
-// They cannot follow the new cluster: its content does not distinguish a successor from a clone.
-func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []string) {
-	m := saved.Manifest
-	if len(k.clusters) == 0 || slices.Contains(k.clusters, m.ClusterID) {
-		return
-	}
-	var others []string
-	last := k.listing.LastOfEach(ctx)
-	for _, old := range last {
-		if m.MaySucceed(&old.Manifest, endpoints) {
-			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
-				"The repository now has several clusters. To check the new one, add this flag to snapshot age and snapshot verify:\n  --cluster-id %[2]s",
-				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID)))
-			return
-		}
-	}
-	for _, id := range k.clusters {
-		others = append(others, repository.DescribeCluster(last, id))
-	}
-	saved.ForeignRepository = true
-	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
-		"If this is the wrong repository, delete the new backup:%s\n"+
-		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
-		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
-		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force")))
-}
-
 func (k *keeper) sink(ctx context.Context) sink {
 	s := sink{put: func(ctx context.Context, m *repository.Manifest, r io.Reader, size int64) error {
 		_, err := k.repo.Put(ctx, m.ClusterID+"/"+m.Data, r, k.opts.putOptions(m, size))
 		return err
 	}}
+	s.begin = func(ctx context.Context, c *candidate, m *repository.Manifest) { m.Continues = k.readClaims(ctx, c) }
 	s.stored = func(ctx context.Context, c *candidate, m *repository.Manifest) { k.earlier = k.readEarlier(ctx, c, m) }
 	if k.opts.SkipUnchanged && !k.opts.Include.IsSet() { // the stored files are encrypted, so they cannot be compared
 		s.skip = func(c *candidate) *repository.Manifest { return k.unchanged(ctx, c) }

@@ -38,20 +38,21 @@ func (s Succession) find(id string) Cluster {
 	return Cluster{}
 }
 
-func (s Succession) isVoid(c Claim) bool { return s.find(c.ClusterID).Last.After(c.Since) }
+// IsVoid reports whether the old cluster has stored something that is newer than a claim.
+func (s Succession) IsVoid(c Claim) bool { return s.find(c.ClusterID).Last.After(c.Since) }
 
 // Void returns the claims of a cluster that the old cluster has disproved.
 func (s Succession) Void(id string) []Claim {
-	return slices.DeleteFunc(slices.Clone(s.find(id).Claims), func(c Claim) bool { return !s.isVoid(c) })
+	return slices.DeleteFunc(slices.Clone(s.find(id).Claims), func(c Claim) bool { return !s.IsVoid(c) })
 }
 
 // standing returns the claims of a cluster that are not void. It has inherited the earlier ones through its last one, so they fall with it.
 func (s Succession) standing(id string) []Claim {
 	claims := s.find(id).Claims
-	if len(claims) == 0 || s.isVoid(claims[len(claims)-1]) {
+	if len(claims) == 0 || s.IsVoid(claims[len(claims)-1]) {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(claims), s.isVoid)
+	return slices.DeleteFunc(slices.Clone(claims), s.IsVoid)
 }
 
 // chain returns the standing claims of a cluster, and of those that it continues.

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 )
 
 // AmbiguousError means that a repository has backups of several clusters, and that no cluster was selected.
@@ -23,6 +24,9 @@ type AmbiguousError struct {
 	first    []*Backup // the first one of each cluster, nil if they are unknown
 	// alive is the last time at which a log or an unchanged save has seen each cluster.
 	alive map[string]time.Time
+
+	// Succession says which of them continue which. It is nil if that was not read.
+	Succession timeline.Succession
 }
 
 func (e *AmbiguousError) Error() string {
@@ -46,7 +50,14 @@ func (l *Listing) oneCluster(ctx context.Context) error {
 	if len(clusters) < 2 {
 		return nil
 	}
-	e := &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx)}
+	succession, err := l.Succession(ctx)
+	if err != nil {
+		return err
+	}
+	e := &AmbiguousError{Clusters: clusters, backups: l.LastOfEach(ctx), Succession: succession}
+	if succession.Current() != "" { // nothing is left to guess
+		return e
+	}
 	e.alive = l.lastAlive(ctx, e.backups)
 	if e.alive != nil {
 		e.first = l.firstOfEach(ctx)
@@ -170,7 +181,7 @@ func AdviseClusterCommand(err error, command []string, source string, flags []st
 		}
 		lines = append(lines, ambiguous.describeSuccession(cluster)+output.Printable(about)+hint.Command(slices.Concat(command, []string{InCluster(source, cluster)}, flags)...))
 	}
-	return hint.With(err, "%s", strings.Join(lines, "\n"))
+	return hint.With(err, "%s", strings.Join(append(lines, ambiguous.adviseClaims()...), "\n"))
 }
 
 // InCluster inserts the folder of a cluster into REPO, REPO/latest or REPO/@MOMENT.

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/sleep"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/stream"
 )
@@ -43,6 +44,8 @@ type Manifest struct {
 	UndisputedSince string `json:"undisputedSince,omitempty"`
 	// Supersedes are the lineages in Apart that the operator has replaced on purpose. They are not reported as lost data.
 	Supersedes []string `json:"supersedes,omitempty"`
+	// Continues are the clusters whose place this one claims, oldest first.
+	Continues []timeline.Claim `json:"continues,omitempty"`
 	// Ordered is set if clocks disagree. It is later than the times of all backups that
 	// existed before this one.
 	Ordered time.Time `json:"ordered,omitzero"`

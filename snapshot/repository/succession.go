@@ -2,6 +2,7 @@ package repository
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -81,7 +82,8 @@ func (e *AmbiguousError) replacedBy(cluster string, among, endpoints []string) (
 	}
 	for _, id := range among {
 		old := lastOf(e.backups, id)
-		if id != cluster && old != nil && e.beganAfter(cluster, old) && last.hasPlaceOf(&old.Manifest, endpoints) && last.hasDataOf(&old.Manifest) {
+		looksReplaced := id != cluster && old != nil && e.beganAfter(cluster, old) && last.hasPlaceOf(&old.Manifest, endpoints) && last.hasDataOf(&old.Manifest)
+		if looksReplaced || e.Succession.Successor(id) == cluster {
 			replaced = append(replaced, id)
 		}
 	}
@@ -132,6 +134,23 @@ func (e *AmbiguousError) successorsFirst() (sorted []string) {
 		sorted = append(ids, sorted...)
 	}
 	return sorted
+}
+
+// adviseClaims returns a line for each cluster that seems to continue another one, but is not followed.
+func (e *AmbiguousError) adviseClaims() (lines []string) {
+	for _, c := range e.Succession {
+		for _, claim := range e.Succession.Void(c.ID) {
+			lines = append(lines, fmt.Sprintf("%s does not continue %s, which has stored something since it was replaced. "+
+				"If that cluster is gone now, save the new one once with --continues %[2]s --yes", c.ID, claim.ClusterID))
+		}
+		if c.LogUnread {
+			lines = append(lines, "cannot tell whether "+c.ID+" still runs, because the end of its change log is unreadable")
+		}
+		if replaced := e.replacedBy(c.ID, e.Clusters, nil); len(replaced) > 0 && len(c.Claims) == 0 {
+			lines = append(lines, fmt.Sprintf("to let all commands follow %s, save it once with --continues %s", c.ID, strings.Join(replaced, ",")))
+		}
+	}
+	return lines
 }
 
 // describeSuccession returns the beginning of a line about a cluster that has replaced another one or was replaced, or "".

@@ -25,9 +25,11 @@ type decider struct {
 	*repository.Listing
 	cluster string
 	now     time.Time
+	legacy
 
 	view      *repository.View
-	blocked   string // why no backup of this cluster may be deleted
+	blocked   string               // why no backup of this cluster may be deleted
+	inside    []*repository.Backup // to which the rules apply, oldest first
 	decisions []*Decision
 	windows   timeline.Windows
 	cuts      []timeline.Cut
@@ -121,7 +123,7 @@ func (d *decider) split() {
 		}
 	}
 	repository.SortByAge(inside)
-	d.decisions = append(d.decisions, d.Split(inside, d.now)...)
+	d.decisions = append(d.decisions, d.applyRules(inside)...)
 }
 
 // otherHistory returns the reason for keeping the backups of a history that is not being pruned.

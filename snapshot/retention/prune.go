@@ -18,6 +18,7 @@ import (
 type PruneOptions struct {
 	Policy
 	Cluster    string               // "" means all clusters of the repository
+	Continued  bool                 // also prune the clusters that Cluster continues
 	Lineage    string               // "" means the current history of each cluster. A lineage of an earlier history selects all of that history
 	Saved      *repository.Manifest // if set, prune the history of this backup, which this run has just saved or found unchanged
 	Own        string               // backup made by this run, whose time does not confirm the clock
@@ -75,6 +76,13 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 	if err := p.confirm(ctx, repo, clusters, now, unsure == nil); err != nil {
 		return p, err
 	}
+	for _, d := range clusters {
+		if isTimeSure := unsure == nil && (opts.Force || silent[d.cluster] == nil); isTimeSure && d.isOutlived() {
+			if err := p.retire(ctx, d); err != nil {
+				return p, err
+			}
+		}
+	}
 	if err := p.carryOut(ctx, l, opts, unsure); err != nil {
 		return p, err
 	}
@@ -93,9 +101,12 @@ func Prune(ctx context.Context, repo store.Store, opts PruneOptions) (*Pruned, e
 func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOptions, now time.Time) (clusters []*decider, silent silences, err error) {
 	found := false
 	silent = silences{}
-	for _, cluster := range l.Of(opts.Cluster).Clusters() {
-		d := &decider{PruneOptions: opts, Listing: l.Of(cluster), cluster: cluster, now: now}
-		err := d.decide(ctx)
+	clusters, err = opts.deciders(ctx, l, now)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, d := range clusters {
+		err := d.decideWithLater(ctx, l)
 		if err == nil && opts.Lineage != "" && d.history() == nil {
 			err = d.cutOrphanedLog(ctx)
 		}
@@ -105,8 +116,8 @@ func (p *Pruned) decide(ctx context.Context, l *repository.Listing, opts PruneOp
 		found = found || d.history() != nil || len(d.cuts) > 0
 		p.Decisions = append(p.Decisions, d.decisions...)
 		p.Notes = append(p.Notes, opts.sizeNotes(d.decisions)...)
-		clusters = append(clusters, d)
-		silent[cluster] = checkSilence(cluster, d.runTimes(), now, shortSilence)
+		running := cmp.Or(d.heir, d)
+		silent[d.cluster] = checkSilence(running.cluster, running.runTimes(), now, shortSilence)
 	}
 	if opts.Lineage != "" && !found {
 		err = fmt.Errorf("prune: %w in lineage %s", repository.ErrNoBackup, opts.Lineage)

@@ -41,7 +41,9 @@ an earlier history, from before the cluster was rolled back or reinstalled; the
 reason shows the flag that prunes them. The change log is pruned up to the
 oldest kept backup, or to the age that --keep-log sets. Of several clusters in
 REPO, only the one that --cluster-id, the context or the endpoints select is
-pruned. Without such a setting, all clusters are pruned.
+pruned. Without such a setting, all clusters are pruned. If a cluster continues
+another one, the restored backup and all after it stay for 30 days; then the
+rules count the backups of both together.
 
 Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
@@ -90,6 +92,7 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}
 	repo := source.Store
+	opts.Continued = opts.Cluster == "" // an ID selects exactly its cluster
 	if err := limitPruning(ctx, a, repo, target, &opts.Cluster); err != nil {
 		return err
 	}

@@ -43,6 +43,7 @@ type saveFlags struct {
 	metrics   []string
 	quorum    bool // required
 	noCreate  bool
+	continues []string
 
 	destination destination // set if the target is a repository
 }
@@ -67,7 +68,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
-			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite").
+			FlagGroup("What to save", "cluster node-files include require-quorum no-create skip-unchanged compress label overwrite continues").
 			FlagGroup("Which backups to keep", "keep "+sources.KeepFlagNames).
 			FlagGroup("Encryption, signatures and locks", "encrypt-to sign-with sign-password-file trust lock-until legal-hold").
 			FlagGroup("Monitoring", "metrics-file ping-url").
@@ -99,6 +100,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 	fs.StringArrayVar(&f.labels, "label", nil, "label KEY=VALUE to add to the manifest; may be repeated")
 	fs.BoolVar(&f.Keep, "keep", false, "exempt this backup from pruning; --keep-* rules do not count it")
 	fs.StringSliceVar(&f.Supersede, "supersede", nil, "ID of an earlier history that the cluster replaces on purpose, as age and verify print it when they report lost data")
+	flagvalue.BindContinues(fs, &f.continues)
 	fs.BoolVar(&f.Overwrite, "overwrite", false, "replace the file TARGET even if it is not an older snapshot of the same cluster")
 	fs.BoolVar(&f.SkipUnchanged, "skip-unchanged", false, "store only a small record if the cluster has not changed since the last backup, and no files are included")
 	fs.StringVar(&f.Stage, "stage", "", "local folder to write the snapshot to before uploading it")
@@ -360,6 +362,9 @@ func (f *saveFlags) save(ctx context.Context, a *app.App, src snapshot.Source, t
 		if err := f.checkNewRepository(ctx, repo, target); err != nil {
 			return nil, err
 		}
+		if err := f.claim(ctx, a, repo); err != nil {
+			return nil, err
+		}
 		f.destination = newDestination(repo, f.Target)
 		saved, err := snapshot.Save(ctx, src, repo, opts)
 		if err == nil {
@@ -386,6 +391,8 @@ func (f *saveFlags) checkTarget(target string, opts snapshot.SaveOptions) error 
 		return hint.With(errors.New("--lock-until and --legal-hold require an S3 bucket with object lock"), "omit them; other stores can protect backups with a policy of their own")
 	case (!f.Retention.Rules().IsZero() || f.SkipUnchanged || f.Keep || f.noCreate || len(f.Supersede) > 0) && !sources.IsRepository(target):
 		return hint.With(errors.New("--no-create, --keep, --keep-*, --supersede and --skip-unchanged require a folder or bucket, not a single file or a pipe"), "end the name of a folder with a slash")
+	case len(f.continues) > 0 && !sources.IsRepository(target):
+		return hint.With(errors.New("--continues requires a folder or bucket, not a single file or a pipe"), "name the repository of the old cluster")
 	case opts.Signing.Key != nil && target == "-":
 		return errors.New("--sign-with cannot be used with standard output: it signs the manifest, which a pipe does not store")
 	case opts.Signing.Trusting() && opts.Signing.Key == nil:
@@ -406,7 +413,7 @@ func (f *saveFlags) prune(ctx context.Context, a *app.App, target string, policy
 		own = ""
 	}
 	pruned, err := retention.Prune(ctx, repo, retention.PruneOptions{
-		Policy: policy, Cluster: saved.Manifest.ClusterID, Saved: saved.Manifest, Own: own,
+		Policy: policy, Cluster: saved.Manifest.ClusterID, Continued: true, Saved: saved.Manifest, Own: own,
 		Runs: repository.Runs{Dir: sources.RunsDir(a)}, StaleAfter: time.Duration(f.stale), Now: a.Now,
 	})
 	noteVersions(ctx, a, repo, pruned)

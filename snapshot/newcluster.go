@@ -1,0 +1,75 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/continuation"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// readClaims returns which clusters that of a member continues. A failure must not prevent the backup.
+func (k *keeper) readClaims(ctx context.Context, c *candidate) []timeline.Claim {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	claims, err := continuation.Read(ctx, c.client, c.status.Header.GetClusterId())
+	if err != nil {
+		k.notes = append(k.notes, "cannot tell whether the cluster continues another one: "+err.Error())
+	}
+	return claims
+}
+
+// noteContinued adds a note if the cluster of a new backup has taken the place of others, and reports whether it has.
+func (k *keeper) noteContinued(ctx context.Context, m *repository.Manifest) bool {
+	if len(m.Continues) == 0 {
+		return false
+	}
+	l, err := repository.ReadListing(ctx, k.repo, "")
+	var s timeline.Succession
+	if err == nil {
+		s, err = l.Succession(ctx)
+	}
+	if err != nil {
+		k.warn(err)
+	}
+	for _, void := range s.Void(m.ClusterID) {
+		k.warn(fmt.Errorf("this cluster does not continue %s, which has stored something since it was replaced", void.ClusterID))
+	}
+	continued := s.Continued(m.ClusterID)
+	for _, old := range continued {
+		k.notes = append(k.notes, fmt.Sprintf("cluster %s continues %s, whose backups are in %s", m.ClusterID, old, repository.InCluster(k.opts.Target, old)))
+	}
+	return len(continued) > 0
+}
+
+// warnNewCluster warns at the first backup of a cluster that continues none of the repository, because scheduled checks fail from then on.
+func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []string) {
+	m := saved.Manifest
+	if len(k.clusters) == 0 || slices.Contains(k.clusters, m.ClusterID) || k.noteContinued(ctx, m) {
+		return
+	}
+	var others []string
+	last := k.listing.LastOfEach(ctx)
+	for _, old := range slices.Backward(last) {
+		if m.MaySucceed(&old.Manifest, endpoints) {
+			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
+				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: save again with this flag:\n  --continues %s",
+				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID))
+			return
+		}
+	}
+	for _, id := range k.clusters {
+		others = append(others, repository.DescribeCluster(last, id))
+	}
+	saved.ForeignRepository = true
+	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
+		"If this is the wrong repository, delete the new backup:%s\n"+
+		"If the cluster replaces an old one, save again with --continues OLDID.\n"+
+		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
+		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
+		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force")))
+}

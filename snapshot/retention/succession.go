@@ -1,0 +1,208 @@
+package retention
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// legacy is what a prune knows about a cluster that another one continues. It is zero for all others.
+type legacy struct {
+	hold *timeline.Hold
+	heir *decider // of its successor, if that is pruned, too
+	// after is the next newer cluster if the rules count the backups of both together, and later are the backups from there on.
+	after *decider
+	later []*repository.Backup
+	ended time.Time // when it has last stored something
+
+	joint []*Decision // of the rules alone, about its own backups and then the later ones
+}
+
+// deciders returns a decider for each cluster to prune. A cluster comes before those that it continues.
+func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now time.Time) (all []*decider, err error) {
+	var s timeline.Succession
+	if len(l.Clusters()) > 1 && (o.Saved == nil || len(o.Saved.Continues) > 0) { // nothing continues a cluster that was just saved
+		if s, err = l.Succession(ctx); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(s, func(a, b timeline.Cluster) int { return b.Last.Compare(a.Last) })
+	add := func(id string) *decider {
+		d := &decider{PruneOptions: o, Listing: l.Of(id), cluster: id, now: now, legacy: legacy{hold: s.Hold(id, now)}}
+		if d.hold != nil && d.Log > 0 {
+			d.Log = max(d.Log, now.Sub(archive.Later(d.hold.From, d.Manifests[0].At)))
+		}
+		all = append(all, d)
+		return d
+	}
+	for _, id := range l.Of(o.Cluster).Clusters() {
+		if o.Cluster == "" && s.Successor(id) != "" {
+			continue
+		}
+		heir, continued, inherited := add(id), s.Continued(id), s.Inherited(id, now)
+		after := heir
+		for _, old := range s {
+			switch {
+			case slices.Contains(inherited, old.ID) && o.Lineage == "" && (o.Cluster == "" || o.Continued):
+				d := add(old.ID)
+				d.Saved, d.heir, d.after, d.ended, after = nil, heir, after, old.Last, d
+			case slices.Contains(continued, old.ID) && o.Cluster == "":
+				add(old.ID).heir = heir
+			}
+		}
+	}
+	return all, nil
+}
+
+// decideWithLater is decide, and reads the backups of later clusters that displace one of this cluster.
+func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) error {
+	if d.after != nil {
+		d.later = slices.Concat(d.after.inside, d.after.later)
+	}
+	for {
+		if err := d.decide(ctx); err != nil || len(d.joint) == 0 || !dooms(d.joint[:len(d.inside)]) {
+			return err
+		}
+		unread := make(map[string]bool)
+		for _, later := range d.joint[len(d.inside):] {
+			mayBeVerified := len(l.Records[later.Backup.Name]) > 0
+			if later.Backup.Assumed && (later.counted || d.MaxSize > 0 || mayBeVerified) {
+				unread[later.Backup.Name] = true
+			}
+		}
+		if len(unread) == 0 {
+			return nil
+		}
+		read, err := l.ReadEach(ctx, slices.DeleteFunc(slices.Clone(l.Manifests), func(o repository.Object) bool { return !unread[o.Base] }))
+		if err != nil {
+			return err
+		}
+		read = slices.DeleteFunc(read, func(b *repository.Backup) bool { return b.Keep })
+		d.later = append(slices.DeleteFunc(d.later, func(b *repository.Backup) bool { return unread[b.Name] }), read...)
+		repository.SortByAge(d.later)
+	}
+}
+
+// applyRules decides about the backups of the history to prune, which are sorted oldest first.
+func (d *decider) applyRules(inside []*repository.Backup) []*Decision {
+	d.inside, d.joint = inside, nil
+	decisions := d.Split(inside, d.now)
+	if slices.ContainsFunc(d.later, (*repository.Backup).Good) {
+		decisions = d.splitWithLater()
+	}
+	for _, decision := range decisions {
+		if d.hold.Keeps(decision.Backup.Order()) {
+			decision.spare("kept until " + output.Time(d.hold.Until) + " for a second try of the restore")
+		}
+	}
+	return decisions
+}
+
+// splitWithLater is Split for the backups of several clusters in a row. It ignores ByMember, because no old member saves again.
+func (d *decider) splitWithLater() (own []*Decision) {
+	for _, b := range slices.Concat(d.inside, d.later) {
+		d.joint = append(d.joint, &Decision{Backup: b, future: repository.InFuture(b.CreatedAt, d.now)})
+	}
+	slices.Reverse(d.joint)
+	d.apply(d.joint, d.now)
+	slices.Reverse(d.joint)
+	for _, later := range d.joint[len(d.inside):] {
+		later.tooBig = d.MaxSize > 0 && later.Backup.StoredBytes > d.MaxSize
+	}
+	d.limitSize(d.joint)
+	for _, joint := range d.joint[:len(d.inside)] {
+		decision := &Decision{Backup: joint.Backup, future: joint.future, counted: joint.counted}
+		if joint.Keep {
+			decision.Keep, decision.Reasons = true, joint.Reasons
+		}
+		own = append(own, decision)
+	}
+	d.protectNewest(own)
+	for _, decision := range own {
+		if !decision.Keep {
+			decision.drop(d.displaced())
+		}
+	}
+	return own
+}
+
+func (d *decider) displaced() string {
+	return "not kept by any rule, together with the backups of cluster " + d.heir.cluster
+}
+
+// isOutlived reports whether nothing of the cluster is needed, not even its newest backup.
+func (d *decider) isOutlived() bool {
+	if len(d.joint) == 0 || len(d.inside) != len(d.Manifests) || d.now.Sub(d.ended) < d.Log {
+		return false
+	}
+	isVerified := func(b *repository.Backup) bool { return b.Good() && b.VerifiedDeep() }
+	for _, isBest := range []func(*repository.Backup) bool{isVerified, (*repository.Backup).Proven} {
+		if slices.ContainsFunc(d.inside, isBest) && !slices.ContainsFunc(d.later, isBest) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(d.joint[:len(d.inside)], func(own *Decision) bool { return own.Keep || own.Backup.Assumed })
+}
+
+// retire dooms all backups of an outlived cluster, unless something of it is locked. It deletes the change log first,
+// because no later prune looks at a cluster without backups.
+func (p *Pruned) retire(ctx context.Context, d *decider) error {
+	all := &Pruned{Decisions: d.joint[:len(d.inside)]}
+	if err := all.respectLocks(ctx, d.Repo, d.now); err != nil || !d.isOutlived() {
+		return err
+	}
+	if len(d.Logs) > 0 {
+		isGone, err := p.deleteLog(ctx, d)
+		d.Logs = nil
+		if !isGone {
+			return err
+		}
+	}
+	for _, decision := range d.decisions {
+		decision.drop(d.displaced())
+	}
+	if d.DryRun {
+		return nil
+	}
+	rest, err := repository.ReadListing(ctx, d.Repo, d.cluster)
+	if err != nil {
+		return err
+	}
+	var records [][]string
+	for _, o := range rest.Logs[d.cluster] {
+		records = append(records, []string{o.Key})
+	}
+	for _, o := range d.Seen {
+		records = append(records, append([]string{d.cluster + "/" + o.Base + repository.SeenSuffix}, d.SignaturesOf(o)...))
+	}
+	d.Seen = nil
+	_, err = store.DeleteAll(ctx, d.Repo, records)
+	return err
+}
+
+// deleteLog deletes all segments of a cluster, and reports whether none is left.
+func (p *Pruned) deleteLog(ctx context.Context, d *decider) (isGone bool, _ error) {
+	objects := d.Logs[d.cluster]
+	opts := archive.TrimOptions{StaleAfter: DefaultStaleAfter, Now: d.now, DryRun: d.DryRun}
+	for _, log := range archive.Outline(d.cluster, objects) {
+		opts.UpTo = max(opts.UpTo, log.Last+1)
+	}
+	for _, b := range d.inside {
+		opts.Lineages = append(opts.Lineages, b.Lineage)
+	}
+	t, err := archive.Trim(ctx, d.Repo, d.cluster, objects, opts)
+	if t.Objects+t.Locked > 0 {
+		p.Logs = append(p.Logs, *t)
+	}
+	if err != nil || d.DryRun {
+		return err == nil && t.Locked == 0, err
+	}
+	objects, err = d.Repo.List(ctx, archive.Folder(d.cluster))
+	return err == nil && len(archive.Outline(d.cluster, objects)) == 0, err
+}
