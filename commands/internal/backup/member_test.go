@@ -33,6 +33,12 @@ func TestASaveAvoidsTheMemberThatIsBeingDefragmented(t *testing.T) {
 		fmt.Fprintf(w, "# TYPE etcd_disk_defrag_inflight gauge\netcd_disk_defrag_inflight %d\n", inflight)
 	}))
 	defer metrics.Close()
+	// The leader's own page would show the defragmentations of other tests: all embedded servers of a process share their metrics.
+	idle := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "# TYPE etcd_disk_defrag_inflight gauge\netcd_disk_defrag_inflight 0\n")
+	}))
+	defer idle.Close()
+	ofLeader := strings.TrimPrefix(leader, "http://") + "=" + idle.URL
 	for _, tc := range []struct {
 		name, page string
 		inflight   int
@@ -44,7 +50,7 @@ func TestASaveAvoidsTheMemberThatIsBeingDefragmented(t *testing.T) {
 	} {
 		inflight = tc.inflight
 		file := filepath.Join(t.TempDir(), "x.db")
-		code, stdout, stderr := clitest.Run(t, "etcdkit", "snapshot", "save", file, "--endpoints", follower+","+leader, "--metrics-urls", tc.page)
+		code, stdout, stderr := clitest.Run(t, "etcdkit", "snapshot", "save", file, "--endpoints", follower+","+leader, "--metrics-urls", tc.page+","+ofLeader)
 		if code != 0 || !strings.Contains(stdout, " from "+tc.want+" to ") {
 			t.Errorf("%s: exit code %d, %s%s; want it from %s", tc.name, code, stdout, stderr, tc.want)
 		}
