@@ -1,10 +1,13 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +20,7 @@ import (
 	"github.com/etcdkit/etcdkit/health/maintain"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/sleep"
 )
 
 func newMemberRemoveCmd(t *tree) *cobra.Command {
@@ -175,11 +179,11 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 	if err != nil {
 		return err
 	}
-	member, err := health.Resolve(facts.Listed(), args[0])
+	member, left, err := t.awaitName(ctx, facts.Listed(), args[0], cmp.Or(max(0, opts.deadline), maintain.DefaultPromoteDeadline))
 	if err != nil {
 		return app.Judged(err)
 	}
-	err = maintain.Promote(ctx, tools, endpoints, member.ID, maintain.PromoteOptions{Deadline: opts.deadline, Progress: app.TellPromotion(func(text string) { t.Note("%s", text) })})
+	err = maintain.Promote(ctx, tools, endpoints, member.ID, maintain.PromoteOptions{Deadline: left, Progress: app.TellPromotion(func(text string) { t.Note("%s", text) })})
 	if err != nil {
 		return app.Judged(err)
 	}
@@ -191,6 +195,31 @@ func (t *tree) promoteWhenReady(ctx context.Context, args []string, opts promote
 		r := (*pb.MemberListResponse)(resp)
 		return t.print(t.memberResult(result{json: r, proto: r, routine: true, simple: t.memberChangedLine(member.ID, "promoted in", r.GetHeader())}, r.GetHeader(), nil, r.GetMembers()))
 	})
+}
+
+// awaitName returns the member that arg identifies, and what is left of limit. A learner has no name before its first start.
+// It is not selected until then, because it may be another one than the user means.
+func (t *tree) awaitName(ctx context.Context, members []health.Member, arg string, limit time.Duration) (_ health.Member, left time.Duration, _ error) {
+	deadline := time.Now().Add(limit)
+	for left = limit; ; left = time.Until(deadline) {
+		member, err := health.Resolve(members, arg)
+		i := slices.IndexFunc(members, func(m health.Member) bool { return m.Learner && m.Name == "" })
+		switch {
+		case !errors.Is(err, health.ErrNoMember), i < 0, arg == "", strings.Contains(arg, "://"): // a URL is no name
+			return member, max(left, time.Millisecond), err
+		case left <= 0:
+			return member, 0, hint.With(fmt.Errorf("promote %s: not ready within %s: no member with this name has been started", arg, output.Duration(limit)),
+				"start etcd on the learner at %s, and check its --name", strings.Join(members[i].PeerURLs, ","))
+		case left == limit:
+			t.Note("no member is called %s yet; waiting for the new member to start", arg)
+		}
+		if err := sleep.For(ctx, min(left, time.Second)); err != nil {
+			return member, 0, err
+		}
+		if facts, err := t.facts(ctx); err == nil && len(facts.Listed()) > 0 { // else the cluster may answer the next time
+			members = facts.Listed()
+		}
+	}
 }
 
 // memberChangedLine is the sentence about a member that was changed.
