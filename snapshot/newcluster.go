@@ -53,7 +53,7 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 		return
 	}
 	var others []string
-	last := k.listing.LastOfEach(ctx)
+	last := slices.DeleteFunc(k.listing.LastOfEach(ctx), func(b *repository.Backup) bool { return b.ClusterID == m.ClusterID })
 	for _, old := range slices.Backward(last) {
 		if m.MaySucceed(&old.Manifest, endpoints) {
 			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
@@ -62,14 +62,18 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 			return
 		}
 	}
+	newest := k.clusters[0]
+	for _, old := range last {
+		newest = old.ClusterID
+	}
 	for _, id := range k.clusters {
 		others = append(others, repository.DescribeCluster(last, id))
 	}
 	saved.ForeignRepository = true
 	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
 		"If this is the wrong repository, delete the new backup:%s\n"+
-		"If the cluster replaces an old one, save again with --continues OLDID.\n"+
+		"If the cluster replaces %s for good, save again with --continues %[6]s\n"+
 		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
 		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
-		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force")))
+		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force"), newest))
 }

@@ -46,7 +46,7 @@ func (e *AmbiguousError) beganAfter(cluster string, old *Backup) bool {
 
 // mayBeReplaced reports whether a later cluster has the data or the context of a last backup.
 func (e *AmbiguousError) mayBeReplaced(old *Backup) bool {
-	return slices.ContainsFunc(e.backups, func(b *Backup) bool {
+	return e.Succession.Successor(old.ClusterID) != "" || slices.ContainsFunc(e.backups, func(b *Backup) bool {
 		return e.beganAfter(b.ClusterID, old) && (b.hasDataOf(&old.Manifest) || b.MaySucceed(&old.Manifest, nil))
 	})
 }

@@ -10,17 +10,20 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/client/pkg/v3/types"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
+	"go.uber.org/zap"
+
 	"github.com/etcdkit/etcdkit/internal/continuation"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 	"github.com/etcdkit/etcdkit/internal/timeline"
+	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
-	"go.etcd.io/etcd/client/pkg/v3/types"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
-	"go.uber.org/zap"
 )
 
 // generation is one of the clusters that save to a repository.
@@ -56,7 +59,14 @@ func (g *generation) save(mark string, flags ...string) (_ repository.Manifest, 
 	return all[len(all)-1], errs
 }
 
-func (g *generation) archive() { g.run(0, "snapshot", "archive", g.repo, "--once") }
+// logAfter sets the key "mark", and stores a change log without a new backup.
+func (g *generation) logAfter(base repository.Manifest) {
+	g.t.Helper()
+	g.run(0, "put", "mark", "archived")
+	changes := snapshottest.Changes(g.t, snapshottest.Take(g.t, etcdtest.Client(g.t, g.Endpoints()...)), base.Revision)
+	now := time.Now()
+	snapshottest.Archive(g.t, store.NewFolder(g.repo), archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}, changes, func(int64) time.Time { return now })
+}
 
 // restore starts a cluster from a backup. Unless that is a rehearsal, it replaces g.
 func (g *generation) restore(from repository.Manifest, isRehearsal bool, flags ...string) *generation {
@@ -100,7 +110,7 @@ func TestTheJobsFollowARestoredClusterButNoRehearsal(t *testing.T) {
 	expectRun(t, 0, "snapshot", "verify", repo)
 	second := old.restore(source, false).restore(source, false, "--bump-revision", "1000", "--mark-compacted") // the first try saves nothing
 
-	second.archive()
+	second.run(0, "snapshot", "archive", repo, "--once")
 	wantMarkIn(t, repo, "restored")
 	expectRun(t, 0, "snapshot", "age", repo, "--max", "1h", "--verified-max", "1h")
 	later, errs := second.save("new", "--keep-last", "1")
@@ -125,14 +135,14 @@ func TestAClaimIsVoidOnceTheOldClusterStoresSomething(t *testing.T) {
 	t.Parallel()
 	repo := t.TempDir() + "/"
 	old, next := startGeneration(t, repo), startGeneration(t, repo)
-	old.archive()
+	base, _ := old.save("old")
 	oldID := output.ID(old.id)
 	for _, wrong := range []string{"", "nonsense", "1", output.ID(next.id)} {
 		next.run(2, "snapshot", "save", repo, "--continues", wrong)
 	}
 	next.run(2, "snapshot", "save", repo+"file.db", "--continues", oldID)
 	for _, goOn := range []func(){
-		old.archive,
+		func() { old.logAfter(base) },
 		func() { old.save("old") },
 		func() { awaitNextSecond(t); old.run(0, "snapshot", "save", repo, "--skip-unchanged") },
 	} {
@@ -191,19 +201,19 @@ func TestTheOldClusterStaysForASecondTryAndThenFollowsTheRules(t *testing.T) {
 	t.Parallel()
 	repo := t.TempDir() + "/"
 	old := startGeneration(t, repo)
-	old.archive()
+	oldest, _ := old.save("oldest")
 	awaitNextSecond(t)
 	source, _ := old.save("restored")
 	middle, _ := old.save("middle")
 	last, _ := old.save("last")
-	old.run(0, "put", "mark", "archived")
-	old.archive()
+	old.logAfter(oldest)
 	next, place := old.restore(source, false), repo+source.ClusterID+"/"
 	wantOld := func(when string, want ...repository.Manifest) {
 		t.Helper()
 		got, _ := listedNames(t, repo, "--cluster-id", source.ClusterID)
 		if !slices.EqualFunc(got, want, func(a, b repository.Manifest) bool { return a.Name == b.Name }) {
-			t.Fatalf("%s: the old cluster has %d backups, want %d", when, len(got), len(want))
+			plan, _ := expectRun(t, 0, "snapshot", "prune", repo, "--keep-last", "1", "--dry-run")
+			t.Fatalf("%s: the old cluster has %d backups, want %d:\n%s", when, len(got), len(want), plan)
 		}
 	}
 	next.save("new", "--keep-last", "1")

@@ -213,11 +213,11 @@ func (j *journey) restoreOnANewMachine() *machine {
 
 func (j *journey) afterTheRestore(nodes []*machine) {
 	out := nodes[0].run(j.restore.block("snapshot save"))
-	id := regexp.MustCompile(`warning: (?s:.*)--cluster-id ([0-9a-f]{16})`).FindStringSubmatch(out)
+	id := regexp.MustCompile(`warning: (?s:.*)--continues ([0-9a-f]{16})`).FindStringSubmatch(out)
 	if id == nil {
-		j.t.Fatalf("the save does not name the new cluster ID:\n%s", out)
+		j.t.Fatalf("the save does not name the old cluster ID:\n%s", out)
 	}
-	j.vault.run(strings.Replace(j.restore.block("ETCDKIT_CLUSTER_ID"), "d42a3e1724e2b8c8", id[1], 1))
+	nodes[0].run(strings.Replace(j.restore.block("--continues"), "d42a3e1724e2b8c8", id[1], 1))
 	for _, n := range nodes {
 		n.run(j.restore.block("rm /etc/etcdkit/backup.key"))
 	}

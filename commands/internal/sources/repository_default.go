@@ -110,7 +110,8 @@ func (f *RepoFlags) AskCluster(ctx context.Context, a *app.App, cluster *string)
 }
 
 // WithOneCluster calls read, which uses cluster. If the repository has several clusters and the user has selected a
-// running one, it sets cluster to that ID and calls read again. It never guesses: the newest backups may be those of a test cluster.
+// running one, or one continues all others, it sets cluster to that ID and calls read again.
+// It never guesses: the newest backups may be those of a test cluster.
 // The current context counts as a selection, so commands that delete or restore must not use it.
 func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source string, cluster *string, read func() error) error {
 	err := read()
@@ -123,6 +124,9 @@ func (f *RepoFlags) WithOneCluster(ctx context.Context, a *app.App, source strin
 	}
 	if err := f.askUsualCluster(ctx, a, ambiguous.Clusters, cluster); err != nil {
 		return err
+	}
+	if *cluster == "" {
+		*cluster = currentCluster(a, ambiguous)
 	}
 	if *cluster != "" {
 		return read()
@@ -157,14 +161,10 @@ func (f *RepoFlags) askUsualCluster(ctx context.Context, a *app.App, stored []st
 	return nil
 }
 
-// selectedCluster returns the cluster that --context, --endpoints or ETCDKIT_CLUSTER_ID selects, or "". A cluster that
+// connectedCluster returns the cluster that --context or --endpoints selects, or "". A cluster that
 // needs a restore rarely answers, so the endpoints in the manifests decide then.
 // For a command that reads a SOURCE, the current context also selects its cluster, as in WithOneCluster.
-func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
-	if id := strings.TrimSpace(a.Getenv("ETCDKIT_CLUSTER_ID")); slices.Contains(among.Clusters, id) && !a.Global.ClusterTyped() {
-		a.Note("the repository has several clusters; using %s, from ETCDKIT_CLUSTER_ID", id)
-		return id, nil
-	}
+func (f *RepoFlags) connectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
 	if f.onlyReads && !f.byDefault.OfContext && !a.Global.ClusterTyped() {
 		if err := f.askUsualCluster(ctx, a, among.Clusters, &f.running); err != nil || !slices.Contains(among.Clusters, f.running) {
 			return "", err
@@ -179,6 +179,9 @@ func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 	}
 	if f.running != "" {
 		a.Note("the repository has no backups of cluster %s", f.running)
+		return "", nil
+	}
+	if among.Succession.Current() != "" { // the addresses in the manifests say less
 		return "", nil
 	}
 	conn, err := a.Connection()
