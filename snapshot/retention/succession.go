@@ -28,7 +28,8 @@ type legacy struct {
 func (o PruneOptions) deciders(ctx context.Context, l *repository.Listing, now time.Time) (all []*decider, err error) {
 	var s timeline.Succession
 	if len(l.Clusters()) > 1 && (o.Saved == nil || len(o.Saved.Continues) > 0) { // nothing continues a cluster that was just saved
-		if s, err = l.Succession(ctx); err != nil {
+		s, err = l.Succession(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -86,6 +87,7 @@ func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) er
 		read = slices.DeleteFunc(read, func(b *repository.Backup) bool { return b.Keep })
 		d.later = append(slices.DeleteFunc(d.later, func(b *repository.Backup) bool { return unread[b.Name] }), read...)
 		repository.SortByAge(d.later)
+		d.windows = nil // they belong to the view, which decide replaces
 	}
 }
 

@@ -225,6 +225,7 @@ func TestTheOldClusterStaysForASecondTryAndThenFollowsTheRules(t *testing.T) {
 	expectRun(t, 0, "snapshot", "restore", place+source.Name, "--to-revision", "end", "--data-dir", filepath.Join(t.TempDir(), "x"))
 	wantMarkIn(t, place+"@end", "archived")
 	var saved repository.Manifest
+	awaitNextSecond(t)
 	for range 6 { // more than a prune reads at first
 		saved, _ = next.save("new")
 	}
