@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/internal/peers"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
@@ -327,6 +328,13 @@ func (f *saveFlags) source(ctx context.Context, a *app.App) (snapshot.Source, er
 		return src, nil
 	}
 	members, err := a.ListMembers(ctx, conn)
+	if err != nil && !doors.Final(err) {
+		if others := peers.Endpoints(ctx, a); len(others) > 0 {
+			a.Warn("the etcd of this node does not answer; asking the other members")
+			conn, endpoints = conn.At(others...), others
+			members, err = a.ListMembers(ctx, conn)
+		}
+	}
 	if err != nil {
 		return src, fmt.Errorf("list members: %w", err)
 	}

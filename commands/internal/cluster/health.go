@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/flagvalue"
+	"github.com/etcdkit/etcdkit/commands/internal/peers"
 	"github.com/etcdkit/etcdkit/commands/internal/top"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/internal/cli"
@@ -88,8 +89,8 @@ UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 --require.
 
 Exit codes: 0 healthy, or degraded without --strict; 2 wrong usage; 3 unhealthy,
-degraded with --strict, or not ready with --upgrade-to; 4 required evidence is
-missing, or no endpoint answered.`,
+degraded with --strict, not ready with --upgrade-to, or the etcd found on this
+node is down; 4 required evidence is missing, or no endpoint answered.`,
 		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --watch\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
 		Args:    watchInterval,
 	}
@@ -203,11 +204,29 @@ func membersOf(r health.Report) *health.Facts {
 	return &r.Facts
 }
 
+// checkFromNode is health.Check, but asks the other members if that of this node does not answer. That is a failure, whatever they say.
+func checkFromNode(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts health.Options) (health.Report, error) {
+	report, err := health.Check(ctx, doors, endpoints, opts)
+	if opts.Only || !errors.Is(err, health.ErrUnknown) || slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable }) {
+		return report, err
+	}
+	others := peers.Endpoints(ctx, a)
+	if len(others) == 0 {
+		return report, err
+	}
+	opts.Previous = nil
+	report, err = health.Check(ctx, doors, others, opts)
+	if err == nil {
+		err = cli.Verdict(fmt.Errorf("the etcd of this node does not answer at %s", endpoints[0]))
+	}
+	return report, err
+}
+
 // checkHealth returns the report with the next steps for this run, and the verdict as an error.
 func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints []string, opts healthOptions) (health.Report, error) {
 	answered := a.Waiting(opts.Sample+2*time.Second, "all members to answer")
 	defer answered()
-	report, err := health.Check(ctx, doors, endpoints, opts.Options)
+	report, err := checkFromNode(ctx, a, doors, endpoints, opts.Options)
 	answered()
 	if ctx.Err() != nil {
 		return report, context.Cause(ctx)

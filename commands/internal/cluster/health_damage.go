@@ -16,7 +16,8 @@ import (
 func explainDamage(ctx context.Context, a *app.App, report *health.Report) {
 	node := a.Global.Found
 	at := slices.IndexFunc(report.Members, func(m health.Member) bool {
-		return !m.Reachable && health.WithoutScheme(m.Endpoint) == health.WithoutScheme(node.LocalURL)
+		isOwn := health.WithoutScheme(m.Endpoint) == health.WithoutScheme(node.LocalURL) || health.SharesURL(m.PeerURLs, node.PeerURLs)
+		return !m.Reachable && isOwn
 	})
 	if at < 0 || node.DataDir == "" || damage.InUse(node.DataDir) {
 		return

@@ -1,0 +1,51 @@
+package cluster_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+)
+
+func TestTheOtherMembersAreAskedIfThatOfTheNodeIsDown(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3})
+	own, root, etcdkit := servers.Members[0], t.TempDir(), clitest.Installed(t, t.TempDir())
+	describe := func(peerURL string) {
+		t.Helper()
+		settings := fmt.Sprintf("ETCD_NAME=%s\nETCD_DATA_DIR=%s\nETCD_LISTEN_CLIENT_URLS=%s\nETCD_INITIAL_ADVERTISE_PEER_URLS=%s\n", own.Name, own.DataDir, own.Endpoint, peerURL)
+		if err := os.MkdirAll(filepath.Join(root, "etc/default"), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(root, "etc/default/etcd"), []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run := func(want int, line, says string) {
+		t.Helper()
+		args := strings.Fields(line)
+		cmd := exec.CommandContext(clitest.Bounded(t), etcdkit, args...)
+		cmd.Dir, cmd.Env = t.TempDir(), append(clitest.Environ(t, args), clitest.RootVariable+"="+root, "ETCDKIT_DISCOVER=default")
+		out, _ := cmd.CombinedOutput()
+		if code := cmd.ProcessState.ExitCode(); code != want || !strings.Contains(string(out), says) {
+			t.Errorf("%s: exit code %d, want %d and %q:\n%s", line, code, want, says, out)
+		}
+	}
+	describe(own.PeerURL)
+	etcdtest.Fill(t, etcdtest.Client(t, own.Endpoint), "data/", 1, 1) // it has applied the URLs of the others
+	own.Stop()
+	run(0, "snapshot save x.db --cluster", "asking the other members")
+	run(1, "snapshot save x.db", own.Endpoint)
+	run(1, "snapshot save x.db --cluster --discover default --endpoints "+own.Endpoint, "connection refused")
+	run(3, "health --sample 0", servers.Members[2].Name)
+	run(4, "health --only-endpoints", "no endpoint answered")
+
+	describe("http://" + etcdtest.ReservePort(t)) // the others do not know this node
+	run(1, "snapshot save x.db --cluster", "connection refused")
+	run(4, "health", "no endpoint answered")
+}
