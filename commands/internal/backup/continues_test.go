@@ -60,12 +60,13 @@ func (g *generation) save(mark string, flags ...string) (_ repository.Manifest, 
 }
 
 // logAfter sets the key "mark", and stores a change log without a new backup.
-func (g *generation) logAfter(base repository.Manifest) {
+func (g *generation) logAfter(base repository.Manifest) (end time.Time) {
 	g.t.Helper()
 	g.run(0, "put", "mark", "archived")
 	changes := snapshottest.Changes(g.t, snapshottest.Take(g.t, etcdtest.Client(g.t, g.Endpoints()...)), base.Revision)
 	now := time.Now()
 	snapshottest.Archive(g.t, store.NewFolder(g.repo), archive.Origin{ClusterID: base.ClusterID, Lineage: base.Lineage}, changes, func(int64) time.Time { return now })
+	return now
 }
 
 // restore starts a cluster from a backup. Unless that is a rehearsal, it replaces g.
@@ -107,6 +108,7 @@ func TestTheJobsFollowARestoredClusterButNoRehearsal(t *testing.T) {
 	old := startGeneration(t, repo)
 	source, _ := old.save("restored")
 	old.save("lost")
+	before := old.logAfter(source)
 	expectRun(t, 0, "snapshot", "verify", repo)
 	second := old.restore(source, false).restore(source, false, "--bump-revision", "1000", "--mark-compacted") // the first try saves nothing
 
@@ -124,6 +126,13 @@ func TestTheJobsFollowARestoredClusterButNoRehearsal(t *testing.T) {
 	}
 	wantMarkIn(t, repo+"latest", "new")
 	wantMarkIn(t, repo+source.ClusterID+"/latest", "lost")
+	wantMarkIn(t, repo+"@"+before.Format(time.RFC3339Nano), "archived")
+	expectRun(t, 0, "db", "history", repo, "mark")
+	for _, from := range []string{repo, repo + "latest"} {
+		copied := t.TempDir() + "/"
+		expectRun(t, 0, "snapshot", "copy", from, copied)
+		wantMarkIn(t, copied, "new")
+	}
 
 	if m, _ := second.restore(later, true).save("rehearsal"); len(m.Continues) > 0 {
 		t.Errorf("the rehearsal claims %+v", m.Continues)

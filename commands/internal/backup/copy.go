@@ -84,6 +84,10 @@ configuration.`,
 
 func runSnapshotCopy(ctx context.Context, a *app.App, from, to store.Store, opts snapshot.CopyOptions) error {
 	copied, err := snapshot.CopyBackups(ctx, from, to, opts)
+	if several, ok := errors.AsType[*repository.AmbiguousError](err); ok && several.Succession.Current() != "" {
+		opts.Cluster = several.Succession.Current()
+		copied, err = snapshot.CopyBackups(ctx, from, to, opts)
+	}
 	if err != nil && len(copied) == 0 {
 		return err
 	}

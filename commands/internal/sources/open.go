@@ -64,7 +64,7 @@ func (f *RepoFlags) openBackup(ctx context.Context, a *app.App, s *Source, opts 
 	if !ok {
 		return o, err
 	}
-	cluster, askErr := f.selectedCluster(ctx, a, ambiguous)
+	cluster, askErr := f.selectedCluster(ctx, a, ambiguous, opts.Moment.Time)
 	if cluster == "" {
 		return nil, cmp.Or(askErr, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -286,7 +287,10 @@ func (f *RepoFlags) ReadSelected(ctx context.Context, a *app.App, repo store.Sto
 	if !ok {
 		return found, err
 	}
-	cluster, askErr := f.selectedCluster(ctx, a, several)
+	if l, listErr := repository.ReadListing(ctx, repo, ""); listErr == nil {
+		several.Succession, _ = l.Succession(ctx) // without it, the user must name the cluster
+	}
+	cluster, askErr := f.selectedCluster(ctx, a, several, time.Time{})
 	if cluster == "" {
 		if !f.onlyReads {
 			a.Note("listing the backups of all clusters")

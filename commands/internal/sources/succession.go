@@ -1,24 +1,35 @@
 package sources
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
 // selectedCluster returns the cluster that the user has selected, else the one that continues all others, else "".
-func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError) (string, error) {
+// If at is set, the cluster that had its place at that time counts, unless the user has named an ID.
+func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError, at time.Time) (string, error) {
 	pinned := pinnedCluster(a)
 	if slices.Contains(among.Clusters, pinned) {
 		a.Note("the repository has several clusters; using %s, from ETCDKIT_CLUSTER_ID", pinned)
 		return pinned, nil
 	}
 	cluster, err := f.connectedCluster(ctx, a, among)
-	if cluster != "" || err != nil || pinned != "" {
-		return cluster, err
+	if err != nil || (cluster == "" && pinned != "") {
+		return "", err
+	}
+	today := cmp.Or(cluster, among.Succession.Current())
+	if then := among.Succession.At(today, at); then != today {
+		a.Note("using cluster %s, which ran at that time; %s continues it", then, today)
+		return then, nil
+	}
+	if cluster != "" {
+		return cluster, nil
 	}
 	return currentCluster(a, among), nil
 }
