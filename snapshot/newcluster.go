@@ -57,7 +57,7 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	for _, old := range slices.Backward(last) {
 		if m.MaySucceed(&old.Manifest, endpoints) {
 			k.warnings = append(k.warnings, fmt.Sprintf("%s has the new cluster ID %s, so the cluster was restored or rebuilt. Earlier backups stay in %s.\n"+
-				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: save again with this flag:\n  --continues %s",
+				"The repository now has several clusters. Unless this is a rehearsal, let all jobs follow the new one: run snapshot save once with this flag:\n  --continues %s",
 				m.Origin(), m.ClusterID, repository.InCluster(k.opts.Target, old.ClusterID), old.ClusterID))
 			return
 		}
@@ -72,7 +72,7 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	saved.ForeignRepository = true
 	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
 		"If this is the wrong repository, delete the new backup:%s\n"+
-		"If the cluster replaces %s for good, save again with --continues %[6]s\n"+
+		"If the cluster replaces %s for good, run snapshot save once with --continues %[6]s\n"+
 		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
 		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
 		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force"), newest))

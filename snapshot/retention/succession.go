@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -87,7 +88,6 @@ func (d *decider) decideWithLater(ctx context.Context, l *repository.Listing) er
 		read = slices.DeleteFunc(read, func(b *repository.Backup) bool { return b.Keep })
 		d.later = append(slices.DeleteFunc(d.later, func(b *repository.Backup) bool { return unread[b.Name] }), read...)
 		repository.SortByAge(d.later)
-		d.windows = nil // they belong to the view, which decide replaces
 	}
 }
 
@@ -192,11 +192,10 @@ func (p *Pruned) retire(ctx context.Context, d *decider) error {
 func (p *Pruned) deleteLog(ctx context.Context, d *decider) (isGone bool, _ error) {
 	objects := d.Logs[d.cluster]
 	opts := archive.TrimOptions{StaleAfter: DefaultStaleAfter, Now: d.now, DryRun: d.DryRun}
-	for _, log := range archive.Outline(d.cluster, objects) {
-		opts.UpTo = max(opts.UpTo, log.Last+1)
-	}
 	for _, b := range d.inside {
-		opts.Lineages = append(opts.Lineages, b.Lineage)
+		if log := d.view.Timeline.LogOf(b.Lineage); log != nil {
+			opts.Lineages, opts.UpTo = append(opts.Lineages, b.Lineage), max(opts.UpTo, log.Last+1)
+		}
 	}
 	t, err := archive.Trim(ctx, d.Repo, d.cluster, objects, opts)
 	if t.Objects+t.Locked > 0 {
@@ -206,5 +205,5 @@ func (p *Pruned) deleteLog(ctx context.Context, d *decider) (isGone bool, _ erro
 		return err == nil && t.Locked == 0, err
 	}
 	objects, err = d.Repo.List(ctx, archive.Folder(d.cluster))
-	return err == nil && len(archive.Outline(d.cluster, objects)) == 0, err
+	return err == nil && !archive.HasPartUpTo(d.cluster, objects, math.MaxInt64), err
 }

@@ -198,7 +198,7 @@ func (v restoredView) nextSteps(w io.Writer) {
 		output.Script(w, hint.Indent+hint.ShellLine(slices.Concat(v.backup, endpoints)...))
 	}
 	if v.check != nil {
-		step("The cluster ID is new. Add it to the checks of this repository:")
+		step("The cluster ID is new; its first save says how to let the jobs follow it. Check its backups:")
 		output.Script(w, hint.Indent+hint.ShellLine(v.check...))
 	}
 }
