@@ -83,7 +83,7 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 					{ByHand, "start that server", start},
 					{ByHand, "go to each other server in turn", ""},
 					join, rejoin,
-					{ByHand, "the revision is not bumped, so restart " + program + " on the agents, and every controller that watches", ""},
+					{ByHand, "unless --files-to has bumped the revision of the snapshot, restart " + program + " on the agents, and every controller that watches", ""},
 				},
 				Rewrite: Steps{
 					{ByHand, "save a backup, because a failed rotation can lose the Secrets. Then check that all hashes match", program + " secrets-encrypt status"},

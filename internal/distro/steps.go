@@ -62,3 +62,12 @@ func (s Steps) String() string {
 	}
 	return strings.Join(lines, "\n")
 }
+
+// Script returns the steps as commands with comments.
+func (s Steps) Script() string {
+	parts := make([]string, len(s))
+	for i, step := range s {
+		parts[i] = strings.TrimSpace("# " + step.Why + "\n" + step.Command)
+	}
+	return strings.Join(parts, "\n\n")
+}

@@ -62,12 +62,22 @@ func (p *Plan) warn(format string, args ...any) {
 
 // newPlan returns a plan with the actions that all procedures share.
 func (m *Machine) newPlan(job *Job, steps distro.Steps) *Plan {
-	return &Plan{Job: job, Steps: steps, do: actions{
-		distro.StopAPIServer:  m.stopAPIServer,
-		distro.StopEtcd:       m.stopEtcd,
-		distro.SetAside:       func(context.Context) error { return m.setAside(job) },
-		distro.StartAPIServer: m.startAPIServer,
-	}}
+	p := &Plan{Job: job, Steps: steps}
+	p.do = actions{
+		distro.StopAPIServer: m.stopAPIServer,
+		distro.StopEtcd:      m.stopEtcd,
+		distro.SetAside:      func(context.Context) error { return m.setAside(job) },
+		distro.StartAPIServer: func(ctx context.Context) error {
+			alarm := m.alarm(ctx)
+			if alarm == "" {
+				return m.startAPIServer(ctx)
+			}
+			why := "the API server may not become ready while the alarm " + alarm + " blocks writes; on this node, follow the advice of"
+			p.Next = slices.Insert(p.Next, 0, distro.Step{Why: why, Command: checkHealth().Command})
+			return start(ctx, m.APIServer)
+		},
+	}
+	return p
 }
 
 // Run carries out the steps that are not done. The caller holds the Lock since before it made the plan.

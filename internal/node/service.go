@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/etcd"
@@ -153,6 +154,23 @@ func (m *Machine) awaitQuorum(ctx context.Context) error {
 		}
 		return withLogs(m.Etcd, fmt.Errorf("etcd serves no requests: %w", err))
 	})
+}
+
+// alarm returns an alarm of the cluster, or "".
+func (m *Machine) alarm(ctx context.Context) (name string) {
+	if m.LocalURL == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	defer cancel()
+	_ = withClient(ctx, m.Client.At(m.LocalURL), func(client *clientv3.Client) error { // without an answer, the caller waits as usual
+		resp, err := client.AlarmList(ctx)
+		if err == nil && len(resp.Alarms) > 0 {
+			name = resp.Alarms[0].Alarm.String()
+		}
+		return err
+	})
+	return name
 }
 
 func isDenied(err error) bool {

@@ -99,7 +99,7 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 		restore string // the data directory, and a step of a restore to it
 		second  string // endpoint of the cluster for events
 	}{
-		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: etcdkit node start"},
+		"kubeadm":  {start: staticPods("/etc/kubernetes/pki", "/var/lib/etcd"), encrypt: "--encryption-provider-config", restore: "/var/lib/etcd: etcdkit node restore /backups/latest"},
 		"minikube": {start: staticPods("/var/lib/minikube/certs", "/var/lib/minikube/etcd")},
 		"k3s":      {start: rancher("k3s", alone), encrypt: "k3s secrets-encrypt enable", replace: "second, empty cluster", restore: "/var/lib/rancher/k3s/server/db/etcd: --cluster-reset --etcd-s3=false"},
 		"rke2":     {start: rancher("rke2", alone), encrypt: "rke2 secrets-encrypt enable", replace: "rke2-killall.sh"},
@@ -183,6 +183,9 @@ func TestEachDistributionWorksWithoutSettings(t *testing.T) {
 					n.want(0, "snapshot restore /backups/latest --plan --data-dir "+dir, step, "!--initial-cluster-state")
 				}
 				if tc.replace != "" {
+					n.want(5, "node rejoin --yes", tc.replace, "have quorum without it", "nothing was changed")
+					n.want(5, "node stop --yes", "nothing was changed")
+					n.want(5, "node restore /backups/latest --yes", "nothing was changed", "etcdkit snapshot restore")
 					n.want(5, "member replace n1 --name n2 --peer-urls https://10.0.0.2:2380", tc.replace, "have quorum without it", "!--initial-cluster")
 				}
 			})

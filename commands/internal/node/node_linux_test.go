@@ -2,8 +2,10 @@ package node_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
@@ -42,6 +44,10 @@ func TestRestoreOfThreeNodes(t *testing.T) {
 	cp1, cp2, cp3 := all[0], all[1], all[2]
 	cp1.want(0, save)
 	cp1.want(0, "put state second")
+
+	const plan = "snapshot restore /var/lib/backups/latest --plan"
+	cp1.want(0, plan, "etcdkit node restore /var/lib/backups/latest", "etcdkit node rejoin", "!--listen-peer-urls", "!NAME.etcd")
+	cp1.want(0, plan+" --data-dir /var/lib/etcd --compact", "--name cp2", "etcdkit node start", "!--listen-peer-urls")
 
 	cp1.write("/var/lib/bad.db", strings.Repeat("x", 8192))
 	cp1.want(1, "node restore /var/lib/bad.db --dry-run", "!node stop")
@@ -108,16 +114,24 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	if !isolated(t) {
 		return
 	}
-	all := newCluster(t, 3, false)
+	all := newCluster(t, 3, false, "snapshot-count=3")
 	cp1, cp2 := all[0], all[1]
 	cp1.want(0, stop)
 	const db = "/var/lib/etcd/member/snap/db"
-	cp1.write(db, strings.Repeat("x", 8192)+cp1.read(db)[8192:])
+	cp1.write(db, strings.Repeat("\x00", 8192)+cp1.read(db)[8192:])
+	cp1.want(0, rejoin+" --dry-run", "!not compared")
+	cp1.write(db, "destroyed")
+	for _, part := range []string{"snap", "wal"} { // each names the peers
+		path := cp1.root + "/var/lib/etcd/member/" + part
+		must(t, os.Rename(path, path+".away"))
+		cp1.want(0, rejoin+" --dry-run", "not compared")
+		must(t, os.Rename(path+".away", path))
+	}
 	const bare = "!--listen-peer-urls"
 	cp2.await("health --sample 1ms --max-latency 1m", "on cp1, set the data aside and join the cluster again: etcdkit node rejoin", "!member replace")
 	cp1.want(4, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
 	cp2.want(1, "member replace cp1 --name cp1 --peer-urls https://10.0.0.1:2380 --deadline 1ms", "etcdkit node rejoin --endpoints", bare, "!empty data")
-	cp1.want(0, rejoin, "!not compared")
+	cp1.want(0, rejoin)
 	wantVoters(t, "first", all...)
 
 	cp1.want(0, stop)
@@ -145,6 +159,7 @@ func TestNobodyJoinsAClusterThatStartedEmpty(t *testing.T) {
 	cp2.refuses(rejoin, "lacks the oldest keys", "etcdkit node restore /var/lib/etcd")
 
 	cp1.want(0, stop)
+	cp2.want(0, "snapshot rescue /var/lib/etcd --to /var/lib/rescued.db --accept earlier", "etcdkit node restore /var/lib/rescued.db", "!snapshot restore")
 	cp2.want(0, "db rank /var/lib/etcd", "etcdkit node restore /var/lib/etcd", "!NEW")
 	cp2.want(0, "node restore /var/lib/etcd --yes")
 	cp1.refuses(rejoin, "name one of its members")
@@ -218,6 +233,24 @@ func TestASecondTryAndTheWayBack(t *testing.T) {
 	if first.ClusterID == second.ClusterID || first.Revision < 1e9 || second.Revision < first.Revision+1e9 {
 		t.Errorf("want a new cluster and a higher revision each time: %+v, then %+v", first, second)
 	}
+}
+
+func TestAnAPIServerThatIsNotReady(t *testing.T) {
+	if !isolated(t) {
+		return
+	}
+	m := newCluster(t, 1, false, "quota-backend-bytes=100000")[0]
+	m.want(0, save)
+	m.write(unready, "")
+	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		code, _, out := m.run(restore, dieAt+"=start the API server", fmt.Sprintf("%s=%d", dieOf, signal))
+		if code != 128+int(signal) || !strings.Contains(out, "run the same command again") {
+			t.Fatalf("exit %d after %v, or no next step", code, signal)
+		}
+	}
+	m.want(1, restore+" --deadline 1s", "the API server is not ready", "systemctl status kubelet", "!set the old data aside")
+	m.want(1, "put big "+strings.Repeat("x", 100000), "space")
+	m.want(0, restore, "while the alarm NOSPACE blocks writes")
 }
 
 // Each command is killed before each step, and once more between each step and its record.

@@ -74,7 +74,9 @@ func (o *options) rejoin(ctx context.Context, a *app.App, m *node.Machine) error
 
 // addConnection applies the user, and the endpoints that were named on the command line.
 func addConnection(a *app.App, m *node.Machine) error {
-	given, err := a.Global.Connection(a.Env)
+	flags := a.Global
+	flags.Discover = "none" // the machine is known
+	given, err := flags.Connection(a.Env)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -16,6 +17,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,6 +30,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/process"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
@@ -35,11 +38,13 @@ import (
 const (
 	asProgram = "NODE_TEST_PROGRAM"
 	dieAt     = "NODE_TEST_DIE_AT"
+	dieOf     = "NODE_TEST_DIE_OF" // a signal other than SIGKILL
 	inRig     = "NODE_TEST_ETCD"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) == "" {
+		process.HeedSignals()
 		os.Exit(m.Run())
 	}
 	env := cli.System()
@@ -54,8 +59,8 @@ const killed = -1
 
 func (d deadly) Write(p []byte) (int, error) {
 	if d != "" && bytes.Contains(p, []byte(d)) {
-		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-		select {}
+		number, _ := strconv.Atoi(os.Getenv(dieOf))
+		_ = syscall.Kill(os.Getpid(), cmp.Or(syscall.Signal(number), syscall.SIGKILL))
 	}
 	return os.Stderr.Write(p)
 }
@@ -283,9 +288,18 @@ func (m *machine) reconcile() {
 		_ = m.api.Close()
 		m.api, m.order = nil, append(m.order, "-api")
 	case wanted && m.api == nil:
-		api := &http.Server{Addr: m.address + ":6443", Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ErrorLog: log.New(io.Discard, "", 0)}
+		api := &http.Server{Addr: m.address + ":6443", Handler: http.HandlerFunc(m.readyz), ErrorLog: log.New(io.Discard, "", 0)}
 		go func() { _ = api.ListenAndServeTLS(m.root+pki+"server.crt", m.root+pki+"server.key") }()
 		m.api, m.order = api, append(m.order, "+api")
+	}
+}
+
+// unready is a file that keeps the API server from becoming ready.
+const unready = "/run/unready"
+
+func (m *machine) readyz(w http.ResponseWriter, _ *http.Request) {
+	if m.glob(unready) != nil {
+		w.WriteHeader(http.StatusInternalServerError)
 	}
 }
 
@@ -324,7 +338,7 @@ func (m *machine) run(line string, environ ...string) (code int, stdout, both st
 	var out, errs strings.Builder
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(append(cmd.Env, asProgram+"=1"), environ...), &out, &errs
 	_ = cmd.Run()
-	m.t.Logf("%s# etcdkit %s\n%s%s", m.name, line, &errs, &out)
+	m.t.Logf("%s# etcdkit %.200s\n%s%s", m.name, line, &errs, &out)
 	return cmd.ProcessState.ExitCode(), out.String(), strings.Join(strings.Fields(out.String()+" "+errs.String()), " ")
 }
 

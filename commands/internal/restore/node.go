@@ -3,10 +3,12 @@ package restore
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -24,6 +26,30 @@ func printSteps(w io.Writer, steps distro.Steps) {
 		output.Lead(w, 3, output.Strong, number, text+":")
 		output.Script(w, hint.Indent+step.Command)
 	}
+}
+
+// nodeWithSteps returns this node if its own steps replace the commands of a plan, and otherwise the zero Node.
+func (o *restoreOptions) nodeWithSteps(a *app.App) distro.Node {
+	node := a.Global.Node()
+	if isDefault := o.dataDir == "" || o.dataDir == o.name+".etcd"; !isDefault {
+		node = a.Global.NodeAt(o.dataDir)
+	}
+	notInNodeRestore := []string{
+		"name", "initial-cluster", "initial-advertise-peer-urls", "initial-cluster-token", "wal-dir", "owner",
+		"bump-revision", "to-revision", "to-time", "unknown-lease-ttl", "compact", "disable-auth",
+	}
+	isPlain := o.flags == nil || !slices.ContainsFunc(notInNodeRestore, o.flags.Changed)
+	if node.Advice.Restore != nil || (node.Operable() && isPlain) {
+		return node
+	}
+	return distro.Node{}
+}
+
+// sourceArgs returns SOURCE with the given flags that open it and select its data.
+func (o *restoreOptions) sourceArgs(src *source) []string {
+	selecting := []string{"source-wal-dir", "skip-hash-check", "any-quorum", "older-ok", "to-revision", "to-time", "unknown-lease-ttl", "compact", "disable-auth"}
+	flags := sources.GivenFlags(o.flags, func(flag string) bool { return sources.IsAccess(flag) || slices.Contains(selecting, flag) })
+	return append([]string{src.from.Text}, flags...)
 }
 
 // warnOwnRestore warns if the distribution of this node writes its data directory itself.

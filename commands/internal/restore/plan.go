@@ -70,6 +70,10 @@ func showPlan(ctx context.Context, a *app.App, o restoreOptions, opts restore.Op
 			if unread {
 				script.WriteString("# the data is encrypted: add --identity FILE to each restore command\n")
 			}
+			if node := o.nodeWithSteps(a); node.Name != "" {
+				output.Script(w, script.String()+node.ToRestore(o.sourceArgs(src)...).Script())
+				return
+			}
 			for _, step := range plan {
 				step.restore[0] = src.shown(output.IsScreen(w), step.restore[0])
 			}
@@ -118,10 +122,11 @@ func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (
 	}
 	opts.InitialCluster = plannedCluster(a, o, facts.State, false)
 	plan = planSteps(o, opts, facts, absolute(path), nil)
+	node := o.nodeWithSteps(a)
 	own := a.Global.NodeAt(opts.DataDir).Advice
 	return plan, func(w io.Writer) {
-		if own.Restore != nil {
-			printSteps(w, own.Restore.At(absolute(path)))
+		if node.Name != "" {
+			printSteps(w, node.ToRestore(absolute(path)))
 			return
 		}
 		var text strings.Builder
@@ -141,10 +146,6 @@ func (s *source) shown(screen bool, text string) string {
 // printPlan prints a plan as commands for a shell, with comments. A brief plan omits the commands that start etcd,
 // and the peer URLs, which a restore takes from --initial-cluster.
 func printPlan(w io.Writer, plan []PlanStep, files []string, dataDir string, own distro.Advice, brief bool) {
-	if own.Restore != nil {
-		fmt.Fprint(w, "# follow the steps of the distribution, which the warning lists\n")
-		return
-	}
 	stop := ""
 	if own.Stop != "" {
 		stop = "#   " + own.Stop + "\n"

@@ -195,7 +195,9 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	opts.Accept = src.accept
 	defer func() { warnAll(a, src.warnings) }()
 	src.printNotes(a)
-	warnOwnRestore(a, a.Global.NodeAt(opts.DataDir))
+	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps
+		warnOwnRestore(a, a.Global.NodeAt(opts.DataDir))
+	}
 	if o.plan {
 		return errors.Join(showPlan(ctx, a, o, opts, src), src.close())
 	}
@@ -278,7 +280,9 @@ func (o *restoreOptions) options(a *app.App) (restore.Options, error) {
 	}
 	if o.dataDir == "" && !o.onlyFiles {
 		o.dataDir = o.name + ".etcd"
-		a.Note("--data-dir is not set, so the data directory is %s in the current folder", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
+		if !o.plan || o.nodeWithSteps(a).Name == "" {
+			a.Note("--data-dir is not set, so the data directory is %s in the current folder", map[bool]string{true: "NAME.etcd", false: o.dataDir}[o.plan])
+		}
 	}
 	opts := restore.Options{
 		DataDir: o.dataDir, WALDir: o.walDir, Name: o.name, PeerURLs: strings.Split(o.peers, ","),
