@@ -237,7 +237,7 @@ func (j *journey) wantMark(node *machine, want string, leastRevision int64) {
 }
 
 func (j *journey) wantOnlyEncryptedBackups() {
-	out := j.vault.run("etcdkit snapshot list @main -o json")
+	out := j.vault.run("set -a; . /etc/etcdkit/backup.env; set +a\netcdkit snapshot list @main -o json")
 	data := regexp.MustCompile(`"data": ?"([^"]*\.db[^"]*)"`).FindAllStringSubmatch(out, -1)
 	if len(data) < 3 || slices.ContainsFunc(data, func(name []string) bool { return !strings.HasSuffix(name[1], ".age") }) {
 		j.t.Errorf("want encrypted backups of three clusters: %q", data)
