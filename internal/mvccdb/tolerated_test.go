@@ -107,7 +107,7 @@ func FuzzWreck(f *testing.F) {
 				t.Fatal(err)
 			}
 		}
-		err = w.EachRecord(t.Context(), func(r *mvccdb.Record) {
+		err = w.EachRecord(t.Context(), func(r *mvccdb.Record, _ mvccdb.Ending) {
 			if again, err := w.RecordAt(r.Offset, r.Rev); err != nil || !bytes.Equal(again.RawValue, r.RawValue) {
 				t.Errorf("revision %v cannot be read again: %v", r.Rev, err)
 			}

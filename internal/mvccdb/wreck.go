@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 )
 
@@ -158,10 +159,33 @@ func (w *Wreck) FindTrees(ctx context.Context) ([]*DB, error) {
 	return found, nil
 }
 
+// BeginsSubtree reports whether a branch begins with a revision, and another one has it as a child after older
+// revisions. Both may be free pages.
+func (w *Wreck) BeginsSubtree(ctx context.Context, rev Revision) (bool, error) {
+	var branches, children []uint64
+	err := w.eachPage(ctx, func(p *page) {
+		if _, f := p.check(false); p.flags != flagBranch || f != nil {
+			return
+		}
+		for i := range int(p.count) {
+			e := p.element(i)
+			switch first, _, err := ParseRevision(e.key); {
+			case err != nil || first != rev:
+			case i == 0:
+				branches = append(branches, p.id)
+			default:
+				children = append(children, e.child)
+			}
+		}
+	})
+	return slices.ContainsFunc(children, func(id uint64) bool { return slices.Contains(branches, id) }), err
+}
+
 // EachRecord calls visit with every record that can be decoded in any leaf of the file, in use or not.
 // The record is valid during the call.
-func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record)) error {
+func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record, Ending)) error {
 	order := binary.NativeEndian
+	var r Record
 	return w.eachPage(ctx, func(p *page) {
 		if p.flags != flagLeaf {
 			return
@@ -169,15 +193,66 @@ func (w *Wreck) EachRecord(ctx context.Context, visit func(*Record)) error {
 		for i := range min(int(p.count), (len(p.data)-pageHeaderSize)/elementSize) {
 			at := pageHeaderSize + i*elementSize
 			h := p.data[at:]
-			if end := uint64(at) + uint64(order.Uint32(h[4:])) + uint64(order.Uint32(h[8:])) + uint64(order.Uint32(h[12:])); end > uint64(len(p.data)) {
+			end := uint64(at) + uint64(order.Uint32(h[4:])) + uint64(order.Uint32(h[8:])) + uint64(order.Uint32(h[12:]))
+			if end > uint64(len(p.data)) {
 				continue
 			}
 			e := p.element(i)
-			if r, err := DecodeRecord(Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(at)}); err == nil {
-				visit(&r)
+			var err error
+			r, err = DecodeRecord(Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(at)})
+			if err == nil {
+				visit(&r, p.ending(i, int(end), w.pages.PageSize()))
 			}
 		}
 	})
+}
+
+// Ending says on what kind of page a record ends. An overflow page has no header, and may be from another commit.
+type Ending uint8
+
+// Values of Ending.
+const (
+	OnFirstPage    Ending = iota
+	OnOverflowPage        // what follows the record fits its leaf
+	OnForeignPage         // it does not, so the value is torn
+)
+
+// ending judges element i of a leaf by the bytes after its end.
+func (p *page) ending(i, end, pageSize int) Ending {
+	if end <= pageSize {
+		return OnFirstPage
+	}
+	rest, isLast := p.data[end:(end+pageSize-1)/pageSize*pageSize], i == int(p.count)-1
+	if (isLast && allZero(rest)) || (!isLast && len(rest) < revisionSize) {
+		return OnOverflowPage
+	}
+	if len(rest) >= revisionSize && rest[0] == 0 && rest[8] == '_' { // the key of the next record
+		return OnOverflowPage
+	}
+	return OnForeignPage
+}
+
+// ZerosIn is DB.ZerosIn for a record of any leaf.
+func (w *Wreck) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
+
+// IntactState is like State, but damage of one bucket does not hide the others. It is added to State.Damage.
+func (db *DB) IntactState(ctx context.Context) (*State, error) {
+	s := &State{ScheduledCompact: NeverCompacted, FinishedCompact: NeverCompacted}
+	readers := s.readers()
+	for _, name := range slices.Sorted(maps.Keys(readers)) {
+		err := db.eachElement(ctx, []string{name}, func(_ string, e Element) error {
+			if err := readers[name](e); err != nil {
+				s.Damage = append(s.Damage, &Damage{Page: e.Page, Offset: e.Offset, Bucket: name, What: err.Error()})
+			}
+			return nil
+		})
+		if d, ok := errors.AsType[*Damage](err); ok {
+			s.Damage = append(s.Damage, d)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
 }
 
 // RecordAt is DB.RecordAt for a record of any tree or leaf.
@@ -206,11 +281,10 @@ func (db *DB) ZerosIn(r *Record) (Zeros, error) {
 	if !found {
 		return NoZeros, nil
 	}
-	h := make([]byte, elementSize)
-	if err := db.readAt(h, r.Offset); err != nil {
-		return NoZeros, fmt.Errorf("read page %d: %w", r.Page, err)
+	begin, err := db.valueOffset(r)
+	if err != nil {
+		return NoZeros, err
 	}
-	begin := r.Offset + int64(binary.NativeEndian.Uint32(h[4:])) + int64(len(r.RawKey))
 	for at := size - begin%size; at+run <= int64(len(b)); at += size {
 		if allZero(b[at:min(at+size, int64(len(b)))]) && !allZero(b[max(0, at-run):at]) {
 			return ZeroedPage, nil
@@ -220,6 +294,21 @@ func (db *DB) ZerosIn(r *Record) (Zeros, error) {
 		return ZeroedPage, nil
 	}
 	return OwnZeros, nil
+}
+
+// valueOffset returns the offset of Record.RawValue in the file.
+func (db *DB) valueOffset(r *Record) (int64, error) {
+	h := make([]byte, elementSize)
+	if err := db.readAt(h, r.Offset); err != nil {
+		return 0, fmt.Errorf("read page %d: %w", r.Page, err)
+	}
+	return r.Offset + int64(binary.NativeEndian.Uint32(h[4:])) + int64(len(r.RawKey)), nil
+}
+
+// PlaceInPage returns the offset that a byte of Record.RawValue has in its page.
+func (w *Wreck) PlaceInPage(r *Record, at int) (int, error) {
+	begin, err := w.pages.valueOffset(r)
+	return int((begin + int64(at)) % int64(w.pages.PageSize())), err
 }
 
 // sectorSize is the smallest number of bytes that a disk loses.

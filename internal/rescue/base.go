@@ -20,14 +20,16 @@ type base struct {
 	state       *mvccdb.State
 	index, term uint64 // of its last entry; term is 0 if unknown
 	revision    int64
-	isProven    bool   // checksums cover all of it
-	doubt       string // why it may not be a true state, "" if nothing speaks against it
+	oldest      mvccdb.Revision // of its records
+	isProven    bool            // checksums cover all of it
+	doubt       string          // why it may not be a true state, "" if nothing speaks against it
 	fit
 
 	steps       []step // that can be applied
 	reach       uint64 // index after them
 	members     []mvccdb.Member
 	hasMajority bool // see follow
+	isAlone     bool // nobody can overwrite the entries of the only voter
 	unseen      []mvccdb.Member
 }
 
@@ -43,6 +45,13 @@ func (b *base) isCopyOf(other *base) bool {
 	return b.index == other.index && b.tree.Root() == other.tree.Root() && b.tree.Extent() == other.tree.Extent()
 }
 
+// refuteTree records that a base lacks keys, so that a salvage does not trust its tree.
+func (b *base) refuteTree() {
+	if b.file != nil && !b.isProven && (!b.isSpare || b.file.isMixed) {
+		b.file.isRefuted = true
+	}
+}
+
 // findBases returns the bases of all sources that pass the checks which need no copy.
 func (r *rescue) findBases(ctx context.Context) (all []*base, err error) {
 	for _, s := range r.sources {
@@ -51,14 +60,16 @@ func (r *rescue) findBases(ctx context.Context) (all []*base, err error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", f.path, err)
 			}
+			if len(bases) == 0 && !s.isMember {
+				if err := r.adoptDamaged(f); err != nil {
+					return nil, err
+				}
+			}
 			all = append(all, bases...)
 		}
 	}
-	for _, l := range r.history.logs {
-		if l.Founded {
-			all = append(all, &base{name: "an empty database", state: new(mvccdb.State), revision: 1, isProven: true})
-			break
-		}
+	if r.history.isFounded() {
+		all = append(all, &base{name: "an empty database", state: new(mvccdb.State), revision: 1, isProven: true})
 	}
 	for _, b := range all {
 		if err := r.follow(b); err != nil {
@@ -181,14 +192,22 @@ func (r *rescue) examine(ctx context.Context, b *base) (faults []string, err err
 		return faults, nil
 	}
 	b.revision, b.isProven = report.Revision, report.Trailer == mvccdb.TrailerGood
-	if report.Trailer == mvccdb.TrailerBad {
+	b.oldest = report.First
+	isUsedBackup := r.noteCopiedBackup(b)
+	if !b.isSpare {
+		b.file.isSummed = b.isProven
+	}
+	if report.Trailer == mvccdb.TrailerBad && !isUsedBackup {
 		const what = "the SHA-256 at the end does not match, so any value may have changed"
 		r.damage(b.file.path, what)
 		b.doubt = b.file.path + ": " + what
 	}
 	fault, err := w.check(ctx, b, content)
+	if fault == "" && report.Last.Main < b.revision && !b.isProven {
+		fault = w.checkHollow(b, report.Last.Main)
+	}
 	if fault == "" && err == nil && !b.file.source.isMember {
-		fault, err = r.checkBelonging(ctx, b, w, content)
+		fault, err = r.checkBelonging(b, w)
 	}
 	if fault != "" {
 		return []string{fault}, nil
@@ -196,77 +215,17 @@ func (r *rescue) examine(ctx context.Context, b *base) (faults []string, err err
 	return nil, err
 }
 
-// checkBelonging says why a backup, or the database of a member without a WAL, is not known to have the history of
-// the first source, or returns "".
-func (r *rescue) checkBelonging(ctx context.Context, b *base, w *window, c *content) (string, error) {
-	first := r.sources[0].path
-	own, err := r.ownRecords(ctx)
-	if err != nil {
-		return "", err
+// noteCopiedBackup reports a backup in the place of a member's database. isUsed means that etcd has committed to it,
+// which breaks its SHA-256: both meta pages of a backup name the same tree.
+func (r *rescue) noteCopiedBackup(b *base) (isUsed bool) {
+	if !b.file.isInstalled || !b.tree.HasTrailer() {
+		return false
 	}
-	known, err := r.sharesMember(b)
-	if err != nil || !known {
-		return "it is from another cluster than " + first + ", or from before a restore", err
+	isUsed = len(b.file.Trees) > 1 && !b.isProven
+	what := "a backup was copied over the database"
+	if isUsed {
+		what += "; etcd has written to it since, so its SHA-256 cannot be checked"
 	}
-	if w.hasPuts() && (!b.isMatched || !b.isConfirmed) {
-		return "its last writes are not those in the WAL, so it has another history", nil
-	}
-	upTo, after := r.history.split(b.index)
-	isBeforeAllWrites := (len(upTo) == len(w.entries) && len(upTo) > 0) || (len(upTo) == 0 && len(after) > 0 && after[0].Index == b.index+1)
-	if b.isMatched || isBeforeAllWrites {
-		return "", nil
-	}
-	other, err := b.file.intactRecords(ctx)
-	if err != nil {
-		return "", err
-	}
-	var found agreement
-	found.add(own, other.trusted())
-	isKnown := found.equal > 0
-	if len(upTo) > 0 { // common records are not enough: a restore begins a new WAL, and keeps the records
-		logged, err := r.history.putHashes(ctx)
-		if err != nil {
-			return "", err
-		}
-		isKnown = c.hasAny(logged) && (isKnown || len(after) > 0)
-	}
-	if !isKnown && len(upTo) == 0 {
-		isKnown, err = r.history.refersTo(ctx, other.records, b.revision)
-		if err != nil {
-			return "", err
-		}
-	}
-	unknown := "nothing shows that it has the history of " + first
-	switch {
-	case found.different > 0:
-		return "its records differ from those in " + first + ", so it has another history", nil
-	case isKnown:
-	case len(own) == 0 && len(upTo) == 0: // it is all that is left
-		b.doubt = b.name + " is used, but " + unknown
-	default:
-		return unknown + "; to use it anyway, restore it", nil
-	}
-	return "", nil
-}
-
-// sharesMember reports whether a base contains or leads to a member of the history, or whether no such member is known.
-func (r *rescue) sharesMember(b *base) (bool, error) {
-	var known []uint64
-	for _, l := range r.history.logs {
-		if l.MemberID != 0 {
-			known = append(known, l.MemberID)
-		}
-	}
-	for _, f := range r.sources[0].files {
-		known = append(known, f.state.MemberIDs()...)
-	}
-	_, after := r.history.split(b.index)
-	later := *b.state
-	var err error
-	later.Members, err = membersAfter(b.state.Members, after)
-	if err != nil {
-		return false, err
-	}
-	ids := append(later.MemberIDs(), b.state.MemberIDs()...)
-	return len(known) == 0 || slices.ContainsFunc(ids, func(id uint64) bool { return slices.Contains(known, id) }), nil
+	r.damage(b.file.path, what)
+	return isUsed
 }

@@ -3,9 +3,7 @@ package rescue
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"hash/crc32"
-	"slices"
 	"sync/atomic"
 
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -13,10 +11,9 @@ import (
 
 // hashOf returns a hash of a key with a value. It finds accidents, not forgeries.
 func hashOf(key, value []byte) uint64 {
-	var length [4]byte
-	binary.LittleEndian.PutUint32(length[:], uint32(len(key)))
+	const spread = 0x9e3779b1 // keeps the length from cancelling a change of the first byte
 	sum := func(t *crc32.Table) uint64 {
-		return uint64(crc32.Update(crc32.Update(crc32.Checksum(length[:], t), t, key), t, value))
+		return uint64(crc32.Update(crc32.Update(uint32(len(key))*spread, t, key), t, value))
 	}
 	return sum(crc32.IEEETable)<<32 | sum(crc32.MakeTable(crc32.Castagnoli))
 }
@@ -121,10 +118,12 @@ func (c *content) collect(b *mvccdb.Batch) func() error {
 // ownZerosPerPage is the number of values with zeros of their own among which one may look like a lost page.
 const ownZerosPerPage = 50
 
+// enoughOwnZeros is the number of such values after which the search ends.
+const enoughOwnZeros = 100 * ownZerosPerPage
+
 // findLostPage returns damage if a page of zeros is in the middle of a record.
 func (c *content) findLostPage(r *mvccdb.Record) (*mvccdb.Damage, error) {
-	const enough = 100 * ownZerosPerPage
-	if c.ownZeros.Load() > enough {
+	if c.ownZeros.Load() > enoughOwnZeros {
 		return nil, nil
 	}
 	zeros, err := c.tree.ZerosIn(r)
@@ -143,11 +142,4 @@ func (c *content) lostPages() []*mvccdb.Damage {
 		return nil
 	}
 	return c.zeroed
-}
-
-// hasAny reports whether one of the last changes puts a key with a value that has one of these hashes.
-func (c *content) hasAny(hashes map[uint64]bool) bool {
-	return slices.ContainsFunc(c.changes, func(ch change) bool {
-		return slices.ContainsFunc(ch.puts, func(p put) bool { return hashes[p.hash] })
-	})
 }

@@ -30,6 +30,7 @@ type tree struct {
 	txid    uint64
 	index   uint64          // consistent index
 	pages   map[int]int     // the first page of the node that contains a page
+	keysAt  int             // offset of the number of the root page of the key bucket
 	leaves  []int           // of the key bucket
 	records map[int64][]int // the pages that contain the records of a revision
 }
@@ -65,6 +66,9 @@ func (t *tree) walk(db []byte, at int, bucket string, inline bool) {
 		case bucket == "" && order.Uint64(db[value:]) == 0:
 			t.walk(db, value+16, name, true)
 		case bucket == "":
+			if name == "key" {
+				t.keysAt = value
+			}
 			t.walk(db, int(order.Uint64(db[value:]))*pageSize, name, false)
 		case bucket == "meta" && name == "consistent_index":
 			t.index = binary.BigEndian.Uint64(db[value:])

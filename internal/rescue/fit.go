@@ -89,6 +89,23 @@ func (w *window) hasPuts() bool {
 	return lastIndex(w.entries, func(e *entry) bool { return len(e.puts) > 0 }) >= 0
 }
 
+func (w *window) hasDeletions() bool {
+	return lastIndex(w.entries, func(e *entry) bool { return len(e.deletions) > 0 || e.revoked != 0 }) >= 0
+}
+
+// checkHollow judges a tree whose last record is older than its compaction. Either the last change was a deletion,
+// or an old page has replaced the root of the keys.
+func (w *window) checkHollow(b *base, last int64) (fault string) {
+	later := from(b.file.records, mvccdb.Revision{Main: last + 1})
+	isDeleted := slices.ContainsFunc(copiesOf(later, mvccdb.Revision{Main: b.revision}), func(rec record) bool { return rec.isDeletion })
+	hasVanished := len(later) > 0 && later[0].rev.Main <= b.revision
+	if w.hasDeletions() || isDeleted || (!hasVanished && !b.isMatched) {
+		return ""
+	}
+	b.refuteTree()
+	return fmt.Sprintf("its records end at revision %d, and no write confirms its revision %d: a page is stale", last, b.revision)
+}
+
 func lastIndex(entries []entry, holds func(*entry) bool) int {
 	for i := len(entries) - 1; i >= 0; i-- {
 		if holds(&entries[i]) {
@@ -183,14 +200,15 @@ func (w *window) check(ctx context.Context, b *base, c *content) (fault string, 
 	if fault == "" {
 		fault = w.checkLeases(b, c, leases, ahead)
 	}
-	if b.revision <= a.compact { // the last change may be gone, but it precedes this compaction
+	b.isMatched, b.isConfirmed = a.isMatched, a.newest >= 0 || (w.isWhole && !a.isMatched)
+	if b.revision <= a.compact { // if the last change was a deletion, it may be gone, but it precedes this compaction
+		b.isConfirmed = b.isConfirmed || w.hasDeletions()
 		compacts := func(e *entry) bool { return e.compacted == b.revision }
 		a.newest = max(a.newest, lastIndex(w.entries, compacts))
 		if b.term == 0 && lastIndex(ahead, compacts) >= 0 { // etcd 3.4 stores its index only with a change of keys
 			a.newest = len(w.entries) - 1
 		}
 	}
-	b.isMatched, b.isConfirmed = a.isMatched, a.newest >= 0 || (w.isWhole && (!a.isMatched || b.revision <= a.compact))
 	for _, e := range w.entries[max(a.newest+1, w.lastRefusal()):] {
 		if len(e.puts)+len(e.deletions) > 0 || e.revoked != 0 {
 			b.idle = append(b.idle, e.step)

@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -90,13 +89,10 @@ func (s *source) hasForeignLog() (bool, error) {
 }
 
 // nextToJoin selects a source, and says why its WAL cannot be joined, or "". Clusters that are created with the
-// same flags have the same IDs, so only a common entry proves a common history.
+// same flags have the same IDs, so only a common entry or write proves a common history.
 func (r *rescue) nextToJoin(ctx context.Context, joined []*raftlog.Log, waiting []*source) (i int, why string, err error) {
-	if len(joined) == 0 {
-		if waiting[0] != r.sources[0] {
-			why, err = r.checkFirstLog(ctx, waiting[0])
-		}
-		return 0, why, err
+	if waiting[0] == r.first {
+		return 0, "", nil
 	}
 	for i, s := range waiting {
 		isShared := false
@@ -111,33 +107,12 @@ func (r *rescue) nextToJoin(ctx context.Context, joined []*raftlog.Log, waiting 
 			return i, "", nil
 		}
 	}
-	return 0, "it has no entry in common with " + joined[0].Dir, nil
-}
-
-// checkFirstLog says why the WAL of another source does not belong to a first source without one, or returns "".
-func (r *rescue) checkFirstLog(ctx context.Context, s *source) (string, error) {
-	own, err := r.ownRecords(ctx)
-	if err != nil || len(own) == 0 {
-		return "", err
-	}
-	var all agreement
-	for _, f := range s.files {
-		other, err := f.intactRecords(ctx)
-		if err != nil {
-			return "", err
-		}
-		all.add(own, other.trusted())
-	}
-	if all.equal == 0 && all.different == 0 {
-		logged, err := join([]*raftlog.Log{s.log}).putHashes(ctx)
-		if err != nil || slices.ContainsFunc(own, func(rec record) bool { return logged[rec.hash] }) {
-			return "", err
+	for i, s := range waiting {
+		if isLinked, err := r.isLinked(ctx, joined, s); isLinked || err != nil {
+			return i, "", err
 		}
 	}
-	if all.equal > all.different {
-		return "", nil
-	}
-	return "nothing shows that it has the history of " + r.sources[0].path, nil
+	return 0, "nothing shows that it has the history of " + r.first.path, nil
 }
 
 // compareLogs reports whether two logs have a request in common, and describes their first contradiction.
@@ -228,6 +203,22 @@ func (h *history) at(index uint64) *step {
 	return nil
 }
 
+// missing returns the number of entries from first to last that cannot be read.
+func (h *history) missing(first, last uint64) uint64 {
+	first = max(first, 1)
+	if first > last {
+		return 0
+	}
+	before, _ := h.split(first - 1)
+	upTo, _ := h.split(last)
+	return last - first + 1 - uint64(len(upTo)-len(before))
+}
+
+// isFounded reports whether the history begins with a new, empty cluster.
+func (h *history) isFounded() bool {
+	return slices.ContainsFunc(h.logs, func(l *raftlog.Log) bool { return l.Founded })
+}
+
 // eachRequest calls visit with the request of each step.
 func eachRequest(ctx context.Context, steps []step, visit func(step, raftlog.Request) error) error {
 	for _, s := range steps {
@@ -244,47 +235,4 @@ func eachRequest(ctx context.Context, steps []step, visit func(step, raftlog.Req
 		}
 	}
 	return nil
-}
-
-// putHashes returns the hashes of all keys with values that any entry puts.
-func (h *history) putHashes(ctx context.Context) (map[uint64]bool, error) {
-	all := map[uint64]bool{}
-	return all, eachRequest(ctx, h.steps, func(_ step, request raftlog.Request) error {
-		for _, w := range request.Writes() {
-			if w.Put != nil {
-				all[hashOf(w.Key, w.Put.GetValue())] = true
-			}
-		}
-		return nil
-	})
-}
-
-// refersTo reports whether most transactions that expect one of the revisions up to last name its key in these records.
-func (h *history) refersTo(ctx context.Context, records []record, last int64) (bool, error) {
-	const enough = 3 // fewer may be chance
-	right, wrong, seen := 0, 0, map[string]bool{}
-	err := eachRequest(ctx, h.steps, func(_ step, request raftlog.Request) error {
-		for _, w := range request.Writes() {
-			if w.Expected <= 0 || w.Expected > last || seen[string(w.Key)] {
-				continue
-			}
-			seen[string(w.Key)] = true
-			i, isStored := slices.BinarySearchFunc(records, w.Expected, func(r record, rev int64) int { return cmp.Compare(r.rev.Main, rev) })
-			if !isStored {
-				wrong++
-				continue
-			}
-			stored, err := records[i].file.RecordAt(records[i].offset, records[i].rev)
-			if err != nil {
-				return err
-			}
-			if bytes.Equal(stored.Key, w.Key) {
-				right++
-			} else {
-				wrong++
-			}
-		}
-		return nil
-	})
-	return right >= enough && right > wrong, err
 }

@@ -16,6 +16,8 @@ type Loss struct {
 	Key  string
 	End  string // of a deleted range, else ""
 	Kind Kind
+	// MayBeDeleted means that a doubtful key is in the result, but a compaction may have removed its deletion.
+	MayBeDeleted bool
 }
 
 // Kind says what may be wrong with a key. The WAL does not say whether etcd has carried out a request.
@@ -36,7 +38,7 @@ func (r *rescue) lose(kind Kind, keys ...string) {
 
 // listLater adds the writes after an outcome to the losses, as far as any source has them.
 func (r *rescue) listLater(ctx context.Context, o *outcome) error {
-	if err := r.listLaterRecords(ctx, o); err != nil {
+	if err := r.listLaterRecords(o); err != nil {
 		return err
 	}
 	var later []step
@@ -50,7 +52,12 @@ func (r *rescue) listLater(ctx context.Context, o *outcome) error {
 	slices.SortStableFunc(later, func(a, b step) int { return cmp.Compare(a.Index, b.Index) })
 	later = slices.CompactFunc(later, func(a, b step) bool { return a.Position == b.Position })
 	r.listHoles(o.base.reach, later)
-	return eachRequest(ctx, later, func(_ step, request raftlog.Request) error {
+	return r.listWrites(ctx, later)
+}
+
+// listWrites adds the writes of steps to the losses.
+func (r *rescue) listWrites(ctx context.Context, steps []step) error {
+	return eachRequest(ctx, steps, func(_ step, request raftlog.Request) error {
 		for _, w := range request.Writes() {
 			loss := Loss{Key: string(w.Key), End: string(w.End), Kind: LostWrite}
 			if w.Put == nil {
@@ -75,34 +82,18 @@ func (r *rescue) listHoles(index uint64, steps []step) {
 	}
 }
 
-// listLaterRecords adds the records of the damaged database that are newer than an outcome.
-func (r *rescue) listLaterRecords(ctx context.Context, o *outcome) error {
-	first := r.sources[0]
-	if len(first.files) == 0 || (o.base.file == first.files[0] && !o.base.isSpare) {
-		return nil
-	}
-	in, err := first.files[0].intactRecords(ctx)
-	if err != nil {
-		return err
-	}
-	newest := o.report.Revision
-	for _, rec := range in.records {
-		if rec.rev.Main <= o.report.Revision {
-			continue
-		}
-		stored, err := rec.file.RecordAt(rec.offset, rec.rev)
+// listLaterRecords adds the records that are newer than an outcome.
+func (r *rescue) listLaterRecords(o *outcome) error {
+	later := r.laterRecords(o)
+	for _, rec := range later {
+		stored, err := rec.load()
 		if err != nil {
 			return err
 		}
-		newest = rec.rev.Main
 		r.lose(map[bool]Kind{false: LostWrite, true: LostDeletion}[rec.isDeletion], string(stored.Key))
 	}
-	if newest == o.report.Revision {
-		return nil
-	}
-	r.LostRevisions = append(r.LostRevisions, Range{uint64(o.report.Revision) + 1, uint64(newest)})
-	if o.base.file != first.files[0] {
-		r.reason("the damaged database has records up to revision %d; for a partial result with them, rescue only the file %s", newest, first.files[0].path)
+	if len(later) > 0 {
+		r.LostRevisions = append(r.LostRevisions, Range{uint64(o.report.Revision) + 1, uint64(later[len(later)-1].rev.Main)})
 	}
 	return nil
 }

@@ -96,19 +96,19 @@ func (r *rescue) follow(b *base) error {
 	if err != nil {
 		return err
 	}
-	b.hasMajority = b.file == nil || b.file.source.isMember || b.index <= r.history.tip.Index // else a backup shows that the WALs are outdated
-	isAlone := true                                                                           // nobody can overwrite the entries of the only voter
+	b.hasMajority = b.file == nil || b.file.source.log != nil || b.index <= r.history.tip.Index // else a backup shows that the WALs are outdated
+	b.isAlone = true
 	for _, members := range [][]mvccdb.Member{atTip, atCommit} {
 		voters := votersOf(members)
 		b.unseen = slices.DeleteFunc(slices.Clone(voters), func(m mvccdb.Member) bool {
 			return slices.ContainsFunc(r.sources, func(s *source) bool { return s.isOf(m, members) && r.knowsEnd(s, b) })
 		})
 		b.hasMajority = b.hasMajority && 2*len(b.unseen) < len(voters)
-		isAlone = isAlone && len(voters) == 1
+		b.isAlone = b.isAlone && len(voters) == 1
 	}
 	b.reach, b.steps = b.index, nil
 	for i, s := range after {
-		if s.Index != b.reach+1 || (!s.committed && !b.hasMajority && !isAlone) {
+		if s.Index != b.reach+1 || !b.mayApply(s) {
 			break
 		}
 		b.reach, b.steps = s.Index, after[:i+1]
@@ -116,6 +116,8 @@ func (r *rescue) follow(b *base) error {
 	b.members, err = membersAfter(b.state.Members, b.steps)
 	return err
 }
+
+func (b *base) mayApply(s step) bool { return s.committed || b.hasMajority || b.isAlone }
 
 // isOf reports whether a source has the WAL of one of these members.
 func (s *source) isOf(m mvccdb.Member, all []mvccdb.Member) bool {

@@ -35,6 +35,8 @@ type outcome struct {
 	doubtfulKeys []string
 	witnesses    []*base // that lead to the same fingerprint, without copies of each other
 	isProven     bool    // checksums cover one of them
+	// hasForeignRecords means that a free page has its last revision from another history.
+	hasForeignRecords bool
 }
 
 // bestOutcome returns the newest outcome that is a true state, and the newest one that may not be. Both may be nil.
@@ -169,18 +171,33 @@ func (r *rescue) outcomeOfFile(ctx context.Context, bases []*base) (*outcome, er
 			built = append(built, o)
 		}
 	}
-	switch {
-	case len(built) == 0:
-		return nil, nil
-	case len(built) == 2 && built[0].fingerprint != built[1].fingerprint:
-		return r.decide(ctx, built[0], built[1])
-	case len(built) == 2:
+	if len(built) == 2 && built[0].fingerprint == built[1].fingerprint {
 		r.discard(built[1])
+		built = built[:1]
 	}
-	if o := built[0]; o.base.file == nil || o.base.file.source != r.sources[0] {
-		return r.confront(ctx, o)
+	var proven []*outcome
+	for _, o := range built {
+		found, err := r.refute(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		if found == nil {
+			proven = append(proven, o)
+			continue
+		}
+		if found.lacksKeys {
+			o.base.refuteTree()
+		}
+		r.reject(o.base, found.what)
+		r.discard(o)
 	}
-	return built[0], nil
+	switch len(proven) {
+	case 0:
+		return nil, nil
+	case 1:
+		return proven[0], nil
+	}
+	return r.decide(ctx, proven[0], proven[1])
 }
 
 // decide selects between the different outcomes of the last and the previous commit of a file. Either the first has
@@ -191,75 +208,15 @@ func (r *rescue) decide(ctx context.Context, newer, older *outcome) (*outcome, e
 	isStale := newer.report.Revision == older.report.Revision && newer.report.State.Auth() == older.report.State.Auth() &&
 		state.ScheduledCompact == state.FinishedCompact
 	if isStale {
-		stored, err := newer.base.file.intactRecords(ctx)
-		if err != nil {
-			return nil, err
-		}
-		_, keys, err := r.contradictions(ctx, older, stored.trusted())
-		if err != nil {
-			return nil, err
-		}
-		if len(keys) == 0 {
-			r.reject(newer.base, "the last commit is not the result of the previous one and the WAL: a page is stale")
-			r.discard(newer)
-			return older, nil
-		}
+		r.reject(newer.base, "the last commit is not the result of the previous one and the WAL: a page is stale")
+		r.discard(newer)
+		return older, nil
 	}
 	if older.report.LiveKeys > newer.report.LiveKeys { // a key too many does less harm than a lost one
 		newer, older = older, newer
 	}
 	defer r.discard(older)
 	return newer, r.doubt(ctx, newer, older)
-}
-
-// confront compares an outcome that does not come from the first source with the intact records of this source. It
-// returns nil for an outcome of another history.
-func (r *rescue) confront(ctx context.Context, o *outcome) (*outcome, error) {
-	own, err := r.ownRecords(ctx)
-	if err != nil {
-		return nil, err
-	}
-	first, keys, err := r.contradictions(ctx, o, own)
-	if err != nil || len(keys) == 0 {
-		return o, err
-	}
-	what := fmt.Sprintf("it leads to another revision %d than the one in %s", first, r.sources[0].path)
-	if b := o.base; b.file == nil || (!b.isMatched && !b.file.source.isMember) {
-		r.reject(b, what+", so it has another history")
-		r.discard(o)
-		return nil, nil
-	}
-	o.doubt, o.doubtfulKeys = o.base.name+": "+what, keys
-	return o, nil
-}
-
-// contradictions returns the keys of the revisions in which an outcome differs from stored records, and the first of
-// these revisions. A stored record does not count if the WAL shows that it is the damaged one.
-func (r *rescue) contradictions(ctx context.Context, o *outcome, stored []record) (first int64, keys []string, err error) {
-	type difference struct {
-		own, stored record
-		key         string
-	}
-	var all []difference
-	err = r.eachRecord(ctx, o, func(rec *mvccdb.Record) {
-		for len(stored) > 0 && stored[0].rev.Compare(rec.Rev) < 0 {
-			stored = stored[1:]
-		}
-		if len(stored) > 0 && stored[0].rev == rec.Rev && !stored[0].equals(recordOf(rec)) {
-			all = append(all, difference{recordOf(rec), stored[0], string(rec.Key)})
-		}
-	})
-	if err != nil || len(all) == 0 {
-		return 0, nil, err
-	}
-	logged, err := r.history.putHashes(ctx)
-	for _, d := range all {
-		isOwnLogged := d.own.rev.Main > o.base.revision || logged[d.own.hash]
-		if (logged[d.stored.hash] && !d.stored.isDeletion) || !isOwnLogged {
-			first, keys = cmp.Or(first, d.own.rev.Main), append(keys, d.key)
-		}
-	}
-	return first, keys, err
 }
 
 // build copies a base and applies its steps. It returns nil if the base turns out to be unusable.

@@ -59,7 +59,8 @@ type trial struct {
 	others  []*wreck // further members
 	backups [][]byte
 	truth   state
-	// A foreign page can give the database an index after the end of the WAL. That looks like a WAL that was cut short.
+	// A page of another cluster can have an index or a revision after the end of the WAL. Pages do not name their cluster,
+	// so a WAL that has lost its end leaves the same files, and there "complete" would be untrue.
 	mayLookCut bool
 }
 
@@ -118,7 +119,7 @@ func damagesOfOne() []damage {
 		{"last commit: missing pages", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.missingPages() }},
 		{"last commit: stale pages", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.stalePages() }},
 		{"last commit: foreign pages", rescue.Complete, func(c *trial) bool {
-			c.mayLookCut = true
+			c.mayLookCut = c.other.revision > c.truth.revision || treeOf(c.other.disks[0].db, false).index > c.lastIndex()
 			return c.maybePurged() && c.foreignPages()
 		}},
 		{"both meta pages lost", rescue.Complete, func(c *trial) bool { return c.maybePurged() && c.loseMetaPages() }},
@@ -167,6 +168,10 @@ func damagesOfThree() []damage {
 		{"one of three members, and one of another history", rescue.Earlier, func(c *trial) bool {
 			c.others = append(c.others, newWreck(c.twin, c.random, 0, 1, c.other.disks[1]))
 			return c.maybePurged()
+		}},
+		{"isolated leader, the others and an old backup", rescue.Complete, func(c *trial) bool {
+			c.backups = append(c.backups, c.twin.backups[0].bytes)
+			return isolate(c, 1, 2)
 		}},
 		{"isolated leader alone", rescue.Earlier, func(c *trial) bool { return isolate(c) }},
 		{"isolated leader and another member", rescue.Complete, func(c *trial) bool { return isolate(c, 1+c.random.IntN(2)) && c.loseDatabase() }},
@@ -245,7 +250,7 @@ func (c *trial) run(t *testing.T, want rescue.Result, booted map[[sha256.Size]by
 			t.Logf("moment %d, index %d, purged %t: %s", c.moment, c.tree.index, c.isPurged, strings.ReplaceAll(fmt.Sprintf("%+v", r.Report), dir, ""))
 		}
 	}()
-	if c.mayLookCut && len(r.LostEntries) > 0 && r.Revision == c.truth.revision {
+	if c.mayLookCut && len(r.LostEntries)+len(r.LostRevisions) > 0 && r.Revision == c.truth.revision {
 		want = rescue.Earlier
 	}
 	if want != "" && !r.Result.IsAtLeast(want) {

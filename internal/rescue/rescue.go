@@ -4,8 +4,8 @@
 // The WALs of all sources are joined to one history. A base is a state from which this history can be applied: a tree
 // of a database file, a backup, or the empty database of a new cluster. Only meta pages have a checksum, so a tree
 // with stale or reused pages can look whole. Each base is therefore compared with the entries that it claims to
-// contain (fit.go), and the outcomes of all bases with each other (outcome.go). If no outcome can be trusted, the
-// intact records are collected instead (salvage.go).
+// contain (fit.go), its outcome with every readable record of the history (proof.go), and the outcomes of all bases
+// with each other (outcome.go). If no outcome passes, each key gets its newest record or write instead (salvage.go).
 package rescue
 
 import (
@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/scratch"
@@ -44,6 +45,8 @@ func (r Result) IsAtLeast(other Result) bool {
 // Options are the options of Run.
 type Options struct {
 	Scratch string // folder for the databases that are built; "" is the system's folder for temporary files
+	// Newest prefers a partial result with the newest readable writes to an earlier one that lacks them.
+	Newest bool
 	// Lock, if set, is called with each database of a data directory. It returns when no etcd uses the file.
 	Lock func(*os.File) error
 	Step func(string) // if set, it is called with a description of each long step
@@ -70,6 +73,9 @@ type Report struct {
 	Damage  []Finding
 	Unused  []Finding // further sources that do not belong to the first one
 	Reasons []string  // why the result is not complete, and what else the operator must know
+
+	// HasNewer means that the result is earlier, and that Options.Newest would recover later writes.
+	HasNewer bool
 
 	Losses        []Loss // sorted by key
 	LostRevisions []Range
@@ -115,9 +121,12 @@ type rescue struct {
 	Report
 	opts    Options
 	folder  *scratch.Folder
-	built   int       // number of databases in folder so far
-	sources []*source // the first one is the damaged one, and defines the history
+	built   int     // number of databases in folder so far
+	first   *source // it defines the history
+	sources []*source
 	history *history
+	written *written
+	evidence
 }
 
 // Run recovers the best possible state of the first source. Damage is not an error.
@@ -132,7 +141,7 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	}()
 	for _, s := range sources {
 		err := r.open(ctx, s)
-		if len(r.sources) > 1 && (errors.Is(err, ErrNoData) || errors.Is(err, mvccdb.ErrNotDatabase)) {
+		if len(r.sources) > 1 && (errors.Is(err, datadir.ErrNotFound) || errors.Is(err, mvccdb.ErrNotDatabase)) {
 			r.Unused = append(r.Unused, Finding{s.Path, "it is neither a data directory nor a database"})
 		} else if err != nil {
 			return nil, err
@@ -158,57 +167,99 @@ func Run(ctx context.Context, sources []Source, opts Options) (_ *Rescued, err e
 	return &Rescued{Report: r.Report, folder: r.folder, name: best.name}, nil
 }
 
+// read reads the records and the writes of all sources.
+func (r *rescue) read(ctx context.Context) (err error) {
+	for _, f := range r.filesWhere(func(*file) bool { return true }) {
+		r.step("reading the pages of %s", f.path)
+		if err := f.readIntact(ctx); err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+	}
+	if err := r.joinLogs(ctx); err != nil {
+		return err
+	}
+	r.sortSources()
+	r.written, err = readWritten(ctx, r.history.steps)
+	return err
+}
+
 // recover returns the best outcome and sets the result, or returns nil.
 func (r *rescue) recover(ctx context.Context) (*outcome, error) {
-	if err := r.joinLogs(ctx); err != nil {
+	if err := r.read(ctx); err != nil {
 		return nil, err
 	}
 	bases, err := r.findBases(ctx)
 	if err != nil {
 		return nil, err
 	}
+	if err := r.gatherEvidence(bases); err != nil {
+		return nil, err
+	}
 	exact, doubtful, err := r.bestOutcome(ctx, bases)
 	if err != nil {
 		return nil, err
 	}
-	if exact != nil && (exact.report.Revisions > 0 || r.isComplete(exact.base)) { // an empty database is no earlier state worth having
-		return exact, r.judge(ctx, exact)
+	if exact != nil {
+		if r.reachesEnd(exact.base) && len(r.laterRecords(exact)) == 0 {
+			r.Result = Complete
+			return exact, nil
+		}
+		hasNewer := r.hasNewer(exact)
+		if exact.report.Revisions > 0 && (!hasNewer || !r.opts.Newest) { // an empty database is no earlier state worth having
+			r.Result, r.HasNewer = Earlier, hasNewer
+			r.explainEarlier(exact)
+			return exact, r.listLater(ctx, exact)
+		}
+	}
+	if doubtful != nil {
+		r.reason("%s", doubtful.doubt)
+		r.lose(Doubtful, doubtful.doubtfulKeys...)
+	}
+	for _, o := range []*outcome{exact, doubtful} {
+		if o == nil {
+			continue
+		}
+		r.discard(o)
+		if f := o.base.file; f != nil && !slices.Contains(r.relatedFiles(), f) {
+			f.isRelated = true
+			if err := r.gatherEvidence(bases); err != nil {
+				return nil, err
+			}
+		}
 	}
 	r.Result = Partial
-	if doubtful == nil {
-		return r.salvage(ctx)
-	}
-	r.reason("%s", doubtful.doubt)
-	r.lose(Doubtful, doubtful.doubtfulKeys...)
-	return doubtful, r.listLater(ctx, doubtful)
+	return r.salvage(ctx)
 }
 
-// isComplete reports whether a base reaches the end of the history, and whether this end is the true one.
-func (r *rescue) isComplete(b *base) bool { return b.hasMajority && b.reach >= r.lastKnownIndex() }
+// hasNewer reports whether a record or a committed write after an outcome can be read.
+func (r *rescue) hasNewer(o *outcome) bool {
+	_, after := r.history.split(o.base.reach)
+	return len(r.laterRecords(o)) > 0 || (len(after) > 0 && after[0].Index <= r.written.lastWrite && o.base.mayApply(after[0]))
+}
+
+// reachesEnd reports whether a base reaches the end of the history, and whether this end is the true one.
+func (r *rescue) reachesEnd(b *base) bool { return b.hasMajority && b.reach >= r.lastKnownIndex() }
 
 // lastKnownIndex returns the index of the last entry of which any source knows.
 func (r *rescue) lastKnownIndex() uint64 {
 	last := max(r.history.tip.Index, r.history.commit)
 	for _, s := range r.sources {
-		if s.isMember {
+		if s.isMember || slices.ContainsFunc(s.files, func(f *file) bool { return f.isRelated }) {
 			last = max(last, s.appliedIndex(), s.snapIndex)
 		}
 	}
 	return last
 }
 
-// judge sets the result of an outcome that is a true state.
-func (r *rescue) judge(ctx context.Context, o *outcome) error {
+// explainEarlier says why a true state is not complete.
+func (r *rescue) explainEarlier(o *outcome) {
 	b, h := o.base, r.history
-	if r.isComplete(b) {
-		r.Result = Complete
-		return nil
-	}
-	r.Result = Earlier
 	voters := len(votersOf(b.members))
 	switch {
 	case len(h.logs) == 0:
 		r.reason("without a WAL, writes after this revision may be lost")
+	case r.reachesEnd(b):
+		r.reason("the WAL has lost its end: %s has later records", r.laterRecords(o)[0].file.path)
 	case b.reach < r.lastKnownIndex() && h.at(b.reach+1) == nil:
 		r.reason("entry %d cannot be read, so no later entry can be applied", b.reach+1)
 	case voters > 1:
@@ -217,7 +268,6 @@ func (r *rescue) judge(ctx context.Context, o *outcome) error {
 	default:
 		r.reason("the end of the WAL is damaged or missing, so later writes may be lost")
 	}
-	return r.listLater(ctx, o)
 }
 
 // describe completes the report, and appends the SHA-256 to the database of an outcome.

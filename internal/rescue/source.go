@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
 )
@@ -21,9 +20,6 @@ type Source struct {
 	WALDir string   // of a data directory; "" selects the usual place
 	File   *os.File // if set, it is read instead of Path, and not closed
 }
-
-// ErrNoData means that a folder is not a data directory.
-var ErrNoData = errors.New("not a data directory")
 
 const noWAL = "the WAL is missing; if it is in another folder, set --wal-dir"
 
@@ -44,47 +40,42 @@ type file struct {
 	*mvccdb.Wreck
 	path    string
 	source  *source
-	handle  *os.File
 	size    int64
 	state   *mvccdb.State // of the newest tree in which it can be read, or empty
 	found   []*mvccdb.DB  // see searchTrees
 	scanned bool
-	intact  *intact // see intactRecords
-}
+	intact
 
-// MemberDir returns the folder of a data directory that contains snap and wal. dir may be this folder itself.
-// It returns "" if dir is not a data directory.
-func MemberDir(dir string) string {
-	for _, member := range []string{filepath.Join(dir, "member"), dir} {
-		for _, name := range []string{"snap", "wal"} {
-			if info, err := os.Stat(filepath.Join(member, name)); (err == nil && info.IsDir()) || errors.Is(err, fs.ErrPermission) {
-				return member
-			}
-		}
-	}
-	return ""
+	isInstalled bool // it is the database of a data directory
+	isSummed    bool // its SHA-256 matches
+	isRelated   bool // its source is no member, but its records are known to be of the history
+	isRefuted   bool // its tree looks whole, but lacks keys
 }
 
 // open adds a source.
 func (r *rescue) open(ctx context.Context, from Source) error {
 	s := &source{path: from.Path, isMember: len(r.sources) == 0}
 	r.sources = append(r.sources, s)
+	r.first = r.sources[0]
 	if from.File != nil {
 		return r.addFile(ctx, s, from.Path, from.File)
 	}
 	info, err := os.Stat(from.Path)
+	parts, notFound := datadir.Find(from.Path)
 	switch {
 	case err != nil:
 		return err
+	case info.IsDir() && notFound != nil && from.WALDir == "":
+		return notFound
 	case info.IsDir():
-		err = r.openDatabases(ctx, s, from.WALDir != "")
+		err = r.openDatabases(ctx, s, parts)
 	default:
 		err = r.openFile(ctx, s, from.Path)
 	}
 	if err != nil || (!info.IsDir() && from.WALDir == "") {
 		return err
 	}
-	dir := cmp.Or(from.WALDir, filepath.Join(MemberDir(from.Path), "wal"))
+	dir := parts.WAL(from.WALDir)
 	r.step("reading %s", dir)
 	s.log, err = raftlog.Read(ctx, dir)
 	if errors.Is(err, fs.ErrNotExist) && from.WALDir == "" {
@@ -102,23 +93,19 @@ func (r *rescue) open(ctx context.Context, from Source) error {
 }
 
 // openDatabases opens the database of a data directory, and those that a leader has sent and etcd has not installed yet.
-func (r *rescue) openDatabases(ctx context.Context, s *source, mayBeEmpty bool) error {
-	member := MemberDir(s.path)
-	if member == "" && !mayBeEmpty {
-		return hint.With(fmt.Errorf("%s: %w: it contains neither member/snap nor member/wal", s.path, ErrNoData),
-			"name the folder in etcd's --data-dir flag, or a database file")
-	}
-	snap := filepath.Join(cmp.Or(member, s.path), "snap")
-	switch err := r.openFile(ctx, s, filepath.Join(snap, "db")); {
+func (r *rescue) openDatabases(ctx context.Context, s *source, parts datadir.Dir) error {
+	switch err := r.openFile(ctx, s, parts.Database()); {
 	case errors.Is(err, fs.ErrNotExist):
-		r.damage(filepath.Join(snap, "db"), "the database is missing")
+		r.damage(parts.Database(), "the database is missing")
 	case errors.Is(err, mvccdb.ErrNotDatabase):
-		r.damage(filepath.Join(snap, "db"), "the file contains other data than a database")
+		r.damage(parts.Database(), "the file contains other data than a database")
 	case err != nil:
 		return err
+	default:
+		s.files[0].isInstalled = true
 	}
-	s.snapIndex = highestSnapIndex(snap)
-	sent, _ := regular.WithEnding(snap, ".snap.db") // the folder may be missing
+	s.snapIndex = highestSnapIndex(parts)
+	sent, _ := parts.Received() // the folder may be missing
 	for _, path := range sent {
 		if err := r.openFile(ctx, s, path); err != nil && !errors.Is(err, mvccdb.ErrNotDatabase) {
 			return err
@@ -127,9 +114,9 @@ func (r *rescue) openDatabases(ctx context.Context, s *source, mayBeEmpty bool) 
 	return nil
 }
 
-// highestSnapIndex returns the highest index of the files TERM-INDEX.snap in a folder, or 0.
-func highestSnapIndex(dir string) (highest uint64) {
-	paths, _ := regular.WithEnding(dir, ".snap") // the folder may be missing
+// highestSnapIndex returns the highest index of the files TERM-INDEX.snap, or 0.
+func highestSnapIndex(parts datadir.Dir) (highest uint64) {
+	paths, _ := parts.RaftSnapshots() // the folder may be missing
 	for _, path := range paths {
 		var term, index uint64
 		if _, err := fmt.Sscanf(filepath.Base(path), "%016x-%016x.snap", &term, &index); err == nil {
@@ -158,7 +145,7 @@ func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os
 	if err != nil {
 		return err
 	}
-	f := &file{path: path, source: s, handle: handle, size: info.Size(), state: new(mvccdb.State)}
+	f := &file{path: path, source: s, size: info.Size(), state: new(mvccdb.State)}
 	f.Wreck, err = mvccdb.OpenWreck(handle, f.size)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
@@ -180,8 +167,8 @@ func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os
 // readState sets f.state from the first tree that has one.
 func (f *file) readState(ctx context.Context, trees []*mvccdb.DB) error {
 	for _, tree := range trees {
-		state, err := tree.State(ctx)
-		if err != nil && !errors.Is(err, mvccdb.ErrDamaged) {
+		state, err := tree.IntactState(ctx)
+		if err != nil {
 			return fmt.Errorf("%s: %w", f.path, err)
 		}
 		if state.ConsistentIndex > 0 {

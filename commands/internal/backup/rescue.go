@@ -9,14 +9,19 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/restore"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/rescue"
@@ -43,13 +48,14 @@ type rescueOptions struct {
 	sources.Flags
 	to, accept, dataDir string
 	walDirs             []string
+	newest              bool
 }
 
 func newSnapshotRescueCmd(a *app.App) *cobra.Command {
 	var o rescueOptions
 	o.IgnoreLog = true // a WAL continues a backup, but not a database that was rebuilt from the change log
 	cmd := &cobra.Command{
-		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgMore).FlagTakes("to", app.ArgFile).CommonFlags("to accept wal-dir data-dir"),
+		Annotations: app.ChangesNothing().Takes(app.ArgSource, app.ArgMore).FlagTakes("to", app.ArgFile).CommonFlags("to accept newest wal-dir data-dir"),
 		Use:         "rescue DIR [SOURCE...] [--to FILE]", Short: "Recover the data of an etcd that does not start", Long: rescueHelp,
 		Example: `  etcdkit snapshot rescue /var/lib/etcd --to rescued.db
   etcdkit snapshot rescue /mnt/m1 /mnt/m2 @main --to rescued.db --accept earlier`,
@@ -61,8 +67,9 @@ func newSnapshotRescueCmd(a *app.App) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&o.to, "to", "", "write the snapshot to this new file")
 	flags.StringVar(&o.accept, "accept", string(rescue.Complete), "worst result that is written: complete, earlier or partial")
+	flags.BoolVar(&o.newest, "newest", false, "prefer a partial result with the newest readable writes to an earlier one")
 	flags.StringArrayVar(&o.walDirs, "wal-dir", nil, `WAL directory of DIR; repeat the flag for further sources, in their order; "" for the usual place`)
-	flags.StringVar(&o.dataDir, "data-dir", "", "data directory in the printed restore commands (default DIR)")
+	flags.StringVar(&o.dataDir, "data-dir", "", "data directory in the printed restore commands (default: that of this node's member, or else DIR)")
 	a.CompleteValues(cmd, "accept", acceptedResults()...)
 	app.Must(cmd.MarkFlagDirname("wal-dir"))
 	app.Must(cmd.MarkFlagDirname("data-dir"))
@@ -110,7 +117,11 @@ func (o *rescueOptions) run(ctx context.Context, a *app.App, cmd *cobra.Command,
 			return err
 		}
 		v.File = o.to
-		v.Plan, v.script, err = restore.PlanOfFile(ctx, a, o.to, o.plannedDir(all[0]), all[0].WALDir)
+		into := o.restoreTarget(a.Global.Node(), all[0], r.Members)
+		if into.isGuessed {
+			v.guessedDir = into.dataDir
+		}
+		v.Plan, v.script, err = restore.PlanOfFile(ctx, a, o.to, into.dataDir, into.walDir)
 	}
 	v.isReport = o.to == ""
 	return errors.Join(a.Print(output.Result{JSON: v, Simple: v.simple}), err)
@@ -139,7 +150,7 @@ func (o *rescueOptions) check(cmd *cobra.Command, args []string) error {
 		dir, err := resolved(source)
 		inside, relErr := filepath.Rel(dir, folder)
 		isWithin := err == nil && relErr == nil && filepath.IsLocal(inside)
-		if isWithin && source != "" && (rescue.MemberDir(source) != "" || slices.Contains(o.walDirs, source)) {
+		if isWithin && source != "" && (datadir.Is(source) || slices.Contains(o.walDirs, source)) {
 			return cli.Usage(hint.With(fmt.Errorf("--to %s is inside %s, which must stay as it is", o.to, source), "name a file in another folder"))
 		}
 	}
@@ -172,7 +183,7 @@ func (o *rescueOptions) open(ctx context.Context, a *app.App, arg string) (_ res
 }
 
 func (o *rescueOptions) rescue(ctx context.Context, a *app.App, all []rescue.Source) (*rescue.Rescued, error) {
-	opts := rescue.Options{Scratch: o.Scratch, Log: a.Logger(), Lock: func(f *os.File) error { return dbfile.WaitLock(ctx, f, o.Wait) }}
+	opts := rescue.Options{Scratch: o.Scratch, Newest: o.newest, Log: a.Logger(), Lock: func(f *os.File) error { return dbfile.WaitLock(ctx, f, o.Wait) }}
 	if o.to != "" {
 		opts.Scratch = filepath.Dir(o.to)
 	}
@@ -182,17 +193,33 @@ func (o *rescueOptions) rescue(ctx context.Context, a *app.App, all []rescue.Sou
 		opts.Step = meter.Show
 	}
 	r, err := rescue.Run(ctx, all, opts)
-	if errors.Is(err, rescue.ErrNoData) {
+	if errors.Is(err, datadir.ErrNotFound) {
 		return nil, cli.Verdict(err)
 	}
 	return r, sources.Judged(err)
 }
 
-// plannedDir returns the data directory for the restore commands, or "" for the default of a restore.
-func (o *rescueOptions) plannedDir(first rescue.Source) string {
-	member := rescue.MemberDir(first.Path)
-	if absolute, err := filepath.Abs(member); o.dataDir == "" && member != "" && err == nil && filepath.Base(absolute) == dbfile.MemberDir {
-		return filepath.Dir(absolute)
+// restoreTarget is where the printed commands restore to. "" is the default of a restore.
+type restoreTarget struct {
+	dataDir, walDir string
+	isGuessed       bool
+}
+
+// restoreTarget returns the directory that etcd uses, because the first source is often a copy. That of this node
+// counts only if its member is among the rescued ones: the copy may be from another cluster.
+func (o *rescueOptions) restoreTarget(node distro.Node, first rescue.Source, members []mvccdb.Member) restoreTarget {
+	walDir := strings.TrimSuffix(strings.TrimRight(first.WALDir, "/"), damage.CopySuffix)
+	isOfNode := slices.ContainsFunc(members, func(m mvccdb.Member) bool {
+		return slices.ContainsFunc(m.PeerURLs, func(url string) bool { return slices.Contains(node.PeerURLs, url) })
+	})
+	if o.dataDir != "" || (isOfNode && node.DataDir != "") {
+		return restoreTarget{dataDir: cmp.Or(o.dataDir, node.DataDir), walDir: walDir}
 	}
-	return o.dataDir
+	parts, notFound := datadir.Find(first.Path)
+	member, err := filepath.Abs(parts.Member)
+	if notFound != nil || err != nil || filepath.Base(member) != dbfile.MemberDir {
+		return restoreTarget{walDir: walDir}
+	}
+	dir := strings.TrimSuffix(filepath.Dir(member), damage.CopySuffix)
+	return restoreTarget{dir, walDir, dir != filepath.Clean(node.DataDir)}
 }

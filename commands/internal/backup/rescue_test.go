@@ -26,6 +26,7 @@ const rescueSecret = "never-print-this-value"
 // crashed is a restored member that was killed. Its database has the ConfigMaps c0 to c59, and only its WAL c60 to c62.
 type crashed struct {
 	db, wal    []byte
+	peerURL    string
 	repository string // with a backup of c0 to c29
 }
 
@@ -57,6 +58,7 @@ func newCrashed(t *testing.T) crashed {
 	}
 	kit(t, 4, "snapshot rescue --timeout 1ms "+m.DataDir, "stop etcd")
 	m.Kill()
+	c.peerURL = m.PeerURL
 	c.db, c.wal = contentOf(t, m.DataDir+"/member/snap/db"), contentOf(t, m.DataDir+"/member/wal/"+firstWAL)[:1<<20]
 	return c
 }
@@ -176,13 +178,18 @@ func TestRescue(t *testing.T) {
 			t.Fatalf("%+v, %v", got, err)
 		}
 		kit(t, 0, "db get -o json "+got.File+" /registry/configmaps/shop/c60", fmt.Sprintf(`"modRevision":%d,`, got.Revision))
+		kit(t, 0, "snapshot rescue "+dir, "--newest --accept partial")
+		kit(t, 0, "snapshot rescue --newest --accept partial "+dir+" --to "+file+"2", "^PARTIAL")
+		kit(t, 0, "db get "+file+"2 /registry/configmaps/shop/c62", string(valueOf(62)))
 	})
 	t.Run("a lost page", func(t *testing.T) {
-		dir, out := c.damaged(t, losePageOf(10)), t.TempDir()
+		kit(t, 3, "db get "+c.damaged(t, losePageOf(10))+" /registry/configmaps/shop/c10", string(valueOf(10))) // the WAL has it
+		dir, out := c.damaged(t, func(db, wal []byte) { losePageOf(10)(db, wal); damageEntryOf(10)(db, wal) }), t.TempDir()
 		kit(t, 3, "db get "+dir+" /registry/configmaps/shop/c40", string(valueOf(40)), `lost revisions: \d+`)
 		kit(t, 3, "db keys "+dir, "shop/c62")
 		kit(t, 3, "kube extract "+out+"/objects -n shop configmaps/c40 --from "+dir, "what is intact")
-		kit(t, 5, "snapshot rescue --accept earlier "+dir+" --to "+out+"/r.db", "^PARTIAL", `doubtful +configmaps +shop +c10\n`, `lost +revisions \d+ to \d+`)
+		kit(t, 5, "snapshot rescue --accept earlier "+dir+" --to "+out+"/r.db", "^PARTIAL", `unconfirmed +configmaps +shop +c62\n`, `lost +revisions \d+`,
+			`configmaps +0 +\d+ +\d+ +compare`, "etcdkit kube diff BACKUP")
 		kit(t, 0, "snapshot rescue "+dir+" "+c.repository+" --to "+out+"/r.db", "^COMPLETE")
 	})
 	t.Run("health on a node whose etcd is down", func(t *testing.T) {
@@ -198,6 +205,27 @@ func TestRescue(t *testing.T) {
 		if !regexp.MustCompile(`(?s)data directory is damaged.*systemctl stop etcd.*etcdkit snapshot rescue ` + dir).Match(out) {
 			t.Errorf("health names neither the damage nor the rescue:\n%s", out)
 		}
+	})
+	t.Run("the rescue of a copy plans the restore into the directory of the node", func(t *testing.T) {
+		dir, own := c.damaged(t, tearLastCommit), t.TempDir()
+		for peerURL, want := range map[string]string{c.peerURL: own, "http://127.0.0.1:1": dir} { // the second node is of another cluster
+			root := t.TempDir()
+			settings := "ETCD_DATA_DIR=" + own + "\nETCD_LISTEN_CLIENT_URLS=http://" + etcdtest.ReservePort(t) + "\nETCD_INITIAL_ADVERTISE_PEER_URLS=" + peerURL + "\n"
+			if os.MkdirAll(root+"/etc/default", 0o700) != nil || os.WriteFile(root+"/etc/default/etcd", []byte(settings), 0o600) != nil {
+				t.Fatal("cannot write the settings")
+			}
+			clitest.Installed(t, root)
+			cmd := exec.CommandContext(t.Context(), root+"/etcdkit", "snapshot", "rescue", dir, "--to", root+"/r.db", "-o", "json")
+			cmd.Env = []string{clitest.RootVariable + "=" + root, "HOME=" + root}
+			out, err := cmd.CombinedOutput()
+			if _, plan, _ := strings.Cut(string(out), `"plan"`); err != nil || !strings.Contains(plan, want) {
+				t.Errorf("%v; the plan does not name %s:\n%s", err, want, out)
+			}
+		}
+		if err := os.Symlink(dir, own+"/etcd.damaged"); err != nil {
+			t.Fatal(err)
+		}
+		kit(t, 0, "snapshot rescue "+own+"/etcd.damaged --to "+own+"/r.db", "--data-dir "+own+"/etcd ", "if etcd uses another directory")
 	})
 	t.Run("a member that was restored and never started", func(t *testing.T) {
 		dir := t.TempDir() + "/new"

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/restore"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -32,14 +33,16 @@ type rescueView struct {
 	LostRevisions []rescueRange      `json:"lostRevisions"`
 	LostEntries   []rescueRange      `json:"lostEntries"` // entries of the WAL that are not in the result and cannot be read
 	Losses        []rescueLoss       `json:"losses"`      // as far as they can be named
+	Summary       []rescueGroup      `json:"summary"`     // of the losses, the most urgent first
 	Plan          []restore.PlanStep `json:"plan"`        // the restore of each voter, if the snapshot was written
 
-	report   rescue.Report
-	replace  string // the advice for a member of a larger cluster
-	preserve string // the advice to stop etcd, "" for a file
-	script   func(io.Writer)
-	again    []string // the command line
-	isReport bool     // --to is not set
+	report     rescue.Report
+	replace    string // the advice for a member of a larger cluster
+	preserve   string // the advice to stop etcd, "" for a file
+	guessedDir string // of the restore commands, if nothing shows that it is the one of etcd
+	script     func(io.Writer)
+	again      []string // the command line
+	isReport   bool     // --to is not set
 }
 
 type rescuedVoter struct {
@@ -66,6 +69,8 @@ type rescueLoss struct {
 	Resource  string      `json:"resource,omitempty"` // of an object of Kubernetes
 	Namespace string      `json:"namespace,omitempty"`
 	Name      string      `json:"name,omitempty"`
+	// The doubtful key is in the result, but a compaction may have removed its deletion.
+	MayBeDeleted bool `json:"mayBeDeleted,omitempty"`
 }
 
 func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
@@ -74,7 +79,7 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 		Damage: findingsOf(r.Damage), Unused: findingsOf(r.Unused), LostRevisions: rangesOf(r.LostRevisions), LostEntries: rangesOf(r.LostEntries),
 		Voters: []rescuedVoter{}, Losses: []rescueLoss{}, Plan: []restore.PlanStep{},
 	}
-	if rescue.MemberDir(first) != "" {
+	if datadir.Is(first) {
 		v.preserve = damage.Preserve(a, first)
 	}
 	v.replace = damage.PreferReplace(a)
@@ -86,12 +91,13 @@ func rescueViewOf(a *app.App, r rescue.Report, first string) rescueView {
 	}
 	slices.SortStableFunc(v.Voters, func(a, b rescuedVoter) int { return strings.Compare(a.Name, b.Name) })
 	for _, l := range r.Losses {
-		loss := rescueLoss{Kind: l.Kind, Key: shownKey(l.Key), RangeEnd: shownKey(l.End)}
+		loss := rescueLoss{Kind: l.Kind, Key: shownKey(l.Key), RangeEnd: shownKey(l.End), MayBeDeleted: l.MayBeDeleted}
 		if key, ok := kube.Locate(r.Kubernetes, []byte(l.Key)); ok && l.End == "" {
 			loss.Resource, loss.Namespace, loss.Name = key.GroupResource(), key.Namespace, key.ShownName()
 		}
 		v.Losses = append(v.Losses, loss)
 	}
+	v.Summary = groupLosses(v.Losses)
 	return v
 }
 
@@ -125,7 +131,7 @@ func (v rescueView) simple(w io.Writer) {
 		fmt.Fprintln(w)
 	}
 	v.facts(w)
-	v.listLosses(w)
+	v.showLosses(w)
 	switch {
 	case v.script != nil:
 		fmt.Fprintln(w)
@@ -184,35 +190,8 @@ func (v rescueView) facts(w io.Writer) {
 	if v.File != "" {
 		row("written", v.File)
 	}
-}
-
-func (v rescueView) listLosses(w io.Writer) {
-	const most = 40
-	if len(v.Losses) == 0 {
-		return
-	}
-	words := map[rescue.Kind]string{rescue.LostWrite: "later write", rescue.LostDeletion: "later deletion", rescue.Doubtful: "doubtful"}
-	var objects, keys [][]string
-	for _, l := range v.Losses[:min(len(v.Losses), most)] {
-		switch {
-		case l.Resource != "":
-			objects = append(objects, []string{words[l.Kind], l.Resource, l.Namespace, l.Name})
-		case l.RangeEnd != "":
-			keys = append(keys, []string{words[l.Kind], l.Key + " up to " + l.RangeEnd})
-		default:
-			keys = append(keys, []string{words[l.Kind], l.Key})
-		}
-	}
-	if len(objects) > 0 {
-		fmt.Fprintln(w)
-		output.Columns(w, []string{"loss", "resource", "namespace", "name"}, objects)
-	}
-	if len(keys) > 0 {
-		fmt.Fprintln(w)
-		output.Columns(w, []string{"loss", "key"}, keys)
-	}
-	if more := len(v.Losses) - most; more > 0 {
-		fmt.Fprintf(w, "and %s; -o json lists all\n", output.Count(more, "more key"))
+	if v.guessedDir != "" {
+		row("note", "the commands below restore into "+v.guessedDir+"; if etcd uses another directory, change their --data-dir")
 	}
 }
 
@@ -223,5 +202,9 @@ func (v rescueView) howToWrite(file string) string {
 	if v.Result == rescue.Complete {
 		return "to write the snapshot, run:" + hint.Command(args...)
 	}
-	return "add the directories of other members or a backup, if there are any; to accept the losses, run:" + hint.Command(append(args, "--accept", string(v.Result))...)
+	text := "add the directories of other members or a backup, if there are any; to accept the losses, run:" + hint.Command(append(args, "--accept", string(v.Result))...)
+	if v.report.HasNewer {
+		text += "\nor, for a partial result with the later writes that can be read:" + hint.Command(append(args, "--newest", "--accept", string(rescue.Partial))...)
+	}
+	return text
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
@@ -30,7 +31,7 @@ func PreferReplace(a *app.App) string {
 // Advice returns the next steps for damaged sources of one cluster.
 func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text string) {
 	first := sources[0]
-	if rescue.MemberDir(first.Path) == "" {
+	if !datadir.Is(first.Path) {
 		return "use another backup, or recover what is intact:" + Command(sources...)
 	}
 	voters, then := rescue.Voters(ctx, first), "otherwise, "
@@ -45,6 +46,9 @@ func Advice(ctx context.Context, a *app.App, sources ...rescue.Source) (text str
 	return text + then + Preserve(a, first.Path) + "\nthen recover its data:" + Command(sources...)
 }
 
+// CopySuffix ends the name of the copy that Preserve advises.
+const CopySuffix = ".damaged"
+
 // Preserve returns the advice to stop etcd and to copy a data directory.
 func Preserve(a *app.App, dir string) string {
 	text := "stop etcd and copy the directory, because each start destroys evidence:"
@@ -54,7 +58,7 @@ func Preserve(a *app.App, dir string) string {
 	if absolute, err := filepath.Abs(dir); err == nil && strings.Trim(filepath.Base(dir), ".") == "" {
 		dir = absolute // the copy must not be inside
 	}
-	return text + hint.Command("cp", "-a", dir, filepath.Clean(dir)+".damaged")
+	return text + hint.Command("cp", "-a", dir, filepath.Clean(dir)+CopySuffix)
 }
 
 // Command returns the line of a hint that rescues sources.
@@ -79,11 +83,12 @@ func Causes(err error, path string) bool {
 		return false
 	case !info.IsDir():
 		return info.Mode().IsRegular() && errors.Is(err, mvccdb.ErrDamaged) && isPlain(path)
-	case rescue.MemberDir(path) == "":
+	case !datadir.Is(path):
 		return false
 	}
 	isLogForeign := errors.Is(err, dbfile.ErrNoLog) && !errors.Is(err, fs.ErrNotExist) // a missing one may be elsewhere
-	_, dbErr := os.Stat(filepath.Join(rescue.MemberDir(path), "snap", "db"))
+	parts, _ := datadir.Find(path)                                                     // it was found above
+	_, dbErr := os.Stat(parts.Database())
 	return isLogForeign || errors.Is(err, mvccdb.ErrDamaged) || errors.Is(err, mvccdb.ErrNotDatabase) || errors.Is(dbErr, fs.ErrNotExist)
 }
 
@@ -103,7 +108,7 @@ func Explain(ctx context.Context, a *app.App, err error, source rescue.Source) e
 	if !Causes(err, source.Path) {
 		return err
 	}
-	if rescue.MemberDir(source.Path) == "" && hint.Of(err) != "" { // such as to copy the file again
+	if !datadir.Is(source.Path) && hint.Of(err) != "" { // such as to copy the file again
 		return hint.Append(err, "if there is no other copy, recover what is intact:"+Command(source))
 	}
 	return hint.Replace(err, "%s", Advice(ctx, a, source))
@@ -111,8 +116,8 @@ func Explain(ctx context.Context, a *app.App, err error, source rescue.Source) e
 
 // InUse reports whether a running etcd has locked the database of a source. Its files then change while they are read.
 func InUse(path string) bool {
-	if member := rescue.MemberDir(path); member != "" {
-		path = filepath.Join(member, "snap", "db")
+	if parts, err := datadir.Find(path); err == nil {
+		path = parts.Database()
 	}
 	f, err := regular.Open(path)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -118,7 +119,7 @@ func damagedFirst(all []*dbfile.Candidate) []rescue.Source {
 	var damaged, others []rescue.Source
 	for _, c := range all {
 		switch source := (rescue.Source{Path: c.DataDir, WALDir: c.WALDir}); {
-		case rescue.MemberDir(c.DataDir) == "":
+		case !datadir.Is(c.DataDir):
 		case c.Usable() || c.Locked || (c.NoLog && c.Problem == c.LogError):
 			others = append(others, source)
 		default:

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/commands/internal/stream"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
@@ -82,7 +83,7 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 	if err != nil || len(l.Faults) == 0 {
 		return err
 	}
-	if rescue.MemberDir(dir) == "" {
+	if !datadir.Is(dir) {
 		return cli.Verdict(hint.With(l.Faults[0], "stop etcd, and recover the data directory:%s", damage.Command(rescue.Source{Path: "DATADIR", WALDir: dir})))
 	}
 	return cli.Verdict(hint.With(l.Faults[0], "%s", damage.Advice(ctx, a, rescue.Source{Path: dir})))
@@ -91,8 +92,8 @@ func runDBWAL(ctx context.Context, a *app.App, dir string) (err error) {
 // readWAL reads the WAL in a folder, or that of a data directory. While etcd runs, an incomplete end does not count as damage.
 func readWAL(ctx context.Context, dir string) (*raftlog.Log, error) {
 	folder := dir
-	if member := rescue.MemberDir(dir); member != "" {
-		folder = filepath.Join(member, "wal")
+	if parts, err := datadir.Find(dir); err == nil {
+		folder = parts.WAL("")
 	}
 	l, err := raftlog.Read(ctx, folder)
 	if err != nil || len(l.Faults) == 0 || !damage.InUse(dir) {

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/raftlog"
-	"github.com/etcdkit/etcdkit/internal/rescue"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -41,7 +40,8 @@ func (r *Reader) choose(ctx context.Context, s *sources.Objects) error {
 
 // findInWAL finds a resource of which the database has neither a definition nor an object any more.
 func (r *Reader) findInWAL(ctx context.Context, s *sources.Objects, name string, unknown error) (objects.Resource, error) {
-	l, err := raftlog.Read(ctx, cmp.Or(r.WALDir, filepath.Join(rescue.MemberDir(s.File.DataDir), "wal")))
+	parts, _ := datadir.Find(s.File.DataDir) // Read reports a missing WAL
+	l, err := raftlog.Read(ctx, parts.WAL(r.WALDir))
 	if err != nil {
 		return objects.Resource{}, unknown
 	}

@@ -167,15 +167,6 @@ func (a *Applier) Memberships() int { return a.memberships }
 // Revision returns the current revision.
 func (a *Applier) Revision() int64 { return a.kv.Rev() }
 
-// ModRevision returns the revision of the last change of a key, or 0 if it does not exist.
-func (a *Applier) ModRevision(ctx context.Context, key []byte) (int64, error) {
-	found, err := a.kv.Range(ctx, key, nil, mvcc.RangeOptions{})
-	if err != nil || len(found.KVs) == 0 {
-		return 0, err
-	}
-	return found.KVs[0].ModRevision, nil
-}
-
 // SetMembers stores the members of the cluster, and what a member derives from them and from the cluster version.
 func (a *Applier) SetMembers(members []mvccdb.Member) {
 	stored, conf := schema.NewMembershipBackend(a.log, a.be), new(raftpb.ConfState)

@@ -1,0 +1,108 @@
+package rescue
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	"go.etcd.io/etcd/server/v3/lease/leasepb"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdkit/etcdkit/internal/mvccdb"
+	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
+	"github.com/etcdkit/etcdkit/internal/raftlog"
+)
+
+// buckets contains the elements of the small buckets of a salvage.
+type buckets map[string]map[string][]byte
+
+// readBuckets takes each small bucket from the newest tree in which it is whole, or else what is left of it.
+func (s *salvage) readBuckets(ctx context.Context) error {
+	var trees []*mvccdb.DB
+	for _, f := range s.files {
+		trees = slices.Concat(trees, f.Trees, f.found)
+	}
+	lost := map[string]bool{}
+	for _, name := range []string{mvccdb.AuthBucket, mvccdb.UsersBucket, mvccdb.RolesBucket, mvccdb.LeaseBucket, mvccdb.ClusterBucket} {
+		s.buckets[name], lost[name] = map[string][]byte{}, true
+		for i, tree := range trees {
+			intact, isWhole, err := intactElements(ctx, tree, name)
+			if err != nil {
+				return err
+			}
+			if isWhole || len(s.buckets[name]) == 0 {
+				s.buckets[name], lost[name] = intact, !isWhole || i > 0
+			}
+			if isWhole {
+				break
+			}
+		}
+	}
+	auth, enabled := s.buckets[mvccdb.AuthBucket], string(schema.AuthEnabledKeyName)
+	hasRoot := s.buckets[mvccdb.UsersBucket]["root"] != nil
+	switch {
+	case bytes.Equal(auth[enabled], []byte{1}) && !hasRoot:
+		delete(auth, enabled)
+		s.reason("AUTHENTICATION IS OFF in the result, because the user root is lost; add the users, and enable it again")
+	case len(auth) == 0:
+		s.reason("users, roles and whether authentication was on are lost; AUTHENTICATION IS OFF in the result, unless the WAL enables it")
+	case lost[mvccdb.AuthBucket] || lost[mvccdb.UsersBucket] || lost[mvccdb.RolesBucket]:
+		s.reason("users and roles may be missing or outdated; check them after the restore")
+	}
+	return nil
+}
+
+// intactElements returns the elements of a small bucket that etcd can decode, and whether these are all.
+func intactElements(ctx context.Context, tree *mvccdb.DB, name string) (map[string][]byte, bool, error) {
+	elements, isWhole, err := readBucket(ctx, tree, name)
+	intact := map[string][]byte{}
+	for _, e := range elements {
+		if mvccdb.CheckElement(name, e) == nil {
+			intact[string(e.RawKey)] = e.RawValue
+		}
+	}
+	return intact, isWhole && len(intact) == len(elements), err
+}
+
+func leaseKey(id int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
+
+func (b buckets) hasLease(id int64) bool { return b[mvccdb.LeaseBucket][leaseKey(id)] != nil }
+
+func (b buckets) addLease(id, ttl int64) {
+	b[mvccdb.LeaseBucket][leaseKey(id)], _ = proto.Marshal(&leasepb.Lease{ID: id, TTL: ttl}) // never fails
+}
+
+// permits judges whether a user may write a key. Except for root, it may have been different at the time of the write.
+func (b buckets) permits(name string, key []byte) verdict {
+	var user authpb.User
+	stored := b[mvccdb.UsersBucket][name]
+	switch {
+	case name == "root":
+		return yes
+	case name == "":
+		return no
+	case stored == nil || proto.Unmarshal(stored, &user) != nil || slices.Contains(user.GetRoles(), "root"):
+		return likely
+	}
+	for _, roleName := range user.GetRoles() {
+		var role authpb.Role
+		_ = proto.Unmarshal(b[mvccdb.RolesBucket][roleName], &role) // intactElements has checked it
+		for _, p := range role.GetKeyPermission() {
+			if p.GetPermType() != authpb.Permission_READ && (raftlog.Write{Key: p.GetKey(), End: p.GetRangeEnd()}).Covers(key) {
+				return likely
+			}
+		}
+	}
+	return unlikely
+}
+
+// emptyBuckets returns the buckets of a new member.
+func emptyBuckets() (all []repack.Bucket) {
+	for _, name := range slices.Sorted(slices.Values(mvccdb.BucketNames())) {
+		all = append(all, repack.Bucket{Name: name, Elements: func(func(key, value []byte) bool) {}})
+	}
+	return all
+}
