@@ -208,7 +208,7 @@ func (j judge) rescue(opts rescue.Options, paths ...string) rescue.Report {
 		j.t.Errorf("UNTRUE: complete at revision %d, but revision %d has left a trace", r.Revision, traced)
 	}
 	if j.t.Failed() {
-		j.t.Logf(j.t.Name()+": %s at revision %d of %d from %s; lost %v, entries %v; not used %q", r.Result, r.Revision, j.end, filepath.Base(r.From), r.LostRevisions, r.LostEntries, r.Unused)
+		j.t.Logf("%s at revision %d of %d from %s; lost %v, entries %v; not used %q", r.Result, r.Revision, j.end, filepath.Base(r.From), r.LostRevisions, r.LostEntries, r.Unused)
 	}
 	return r.Report
 }

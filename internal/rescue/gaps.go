@@ -19,38 +19,6 @@ func (f *file) mayLackBeginning() bool {
 	return !f.isSummed && len(f.leaves) > 0 && f.records[0].rev.Compare(f.leaves[0].first) < 0
 }
 
-// dropMisapplied removes the records that etcd may have written when it started with a tree that lacks keys:
-// transactions took the wrong branch then. The last update of a hidden key precedes this start.
-func (s *salvage) dropMisapplied() {
-	revisions := map[uint64]int64{}
-	for _, a := range s.anchors {
-		revisions[a.index] = a.revision
-	}
-	for _, f := range s.files {
-		if len(f.holes) > 0 || len(f.leaves) == 0 || (!f.isRefuted && !f.mayLackBeginning()) {
-			continue
-		}
-		var sound anchor
-		for _, e := range s.written.expected {
-			if e.revision < f.leaves[0].first.Main && revisions[e.index] > 0 {
-				sound = anchor{index: e.index, revision: revisions[e.index]}
-			}
-		}
-		s.records = slices.DeleteFunc(slices.Clone(s.records), func(rec record) bool {
-			index := s.written.puts[rec.hash].First
-			if rec.isDeletion {
-				index = s.written.deleted[rec.key]
-			}
-			isSuspect := rec.file == f && index > sound.index && rec.rev.Main > sound.revision && index <= f.state.ConsistentIndex
-			if sound.index == 0 {
-				return isSuspect && f.isRefuted && !rec.isLoose && s.history.missing(s.written.firstPut, index) == 0
-			}
-			return isSuspect && s.history.missing(sound.index, index) == 0
-		})
-		s.anchors = findAnchors(s.records, s.written)
-	}
-}
-
 // hasRemoved reports whether a compaction has removed a revision from the tree of a file. Its key was changed or
 // deleted afterwards. If pages of other commits are in the tree, only the inside of a leaf shows that.
 func (f *file) hasRemoved(rev mvccdb.Revision) bool {
@@ -99,7 +67,8 @@ func (t *trace) listLostRevisions(records []record, revision int64) (forgotten i
 	add := func(rec record) {
 		gap := Range{uint64(previous.rev.Main) + 1, uint64(rec.rev.Main) - 1}
 		isCovered := slices.ContainsFunc(t.files, func(f *file) bool {
-			return f.covers(successor(previous.rev)) && f.covers(mvccdb.Revision{Main: rec.rev.Main, Sub: rec.rev.Sub - 1})
+			isAmongEntries := len(t.anchors) > 0 && rec.rev.Main > t.anchors[0].revision // stale leaves are recent ones
+			return (!f.isMixed || !isAmongEntries) && f.covers(successor(previous.rev)) && f.covers(mvccdb.Revision{Main: rec.rev.Main, Sub: rec.rev.Sub - 1})
 		})
 		switch {
 		case rec.rev.Compare(successor(previous.rev)) <= 0:

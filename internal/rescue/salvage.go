@@ -163,7 +163,9 @@ func (s *salvage) bestCopies() (best []record, disputed map[mvccdb.Revision]bool
 
 // collect sets the keys, the leases and the revision of the result, and lists the losses.
 func (s *salvage) collect(ctx context.Context, steps []step) error {
-	s.dropMisapplied()
+	if err := s.dropMisapplied(); err != nil {
+		return err
+	}
 	records, disputed := s.bestCopies()
 	t := &trace{
 		salvage: s, moment: exactly(s.start.revision), ahead: records, blind: s.start.revision, seen: []Range{{1, uint64(s.start.revision)}},
