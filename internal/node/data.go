@@ -160,7 +160,7 @@ func (m *Machine) highestRevision(ctx context.Context) (highest int64) {
 					return
 				}
 			}
-			_ = wreck.EachRecord(ctx, func(r *mvccdb.Record) { highest = max(highest, r.ModRevision) }) // what is readable counts
+			_ = wreck.EachRecord(ctx, func(r *mvccdb.Record, _ mvccdb.Ending) { highest = max(highest, r.ModRevision) }) // what is readable counts
 		})
 	}
 	return highest
