@@ -11,6 +11,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 const (
@@ -36,8 +37,14 @@ func wantVoters(t *testing.T, state string, all ...*machine) {
 	}
 }
 
-func TestRestoreOfThreeNodes(t *testing.T) {
-	if !isolated(t) {
+func TestRestoreOfThreeNodes(t *testing.T) { restoreThreeNodes(t, reference.Etcd37) }
+
+func TestLongRestoreOfThreeNodesWithTheOldestEtcd(t *testing.T) {
+	restoreThreeNodes(t, reference.Etcd35)
+}
+
+func restoreThreeNodes(t *testing.T, server reference.Program) {
+	if !isolatedWith(t, server) {
 		return
 	}
 	all := newCluster(t, 3, false)

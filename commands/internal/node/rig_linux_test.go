@@ -90,7 +90,9 @@ const (
 )
 
 // isolated runs the test again in a network without a route out, and reports whether this is that run.
-func isolated(t *testing.T) bool {
+func isolated(t *testing.T) bool { return isolatedWith(t, reference.Etcd37) }
+
+func isolatedWith(t *testing.T, server reference.Program) bool {
 	if os.Getenv(inRig) != "" {
 		must(t, exec.Command("ip", "link", "set", "lo", "up").Run())
 		return true
@@ -100,7 +102,7 @@ func isolated(t *testing.T) bool {
 		t.Skip("SKIPPED: machines of their own need root, and ip from iproute2")
 	}
 	cmd := exec.CommandContext(t.Context(), self(t), "-test.v", "-test.timeout=9m", "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, reference.Etcd37)}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), inRig + "=" + reference.Path(t, server)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
