@@ -134,7 +134,7 @@ func pathCompleter(flag string) completer {
 		return offerSources
 	case "repository":
 		return offerRepositories
-	case "cluster-id":
+	case "cluster-id", "continues":
 		return offerClusterIDs
 	case "lineage", "supersede":
 		return offerLineages
