@@ -247,7 +247,7 @@ func (j judge) checkPartial(r rescue.Report, got state, readable map[change]bool
 			j.counts["partial: wrong keys in lost revisions"]++
 		case want.GetVersion() == 0:
 			j.t.Errorf("%s is back from its deletion at revision %d with revision %d, and the report names neither", key, at, got.keys[key].GetModRevision())
-		default: // an unreadable record that has left no gap
+		default: // a torn value without another copy, or an unreadable record that has left no gap
 			j.counts["partial: other wrong keys"]++
 			j.t.Logf("%s has revision %d instead of %d, or a torn value; lost %v", key, got.keys[key].GetModRevision(), at, r.LostRevisions)
 		}

@@ -75,17 +75,17 @@ func (t *trace) listLostRevisions(records []record, revision int64) (forgotten i
 			return
 		case rec.rev.Sub > 0:
 			gap = Range{min(gap.First, gap.Last+1), gap.Last + 1}
-		case gap.First > gap.Last && !isCovered && !previous.isLoose && !rec.isLoose && previous.file == rec.file:
+		case gap.First > gap.Last && !isCovered && !previous.isLoose && !rec.isLoose && contains(rec.file.holes, successor(previous.rev)):
 			gap.First-- // the end of a transaction
 		}
 		for _, lost := range t.unseen(gap) {
 			if int64(lost.First) <= compact {
 				forgotten = min(int64(lost.Last), compact)
 			}
-			switch {
+			switch n := len(t.LostRevisions); {
 			case isCovered:
-			case isOneHole && int64(lost.First) <= compact && lost.First == gap.First:
-				t.LostRevisions[len(t.LostRevisions)-1].Last = lost.Last
+			case isOneHole && int64(lost.First) <= compact && lost.First == gap.First, n > 0 && t.LostRevisions[n-1].Last+1 >= lost.First:
+				t.LostRevisions[n-1].Last = lost.Last
 			default:
 				t.LostRevisions, isOneHole = append(t.LostRevisions, lost), true
 			}

@@ -10,7 +10,7 @@ import (
 // transactions took the wrong branch then. The WAL has all these writes, so the trace decides about them anew.
 func (s *salvage) dropMisapplied() error {
 	for _, f := range s.files {
-		if f.isSummed {
+		if f.isSummed || f.newestInTree() < f.state.CompactRevision() { // etcd has added nothing to it
 			continue
 		}
 		wrong, err := s.findMisapplied(f)
@@ -30,7 +30,7 @@ func (s *salvage) dropMisapplied() error {
 		}
 		f.isRefuted = f.isRefuted || wrong > 0
 		s.records = slices.DeleteFunc(slices.Clone(s.records), func(rec record) bool {
-			if rec.file != f || rec.rev.Main <= sound.revision || (rec.isLoose && wrong > 0) {
+			if rec.file != f || rec.rev.Main <= sound.revision || rec.isLoose {
 				return false
 			}
 			index := s.written.puts[rec.hash].First
