@@ -172,6 +172,7 @@ type simulation struct {
 	now      *state
 	states   []*state
 	backups  map[string]*state      // by name
+	segments map[string]*state      // the last one of each, by its checksum
 	lastOf   map[string]*state      // the last archived one, by lineage
 	log      *logEnd                // nil before the first base
 	skew     time.Duration          // of the clock of the next save
@@ -185,7 +186,7 @@ type simulation struct {
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
-	s := &simulation{T: t, Rand: rand.New(rand.NewPCG(seed, 52)), backups: map[string]*state{}, lastOf: map[string]*state{}}
+	s := &simulation{T: t, Rand: rand.New(rand.NewPCG(seed, 52)), backups: map[string]*state{}, segments: map[string]*state{}, lastOf: map[string]*state{}}
 	s.ordinary, s.kubernetes, s.encrypted = s.oneIn(3), s.oneIn(2), s.oneIn(2)
 	s.repo = newBucket([]string{"s3://bucket/", "memory/", "memory/", "memory/"}[s.IntN(4)])
 	s.policy = []retention.Policy{{Last: 1}, {Last: 2}, {Last: 1, Daily: 2}, {Within: 12 * time.Hour}}[s.IntN(4)]
@@ -288,7 +289,7 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 		Schema: repository.Schema, Name: repository.BaseName(opts.Now(), 1, run), CreatedAt: opts.Now().UTC(), ClusterID: modelCluster, Quorum: quorum,
 		Examined: true, Revision: revision, RevisionBefore: revision, RevisionAfter: revision, CompactRevision: &revision,
 		AppliedIndex: uint64(revision) + s.now.extra, Fingerprint: s.fingerprint(), Recipients: []string{"age1"}, // keeps askMember from reading the data
-		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Run: run, Base: opts.Base},
+		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Run: run, Base: opts.Base, Required: opts.Required},
 	}
 	m.Data = m.Name + repository.DataSuffix
 	_, err := repo.Put(ctx, modelCluster+"/"+m.Data, strings.NewReader(run), store.PutOptions{})
@@ -327,44 +328,6 @@ func (s *simulation) answer(e *earlier, quorum bool) {
 			e.forked = append(e.forked, lineage)
 		}
 	}
-}
-
-// archive is one run of the archiver. It saves a base if one is due, or if the log cannot continue.
-func (s *simulation) archive() {
-	opts := SaveOptions{Base: archive.LaterBase, Continues: func(string) string { return "" }}
-	continues := s.log != nil && s.now.continues(s.log.state) && s.hasArchive(s.log.lineage) && !s.oneIn(8) // else the cluster has compacted
-	switch {
-	case s.log == nil:
-		opts.Base = archive.FirstBase
-	case continues:
-		opts.Continues = func(string) string { return s.log.lineage }
-	case !s.now.continues(s.log.state):
-		opts.Apart = func() string { return s.log.lineage }
-	}
-	if !continues || s.oneIn(3) {
-		s.skew = 0 // the archiver follows the clock of the store
-		if base := s.save(s.repo, opts, true); !continues || base.Lineage != s.log.lineage {
-			s.log, s.restarts = &logEnd{state: s.now, lineage: base.Lineage}, append(s.restarts, base)
-			s.write()
-		}
-	}
-	for s.log.revision < s.now.revision {
-		s.storeSegment(min(s.now.revision, s.log.revision+1+s.Int64N(5)))
-	}
-	s.lastOf[s.log.lineage] = s.now
-	time.Sleep(2 * time.Second)
-	since, until := archive.Mark{Revision: s.now.revision, From: s.now.at, To: s.now.at}, archive.Mark{Revision: s.now.revision, From: time.Now(), To: time.Now()}
-	s.must(archive.Idle{ClusterID: modelCluster, Lineage: s.log.lineage, Since: since, Until: until, Lock: s.log.lineage}.Store(s.Context(), s.repo))
-	s.note("archived lineage %.4s up to revision %d", s.log.lineage, s.now.revision)
-}
-
-// hasArchive reports whether a lineage still has a backup and a log.
-func (s *simulation) hasArchive(lineage string) bool {
-	log, _ := s.repo.List(s.Context(), archive.Folder(modelCluster))
-	return archive.HasLineage(modelCluster, log, lineage) && slices.ContainsFunc(s.repo.keys, func(key string) bool {
-		o, ok := repository.ParseKey(key)
-		return ok && o.Kind == repository.KindManifest && bytes.Contains(s.repo.objects[key].content, []byte(`"lineage": "`+lineage))
-	})
 }
 
 // storeSegment archives the revisions up to one.
