@@ -116,7 +116,9 @@ func (h *History) NeedForSetback(anyQuorum bool) Need {
 	if n := h.NeedForEnd(anyQuorum); !n.IsEmpty() {
 		return n
 	}
-	if h.Setback(anyQuorum) != nil {
+	// A backup without quorum ends no history, but shows that an unread neighbor may have gone further.
+	wentBack := slices.ContainsFunc(h.Backups, func(b *Backup) bool { return b.Earliest > latest.Reach() && b.wentBackTo(latest) })
+	if wentBack || h.Setback(anyQuorum) != nil {
 		return t.NeedAll()
 	}
 	if len(t.Histories) == 1 && !rivals {

@@ -190,8 +190,8 @@ func (l *Listing) Backups(ctx context.Context) ([]*Backup, error) { return l.Rea
 // read so far. The first batch has the size first. It stops if no backup of a batch can be
 // read; the returned backups then contain the reason. The result is sorted, oldest first.
 func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) bool) (all []*Backup, err error) {
-	batch, now := first, time.Now()
-	for end := len(l.Manifests); end > 0; {
+	batch, now, end := first, time.Now(), len(l.Manifests)
+	for end > 0 {
 		start := l.batchStart(end, batch)
 		part, err := l.ReadEach(ctx, l.Manifests[start:end])
 		if err != nil {
@@ -208,8 +208,30 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 			break
 		}
 	}
+	late, err := l.readLate(ctx, end, all)
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, late...)
 	SortByAge(all)
 	return all, allDenied(all)
+}
+
+// readLate returns the backup that has arrived last, if it is among the first unread ones, and newer than all that were read. A
+// clock that is behind gives the newest backup an old name.
+func (l *Listing) readLate(ctx context.Context, unread int, read []*Backup) ([]*Backup, error) {
+	if unread == 0 {
+		return nil, nil
+	}
+	byArrival := func(a, b Object) int { return a.Arrived.Compare(b.Arrived) }
+	last := slices.MaxFunc(l.Manifests[:unread], byArrival)
+	if !last.Arrived.After(slices.MaxFunc(l.Manifests[unread:], byArrival).Arrived) {
+		return nil, nil
+	}
+	late, err := l.ReadEach(ctx, []Object{last})
+	return slices.DeleteFunc(late, func(b *Backup) bool { // it may just be a late copy
+		return slices.ContainsFunc(read, func(other *Backup) bool { return other.Order().After(b.Order()) })
+	}), err
 }
 
 // batchStart returns the first index of a batch that ends before end. Backups whose
@@ -217,7 +239,9 @@ func (l *Listing) Newest(ctx context.Context, first int, enough func([]*Backup) 
 func (l *Listing) batchStart(end, batch int) int {
 	start := max(0, end-batch)
 	for i, o := range slices.Backward(l.Manifests[:start]) {
-		if o.mayFollow(l.Manifests[start]) {
+		// A writer orders its backup after one with a time in the future, unless it cannot read. So the neighbor alone does not tell.
+		followsAny := end-i <= mostAhead && slices.ContainsFunc(l.Manifests[start:end], o.mayFollow)
+		if followsAny || o.mayFollow(l.Manifests[start]) {
 			start = i
 		} else if !o.At.After(o.Arrived) { // otherwise its name may hide a newer backup, too
 			break
