@@ -45,22 +45,22 @@ func (s *simulation) archive() {
 
 // findEnd sets the end of the log from the repository.
 func (r *archiverRun) findEnd() error {
-	l, err := repository.ReadListing(r.Context(), r.repo, modelCluster)
+	l, err := repository.ReadListing(r.Context(), r.repo, r.cluster)
 	r.must(err)
-	log := &archive.Log{Repository: r.repo, ClusterID: modelCluster}
+	log := &archive.Log{Repository: r.repo, ClusterID: r.cluster}
 	ends := map[timeline.Joint]*logEnd{}
 	r.base = l.LatestBase(r.Context())
 	if r.base != nil {
 		log.Lineage, ends[timeline.AfterBase] = r.base.Lineage, &logEnd{state: r.backups[r.base.Name], lineage: r.base.Lineage}
 	}
-	m, err := log.NewestIn(r.Context(), l.Logs[modelCluster], r.now.revision)
+	m, err := log.NewestIn(r.Context(), l.Logs[r.cluster], r.now.revision)
 	if err != nil {
 		return err
 	}
 	if m != nil {
 		ends[timeline.AfterSegment] = &logEnd{r.segments[m.StoredSHA256], m.Lineage, m.StoredSHA256}
 	}
-	if idle := archive.ResumableIdle(r.Context(), r.repo, modelCluster); idle != nil {
+	if idle := archive.ResumableIdle(r.Context(), r.repo, r.cluster); idle != nil {
 		id, err := strconv.Atoi(idle.LastTransaction)
 		r.must(err)
 		ends[timeline.AfterIdle] = &logEnd{r.states[id], idle.Lineage, idle.Previous}
@@ -113,7 +113,7 @@ func (r *archiverRun) follow() {
 		case next.Do == archiving.BeginLog:
 			r.saveBase(next, "")
 			r.beginLog()
-		case !r.now.continues(r.log.state):
+		case !r.now.resumes(r.log.state):
 			r.apart = r.log.lineage
 			r.observe(archiving.Found{Reason: archiving.OtherHistory})
 		case next.Do == archiving.CatchUp:
@@ -147,7 +147,6 @@ func (r *archiverRun) saveBase(task archiving.Action, proven string) {
 
 func (r *archiverRun) beginLog() {
 	r.log, r.compacted = &logEnd{state: r.now, lineage: r.base.Lineage}, false
-	r.restarts = append(r.restarts, r.base)
 	r.observe(archiving.LogBegun{Revision: r.base.Revision})
 	r.write()
 }
@@ -179,21 +178,21 @@ func (r *archiverRun) storeIdle() {
 	time.Sleep(2 * time.Second)
 	mark := func(at time.Time) archive.Mark { return archive.Mark{Revision: r.now.revision, From: at, To: at} }
 	r.must(archive.Idle{
-		ClusterID: modelCluster, Lineage: r.log.lineage, Since: mark(r.now.at), Until: mark(time.Now()),
-		Lock: r.log.lineage, LastTransaction: strconv.Itoa(r.now.id), Previous: r.log.previous,
+		ClusterID: r.cluster, Lineage: r.log.lineage, Since: mark(r.now.at), Until: mark(time.Now()),
+		Lock: r.log.lineage, LastTransaction: strconv.Itoa(r.now.id), Previous: r.log.previous, Timing: r.timings[r.log.previous],
 	}.Store(r.Context(), r.repo))
 	r.note("archived lineage %.4s up to revision %d", r.log.lineage, r.now.revision)
 }
 
 // checkRestorable observes whether the log leads from the latest backup to its end.
 func (r *archiverRun) checkRestorable() {
-	b, _, err := repository.Choose(r.Context(), r.repo, repository.Choice{Name: "latest"})
+	b, _, err := repository.Choose(r.Context(), r.repo, repository.Choice{Cluster: r.cluster, Name: "latest"})
 	if err == nil && b.Lineage != r.log.lineage {
 		r.observe(archiving.Found{Reason: archiving.OtherLineage})
 		return
 	}
 	if err == nil {
-		_, err = repository.TrustedLog(r.repo, modelCluster, b.Lineage).CheckAfter(r.Context(), b.Revision, r.log.revision)
+		_, err = repository.TrustedLog(r.repo, r.cluster, b.Lineage).CheckAfter(r.Context(), b.Revision, r.log.revision)
 	}
 	if archive.IsDamage(err) || errors.Is(err, archive.ErrGap) || errors.Is(err, repository.ErrNoBackup) {
 		r.observe(archiving.Found{Reason: archiving.Gap})

@@ -22,18 +22,22 @@ import (
 	"github.com/etcdkit/etcdkit/snapshot/retention"
 )
 
-var seeds = flag.Int("seeds", 200, "number of repositories that TestModel generates")
+var (
+	seeds     = flag.Int("seeds", 200, "number of repositories that TestModel generates")
+	firstSeed = flag.Int("first-seed", 0, "seed of the first one")
+)
 
-// rareSeeds are always run, because they have found faults that the first seeds miss.
-var rareSeeds = []int{5182, 5292, 5309, 5311, 6042, 7076, 7378, 8119, 9248, 10222, 12069, 12250, 13403, 14313}
+// rareSeeds are always run, because they have found faults that the first seeds miss. A new step in the simulation
+// changes what they generate.
+var rareSeeds = []int{459, 1218, 1337, 6213}
 
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
-// one repository again, run TestModel/SEED with enough -seeds.
+// one repository again, run TestModel/SEED with -first-seed SEED.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	sample := slices.DeleteFunc(slices.Clone(rareSeeds), func(seed int) bool { return seed < *seeds })
+	sample := slices.DeleteFunc(slices.Clone(rareSeeds), func(seed int) bool { return *firstSeed <= seed && seed < *firstSeed+*seeds })
 	for seed := range *seeds {
-		sample = append(sample, seed)
+		sample = append(sample, *firstSeed+seed)
 	}
 	for _, seed := range sample {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
@@ -54,6 +58,7 @@ var atEnd = repository.Moment{Revision: archive.End}
 // restored is the result of a restore.
 type restored struct {
 	*state  // nil after an error
+	base    *repository.Manifest
 	err     error
 	said    string // notes and warnings, or the error and its hint
 	omitted *repository.Omitted
@@ -69,24 +74,25 @@ func (r restored) String() string {
 // restore applies the log to a backup like a restore. It fails unless that gives a true state, or is refused.
 func (s *simulation) restore(name string, opts repository.OpenOptions) restored {
 	s.Helper()
-	o, err := repository.OpenBackup(s.Context(), s.repo, "", name, opts)
+	o, err := repository.OpenBackup(s.Context(), s.repo, s.cluster, name, opts)
 	if err != nil {
 		return restored{err: err, said: err.Error() + "\n" + hint.Of(err)}
 	}
 	defer o.Close()
-	r := restored{state: s.backups[o.Name], said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
+	r := restored{state: s.backups[o.Name], base: o.Manifest, said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
 	if log, ok := o.Changes.(*archive.Log); ok {
 		r.state, err = s.replay(log, r.state, o.Revision)
 	}
-	isSound := !s.hurt && !s.skewed
 	switch {
-	case errors.Is(err, errRolledBack) && isSound:
+	case errors.Is(err, errRolledBack) && !s.hurt:
 		s.checkOtherBase(o)
 		return restored{err: err, said: err.Error()}
-	case errors.Is(err, errNeverExisted) && isSound:
+	case errors.Is(err, errNeverExisted) && !s.hurt: // else the segment that shows the rollback may be lost
 		s.fail("%s with %+v: %v", name, opts.Moment, err)
 	case err != nil:
 		return restored{err: err, said: err.Error()}
+	case o.Revision > 0 && o.Revision < *o.Manifest.CompactRevision && r.back(o.Revision) == nil: // a bump has skipped it
+		return restored{err: errCompacted, said: errCompacted.Error()}
 	case o.Revision > 0:
 		r.state = r.back(o.Revision)
 	}
@@ -101,6 +107,7 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 }
 
 var (
+	errCompacted    = errors.New("the database has compacted this revision")
 	errNeverExisted = errors.New("the restored state has never existed")
 	errRolledBack   = fmt.Errorf("the base contradicts the change log, or else %w", errNeverExisted)
 )
@@ -146,19 +153,21 @@ func (s *simulation) restoreLatest(m repository.Moment) restored {
 // report is what list and age say.
 type report struct {
 	*repository.Contents
+	cluster         string
 	listErr, ageErr error
 	age             *repository.Freshness
 }
 
 func (s *simulation) report() (r report) {
-	r.Contents, r.listErr = repository.ReadContents(s.Context(), s.repo, "")
-	r.age, r.ageErr = repository.Age(s.Context(), s.repo, "", 0, 0, time.Now())
+	r.cluster = s.cluster
+	r.Contents, r.listErr = repository.ReadContents(s.Context(), s.repo, s.cluster)
+	r.age, r.ageErr = repository.Age(s.Context(), s.repo, s.cluster, 0, 0, time.Now())
 	return r
 }
 
 func (r report) String() string {
 	raw, err := json.Marshal([]any{r.Backups, r.Windows, r.age})
-	return fmt.Sprint(string(raw), err, r.listErr, r.ageErr, r.LostBases(), r.SetbackWarnings(""), r.NewestMoment(modelCluster))
+	return fmt.Sprint(string(raw), err, r.listErr, r.ageErr, r.LostBases(), r.SetbackWarnings(""), r.NewestMoment(r.cluster))
 }
 
 // checkReaders checks all commands that only read.
@@ -182,6 +191,7 @@ func (s *simulation) checkReaders() {
 		s.checkAdvice(text)
 	}
 	s.checkIndex(r)
+	s.checkFiles(r)
 	if s.ordinary {
 		s.checkQuiet(r, latest)
 	}
@@ -202,7 +212,7 @@ func (s *simulation) checkListed(r report) {
 		for _, revision := range []int64{w.First + s.Int64N(w.Last-w.First+1), w.Last} {
 			name := "latest"
 			for _, base := range w.Bases {
-				needsName := r.OtherHistory(modelCluster, w.Lineage) != "" || len(r.LostBases()) > 0
+				needsName := r.OtherHistory(s.cluster, w.Lineage) != "" || len(r.LostBases()) > 0
 				if needsName && s.backups[base].revision <= revision {
 					name = base
 				}
@@ -217,7 +227,7 @@ func (s *simulation) checkListed(r report) {
 
 // checkEnd checks that list, age, verify and restore agree on the end, and that a restore behind it warns.
 func (s *simulation) checkEnd(r report, latest, end restored) {
-	switch moment := r.NewestMoment(modelCluster); {
+	switch moment := r.NewestMoment(s.cluster); {
 	case len(r.Windows) == 0, moment == "", errors.Is(end.err, errNeverExisted):
 	case moment == "end" && end.err != nil:
 		s.fail("list recommends @end, which says: %v", end)
@@ -238,13 +248,13 @@ func (s *simulation) checkEnd(r report, latest, end restored) {
 	if end.err != nil {
 		return
 	}
-	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	l, err := repository.ReadListing(s.Context(), s.repo, s.cluster)
 	s.must(err)
 	verified, err := l.Windows(s.Context(), r.Backups) // as in verify --chain
 	s.must(err)
 	lastIn := func(windows []archive.Window) (last int64) {
 		for _, w := range windows {
-			if r.OtherHistory(modelCluster, w.Lineage) == "" {
+			if r.OtherHistory(s.cluster, w.Lineage) == "" {
 				last = max(last, w.Last)
 			}
 		}
@@ -308,10 +318,10 @@ func (s *simulation) checkIndex(before report) {
 	if !store.TraitsOf(s.repo).Remote {
 		return
 	}
-	_, err := repository.UpdateIndex(s.Context(), s.repo, modelCluster)
+	_, err := repository.UpdateIndex(s.Context(), s.repo, s.cluster)
 	s.must(err)
 	with := s.report()
-	s.must(s.repo.Delete(s.Context(), archive.Folder(modelCluster)+"index.zst"))
+	s.must(s.repo.Delete(s.Context(), archive.Folder(s.cluster)+"index.zst"))
 	if without := s.report(); with.String() != without.String() || before.String() != without.String() {
 		s.fail("the index changes the answers from\n%v\nto\n%v\nor\n%v", without, with, before)
 	}
@@ -327,8 +337,16 @@ func (s *simulation) checkQuiet(r report, latest restored) {
 
 // promise is a moment that the rules keep.
 type promise struct {
+	cluster, name string
 	repository.OpenOptions
 	*state
+}
+
+// redeem restores a promise, which may be one of an earlier cluster.
+func (s *simulation) redeem(p promise) restored {
+	defer func(present string) { s.cluster = present }(s.cluster)
+	s.cluster = p.cluster
+	return s.restore(p.name, p.OpenOptions)
 }
 
 // promises returns the end and some moments within the rule for the log, if they can be restored.
@@ -340,13 +358,19 @@ func (s *simulation) promises() (all []promise) {
 			moments = append(moments, repository.OpenOptions{Moment: repository.Moment{Time: some.at}})
 		}
 	}
-	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	l, err := repository.ReadListing(s.Context(), s.repo, s.cluster)
 	s.must(err)
 	for _, opts := range moments {
 		// Without a log, a time with a write is only found if a rollback has led to the same revision again. No reader can see that.
 		isChance := len(l.Logs) == 0 && !opts.Time.IsZero()
 		if got := s.restore("latest", opts); got.err == nil && !isChance {
-			all = append(all, promise{opts, got.state})
+			all = append(all, promise{s.cluster, "latest", opts, got.state})
+		}
+	}
+	for _, p := range s.retries { // no simulation lasts for 30 days
+		p.state = s.redeem(p).state
+		if p.state != nil && !s.hurt && !s.skewed { // else the claim may be lost or void
+			all = append(all, p)
 		}
 	}
 	return all
@@ -382,8 +406,8 @@ func (s *simulation) prune() {
 	}
 	s.repo.unreadable = ""
 	for _, p := range promised {
-		if got := s.restore("latest", p.OpenOptions); got.state != p.state {
-			s.fail("before the prune, %+v was state %d; now it is %v", p.Moment, p.id, got)
+		if got := s.redeem(p); got.state != p.state {
+			s.fail("before the prune, %s/%s with %+v was state %d; now it is %v", p.cluster, p.name, p.Moment, p.id, got)
 		}
 	}
 	after := s.report()
@@ -402,7 +426,7 @@ func (s *simulation) checkKept(before, after report) {
 	good := slices.DeleteFunc(slices.Clone(before.Backups), func(b *repository.Backup) bool { return !b.Good() })
 	for i := 1; i < len(good) && !s.skewed; i++ {
 		last, next := s.backups[good[i-1].Name], s.backups[good[i].Name]
-		isReinstalled := s.kubernetes && last.install != next.install && last.revision > 1 && next.revision > 1
+		isReinstalled := s.kubernetes && last.install != next.install && last.born > 0 && last.born == next.born
 		isGone := !slices.ContainsFunc(after.Backups, func(b *repository.Backup) bool { return s.backups[b.Name].continues(last) })
 		if isGone && (next.revision < last.revision || isReinstalled) {
 			s.fail("the last backup before a loss of data is gone: %s", good[i-1].Name)
@@ -420,8 +444,8 @@ func (s *simulation) checkBounded(r report) {
 		}
 		oldest = min(oldest, b.Revision)
 	}
-	const verified, bases = 1, 3
-	if len(old) > max(1, s.policy.Last)+s.policy.Daily+verified+bases {
+	const verified, bases, aroundDeletion = 1, 3, 3
+	if len(old) > max(1, s.policy.Last)+s.policy.Daily+verified+bases+aroundDeletion*s.deletions {
 		s.fail("too many old backups remain: %q", old)
 	}
 	for _, key := range s.repo.keys {
@@ -429,8 +453,11 @@ func (s *simulation) checkBounded(r report) {
 			s.fail("%s is older than all backups", key)
 		}
 	}
-	l, err := repository.ReadListing(s.Context(), s.repo, "")
+	l, err := repository.ReadListing(s.Context(), s.repo, s.cluster)
 	s.must(err)
+	if len(l.Seen) > 2 {
+		s.fail("%d records say that nothing has changed", len(l.Seen))
+	}
 	for name, records := range l.Records {
 		if len(records) > 2 {
 			s.fail("%s has %d records", name, len(records))

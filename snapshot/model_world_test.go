@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -25,6 +27,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 	"github.com/etcdkit/etcdkit/snapshot/retention"
@@ -33,6 +36,7 @@ import (
 // This file simulates a cluster and its jobs for TestModel. The cluster is simulated, and so are its snapshots and its answers.
 // The lineage of a backup, the segments, and all that reads, prunes, merges or copies the repository are the real code.
 
+// modelCluster is the first ID of the cluster.
 const modelCluster = "000000000000000c"
 
 // bucket is a repository in memory whose objects have times and checksums.
@@ -133,7 +137,8 @@ func (putOnly) List(context.Context, string) ([]store.Object, error) { return ni
 type state struct {
 	id, install int
 	revision    int64
-	extra       uint64 // the raft index minus the revision
+	extra       int64 // the raft index minus the revision
+	born        int64 // the revision that has created the oldest key; 0 without keys
 	at          time.Time
 	parent      *state
 }
@@ -150,6 +155,16 @@ func (s *state) back(revision int64) *state {
 }
 
 func (s *state) continues(earlier *state) bool { return s.back(earlier.revision) == earlier }
+
+// resumes is continues for a writer, who also sees that a restore has begun a new raft log.
+func (s *state) resumes(earlier *state) bool { return s.continues(earlier) && s.extra >= earlier.extra }
+
+// next returns the state after one more write.
+func (s *state) next() *state {
+	return &state{install: s.install, revision: s.revision + 1, extra: s.extra, born: cmp.Or(s.born, s.revision+1), parent: s}
+}
+
+func (s *state) raftIndex() uint64 { return uint64(s.revision + s.extra) }
 
 // logEnd is where the archiver has stopped.
 type logEnd struct {
@@ -169,17 +184,22 @@ type simulation struct {
 	encrypted  bool // a save cannot compare the content of backups
 	policy     retention.Policy
 
+	cluster   string // its present ID
+	claims    []timeline.Claim
+	retries   []promise         // the sources of the restores that gave a new ID
+	files     map[string]string // the content of the included file, by backup
+	deletions int               // of all keys
+
 	now      *state
 	states   []*state
-	backups  map[string]*state      // by name
-	segments map[string]*state      // the last one of each, by its checksum
-	lastOf   map[string]*state      // the last archived one, by lineage
-	log      *logEnd                // nil before the first base
-	skew     time.Duration          // of the clock of the next save
-	skewed   bool                   // a clock has been wrong
-	hurt     bool                   // an object was lost, or has been unreadable
-	lost     []string               // keys
-	restarts []*repository.Manifest // the bases after which a log has begun
+	backups  map[string]*state          // by name
+	segments map[string]*state          // the last one of each, by its checksum
+	timings  map[string]*archive.Timing // of each segment, by its checksum
+	lastOf   map[string]*state          // the last archived one, by lineage
+	log      *logEnd                    // nil before the first base
+	skew     time.Duration              // of the clock of the next save
+	skewed   bool                       // a clock has been wrong
+	hurt     bool                       // an object was lost, or has been unreadable
 	runs     int
 	steps    []string
 	warnings []string
@@ -187,6 +207,7 @@ type simulation struct {
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	s := &simulation{T: t, Rand: rand.New(rand.NewPCG(seed, 52)), backups: map[string]*state{}, segments: map[string]*state{}, lastOf: map[string]*state{}}
+	s.cluster, s.files, s.timings = modelCluster, map[string]string{}, map[string]*archive.Timing{}
 	s.ordinary, s.kubernetes, s.encrypted = s.oneIn(3), s.oneIn(2), s.oneIn(2)
 	s.repo = newBucket([]string{"s3://bucket/", "memory/", "memory/", "memory/"}[s.IntN(4)])
 	s.policy = []retention.Policy{{Last: 1}, {Last: 2}, {Last: 1, Daily: 2}, {Within: 12 * time.Hour}}[s.IntN(4)]
@@ -226,7 +247,8 @@ func (s *simulation) install() { s.add(&state{install: len(s.states), revision: 
 func (s *simulation) write() {
 	for range 1 + s.IntN(4) {
 		time.Sleep(20 * time.Second)
-		s.add(&state{install: s.now.install, revision: s.now.revision + 1, extra: s.now.extra + uint64(s.IntN(2)), parent: s.now})
+		s.add(s.now.next())
+		s.now.extra += s.Int64N(2)
 	}
 }
 
@@ -239,19 +261,21 @@ func (s *simulation) reinstall() {
 }
 
 func (s *simulation) rollBack() {
-	s.now = s.now.back(max(1, s.now.revision-1-s.Int64N(8)))
+	for range 1 + s.IntN(8) {
+		s.now = cmp.Or(s.now.parent, s.now)
+	}
 	s.note("rolled back to revision %d", s.now.revision)
 }
 
 // fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
 func (s *simulation) fingerprint() *repository.Fingerprint {
 	f := &repository.Fingerprint{Below: s.now.revision + 1}
-	switch {
-	case s.now.revision == 1:
+	switch born := s.now.born; {
+	case born == 0:
 	case s.kubernetes:
-		f.Keys = []string{fmt.Sprintf("2 2 1 a %016x", s.now.back(2).id)}
+		f.Keys = []string{fmt.Sprintf("%d %d 1 a %016x", born, born, s.now.back(born).id)}
 	default:
-		f.Keys = []string{fmt.Sprintf("2 %d %d a -", s.now.revision, s.now.revision-1)}
+		f.Keys = []string{fmt.Sprintf("%d %d %d a -", born, s.now.revision, s.now.revision-born+1)}
 	}
 	return f
 }
@@ -279,6 +303,10 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	time.Sleep(2 * time.Second)
 	ctx, skew, run := s.Context(), s.skew, s.newRun()
 	opts.Now = func() time.Time { return time.Now().Add(skew) }
+	opts.Recipients = modelRecipients()
+	if s.oneIn(10) {
+		opts.Include = Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {Data: []byte(run)}}}
+	}
 	k := &keeper{repo: repo, opts: opts}
 	s.must(k.clean(ctx))
 	if k.listing != nil {
@@ -286,21 +314,25 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	}
 	sum, revision := fmt.Sprintf("%x", sha256.Sum256([]byte(run))), s.now.revision
 	m := &repository.Manifest{
-		Schema: repository.Schema, Name: repository.BaseName(opts.Now(), 1, run), CreatedAt: opts.Now().UTC(), ClusterID: modelCluster, Quorum: quorum,
+		Schema: repository.Schema, Name: repository.BaseName(opts.Now(), 1, run), CreatedAt: opts.Now().UTC(), ClusterID: s.cluster, Quorum: quorum,
 		Examined: true, Revision: revision, RevisionBefore: revision, RevisionAfter: revision, CompactRevision: &revision,
-		AppliedIndex: uint64(revision) + s.now.extra, Fingerprint: s.fingerprint(), Recipients: []string{"age1"}, // keeps askMember from reading the data
+		AppliedIndex: s.now.raftIndex(), Fingerprint: s.fingerprint(), Continues: s.claims, Recipients: opts.RecipientNames(), // keeps askMember from reading the data
 		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Run: run, Base: opts.Base, Required: opts.Required},
 	}
 	m.Data = m.Name + repository.DataSuffix
-	_, err := repo.Put(ctx, modelCluster+"/"+m.Data, strings.NewReader(run), store.PutOptions{})
+	_, err := repo.Put(ctx, s.cluster+"/"+m.Data, strings.NewReader(run), store.PutOptions{})
 	s.must(err)
 	k.earlier = k.readEarlier(ctx, &candidate{client: member{s: s}}, m)
 	s.answer(&k.earlier, quorum)
-	saved := &Saved{Manifest: m, before: k.listing}
+	saved := &Saved{Manifest: m, before: k.listing, supersede: opts.Supersede}
 	if quorum {
 		saved.after.index = m.AppliedIndex
 	}
 	s.must(k.finish(ctx, saved))
+	s.must(errors.Join(saved.Omitted...))
+	if opts.Include.IsSet() {
+		s.files[m.Name] = run
+	}
 	s.backups[m.Name], s.skew = s.now, 0
 	s.warnings = slices.Concat(s.warnings, k.warnings, saved.Warnings)
 	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s", run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew)
@@ -324,7 +356,7 @@ func (s *simulation) answer(e *earlier, quorum bool) {
 		}
 	}
 	for _, lineage := range slices.Sorted(maps.Keys(s.lastOf)) {
-		if quorum && !s.now.continues(s.lastOf[lineage]) {
+		if quorum && !s.now.resumes(s.lastOf[lineage]) {
 			e.forked = append(e.forked, lineage)
 		}
 	}
@@ -333,16 +365,19 @@ func (s *simulation) answer(e *earlier, quorum bool) {
 // storeSegment archives the revisions up to one.
 func (s *simulation) storeSegment(last int64) {
 	var data bytes.Buffer
-	at := archive.Origin{ClusterID: modelCluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
+	at := archive.Origin{ClusterID: s.cluster, Lineage: s.log.lineage, First: s.log.revision + 1, Previous: s.log.previous}
 	w, err := archive.NewSegment(&data, at, archive.Writer{Run: s.newRun()}, codec.Codec{})
 	s.must(err)
+	timing := *cmp.Or(s.timings[at.Previous], &archive.Timing{After: at.First - 1})
 	for n := at.First; n <= last; n++ {
 		next := s.now.back(n)
-		s.must(errors.Join(w.Event(s.change(next)), w.Mark(archive.Mark{Revision: n, From: next.at, To: next.at})))
+		mark := archive.Mark{Revision: n, From: next.at, To: next.at}
+		s.must(errors.Join(w.Event(s.change(next)), w.Mark(mark)))
+		timing.First, timing.Last = cmp.Or(timing.First, mark), mark
 	}
 	m, err := w.Seal()
 	s.must(err)
-	m.Lock = s.log.lineage
+	m.Lock, m.Timing, s.timings[m.StoredSHA256] = s.log.lineage, &timing, &timing
 	s.must(m.Store(s.Context(), s.repo, &data))
 	s.log.state, s.log.previous = s.now.back(last), m.StoredSHA256
 }
@@ -359,14 +394,14 @@ func (s *simulation) change(to *state) *mvccdb.Record {
 
 func (s *simulation) merge() {
 	if s.log != nil {
-		removed, err := (&archive.Log{Repository: s.repo, ClusterID: modelCluster, Lineage: s.log.lineage}).Merge(s.Context(), time.Now(), s.newRun())
+		removed, err := (&archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: s.log.lineage}).Merge(s.Context(), time.Now(), s.newRun())
 		s.note("merged %d segments: %v", removed, err)
 	}
 }
 
 // verify records a verification of the newest backup.
 func (s *simulation) verify(result repository.Result) {
-	b, _, err := repository.Choose(s.Context(), s.repo, repository.Choice{Name: "latest"})
+	b, _, err := repository.Choose(s.Context(), s.repo, repository.Choice{Cluster: s.cluster, Name: "latest"})
 	if err != nil {
 		return
 	}
@@ -387,7 +422,6 @@ func (s *simulation) pick() string {
 func (s *simulation) lose() {
 	key := s.pick()
 	s.must(s.repo.Delete(s.Context(), key))
-	s.lost = append(s.lost, key)
 	s.note("lost %s", key)
 }
 
@@ -411,7 +445,13 @@ func (s *simulation) copy() {
 }
 
 // isLinear reports whether the cluster has never lost data.
-func (s *simulation) isLinear() bool { return int(s.now.revision) == len(s.states) }
+func (s *simulation) isLinear() bool {
+	n := 0
+	for at := s.now; at != nil; at = at.parent {
+		n++
+	}
+	return n == len(s.states)
+}
 
 // step lets one thing happen.
 func (s *simulation) step() {
@@ -421,14 +461,17 @@ func (s *simulation) step() {
 	}
 	save, writeOnly := func() { s.save(s.repo, SaveOptions{}, true) }, func() { s.save(putOnly{s.repo}, SaveOptions{}, true) }
 	steps := []func(){
-		save, save, save, writeOnly, writeOnly, writeOnly, s.archive, s.archive, s.archive, s.archive, s.prune, s.prune, s.merge,
+		save, save, save, writeOnly, writeOnly, writeOnly, s.archive, s.archive, s.archive, s.archive, s.prune, s.prune, s.merge, s.saveUnlessUnchanged, s.saveUnlessUnchanged,
 		func() { s.verify(repository.ResultOK) },
+	}
+	if s.oneIn(20) {
+		s.deleteKeys()
 	}
 	if s.oneIn(40) {
 		s.copy()
 	}
 	if !s.ordinary {
-		steps = append(steps, s.rollBack, s.reinstall, s.lose, s.lose,
+		steps = append(steps, s.rollBack, s.reinstall, s.restoreCluster, s.supersede, s.supersede, s.lose, s.lose,
 			func() { s.verify(repository.ResultBad) },
 			func() { s.save(s.repo, SaveOptions{}, false) },
 			func() { s.repo.unreadable = s.pick(); s.note("%s is unreadable", s.repo.unreadable) },

@@ -38,7 +38,7 @@ func (p Pruning) Check(plan *Plan) *Loss {
 }
 
 // Losses compares what can be restored before and after a plan: the end of each history, and the moments of some windows since
-// a time. Every deletion of a backup or a segment passes this check.
+// a time.
 func (t *Timeline) Losses(plan *Plan, windows Windows, since time.Time) (all []Loss) {
 	left := t.without(plan.Doomed, plan.Cuts)
 	for _, b := range left.misplaced() {

@@ -165,6 +165,7 @@ func TestASegmentWithoutAMarkHasTheTimeOfTheOneBefore(t *testing.T) {
 		t.Errorf("the next run continues after %v, want %v", m, now)
 	}
 	objects, _ := repo.List(ctx, "")
+	//nolint:staticcheck // its replacement needs a stored base
 	windows, err := archive.Windows(ctx, repo, last.ClusterID, objects, []archive.Base{{Lineage: "l", Revision: 4, At: now.Add(-time.Hour)}}, nil)
 	if err != nil || len(windows) != 1 || !windows[0].To.Equal(now) {
 		t.Errorf("%+v, %v; want a window up to %v", windows, err, now)
