@@ -108,7 +108,7 @@ func Run(ctx context.Context, reader *objects.Reader, catalog *objects.Catalog, 
 	}
 	x.report.Revision = x.source.Revision
 	if x.Clean {
-		x.report.Steps = x.folder.steps(x.report.Resources["customresourcedefinitions.apiextensions.k8s.io"] > 0)
+		x.report.Steps = append(releaseSteps(x.report.Volumes), x.folder.steps(x.report.Resources["customresourcedefinitions.apiextensions.k8s.io"] > 0)...)
 	}
 	return x.report, nil
 }

@@ -210,6 +210,8 @@ func TestANamespace(t *testing.T) {
 	}
 	dir := report.Dir
 	steps := []string{
+		`[ "$(kubectl get pv/pv1 --ignore-not-found -o 'jsonpath={.status.phase}')" != Released ] || ` +
+			`kubectl patch pv/pv1 --type merge -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`,
 		"kubectl apply --server-side -R -f " + dir + "/00-cluster", "kubectl wait --for=condition=Established --timeout=60s crd --all",
 		"kubectl apply --server-side -R -f " + dir + "/10-shop",
 	}

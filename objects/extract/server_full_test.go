@@ -37,7 +37,6 @@ func TestADeletedNamespaceComesBack(t *testing.T) {
 
 	c.Kubectl(t, "delete namespace shop --timeout=90s", "")
 	c.Kubectl(t, "delete --timeout=90s crd/widgets.example.com priorityclass/urgent runtimeclass/safe storageclass/fast pv/disk-a pv/disk-b", "")
-	c.Kubectl(t, `patch pv disk --type merge -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, "") // as in the guide
 
 	extractAndApply(t, c, reader, Options{Namespaces: []string{kubetest.Shop}})
 	time.Sleep(collected) // only time can show that nothing is deleted

@@ -1,9 +1,11 @@
 package extract
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/objects"
 )
@@ -31,6 +33,20 @@ func (x *extraction) cleanVolume(k kube.Key, f *objects.Fields) {
 		v.Claim = textAt(*f, "spec", "claimRef", "namespace") + "/" + name
 	}
 	x.report.Volumes = append(x.report.Volumes, v)
+}
+
+// releaseSteps returns the commands that let retained volumes accept their claims, which get new UIDs. They change only a
+// volume that is Released: one that is Bound would lose its claim.
+func releaseSteps(volumes []Volume) (steps []string) {
+	for _, v := range volumes {
+		if v.ReclaimPolicy != "Retain" || v.Claim == "" {
+			continue
+		}
+		phase := hint.ShellLine("kubectl", "get", "pv/"+v.Name, "--ignore-not-found", "-o", "jsonpath={.status.phase}")
+		patch := hint.ShellLine("kubectl", "patch", "pv/"+v.Name, "--type", "merge", "-p", `{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}`)
+		steps = append(steps, fmt.Sprintf(`[ "$(%s)" != Released ] || %s`, phase, patch))
+	}
+	return steps
 }
 
 func forgetBinding(f *objects.Fields) {

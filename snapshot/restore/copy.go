@@ -49,6 +49,9 @@ func copyDatabase(ctx context.Context, src Source, t *stagedDir, opts Options) (
 	if err := out.finish(c.FileSize - int64(len(c.Trailer))); err != nil {
 		return nil, err
 	}
+	if opts.AsSnapshot && src.Log == nil && c.MetaDamage == nil { // unless it is changed, it keeps its SHA-256
+		return c, nil
+	}
 	return c, writeFreelist(out.File, c.patches)
 }
 

@@ -50,6 +50,22 @@ func describeMember(opts Options) (*newMember, error) {
 	return &newMember{log: opts.Log, name: opts.Name, cluster: cluster, mmapSize: opts.MmapSize}, nil
 }
 
+// replaceBy makes the member that choose returns the only one of the new cluster.
+func (m *newMember) replaceBy(choose func(old []Member) Member, r *Restored) error {
+	var old []Member
+	for _, stored := range r.Report.State.Members {
+		old = append(old, Member{stored.Name, stored.PeerURLs})
+	}
+	only := choose(old)
+	peers, err := types.NewURLs(only.PeerURLs)
+	if err != nil {
+		return fmt.Errorf("peer URLs of member %q: %w", only.Name, err)
+	}
+	m.name, m.cluster = only.Name, types.URLsMap{only.Name: peers}
+	r.Name, r.PeerURLs = only.Name, only.PeerURLs
+	return nil
+}
+
 // build turns the copied database in the target into a member. It returns a
 // panic as an error, because etcd's packages panic on some failures. The
 // database was checked before, so this is rare.

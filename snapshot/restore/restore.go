@@ -58,12 +58,17 @@ type Options struct {
 	DataDir string
 	WALDir  string // "" selects member/wal in DataDir
 	NoWAL   bool   // write only the database, which can be read but not started
+	// AsSnapshot makes the database a snapshot file for another program to restore: it keeps the old members, and ends with
+	// its SHA-256. It requires NoWAL.
+	AsSnapshot bool
 
 	Name           string
 	PeerURLs       []string
 	InitialCluster string
 	Token          string // "" selects a token that is derived from the snapshot's SHA-256
 	CheckToken     bool   // refuse a Token that was derived from another snapshot, or for another bump
+	// OnlyMember, if set, gets the members of the source. Its result replaces Name, PeerURLs and InitialCluster.
+	OnlyMember func(old []Member) Member
 
 	SkipHashCheck bool
 	// ToRevision, if set, restores the state at this revision: what was superseded
@@ -194,7 +199,16 @@ func restoreInto(ctx context.Context, src Source, opts Options, m *newMember, t 
 	if err != nil {
 		return nil, err
 	}
-	if err := m.build(t, r); err != nil {
+	if opts.OnlyMember != nil {
+		if err := m.replaceBy(opts.OnlyMember, r); err != nil {
+			return nil, err
+		}
+	}
+	finish := m.build
+	if opts.AsSnapshot {
+		finish = finishSnapshot
+	}
+	if err := finish(t, r); err != nil {
 		return nil, err
 	}
 	if err := t.commit(opts); err != nil {

@@ -46,6 +46,16 @@ func openForChanges(path string, mmapSize uint64) (*bolt.DB, error) {
 // entry.
 func writeRevision(tx *bolt.Tx, r *Restored, commit uint64) error {
 	w := &boltWriter{tx: tx}
+	w.bump(r)
+	schema.UnsafeUpdateConsistentIndexForce(w, commit, firstTerm)
+	if w.err != nil {
+		return fmt.Errorf("write the revision: %w", w.err)
+	}
+	return nil
+}
+
+// bump writes the new revision.
+func (w *boltWriter) bump(r *Restored) {
 	if r.BumpedBy > 0 {
 		key := mvcc.RevToBytes(mvcc.Revision{Main: r.Revision}, mvcc.NewRevBytes())
 		w.UnsafePut(schema.Key, key, []byte{})
@@ -53,11 +63,6 @@ func writeRevision(tx *bolt.Tx, r *Restored, commit uint64) error {
 	if r.Compacted {
 		mvcc.UnsafeSetScheduledCompact(w, r.Revision)
 	}
-	schema.UnsafeUpdateConsistentIndexForce(w, commit, firstTerm)
-	if w.err != nil {
-		return fmt.Errorf("write the revision: %w", w.err)
-	}
-	return nil
 }
 
 // replaceMembers removes the old members and writes the new ones.

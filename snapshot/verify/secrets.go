@@ -67,7 +67,7 @@ func (s *sealedSecrets) judge(ctx context.Context, db *mvccdb.DB, files []bundle
 	if len(s.byKey) == 0 {
 		return nil, nil
 	}
-	found, configs := &repository.Secrets{}, configsIn(files)
+	found, configs := &repository.Secrets{}, kube.EncryptionConfigsIn(files)
 	switch {
 	case opts.EncryptionConfig != nil:
 		found.Config, configs = repository.ConfigGiven, []*kube.EncryptionConfig{opts.EncryptionConfig}
@@ -97,17 +97,4 @@ func (s *sealedSecrets) judge(ctx context.Context, db *mvccdb.DB, files []bundle
 		})
 	}
 	return found, nil
-}
-
-// configsIn returns the valid encryption configurations among files, whatever their names are.
-func configsIn(files []bundle.File) (configs []*kube.EncryptionConfig) {
-	for _, f := range files {
-		if !bytes.Contains(f.Content, []byte("EncryptionConfig")) {
-			continue
-		}
-		if c, err := kube.ParseEncryptionConfig(f.Content); err == nil {
-			configs = append(configs, c)
-		}
-	}
-	return configs
 }

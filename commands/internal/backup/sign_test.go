@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 )
 
 // A manifest that is right about the bytes, and of another cluster, is refused by
@@ -98,6 +100,23 @@ func TestBackupsAreSignedAndTrusted(t *testing.T) {
 		}
 		if strings.Contains(tc.args, "--plan") && !strings.Contains(got.Out, "--trust="+ours) {
 			t.Errorf("the plan leaves out whose signature counts: %s", got.Out)
+		}
+	}
+}
+
+func TestAURLWorksOnAMachineWithoutTheSigningKeyOfItsRepository(t *testing.T) {
+	t.Parallel()
+	endpoint := etcdtest.Start(t, embedded.Options{}).Endpoints()[0]
+	for _, settings := range []string{"signWith: DIR/absent.key", "signWith: DIR/absent.key, trust: [DIR/ours.pub]", "trust: [DIR/ours.pub]"} {
+		dir := t.TempDir()
+		clitest.KeyFiles(t, dir, "ours")
+		must(0, os.WriteFile(dir+"/c.yaml", []byte(strings.ReplaceAll("repositories: {main: {url: DIR/repo/, "+settings+"}}", "DIR", dir)), 0o600))
+		do := lineChecker(t, dir, endpoint)
+		do(2, "snapshot save @main --config DIR/c.yaml", "--sign-with")
+		do(0, "snapshot save DIR/repo/ --quiet --config DIR/c.yaml", "warning: .*sign")
+		if strings.HasPrefix(settings, "signWith") {
+			do(0, "snapshot verify DIR/repo/ --config DIR/c.yaml", "warning: .*neither signs nor checks")
+			do(0, "snapshot prune DIR/repo/ --keep-last 1 --config DIR/c.yaml", "warning: .*neither signs nor checks")
 		}
 	}
 }

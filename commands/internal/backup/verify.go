@@ -267,7 +267,7 @@ func (f *verifyFlags) options(a *app.App, names []string) (verify.Options, error
 		a.Note("the result is not recorded: without --sign-with the record would not be trusted")
 	}
 	if f.encryptionConfig != "" {
-		opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig, "")
+		opts.EncryptionConfig, err = sources.EncryptionConfigOf(a, f.encryptionConfig)
 		if err != nil {
 			return opts, cli.Usage(err)
 		}

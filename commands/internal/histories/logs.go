@@ -40,7 +40,7 @@ func (r *Reader) readLogs(ctx context.Context, repo store.Store, found *reposito
 	if err != nil {
 		return err
 	}
-	opener, closeOpener, err := sources.OpenerOf(ctx, r.App, r.Config, r.From)
+	opener, closeOpener, err := r.Opener(ctx, r.App)
 	if err != nil {
 		return err
 	}

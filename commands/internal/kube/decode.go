@@ -63,7 +63,7 @@ func (o *kubeDecodeOptions) run(ctx context.Context, a *app.App, args []string) 
 	if err := o.confirm(a); err != nil {
 		return err
 	}
-	opener, closeOpener, err := sources.OpenerOf(ctx, a, o.config, "")
+	opener, closeOpener, err := sources.OpenerOf(ctx, a, o.config)
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func runKubeDu(ctx context.Context, d *sources.Database, f kubeDuFlags) (err err
 	if groupsOf(f.by, &usage.Usage{}) == nil {
 		return cli.Usagef("invalid --by %q: want resource, namespace, manager or object", f.by)
 	}
-	opener, done, err := sources.OpenerOf(ctx, d.App, f.config, f.from)
+	opener, done, err := sources.OpenerOf(ctx, d.App, f.config)
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ objects need. It omits what the cluster creates again, such as the Pods of a Dep
 At the end, it prints the kubectl commands that apply the files.
 
 Secrets are only written with --include-secrets, in files that only you can read.
+Their encryption configuration is searched in the backup and on this node.
 
 Exit codes: 0 written; 1 failed; 2 wrong usage, or the revision is not available; 3 the
 SOURCE is damaged; 4 the SOURCE is unreadable, or some objects could not be written; they
@@ -68,7 +69,7 @@ func newKubeExtractCmd(a *app.App) *cobra.Command {
 				if n := len(report.Incomplete); n > 0 {
 					err = cli.CannotTell(fmt.Errorf("%s could not be written completely", output.Count(n, "object")))
 				}
-				return errors.Join(a.Print(extractView(report, f.again(a, cmd, args, report))), err)
+				return errors.Join(a.Print(extractView(report, f.again(ctx, a, cmd, args, report))), err)
 			})
 		}),
 	}
@@ -94,6 +95,7 @@ func (f *extractFlags) run(ctx context.Context, a *app.App, dir string, targets 
 	if parent := filepath.Dir(filepath.Clean(dir)); !isFolder(parent) { // people type the arguments of kubectl get
 		return nil, cli.Usage(hint.With(fmt.Errorf("the folder %s does not exist", parent), "%s", folderFirst(dir, targets)))
 	}
+	f.NeedsSecrets = f.IncludeSecrets
 	source, err := f.OpenObjects(ctx, a, f.From)
 	if err != nil {
 		return nil, sources.JudgeOpening(f.From, err)
@@ -192,7 +194,7 @@ func (f *extractFlags) judge(err error) error {
 
 // again returns the command that also writes the objects that are missing because they are
 // secret, or "" if there are none. Its folder is a new one.
-func (f *extractFlags) again(a *app.App, cmd *cobra.Command, args []string, r *extract.Report) string {
+func (f *extractFlags) again(ctx context.Context, a *app.App, cmd *cobra.Command, args []string, r *extract.Report) string {
 	if !r.KeysMissing && !r.SecretsMissing {
 		return ""
 	}
@@ -217,8 +219,8 @@ func (f *extractFlags) again(a *app.App, cmd *cobra.Command, args []string, r *e
 	})
 	config := f.Config
 	if config == "" && r.KeysMissing {
-		config = "auto"
-		if _, err := sources.EncryptionConfigOf(a, config, f.From); err != nil {
+		config = sources.AutoConfig
+		if err := f.FindConfigs(ctx, a); err != nil {
 			config = "FILE"
 		}
 	}

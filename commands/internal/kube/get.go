@@ -113,6 +113,7 @@ func (o *kubeGetOptions) run(ctx context.Context, a *app.App, args []string) err
 	for _, namespace := range o.namespaces {
 		o.Expected = append(o.Expected, objects.Expected(ctx, o.targets, namespace, o.Revision)...)
 	}
+	o.NeedsSecrets = o.secrets
 	return o.ShowIntact(ctx, a, o.From, func() error {
 		return o.With(ctx, a, o.From, func(s *sources.Objects) error { return runKubeGet(ctx, a, s, o) })
 	})

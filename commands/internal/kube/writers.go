@@ -60,7 +60,7 @@ func runKubeWriters(ctx context.Context, a *app.App, f writersFlags) (err error)
 	if f.period <= 0 || f.top < 1 {
 		return cli.Usagef("--for and --top must be greater than 0")
 	}
-	opener, done, err := sources.OpenerOf(ctx, a, f.config, "")
+	opener, done, err := sources.OpenerOf(ctx, a, f.config)
 	if err != nil {
 		return err
 	}

@@ -1,19 +1,24 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/datadir"
 	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
+	"github.com/etcdkit/etcdkit/snapshot/restore"
 )
 
 // wantsOnlyFiles reports whether the flags name a folder for the files, but no member to restore.
@@ -21,14 +26,14 @@ func (o *restoreOptions) wantsOnlyFiles() bool {
 	return o.filesTo != "" && o.dataDir == "" && o.noMembers && o.name == defaultName
 }
 
-// hasOnlySnapshot reports whether the source is a backup or a packed snapshot, and has no files.
+// hasOnlySnapshot reports whether no files were saved with the source.
 func (s *source) hasOnlySnapshot() bool {
-	return s.opened.ReadCloser != nil && (s.opened.Manifest == nil || s.opened.Manifest.Files == nil)
+	return s.opened.Manifest == nil || s.opened.Manifest.Files == nil
 }
 
 // ownSteps returns how the distribution of the source restores a plain snapshot, or else that of this node.
 func (s *source) ownSteps(node distro.Node) distro.Steps {
-	if s.hasOnlySnapshot() || s.opened.Manifest.Files.Distribution == node.Name {
+	if s.hasOnlySnapshot() || cmp.Or(s.opened.Manifest.Files.Distribution, node.Name) == node.Name {
 		return node.Advice.Restore // it has the folders of this node
 	}
 	return distro.AdviceOf(s.opened.Manifest.Files.Distribution).Restore
@@ -75,18 +80,52 @@ func finishFiles(files *snapshot.Extracted, failure error) error {
 	return files.Keep()
 }
 
-// restoreOnlyFiles writes the files of the source, and the plain snapshot if its distribution restores that itself
-// or if there are no files.
-func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, src *source) error {
-	src.printNotes(a)
-	withSnapshot := snapshot.RestoresItself(src.opened.Manifest) || src.hasOnlySnapshot()
-	if withSnapshot && o.point.selected().IsSet() {
-		return cli.Usage(hint.With(errors.New("--files-to writes a plain snapshot here, which cannot contain another moment than that of its backup"),
-			"name a backup, or latest, in place of the moment"))
+// wantsSnapshot reports whether --files-to also writes a plain snapshot. Who only needs lost certificates gets none.
+func (o *restoreOptions) wantsSnapshot(a *app.App, src *source) bool {
+	changesData := o.point.selected().IsSet() || o.compact || o.disableAuth || o.flags.Changed("bump-revision")
+	return changesData || src.hasOnlySnapshot() || src.ownSteps(a.Global.Node()) != nil
+}
+
+// addSnapshot writes the data that a restore would give into the folder, as a plain snapshot.
+func (s *source) addSnapshot(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, files *snapshot.Extracted) (r *restore.Restored, err error) {
+	if err := o.point.resolve(&opts, s); err != nil {
+		return nil, err
 	}
+	if err := s.checkBump(opts, s.isPinned()); err != nil {
+		return nil, err
+	}
+	folder, err := sources.TemporaryFolder(files.Dir) // the system's one can be small, or in memory
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(folder.Dir().Named(err), folder.Remove()) }()
+	opts.DataDir, opts.WALDir, opts.Owner = restore.Throwaway(folder.Through()).DataDir, "", nil
+	opts.NoWAL, opts.AsSnapshot = true, true
+	r, err = s.run(ctx, a, opts, "restoring")
+	if err != nil {
+		return nil, err
+	}
+	warnAll(a, s.warnings)
+	o.warnAfter(a, s, r)
+	file, err := regular.Open(datadir.At(r.DataDir).Database())
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	plain := &repository.Opened{ReadCloser: file}
+	if m := s.opened.Manifest; m != nil { // for the name of the file
+		plain.Manifest = &repository.Manifest{CreatedAt: s.opened.Taken(), Files: m.Files}
+	}
+	return r, files.AddSnapshot(plain)
+}
+
+// restoreOnlyFiles writes the files of the source, and perhaps a plain snapshot.
+func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
+	src.printNotes(a)
+	withSnapshot, r := o.wantsSnapshot(a, src), &restore.Restored{}
 	files, err := src.extractFiles(ctx, a, o)
 	if err == nil && withSnapshot {
-		err = files.AddSnapshot(src.opened)
+		r, err = src.addSnapshot(ctx, a, o, opts, files)
 	}
 	if err := finishFiles(files, err); err != nil {
 		return err
@@ -94,10 +133,10 @@ func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, src *so
 	if withSnapshot && src.later != nil {
 		a.Warn("%s", src.later.summary)
 	}
-	if src.hasOnlySnapshot() {
+	if src.hasOnlySnapshot() && src.from.Kind != sources.DataDir {
 		a.Warn("%v, so the folder has only the snapshot; take the certificates, keys and tokens from elsewhere", repository.ErrNoFiles)
 	}
-	result := map[string]any{"source": src.Name, "files": files}
+	result := map[string]any{"source": src.Name, "files": files, "revision": r.Revision, "bumpedBy": r.BumpedBy}
 	return a.Print(output.Result{JSON: result, Routine: true, Simple: func(w io.Writer) {
 		what, where := output.Count(files.Files, "file"), "Each file is below this folder under its old path. "
 		if src.hasOnlySnapshot() {
@@ -106,6 +145,11 @@ func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, src *so
 		output.Lead(w, 2, output.Good, "Restored ", fmt.Sprintf("%s of %s to %s", what, repository.Label(src.Name), files.Dir))
 		if files.Snapshot != "" {
 			fmt.Fprintf(w, "snapshot  %s\n", files.Snapshot)
+			fmt.Fprintf(w, "revision  %d", r.Revision)
+			if r.BumpedBy > 0 {
+				fmt.Fprintf(w, ", bumped from %d and compacted", r.SourceRevision)
+			}
+			fmt.Fprintln(w)
 		}
 		if files.Resources != "" {
 			fmt.Fprintf(w, "resources %s\n", files.Resources)

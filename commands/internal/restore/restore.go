@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -39,12 +40,13 @@ change log (see snapshot list), or one since the last compaction of a snapshot
 (see db info). Each member must get the same revision; --plan prints it.
 
 --files-to writes the files that were saved with the backup below a new folder.
-Without --data-dir and the flags of a member, nothing else is restored; a backup
-without files, or of a distribution that restores itself, such as k3s, then also
-yields the plain snapshot file.
+Without --data-dir and the flags of a member, no data directory is restored.
+The folder then also gets a plain snapshot with the bump: for a distribution that
+restores itself, such as k3s, a source without files, a moment, or --compact.
 
 Exit codes: 0 restored; 1 failed; 2 wrong usage; 5 refused: a target directory
-is not empty or in use, or skipping the change log was not confirmed.`
+is not empty or in use, the member belongs on another node, or skipping the
+change log was not confirmed.`
 
 const (
 	defaultName    = "default"
@@ -63,6 +65,7 @@ type restoreOptions struct {
 	noCluster                                    bool // --initial-cluster is not set
 	point                                        restorePoint
 	flags                                        *pflag.FlagSet
+	node                                         distro.Node // if the data directory is that of its etcd
 	filesTo                                      string
 	onlyFiles                                    bool     // see wantsOnlyFiles
 	given                                        []string // the given flags of the command that also apply to another backup
@@ -128,7 +131,7 @@ func (o *restoreOptions) bind(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.compacted, "mark-compacted", false, "mark older revisions as compacted; required if --bump-revision is a number")
 	fs.StringVar(&o.cluster, "initial-cluster", "", "all members of the new cluster, as NAME=PEERURL,... (default this member; with --plan, the old voters)")
 	fs.StringVar(&o.token, "initial-cluster-token", "", "token of the new cluster (default derived from the snapshot)")
-	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster)")
+	fs.StringVar(&o.peers, "initial-advertise-peer-urls", "", "peer URLs of this member (default those in --initial-cluster, of this node, or of the only old member)")
 	fs.StringVar(&o.bumpText, "bump-revision", "auto",
 		"how much to bump the revision: a number, none, or auto (one billion with --mark-compacted for Kubernetes, else none)")
 	fs.StringVar(&o.filesTo, "files-to", "", "new or empty folder for the files that were saved with the backup")
@@ -145,8 +148,12 @@ func runRestore(ctx context.Context, a *app.App, o restoreOptions, text string) 
 	if err := a.RefuseExpectedCluster(); err != nil {
 		return err
 	}
+	o.takeFromNode(a)
 	opts, err := o.options(a)
 	if err != nil {
+		return err
+	}
+	if err := o.refuseWrongNode(a, opts); err != nil {
 		return err
 	}
 	from, err := o.from.resolve(ctx, a, text, sources.Databases|sources.Pipe)
@@ -166,7 +173,7 @@ func runRestore(ctx context.Context, a *app.App, o restoreOptions, text string) 
 		src.opened.Notes = slices.DeleteFunc(src.opened.Notes, func(note string) bool { return slices.Contains(notes, note) })
 		notes = append(notes, src.opened.Notes...)
 		if o.onlyFiles {
-			err = errors.Join(restoreOnlyFiles(ctx, a, o, src), src.close())
+			err = errors.Join(restoreOnlyFiles(ctx, a, o, opts, src), src.close())
 		} else if err = restoreFrom(ctx, a, o, opts, src); err == nil {
 			src.later.warn(a, o)
 		}
@@ -205,16 +212,18 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	if err != nil {
 		return errors.Join(err, src.close())
 	}
+	if o.lacksPeerURL() {
+		opts.OnlyMember = o.keepIdentity
+	}
 	r, err := src.run(ctx, a, opts, "restoring")
 	if err := finishFiles(files, errors.Join(err, src.close())); err != nil {
 		return err
 	}
-	src.warnAbout(a, r, &o.point)
-	if o.disableAuth {
-		a.Warn("authentication is off, so every client that can connect has full access. After the start, set a password and turn it on:%s%s",
-			hint.Command("etcdkit", "user", "passwd", "root"), hint.Command("etcdkit", "auth", "enable"))
+	if o.lacksPeerURL() {
+		opts.Name, opts.PeerURLs, opts.InitialCluster = r.Name, r.PeerURLs, clusterOf(r.Name, strings.Join(r.PeerURLs, ","))
 	}
-	src.warnSmallBump(a, r.SourceRevision, r.BumpedBy)
+	o.notePlace(a, r)
+	o.warnAfter(a, src, r)
 	if len(restore.Members(opts)) > 1 && (!src.isPinned() || relative) {
 		src.adviseOthers(a, o)
 	}
@@ -236,6 +245,16 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 		}
 		v.nextSteps(w)
 	}})
+}
+
+// warnAfter prints what the user must know about the restored data.
+func (o *restoreOptions) warnAfter(a *app.App, src *source, r *restore.Restored) {
+	src.warnAbout(a, r, &o.point)
+	if o.disableAuth {
+		a.Warn("authentication is off, so every client that can connect has full access. After the start, set a password and turn it on:%s%s",
+			hint.Command("etcdkit", "user", "passwd", "root"), hint.Command("etcdkit", "auth", "enable"))
+	}
+	src.warnSmallBump(a, r.SourceRevision, r.BumpedBy)
 }
 
 // refuseEmpty returns an error for a flag with an empty value. In a script, an unset

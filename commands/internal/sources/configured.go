@@ -104,9 +104,14 @@ func (f *RepoFlags) canSignAs(a *app.App, name string, r config.Repository) bool
 	if f.lookup("sign-with") == nil {
 		return true
 	}
+	saves := f.lookup("encrypt-to") != nil
+	if saves && len(r.Settings["trust"].Values) > 0 && len(r.Settings["sign-with"].Values) == 0 {
+		a.Warn("@%s has no key to sign with, so it will not trust this backup", name)
+		return false
+	}
 	for _, path := range slices.Concat(r.Settings["sign-with"].Values, r.Settings["sign-password-file"].Values) {
 		if areMissing([]string{path}) {
-			a.Warn("%s is not on this machine, so this command neither signs nor checks signatures, unlike with @%s", path, name)
+			a.Warn("%s is not on this machine, so this command neither signs nor checks signatures; @%s may ignore what it stores", path, name)
 			return false
 		}
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/config"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/keyspace"
-	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/objects"
 	"github.com/etcdkit/etcdkit/secrets"
 )
@@ -36,6 +35,10 @@ type KubeFlags struct {
 	Prefixes []string
 	Config   string
 	Expected []keyspace.Range // that will probably be read
+	// NeedsSecrets means that the user has asked for the values of Secrets, so a configuration is searched without the flag.
+	NeedsSecrets bool
+
+	found foundConfigs
 }
 
 // Bind adds the flags to cmd. from is false for a command that takes its sources as
@@ -56,7 +59,7 @@ func (f *KubeFlags) Bind(cmd *cobra.Command, from bool) {
 
 // BindEncryptionConfig defines the flag for the keys that decrypt objects.
 func BindEncryptionConfig(cmd *cobra.Command, config *string) {
-	cmd.Flags().StringVar(config, "encryption-config", "", "EncryptionConfiguration file of the API server, to decrypt objects; auto for the one of this node")
+	cmd.Flags().StringVar(config, "encryption-config", "", "EncryptionConfiguration file of the API server, to decrypt objects; auto to find it")
 }
 
 // Objects is an open source of Kubernetes' objects.
@@ -89,7 +92,7 @@ func (f *KubeFlags) ObjectsOf(ctx context.Context, a *app.App, source *Source) (
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	opener, closeOpener, err := OpenerOf(ctx, a, f.Config, source.Path)
+	opener, closeOpener, err := f.Opener(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -221,36 +224,6 @@ func JudgeSource(err error) error {
 	return Judged(err)
 }
 
-// OpenerOf returns what decrypts the values of a source, or nil if --encryption-config has
-// no value. The caller calls done at the end.
-func OpenerOf(ctx context.Context, a *app.App, config, source string) (opener objects.Opener, done func() error, err error) {
-	if config == "" {
-		return nil, func() error { return nil }, nil
-	}
-	parsed, err := EncryptionConfigOf(a, config, source)
-	if err != nil {
-		return nil, nil, cli.Usage(err)
-	}
-	p := DialPlugins(ctx, a, parsed)
-	return kube.NewOpener(parsed, p.ByName), p.Close, nil
-}
-
-// EncryptionConfigOf reads the configuration that --encryption-config names.
-func EncryptionConfigOf(a *app.App, config, source string) (*kube.EncryptionConfig, error) {
-	if config != "auto" {
-		return ReadEncryptionConfig(a, config)
-	}
-	node, found, err := NodeOf(a, source)
-	if err != nil {
-		return nil, err
-	}
-	parsed, err := FoundEncryptionConfig(a, node, found)
-	if err == nil && parsed == nil {
-		err = errors.New("--encryption-config auto: found no encryption configuration on this node")
-	}
-	return parsed, err
-}
-
 // Names returns the names of the selected objects that it finds in time.
 func (s *Objects) Names(ctx context.Context, selection objects.Selection) (names []string) {
 	selection.KeysOnly = true
@@ -273,7 +246,7 @@ func AdviseEncrypted(err error, encrypted bool, config string) error {
 	case !encrypted:
 		return err
 	case config == "":
-		return hint.With(err, "to decrypt them, add --encryption-config FILE with the EncryptionConfiguration of the API server; on a control plane node, use --encryption-config auto")
+		return hint.With(err, "to decrypt them, add --encryption-config FILE with the EncryptionConfiguration of the API server; on a control plane node, or for a backup with its files, use --encryption-config auto")
 	}
 	return hint.With(err, "the keys in --encryption-config do not fit: use the configuration with which the API server wrote the objects")
 }

@@ -47,7 +47,8 @@ type Flags struct {
 	Replayed  *repository.Opened // the last backup from which a moment was rebuilt; it is closed
 	IgnoreLog bool               // a repository means its latest backup
 
-	rescued *rescue.Rescued // replaces the SOURCE, see ShowIntact
+	withFiles *repository.Opened // the last opened backup, if it has files that were not searched yet; it is closed
+	rescued   *rescue.Rescued    // replaces the SOURCE, see ShowIntact
 }
 
 // Bind defines the flags.

@@ -42,6 +42,9 @@ func (f *Flags) openStored(ctx context.Context, a *app.App, source *Source) (db 
 		return nil, taken, repository.AdviseCluster(err, source.Text)
 	}
 	defer func() { err = errors.Join(err, backup.Close()) }()
+	if backup.Manifest != nil && backup.Manifest.Files != nil {
+		f.withFiles = backup
+	}
 	if source.Moment.RequiresLog() {
 		f.Pinned = source.AtRevision(backup.Revision).String()
 	}

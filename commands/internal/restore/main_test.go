@@ -1,0 +1,14 @@
+package restore_test
+
+import (
+	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+)
+
+func TestMain(m *testing.M) { clitest.Main(m) }
+
+func TestScripts(t *testing.T) {
+	t.Parallel()
+	clitest.RunScripts(t)
+}

@@ -1,0 +1,66 @@
+package restore_test
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/restore"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
+)
+
+func TestAPinnedSourceKeepsItsData(t *testing.T) {
+	t.Parallel()
+	s, dir := clitest.NewSession(t), t.TempDir()
+	store := func(value string) {
+		s.Put("key", value)
+		for _, line := range []string{"archive DIR/repo/ --once", "save DIR/file.db --overwrite"} {
+			if got := s.Run(strings.Fields("snapshot " + strings.ReplaceAll(line, "DIR", dir))...); got.Code != 0 {
+				t.Fatalf("%+v", got)
+			}
+		}
+	}
+	a := app.New("etcdkit", cli.Native, &cli.Env{Out: io.Discard, Err: io.Discard, Now: time.Now})
+	a.Global.File = &config.File{}
+	var f restore.Flags
+	f.Bind(&cobra.Command{})
+	pin := func(text string) *restore.Pinned {
+		p, err := f.Pin(t.Context(), a, dir+text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	store("first")
+	store("second")
+	latest, end, file := pin("/repo/latest"), pin("/repo/@end"), pin("/file.db")
+	if latest.Highest != end.Revision {
+		t.Errorf("the highest revision is %d, but the change log ends at %d", latest.Highest, end.Revision)
+	}
+	store("third")
+	s.Run("snapshot", "save", dir+"/repo/")
+	for want, p := range map[string]*restore.Pinned{"first": latest, "second": end} {
+		checked, err := f.Check(t.Context(), a, p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := f.Restore(t.Context(), a, p, snapshottest.Single(t.TempDir()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Run("db", "get", r.DataDir, "key"); strings.TrimSpace(got.Out) != want || r.Revision != checked.Revision {
+			t.Errorf("%s: got %+v at revision %d, want %s at %d", p.Source, got, r.Revision, want, checked.Revision)
+		}
+	}
+	if _, err := f.Check(t.Context(), a, file); !errors.Is(err, cli.ErrGuard) {
+		t.Errorf("an overwritten file: got %v, want a refusal", err)
+	}
+}
