@@ -142,11 +142,23 @@ func (f *Flags) directed() bool {
 // NodeAt returns the etcd of this node if dataDir is its data directory, and otherwise the zero Node.
 func (f *Flags) NodeAt(dataDir string) distro.Node {
 	found := f.Node()
-	abs, err := filepath.Abs(dataDir)
-	if err != nil || found.DataDir == "" || abs != filepath.Clean(found.DataDir) {
+	if found.DataDir == "" {
+		found.DataDir = distro.UsualDataDir(f.root(), found.Name)
+	}
+	if found.DataDir == "" || !isSameFolder(dataDir, found.DataDir) {
 		return distro.Node{}
 	}
 	return found
+}
+
+// isSameFolder reports whether path is the absolute folder dir, which need not exist, or another way to it.
+func isSameFolder(path, dir string) bool {
+	if abs, err := filepath.Abs(path); err == nil && abs == filepath.Clean(dir) {
+		return true
+	}
+	one, err := os.Stat(path)
+	other, otherErr := os.Stat(dir)
+	return err == nil && otherErr == nil && os.SameFile(one, other)
 }
 
 // Node returns the etcd of this node, whatever the connection settings are, or the zero value.

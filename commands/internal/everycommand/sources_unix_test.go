@@ -45,7 +45,7 @@ func TestEveryCommandAgreesOnEveryFormOfSource(t *testing.T) {
 		{"snapshot rescue SOURCE -o json", sources.Stored, `"revision": ?REVISION,`, false},
 		{"snapshot status SOURCE", sources.Stored, `revision +REVISION,`, false},
 		{"hashkv SOURCE", sources.Stored, `, REVISION, `, false},
-		{"secrets scan SOURCE --place live -o json", sources.Stored, `"/registry"`, false},
+		{"secrets scan SOURCE -o json", sources.Stored, `"/registry"`, false},
 		{"snapshot verify SOURCE --no-record -o json", sources.Files | backups, `"result": ?"ok"`, false},
 		{"snapshot copy SOURCE NEW/ -o json", sources.Files | backups, `"copied": ?true`, false},
 		{"snapshot show SOURCE -o json", backups, `"revision": ?REVISION,`, false},

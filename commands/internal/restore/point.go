@@ -129,8 +129,12 @@ func (p *restorePoint) args() []string {
 // were changed after the snapshot.
 func (p *restorePoint) warnings(revision int64, ttls restore.UnknownTTLs, oldUsers int64) (all []string) {
 	if ttls.UnknownLeases > 0 {
-		all = append(all, fmt.Sprintf("the time to live of %s with %s at revision %d is unknown, and is set to %s (--%s)",
-			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, p.leaseTTL, leaseTTLFlag))
+		ttl := p.leaseTTL.String()
+		if p.fs != nil { // the command has the flag
+			ttl += " (--" + leaseTTLFlag + ")"
+		}
+		all = append(all, fmt.Sprintf("the time to live of %s with %s at revision %d is unknown, and is set to %s",
+			output.Count(ttls.UnknownLeaseKeys, "key"), output.Count(ttls.UnknownLeases, "lease"), revision, ttl))
 	}
 	if oldUsers > 0 {
 		all = append(all, fmt.Sprintf("users and roles are restored from revision %d, because the change log does not contain them; they were changed since, or authentication was turned on or off", oldUsers))
