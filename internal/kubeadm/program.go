@@ -125,7 +125,7 @@ func (c *ControlPlane) IssueCertificates(ctx context.Context) error {
 
 // Start lets kubeadm start the kubelet, wait for the control plane, and register the node. It can be repeated.
 func (c *ControlPlane) Start(ctx context.Context) error {
-	skipped := "preflight,certs,kubeconfig,etcd,control-plane,addon"
+	skipped := "preflight,certs,kubeconfig,etcd,control-plane,addon,show-join-command"
 	if c.config.Endpoint != "" { // otherwise, that phase must publish the new address for nodes that join
 		skipped += ",bootstrap-token"
 	}
