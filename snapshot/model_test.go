@@ -29,7 +29,7 @@ var (
 
 // rareSeeds are always run, because they have found faults that the first seeds miss. A new step in the simulation
 // changes what they generate.
-var rareSeeds = []int{459, 1218, 1337, 6213}
+var rareSeeds = []int{459, 1218, 1337, 6213, 21592, 23832}
 
 // TestModel generates repositories, and compares the answers of all commands with each other and with the true history. To see
 // one repository again, run TestModel/SEED with -first-seed SEED.
@@ -82,6 +82,8 @@ func (s *simulation) restore(name string, opts repository.OpenOptions) restored 
 	r := restored{state: s.backups[o.Name], base: o.Manifest, said: strings.Join(append(o.Notes, o.Warning), "\n"), omitted: o.Omitted(s.Context())}
 	if log, ok := o.Changes.(*archive.Log); ok {
 		r.state, err = s.replay(log, r.state, o.Revision)
+	} else if o.Source().CheckBase != nil {
+		err = s.askWitness(o.Manifest)
 	}
 	switch {
 	case errors.Is(err, errRolledBack) && !s.hurt:
@@ -134,6 +136,16 @@ func (s *simulation) replay(log *archive.Log, base *state, revision int64) (*sta
 		return nil, errRolledBack
 	}
 	return now, err
+}
+
+// askWitness compares a backup that a time has selected with the log, like a restore.
+func (s *simulation) askWitness(m *repository.Manifest) error {
+	log, base := &archive.Log{Repository: s.repo, ClusterID: s.cluster, Lineage: m.Lineage}, s.backups[m.Name]
+	refuses, err := log.Contradicts(s.Context(), s.change(base), base.revision)
+	if refuses {
+		_, err = s.replay(log, base, base.revision+1)
+	}
+	return err
 }
 
 // checkOtherBase checks that the backup which a refusal recommends leads to the revision.

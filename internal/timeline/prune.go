@@ -389,8 +389,19 @@ func (n *planner) keepBeforeRollback() {
 			n.spare(Evidence, last)
 		case last.lineage == b.lineage && last.Lineage != b.Lineage && last.wentBackTo(b):
 			n.spare(Evidence, last, b)
+		case last.lineage == b.lineage && n.mayHideRollback(last, b):
+			n.spare(InDoubt, last, b)
 		}
 	}
+}
+
+// mayHideRollback reports whether lineages were joined between two backups, and one between them is unreadable.
+func (n *planner) mayHideRollback(last, next *Backup) bool {
+	if last.Lineage == next.Lineage && slices.Equal(last.Joined, next.Joined) {
+		return false
+	}
+	all := n.History.t.Backups
+	return slices.ContainsFunc(all[slices.Index(all, last)+1:slices.Index(all, next)], func(b *Backup) bool { return b.Unread })
 }
 
 // keepEvidence keeps the backups that tell histories apart, and those that say that one was replaced on purpose.

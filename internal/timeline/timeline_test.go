@@ -189,6 +189,17 @@ func TestWhatAPlanKeeps(t *testing.T) {
 	}
 }
 
+func TestAnUnreadableBackupMayShowARollback(t *testing.T) {
+	t.Parallel()
+	for drawing, kept := range map[string]bool{"a19 b17 a20+b a24+b": true, "a19+b a20+b a21+b a24+b": false} {
+		facts := draw(drawing)
+		facts.Backups[1] = &Backup{Unread: true, Created: hour(1), Order: hour(1)}
+		if plan := keepingLast(facts, 0).Plan(); plan.Doomed[facts.Backups[0]] == kept {
+			t.Errorf("%s: want that the first backup is kept: %t", drawing, kept)
+		}
+	}
+}
+
 func TestTheCheckFindsAWrongPlan(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
