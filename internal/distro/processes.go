@@ -13,6 +13,7 @@ import (
 
 // process is an etcd or an API server that runs on the node.
 type process struct {
+	pid     int
 	program string
 	flags   settings // with the paths of the node
 }
@@ -25,7 +26,8 @@ func (h *host) running() []process {
 	h.listed = true
 	entries, _ := fs.ReadDir(h.root, "proc") // other systems have none
 	for _, entry := range entries {
-		if _, err := strconv.Atoi(entry.Name()); err != nil {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
 			continue
 		}
 		dir := "/proc/" + entry.Name()
@@ -34,7 +36,7 @@ func (h *host) running() []process {
 			continue
 		}
 		if flags := h.flagsOf(dir, program); flags != nil {
-			h.processes = append(h.processes, process{program, flags})
+			h.processes = append(h.processes, process{pid, program, flags})
 		}
 	}
 	return h.processes

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 
+	"sigs.k8s.io/yaml"
+
 	"github.com/etcdkit/etcdkit/internal/etcd"
 )
 
@@ -45,9 +47,52 @@ func (s Service) Unit() string { return s.Program + ".service" }
 // StopFile returns the drop-in that keeps a unit stopped.
 func (s Service) StopFile() string { return unitFolder + "/" + s.Unit() + ".d/zz-etcdkit-stop.conf" }
 
-// HasProcess reports whether the program runs on the node below root.
-func (s Service) HasProcess(root fs.FS) bool {
-	return slices.ContainsFunc((&host{root: root}).running(), func(p process) bool { return p.program == s.Program })
+// PIDs returns the processes of a service of the node below root. One with another address is not among them.
+func (n Node) PIDs(root fs.FS, s Service) (pids []int) {
+	for _, p := range (&host{root: root}).running() {
+		isOwn := apiAddress(p.flags) == n.APIAddress
+		if p.program == programEtcd {
+			isOwn = slices.ContainsFunc(p.flags.list("initial-advertise-peer-urls"), func(u string) bool { return slices.Contains(n.PeerURLs, u) })
+		}
+		if p.program == s.Program && isOwn {
+			pids = append(pids, p.pid)
+		}
+	}
+	return pids
+}
+
+// KubeletOf returns what starts the kubelet of the node below root.
+func KubeletOf(root fs.FS) Service {
+	s := Service{Program: "kubelet"}
+	if (&host{root: root}).unitFiles(s.Unit()) != nil {
+		s.Manager = Systemd
+	}
+	return s
+}
+
+// Copies returns the other manifests of the same static pod, such as etcd.yaml.bak. The kubelet reads
+// every file whose name does not begin with a dot.
+func (s Service) Copies(root fs.FS) (files []string) {
+	type identity struct{ Name, Namespace string }
+	h := &host{root: root}
+	podIn := func(file string) identity {
+		var pod struct{ Metadata identity }
+		if raw, err := h.read(file); err == nil {
+			_ = yaml.Unmarshal(raw, &pod) // the kubelet skips such a file too
+		}
+		return pod.Metadata
+	}
+	own := cmp.Or(podIn(s.Manifest()), podIn(s.StoppedManifest()))
+	if own.Name == "" {
+		return nil
+	}
+	entries, _ := fs.ReadDir(root, inRoot(manifests)) // without the folder, there is no copy
+	for _, entry := range entries {
+		if file := path.Join(manifests, entry.Name()); entry.Name()[0] != '.' && file != s.Manifest() && podIn(file) == own {
+			files = append(files, file)
+		}
+	}
+	return files
 }
 
 // podFiles returns where the manifest of a static pod can be.

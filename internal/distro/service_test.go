@@ -1,8 +1,11 @@
 package distro_test
 
 import (
+	"io/fs"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
 )
@@ -154,4 +157,43 @@ func FuzzWithFlags(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestCopiesOfAManifestHaveTheNameOfItsPod(t *testing.T) {
+	t.Parallel()
+	for _, own := range []string{"manifests/etcd.yaml", "stopped-manifests/etcd.yaml"} {
+		root := fstest.MapFS{}
+		for file, name := range map[string]string{own: "etcd", "manifests/old": "etcd", "manifests/.hidden": "etcd", "manifests/etcd-events.yaml": "events", "manifests/broken": "["} {
+			root["etc/kubernetes/"+file] = &fstest.MapFile{Data: []byte("metadata: {namespace: kube-system, name: " + name + "}")}
+		}
+		if got := (distro.Service{Program: "etcd"}).Copies(root); !slices.Equal(got, []string{"/etc/kubernetes/manifests/old"}) {
+			t.Errorf("the copies of %s are %q", own, got)
+		}
+	}
+}
+
+func TestAServiceHasOnlyTheProcessesAtItsAddress(t *testing.T) {
+	t.Parallel()
+	const etcd = "etcd --data-dir=/data --initial-advertise-peer-urls=http://10.0.0.1:"
+	root := fstest.MapFS{}
+	for pid, p := range map[string]struct{ network, line string }{
+		"self": {"node", "etcdkit"},
+		"1":    {"node", etcd + "2380"},
+		"2":    {"node", etcd + "2382"},
+		"3":    {"node", "kube-apiserver"},
+		"4":    {"node", "kube-apiserver --secure-port=7443"},
+		"5":    {"pod", "kube-apiserver"},
+	} {
+		args := strings.Fields(p.line)
+		root["proc/"+pid+"/comm"] = &fstest.MapFile{Data: []byte(args[0])}
+		root["proc/"+pid+"/cmdline"] = &fstest.MapFile{Data: []byte(strings.Join(args, "\x00"))}
+		root["proc/"+pid+"/status"] = &fstest.MapFile{Data: []byte("\nUid:\t0\t")}
+		root["proc/"+pid+"/ns/net"] = &fstest.MapFile{Data: []byte(p.network), Mode: fs.ModeSymlink}
+	}
+	n := distro.Node{PeerURLs: []string{"http://10.0.0.1:2380"}, APIAddress: "127.0.0.1:6443"}
+	for program, want := range map[string]int{"etcd": 1, "kube-apiserver": 3} {
+		if got := n.PIDs(root, distro.Service{Program: program}); !slices.Equal(got, []int{want}) {
+			t.Errorf("%s has the processes %v, want %d", program, got, want)
+		}
+	}
 }

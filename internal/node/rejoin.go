@@ -34,6 +34,9 @@ func (m *Machine) PlanRejoin(ctx context.Context, job *Job) (*Plan, error) {
 		return nil, err
 	}
 	j, p := &joining{Machine: m, job: job}, m.newPlan(job, m.RejoinSteps())
+	if err := m.checkPods(p); err != nil {
+		return nil, err
+	}
 	if err := j.check(ctx, p); err != nil {
 		return nil, err
 	}

@@ -60,6 +60,9 @@ func (m *Machine) PlanRestore(ctx context.Context, job *Job, source Source) (*Pl
 	}
 	job.Peers = m.others(job.Peers, m.peers(ctx), peersOf(source.Members))
 	p := m.newPlan(job, m.RestoreSteps())
+	if err := m.checkPods(p); err != nil {
+		return nil, err
+	}
 	p.do[distro.RestoreData] = func(ctx context.Context) error { return m.restoreData(ctx, job, source) }
 	p.do[distro.Configure] = func(context.Context) error { return m.configure(job, flags) }
 	p.do[distro.PlaceData] = func(context.Context) error { return m.placeData(job) }

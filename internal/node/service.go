@@ -28,39 +28,26 @@ import (
 	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
-// kubeletLag is how long the kubelet may still start a container after its manifest is gone.
-const kubeletLag = 2 * time.Second
-
-// stop tells the manager of a service to stop it, also after a reboot, and waits until runs returns false.
-func (m *Machine) stop(ctx context.Context, s distro.Service, runs func(context.Context) bool) (err error) {
-	var settled time.Time
-	switch {
-	case s.Manager == distro.Systemd:
+// stop stops a service that listens at an address, also for the time after a reboot, and waits until it has ended.
+func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (err error) {
+	var pod podEnd
+	if s.Manager == distro.Systemd {
 		err = stopUnit(ctx, s)
-	case exists(s.Manifest()):
-		if !runs(ctx) { // a pod that crashes may be about to start
-			settled = time.Now().Add(kubeletLag)
-		}
-		err = m.stopPod(s)
+	} else {
+		pod, err = m.removePod(ctx, s, address)
 	}
 	if err != nil {
 		return err
 	}
 	return m.await(ctx, func(ctx context.Context) error {
-		if time.Now().Before(settled) || runs(ctx) {
+		// The API server serves its watches after it has closed the port.
+		listens, pids := m.knock(ctx, address) == listening, m.PIDs(root(), s)
+		pod.signal(pids, listens)
+		if listens || len(pids) > 0 || time.Now().Before(pod.settled) || (s == m.Etcd && m.isDataInUse()) {
 			return withLogs(s, fmt.Errorf("%s still runs", s.Program))
 		}
 		return nil
 	})
-}
-
-func (m *Machine) stopPod(s distro.Service) error {
-	if stale := s.StoppedManifest(); exists(stale) { // somebody has written a new manifest since the last stop
-		if err := move(stale, stale+asideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
-			return err
-		}
-	}
-	return move(s.Manifest(), s.StoppedManifest())
 }
 
 // stopUnit uses an assertion, because a disabled unit starts when another one wants it, and a unit in /etc cannot be masked.
@@ -116,15 +103,11 @@ func withLogs(s distro.Service, err error) error {
 func root() fs.FS { return os.DirFS("/") }
 
 func (m *Machine) stopAPIServer(ctx context.Context) error {
-	return m.stop(ctx, m.APIServer, func(ctx context.Context) bool {
-		return m.APIServer.HasProcess(root()) || m.knock(ctx, m.APIAddress) == listening // it serves its watches after it has closed the port
-	})
+	return m.stop(ctx, m.APIServer, m.APIAddress)
 }
 
-func (m *Machine) stopEtcd(ctx context.Context) error { return m.stop(ctx, m.Etcd, m.etcdRuns) }
-
-func (m *Machine) etcdRuns(ctx context.Context) bool {
-	return m.knock(ctx, etcd.HostPort(m.PeerURLs[0])) == listening || m.isDataInUse()
+func (m *Machine) stopEtcd(ctx context.Context) error {
+	return m.stop(ctx, m.Etcd, etcd.HostPort(m.PeerURLs[0]))
 }
 
 // startEtcd starts etcd, and waits until it answers its peers, for which it needs no quorum. A clusterID of 0 accepts any cluster.

@@ -18,6 +18,9 @@ func (m *Machine) PlanStop(ctx context.Context, abandon bool) (*Plan, error) {
 		return nil, err
 	}
 	p := m.newPlan(&Job{Procedure: Stop}, m.StopSteps())
+	if err := m.checkPods(p); err != nil {
+		return nil, err
+	}
 	p.Next = distro.Steps{{Why: "on this node, to start it again", Command: "etcdkit node start"}}
 	if m.Operable() {
 		m.warnOfLostQuorum(ctx, p)

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+const (
+	// kubeletLag is how long a container may still start after its manifest is gone.
+	kubeletLag = 2 * time.Second
+	// drainTime is how long an API server may finish its requests. A second SIGTERM ends its watches.
+	drainTime = 5 * time.Second
+	// gracePeriod is how long the kubelet would wait before it kills a container.
+	gracePeriod = 30 * time.Second
+)
+
+// podEnd is the end of a static pod whose manifest is gone.
+type podEnd struct {
+	settled   time.Time // from then on, no container starts
+	orphaned  time.Time // when a new kubelet took over; zero if the old one must end the pod
+	signalled time.Time
+}
+
+// removePod moves the manifest of a pod away, and restarts the kubelet. One that has reached no API server
+// since its start, as after a reboot during an outage, ignores the removal: it would go on starting etcd with
+// the old flags, even from an empty directory. A new one does not know the pod, and leaves its process to us.
+func (m *Machine) removePod(ctx context.Context, s distro.Service, address string) (end podEnd, err error) {
+	if exists(s.Manifest()) {
+		if m.knock(ctx, address) != listening { // a pod that crashes may be about to start
+			end.settled = time.Now().Add(kubeletLag)
+		}
+		if err := m.moveManifest(s); err != nil {
+			return end, err
+		}
+	}
+	kubelet := distro.KubeletOf(root())
+	if kubelet.Manager != distro.Systemd {
+		return end, nil
+	}
+	err = systemctl(ctx, "try-restart", kubelet.Unit())
+	now := time.Now()
+	return podEnd{settled: now.Add(kubeletLag), orphaned: now, signalled: now}, withLogs(kubelet, err)
+}
+
+func (m *Machine) moveManifest(s distro.Service) error {
+	if stale := s.StoppedManifest(); exists(stale) { // somebody has written a new manifest since the last stop
+		if err := move(stale, stale+asideInfix+m.Now().UTC().Format(stampLayout)); err != nil {
+			return err
+		}
+	}
+	return move(s.Manifest(), s.StoppedManifest())
+}
+
+// signal ends the processes of an orphaned pod, if it is time. The old kubelet may have sent a first SIGTERM.
+func (e *podEnd) signal(pids []int, listens bool) {
+	pause, signal := drainTime, syscall.SIGTERM
+	if listens {
+		pause = kubeletLag
+	}
+	if e.orphaned.IsZero() || time.Since(e.signalled) < pause {
+		return
+	}
+	if time.Since(e.orphaned) > gracePeriod {
+		signal = syscall.SIGKILL
+	}
+	for _, pid := range pids {
+		if p, err := os.FindProcess(pid); err == nil {
+			_ = errors.Join(p.Signal(signal), p.Release()) // the caller sees whether it ends
+		}
+		e.signalled = time.Now()
+	}
+}
+
+// checkPods refuses to stop a pod that the kubelet would start again from another file.
+func (m *Machine) checkPods(p *Plan) error {
+	if m.Etcd.Manager != distro.Kubelet && m.APIServer.Manager != distro.Kubelet {
+		return nil
+	}
+	if copies := slices.Concat(m.APIServer.Copies(root()), m.Etcd.Copies(root())); len(copies) > 0 {
+		return hint.With(refuse("the kubelet would start the pod again from %s", strings.Join(copies, ", ")),
+			"check that the manifest has the settings that you want, and move each copy away:%s", hint.Command(slices.Concat([]string{"mv"}, copies, []string{"/etc/kubernetes/"})...))
+	}
+	if distro.KubeletOf(root()).Manager != distro.Systemd {
+		p.warn("there is no kubelet.service to restart; if the kubelet has reached no API server since its start, it ignores a stop: then reboot after \"etcdkit node stop\"")
+	}
+	return nil
+}
