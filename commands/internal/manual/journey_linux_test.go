@@ -12,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
@@ -34,18 +35,18 @@ const encryptionConfig = "/etc/kubernetes/enc/enc.yaml"
 // journey is a reader of the guides, with a cluster of three nodes and a machine outside it.
 type journey struct {
 	*site
-	backups, restore, kubeadm *guide
-	nodes                     []*machine
-	vault                     *machine
-	files                     map[string]string // that exist only on the nodes, by path
+	backups, restore *guide.Page
+	nodes            []*machine
+	vault            *machine
+	files            map[string]string // that exist only on the nodes, by path
 }
 
-// followTheGuides runs every command of three guides, in the order of a reader: set up backups, return to one, lose all
+// followTheGuides runs every command of two guides, in the order of a reader: set up backups, return to one, lose all
 // nodes, and restore on a new machine. The jobs must be silent after each of these, and every backup encrypted.
 func followTheGuides(t *testing.T, store journeyStore) {
 	s := &site{t: t, dir: t.TempDir(), program: clitest.Installed(t, t.TempDir()), ca: certs.NewCA(t)}
 	s.words = []string{"s3://backups/etcd/", store.url, "--s3-endpoint https://s3.example.com", store.flags}
-	j := &journey{site: s, backups: readGuide(t, "backups.md"), restore: readGuide(t, "restore.md"), kubeadm: readGuide(t, "kubeadm-restore.md"), vault: s.newMachine("vault")}
+	j := &journey{site: s, backups: guide.Follow(t, docs+"backups.md"), restore: guide.Follow(t, docs+"restore.md"), vault: s.newMachine("vault")}
 	j.startCluster()
 	first := j.nodes[0]
 
@@ -111,9 +112,9 @@ func (j *journey) startCluster() {
 
 func (j *journey) setUpBackups(store journeyStore) {
 	node := j.nodes[0]
-	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(node.run(j.backups.block("keygen"))))
-	node.run(j.backups.block("set-repository"))
-	settings, _, _ := strings.Cut(j.backups.block("AWS_ACCESS_KEY_ID="), "AWS_")
+	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(node.run(j.backups.Block("keygen"))))
+	node.run(j.backups.Block("set-repository"))
+	settings, _, _ := strings.Cut(j.backups.Block("AWS_ACCESS_KEY_ID="), "AWS_")
 	for _, line := range store.environ {
 		name, value, _ := strings.Cut(line, "=")
 		settings += name + "='" + value + "'\n"
@@ -122,24 +123,24 @@ func (j *journey) setUpBackups(store journeyStore) {
 	if mode := node.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
 	}
-	node.run(j.backups.block("check-store"))
-	if out := node.sample(j.backups.block("$ etcdkit snapshot verify")); !strings.Contains(out, "configuration in the backup opens the Secrets") {
+	node.run(j.backups.Block("check-store"))
+	if out := node.sample(j.backups.Block("$ etcdkit snapshot verify")); !strings.Contains(out, "configuration in the backup opens the Secrets") {
 		j.t.Errorf("the drill says nothing of the Secrets:\n%s", out)
 	}
-	node.run(j.backups.block("scp "))
+	node.run(j.backups.Block("scp "))
 }
 
 // runJobs runs the backup job on a node, and then the checks. None may fail or print anything.
 func (j *journey) runJobs(node *machine) {
 	j.t.Helper()
-	if mails := node.cron(j.backups.block("root set -a; . /etc/etcdkit/backup.env; etcdkit snapshot save")) + j.vault.cron(j.backups.block("snapshot age")); mails != "" {
+	if mails := node.cron(j.backups.Block("root set -a; . /etc/etcdkit/backup.env; etcdkit snapshot save")) + j.vault.cron(j.backups.Block("snapshot age")); mails != "" {
 		j.t.Fatalf("cron sends mails:\n%s", mails)
 	}
 }
 
 // wantAlertsToWork proves that the silence of the checks means something: without the key and with a short limit, both fail.
 func (j *journey) wantAlertsToWork() {
-	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.backups.block("snapshot age"))
+	jobs := strings.NewReplacer("--drill", "--drill --identity /root/other.key", "--max 3h", "--max 1ms").Replace(j.backups.Block("snapshot age"))
 	j.vault.run("etcdkit snapshot keygen /root/other.key")
 	if mails := j.vault.cron(jobs); !strings.Contains(mails, "exit code 4") || !strings.Contains(mails, "exit code 3") {
 		j.t.Errorf("want two alerts:\n%s", mails)
@@ -149,10 +150,10 @@ func (j *journey) wantAlertsToWork() {
 // practiseARestore follows the general guide up to the start of etcd. A second machine has only what the plan says that it needs.
 func (j *journey) practiseARestore() {
 	m1, m2 := j.newMachine("m1"), j.newMachine("m2")
-	m1.run(j.restore.block("scp "))
-	m1.run(j.restore.block("snapshot list"))
-	plan := m1.sample(j.restore.block("--plan"))
-	m1.run(j.restore.block("--files-to"))
+	m1.run(j.restore.Block("scp "))
+	m1.run(j.restore.Block("snapshot list"))
+	plan := m1.sample(j.restore.Block("--plan"))
+	m1.run(j.restore.Block("--files-to"))
 	m2.write("/etc/etcdkit/backup.key", m1.read("/etc/etcdkit/backup.key"), 0o600)
 	m2.write("/root/credentials", regexp.MustCompile(`ETCDKIT_.*`).ReplaceAllString(m1.read("/etc/etcdkit/backup.env"), ""), 0o600)
 	if out := m2.run("set -a; . /root/credentials\n" + commandOf(j.t, plan, m1, "m2")); !strings.Contains(out, "--encrypt-to age1") {
@@ -172,30 +173,31 @@ func commandOf(t *testing.T, plan string, from *machine, member string) string {
 	return strings.NewReplacer(from.root+"/var/lib/etcd-"+member, "/var/lib/etcd", from.root, "").Replace(command)
 }
 
+// returnToTheBackup restores each member by the plan. make test-nodes follows the guides that use the node commands.
 func (j *journey) returnToTheBackup() {
 	onAll := func(block string) {
 		for _, n := range j.nodes {
 			n.run(block)
 		}
 	}
-	onAll(j.kubeadm.block("--drill"))
-	onAll(j.kubeadm.block("mkdir -p /root/manifests"))
-	plan := j.nodes[0].run(j.kubeadm.block("--plan"))
+	onAll(j.restore.Block("scp ") + j.restore.Block("--drill"))
+	onAll("mv /etc/kubernetes/manifests/*.yaml /root/")
+	plan := j.nodes[0].run("etcdkit snapshot restore @main/latest --plan --data-dir /var/lib/etcd")
 	for _, n := range j.nodes {
 		n.run(commandOf(j.t, plan, j.nodes[0], n.name))
 	}
-	onAll(j.kubeadm.block("mv /root/manifests/etcd.yaml"))
+	onAll("mv /root/*.yaml /etc/kubernetes/manifests/")
 	for _, n := range j.nodes {
-		n.await(j.kubeadm.block("etcdkit health"))
+		n.await("etcdkit health")
 	}
 }
 
 func (j *journey) restoreOnANewMachine() *machine {
 	m := j.newMachine("cp4")
-	j.words = append(j.words, "https://10.0.0.4:2380", m.peer)
-	for _, step := range []string{"--drill", "--files-to", "cp -p ", "kubeadm init"} {
-		m.run(j.kubeadm.block(step))
-	}
+	m.run(j.restore.Block("scp ") + j.restore.Block("--drill"))
+	m.run("etcdkit snapshot restore @main/latest --files-to /root/files --data-dir /var/lib/etcd --name cp4 --initial-cluster cp4=" + m.peer)
+	m.run("mkdir /etc/kubernetes; cd /root/files/etc/kubernetes; cp -pR pki enc /etc/kubernetes/")
+	m.run("etcdkit kube get configmap kubeadm-config -n kube-system --from @main/latest -o jsonpath='{.data.ClusterConfiguration}' >/root/kubeadm.yaml")
 	for path, content := range j.files {
 		if m.read(path) != content {
 			j.t.Errorf("%s differs", path)
@@ -212,14 +214,14 @@ func (j *journey) restoreOnANewMachine() *machine {
 }
 
 func (j *journey) afterTheRestore(nodes []*machine) {
-	out := nodes[0].run(j.restore.block("snapshot save"))
+	out := nodes[0].run(j.restore.Block("snapshot save"))
 	id := regexp.MustCompile(`warning: (?s:.*)--continues ([0-9a-f]{16})`).FindStringSubmatch(out)
 	if id == nil {
 		j.t.Fatalf("the save does not name the old cluster ID:\n%s", out)
 	}
-	nodes[0].run(strings.Replace(j.restore.block("--continues"), "d42a3e1724e2b8c8", id[1], 1))
+	nodes[0].run(strings.Replace(j.restore.Block("--continues"), "d42a3e1724e2b8c8", id[1], 1))
 	for _, n := range nodes {
-		n.run(j.restore.block("rm /etc/etcdkit/backup.key"))
+		n.run(j.restore.Block("rm /etc/etcdkit/backup.key"))
 	}
 }
 

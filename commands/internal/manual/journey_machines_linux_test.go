@@ -55,7 +55,6 @@ func (s *site) newMachine(name string) *machine {
 	m := &machine{site: s, name: name, root: filepath.Join(s.dir, name), client: "https://" + etcdtest.ReservePort(s.t), peer: "https://" + etcdtest.ReservePort(s.t)}
 	m.write("/usr/local/bin/etcdkit", fmt.Sprintf(etcdkitScript, m.root, m.client, clitest.Patience, clitest.RootVariable, s.program), 0o700)
 	m.write("/usr/local/bin/scp", fmt.Sprintf(scpScript, s.dir), 0o700)
-	m.write("/usr/local/bin/kubeadm", "#!/bin/sh\n", 0o700) // see kubeadm
 	m.write("/etc/hostname", name, 0o644)
 	m.write("/root/.profile", "", 0o644)
 	return m
@@ -193,42 +192,6 @@ func (m *machine) lose() {
 	if err := os.RemoveAll(m.root); err != nil {
 		m.t.Fatal(err)
 	}
-}
-
-// guide contains the code blocks of a page, except those that are marked as not run. The test fails if it leaves one out.
-type guide struct {
-	t      *testing.T
-	name   string
-	blocks []string
-	used   map[string]bool
-}
-
-func readGuide(t *testing.T, name string) *guide {
-	g := &guide{t: t, name: name, used: map[string]bool{}}
-	for _, block := range regexp.MustCompile("(?ms)^(<!-- not run[^\n]*\n)?```[a-z]*\n(.*?)^```$").FindAllStringSubmatch(readFile(t, docs+name), -1) {
-		if block[1] == "" {
-			g.blocks = append(g.blocks, block[2])
-		}
-	}
-	t.Cleanup(func() {
-		for _, block := range g.blocks {
-			if !g.used[block] && !t.Failed() {
-				t.Errorf("%s: the journey does not run:\n%s", name, block)
-			}
-		}
-	})
-	return g
-}
-
-// block returns the first block that contains a text.
-func (g *guide) block(text string) string {
-	g.t.Helper()
-	i := slices.IndexFunc(g.blocks, func(block string) bool { return strings.Contains(block, text) })
-	if i < 0 {
-		g.t.Fatalf("%s has no block with %q", g.name, text)
-	}
-	g.used[g.blocks[i]] = true
-	return g.blocks[i]
 }
 
 // sample runs a block with one command and its output, and compares the labels of the outputs.

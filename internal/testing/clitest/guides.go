@@ -98,6 +98,9 @@ func (sh *GuideShell) Write(t *testing.T, name, content string) {
 func (sh *GuideShell) Run(t *testing.T, page string) {
 	t.Helper()
 	for _, c := range GuideCommands(t, page) {
+		if strings.HasPrefix(c.Line, "etcdkit node ") {
+			c.NotRun = "it would change this machine; see make test-nodes"
+		}
 		if c.NotRun != "" {
 			t.Logf("%s: not run: %s", c.Where, c.NotRun)
 			continue

@@ -85,3 +85,10 @@ func (m *machine) logState() {
 		for f in $(ls -t /var/log/containers/etcd-* 2>/dev/null | head -1); do tail -n 4 $f | cut -c-400; done`)
 	m.t.Logf("the state of %s:\n%s", m.name, out)
 }
+
+// reboot cuts the power of the machine, and starts it again.
+func (m *machine) reboot() {
+	m.t.Helper()
+	rig(m.t, "off", m.name)
+	rig(m.t, "boot", m.name)
+}

@@ -1,0 +1,186 @@
+//go:build nodes
+
+package nodes_test
+
+import (
+	"encoding/binary"
+	"os"
+	"testing"
+)
+
+const (
+	restoreGuide  = "kubeadm-restore.md"
+	disasterGuide = "disaster-recovery.md"
+	replicas      = 3 // of the shop
+)
+
+// This test comes first, while the manifest of the first node would still start a cluster of its own.
+func TestDamagedFirstNode(t *testing.T) {
+	s := useSite(t)
+	mark, containers := s.mark(), s.containers(replicas)
+	s.cp1.run("kill -STOP $(pidof etcd)")
+	s.cp1.await("[ $(ps -Lo state= -p $(pidof etcd) | sort -u) = T ]")
+	s.cp1.tearLastCommit()
+	s.cp1.run("kill -KILL $(pidof etcd)")
+	s.cp1.awaitPanic()
+	s.cp2.await("etcdkit endpoint health")
+	s.cp1.job("backup") // from another member
+
+	r := beginRecovery(t)
+	r.run(s.cp1, advised(t, r.wantExit(badVerdict, s.cp1, "etcdkit health"), "etcdkit node "))
+	s.wantOneCluster(mark)
+	s.wantContainers(containers)
+	s.cp1.run(block(t, disasterGuide, "check consistency"))
+}
+
+func TestRestoreOfThreeNodes(t *testing.T) {
+	s := useSite(t)
+	step := func(text string) string { return block(t, restoreGuide, text) }
+	mark, containers := s.mark(), s.containers(replicas)
+	s.cp1.job("backup")
+	s.cp1.run(`sed '/^ExecStart/s/$/ --interval 2s/' /usr/local/lib/systemd/system/etcdkit-archive.service >/run/systemd/system/etcdkit-archive.service
+		systemctl daemon-reload; systemctl start etcdkit-archive`)
+	s.awaitArchive()
+	s.mark()
+	s.cp1.startPod("mistake")
+	seen := s.cp1.revision()
+
+	// Not on the node of the backup job, which must follow by itself.
+	r := beginRecovery(t)
+	r.run(s.cp2, step("scp "))
+	r.wantExit(refused, s.cp2, step("--dry-run"), "cp1", "cp3")
+	r.run(s.cp1, step("node stop"))
+	s.cp2.wantExit(refused, confirmed(step("restore @main/latest\n")), "cp3")
+	r.run(s.cp3, step("node stop"), "no quorum")
+	r.run(s.cp2, step("restore @main/latest\n"))
+	s.cp2.wantMark(mark)
+	if got := s.cp2.revision(); got <= seen {
+		t.Errorf("the revision is %d, but clients have seen %d", got, seen)
+	}
+	s.cp1.wantExit(refused, "etcdkit node start --yes", "etcdkit node rejoin")
+	r.run(s.cp1, step("node rejoin"))
+	r.run(s.cp3, step("node rejoin"))
+	s.wantOneCluster(mark)
+	r.finish(s.cp2)
+
+	s.awaitArchive()
+	s.cp1.run("systemctl stop etcdkit-archive")
+	s.wantJobsToGoOn(s.cp1)
+	s.wantContainers(containers)
+	s.cp1.startPod("mistake")
+	s.cp1.run(s.cp1.kubectl("delete deployment mistake"))
+	for _, n := range s.nodes {
+		n.run("etcdkit kube get deployment mistake -n shop --from $(ls -d /var/lib/etcd/member.old-* | tail -1)")
+	}
+}
+
+// finish runs the last block of the guide.
+func (r *recovery) finish(m *machine) {
+	r.t.Helper()
+	m.await("etcdkit health") // a member of a busy machine can lag for a moment
+	r.run(m, block(r.t, restoreGuide, "rm /etc/etcdkit/backup.key"))
+}
+
+func TestStopHoldsAcrossAReboot(t *testing.T) {
+	s := useSite(t)
+	s.cp3.run("cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
+	s.cp3.run(advised(t, s.cp3.wantExit(refused, "etcdkit node stop --yes"), "mv "))
+	s.cp3.run("etcdkit node stop --yes")
+	s.cp3.wantExit(1, "pidof etcd kube-apiserver")
+	mark := s.mark()
+	const witness = "/etc/kubernetes/manifests/witness.yaml" // shows when the kubelet has started the static pods
+	s.cp3.write(witness, s.cp1.run("kubectl run witness --image example.test/app:1 --dry-run=client -o yaml -- witness"))
+	s.cp3.reboot()
+	s.cp3.await("pgrep -f 'app [w]itness'")
+	s.cp3.wantExit(1, "pidof etcd kube-apiserver")
+	s.cp3.run("rm " + witness)
+	beginRecovery(t).run(s.cp3, "etcdkit node start")
+	s.wantOneCluster(mark)
+}
+
+func TestInterruptedRejoin(t *testing.T) {
+	s := useSite(t)
+	mark, rejoin := s.mark(), block(t, disasterGuide, "node rejoin")
+	r := beginRecovery(t)
+	r.interrupt(s.cp3, rejoin, "INT", "[ ! -e /etc/kubernetes/manifests/kube-apiserver.yaml ]")
+	r.interrupt(s.cp3, rejoin, "HUP", "[ ! -e /etc/kubernetes/manifests/etcd.yaml ]")
+	r.interrupt(s.cp3, rejoin, "KILL", "[ -e /etc/kubernetes/manifests/etcd.yaml ]") // the learner starts
+	s.cp3.reboot()
+	r.run(s.cp3, rejoin)
+	s.wantOneCluster(mark)
+}
+
+func TestLostQuorum(t *testing.T) {
+	s := useSite(t)
+	rig(t, "off", "cp2")
+	mark := s.mark() // is in no backup, and not on cp2
+	rig(t, "off", "cp3")
+	must(t, os.RemoveAll(s.cp1.path("/mnt/m2")))
+	must(t, os.CopyFS(s.cp1.path("/mnt/m2/var/lib/etcd/member"), os.DirFS(s.cp2.path("/var/lib/etcd/member"))))
+	s.cp1.run("rm -f /root/before.db")
+
+	r := beginRecovery(t)
+	r.wantExit(badVerdict, s.cp1, "etcdkit health")
+	r.run(s.cp1, block(t, disasterGuide, "before.db"))
+	r.run(s.cp1, "etcdkit node stop")
+	restore := advised(t, r.run(s.cp1, block(t, disasterGuide, "db rank")), "etcdkit node restore /var/lib/etcd")
+	s.cp1.wantExit(refused, confirmed(restore), "--lost cp2,cp3")
+	r.run(s.cp1, block(t, disasterGuide, "node restore"))
+	s.cp1.wantMark(mark)
+	for _, n := range s.nodes[1:] {
+		rig(t, "boot", n.name)
+		n.await("pidof etcd") // of the old cluster; its kubelet finds no API server, and so ignores a removed manifest
+		r.run(n, "etcdkit node rejoin")
+	}
+	s.wantOneCluster(mark)
+	s.wantJobsToGoOn(s.cp1)
+}
+
+func TestRescue(t *testing.T) {
+	s := useSite(t)
+	mark := s.mark()
+	rig(t, "off", "cp1", "cp2", "cp3")
+	for _, n := range s.nodes {
+		n.tearLastCommit()
+	}
+	rig(t, "boot", "cp1", "cp2", "cp3")
+	for _, n := range s.nodes {
+		n.awaitPanic()
+	}
+	s.cp1.run("rm -rf /mnt/* rescued.db")
+
+	r := beginRecovery(t)
+	out := r.wantExit(cannotTell, s.cp1, "etcdkit health")
+	for _, n := range s.nodes {
+		r.run(n, advised(t, out, "etcdkit node stop"))
+	}
+	r.run(s.cp1, "scp -rp cp2:/var/lib/etcd/member /mnt/cp2\nscp -rp cp3:/var/lib/etcd/member /mnt/cp3")
+	out = r.run(s.cp1, "etcdkit snapshot rescue /var/lib/etcd /mnt/cp2 /mnt/cp3 --to rescued.db", "COMPLETE:")
+	out = r.run(s.cp1, advised(t, out, "etcdkit node restore"))
+	for _, n := range s.nodes[1:] {
+		r.run(n, advised(t, out, "etcdkit node rejoin"))
+	}
+	s.wantOneCluster(mark)
+	s.wantJobsToGoOn(s.cp1)
+}
+
+// tearLastCommit zeroes the root page of the newest commit of the database, as a disk that has lost a write would.
+func (m *machine) tearLastCommit() {
+	m.t.Helper()
+	const pageSize, rootAt, commitAt = 4096, 32, 64 // in each of the two meta pages
+	path := m.path("/var/lib/etcd/member/snap/db")
+	db, err := os.ReadFile(path)
+	must(m.t, err)
+	meta, number := db, binary.LittleEndian.Uint64
+	if number(db[pageSize+commitAt:]) > number(db[commitAt:]) {
+		meta = db[pageSize:]
+	}
+	clear(db[number(meta[rootAt:])*pageSize:][:pageSize])
+	must(m.t, os.WriteFile(path, db, 0o600))
+}
+
+// awaitPanic waits until the kubelet has tried to start a damaged etcd.
+func (m *machine) awaitPanic() {
+	m.t.Helper()
+	m.await("grep -c panic $(ls -t /var/log/pods/*/etcd/*.log | head -1)")
+}

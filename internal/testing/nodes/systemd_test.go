@@ -1,0 +1,54 @@
+//go:build nodes
+
+package nodes_test
+
+import (
+	"fmt"
+	"testing"
+)
+
+// settingsOfEtcd are in /etc/default/etcd of a machine. Debian's service adds the name and the data directory.
+const settingsOfEtcd = `ETCD_LISTEN_PEER_URLS="http://%[1]s:2380"
+ETCD_INITIAL_ADVERTISE_PEER_URLS="http://%[1]s:2380"
+ETCD_LISTEN_CLIENT_URLS="http://127.0.0.1:2379,http://%[1]s:2379"
+ETCD_ADVERTISE_CLIENT_URLS="http://%[1]s:2379"
+ETCD_INITIAL_CLUSTER="m1=http://10.99.0.21:2380,m2=http://10.99.0.22:2380,m3=http://10.99.0.23:2380"
+ETCD_INITIAL_CLUSTER_STATE="new"
+`
+
+func TestRestoreUnderSystemd(t *testing.T) {
+	rig(t, "wipe", "m1", "m2", "m3")
+	rig(t, "boot", "m1", "m2", "m3")
+	m1, m2, m3 := &machine{t: t, name: "m1"}, &machine{t: t, name: "m2"}, &machine{t: t, name: "m3"}
+	members := []*machine{m1, m2, m3}
+	for i, m := range members {
+		m.write("/etc/default/etcd", fmt.Sprintf(settingsOfEtcd, fmt.Sprintf("10.99.0.%d", 21+i)))
+		m.run("install -d -m 700 -o etcd -g etcd /var/lib/etcd; systemctl enable --now --no-block etcd")
+	}
+	m1.await("etcdkit put mark saved")
+	m1.run("etcdkit snapshot save /var/backups/etcd/; etcdkit put mark mistake")
+
+	const restore = "etcdkit node restore /var/backups/etcd/latest --api-servers-stopped"
+	r := beginRecovery(t)
+	r.wantExit(refused, m1, restore+" --dry-run", "m2", "m3")
+	r.run(m2, "etcdkit node stop")
+	r.run(m3, "etcdkit node stop")
+	m3.reboot()
+	m3.run("systemctl start multi-user.target; ! pidof etcd")
+	r.run(m1, restore)
+	r.run(m2, "etcdkit node rejoin")
+	r.run(m3, "etcdkit node rejoin")
+
+	m3.reboot()
+	m1.await("etcdkit put marked again")
+	for _, m := range members {
+		m.await("etcdkit health | tee /dev/fd/2 | grep -c '3 of 3 voters alive'")
+		if got := m.await("etcdkit get mark --prefix --print-value-only 2>/dev/null"); got != "saved\nagain" {
+			t.Errorf("%s has %q", m.name, got)
+		}
+		if foreign := m.run("find /var/lib/etcd ! -user etcd"); foreign != "" {
+			t.Errorf("on %s, etcd does not own:\n%s", m.name, foreign)
+		}
+	}
+	rig(t, "wipe", "m1", "m2", "m3")
+}
