@@ -124,11 +124,15 @@ func OwnFlags(cmd *cobra.Command) []string { return sources.OwnFlags(cmd) }
 // PlanStep holds the commands for one member.
 //
 // Deprecated: It is a detail of the commands, which commands.Main runs.
-type PlanStep = restore.PlanStep
+type PlanStep restore.PlanStep
 
 // PlanOfFile returns the plan that restores all voters of a snapshot file, and a function that prints it.
 //
 // Deprecated: It is a detail of the commands, which commands.Main runs.
 func PlanOfFile(ctx context.Context, a *app.App, path, dataDir, walDir string) (plan []PlanStep, script func(io.Writer), err error) {
-	return restore.PlanOfFile(ctx, a, path, dataDir, walDir)
+	steps, script, err := restore.PlanOfFile(ctx, a, path, dataDir, walDir)
+	for _, step := range steps {
+		plan = append(plan, PlanStep(step))
+	}
+	return plan, script, err
 }

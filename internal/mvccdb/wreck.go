@@ -235,8 +235,8 @@ func (p *page) ending(i, end, pageSize int) Ending {
 // ZerosIn is DB.ZerosIn for a record of any leaf.
 func (w *Wreck) ZerosIn(r *Record) (Zeros, error) { return w.pages.ZerosIn(r) }
 
-// IntactState is like State, but damage of one bucket does not hide the others. It is added to State.Damage.
-func (db *DB) IntactState(ctx context.Context) (*State, error) {
+// IntactState is like DB.State, but damage of one bucket does not hide the others. It is added to State.Damage.
+func IntactState(ctx context.Context, db *DB) (*State, error) {
 	s := &State{ScheduledCompact: NeverCompacted, FinishedCompact: NeverCompacted}
 	readers := s.readers()
 	for _, name := range slices.Sorted(maps.Keys(readers)) {

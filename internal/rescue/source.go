@@ -167,7 +167,7 @@ func (r *rescue) addFile(ctx context.Context, s *source, path string, handle *os
 // readState sets f.state from the first tree that has one.
 func (f *file) readState(ctx context.Context, trees []*mvccdb.DB) error {
 	for _, tree := range trees {
-		state, err := tree.IntactState(ctx)
+		state, err := mvccdb.IntactState(ctx, tree)
 		if err != nil {
 			return fmt.Errorf("%s: %w", f.path, err)
 		}
