@@ -167,6 +167,9 @@ linters:
         text: 'os\.(ReadFile|Open)' # of the kernel, of folders, and of this repository
       - path: _test\.go$
         linters: [gochecknoglobals]
+      - path: ^snapshot/[^/]*_test\.go$
+        linters: [staticcheck]
+        text: 'SA1019: .*repository\.(OpenSource|Opened\)\.Pinned) ' # released, so these tests keep them working
 
 formatters:
   enable: [gofumpt]

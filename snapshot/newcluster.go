@@ -18,7 +18,7 @@ func (k *keeper) readClaims(ctx context.Context, c *candidate) []timeline.Claim 
 	defer cancel()
 	claims, err := continuation.Read(ctx, c.client, c.status.Header.GetClusterId())
 	if err != nil {
-		k.notes = append(k.notes, "cannot tell whether the cluster continues another one: "+err.Error())
+		k.notes = append(k.notes, "it is unknown whether the cluster continues another one: "+err.Error())
 	}
 	return claims
 }
@@ -72,7 +72,7 @@ func (k *keeper) warnNewCluster(ctx context.Context, saved *Saved, endpoints []s
 	saved.ForeignRepository = true
 	k.warnings = append(k.warnings, fmt.Sprintf("this is the first backup of cluster %s (%s), but %s has backups of %s.\n"+
 		"If this is the wrong repository, delete the new backup:%s\n"+
-		"If the cluster replaces %s for good, run snapshot save once with --continues %[6]s\n"+
+		"If the cluster replaces %s permanently, run snapshot save once with --continues %[6]s\n"+
 		"Otherwise, snapshot age and snapshot verify now exit 4 unless they name a cluster or use a context. For the new cluster, add:\n  --cluster-id %[1]s",
 		m.ClusterID, m.Origin(), k.opts.Target, strings.Join(others, ", "),
 		hint.Command("etcdkit", "snapshot", "delete", k.opts.Target, repository.ShortID(m.Name), "--force"), newest))

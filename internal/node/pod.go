@@ -89,7 +89,7 @@ func (m *Machine) checkPods(p *Plan) error {
 			"check that the manifest has the settings that you want, and move each copy away:%s", hint.Command(slices.Concat([]string{"mv"}, copies, []string{"/etc/kubernetes/"})...))
 	}
 	if distro.KubeletOf(root()).Manager != distro.Systemd {
-		p.warn("there is no kubelet.service to restart; if the kubelet has reached no API server since its start, it ignores a stop: then reboot after \"etcdkit node stop\"")
+		p.warn("there is no kubelet.service to restart; if the kubelet has reached no API server since its start, it ignores a stop: then reboot after the stop")
 	}
 	return nil
 }

@@ -67,19 +67,6 @@ func (i *Idle) endOf(lineage string, last int64) *Idle {
 	return nil
 }
 
-// earlierEnd returns the highest revision of a lineage in Earlier, or 0. i can be nil.
-func (i *Idle) earlierEnd(lineage string) (last int64) {
-	if i == nil {
-		return 0
-	}
-	for _, earlier := range i.Earlier {
-		if earlier.Lineage == lineage {
-			last = max(last, earlier.Until.Revision)
-		}
-	}
-	return last
-}
-
 // ResumableIdle returns the Idle of a cluster if it contains the proof that a writer needs to continue there, else nil.
 func ResumableIdle(ctx context.Context, repo store.Store, clusterID string) *Idle {
 	if i := readIdle(ctx, repo, clusterID); i != nil && i.LastTransaction != "" && i.continues(i.Lineage, i.Until.Revision) {

@@ -144,7 +144,7 @@ func (e *AmbiguousError) adviseClaims() (lines []string) {
 				"If that cluster is gone now, save the new one once with --continues %[2]s --yes", c.ID, claim.ClusterID))
 		}
 		if c.LogUnread {
-			lines = append(lines, "cannot tell whether "+c.ID+" still runs, because the end of its change log is unreadable")
+			lines = append(lines, "it is unknown whether "+c.ID+" still runs, because the end of its change log is unreadable")
 		}
 		if replaced := e.replacedBy(c.ID, e.Clusters, nil); len(replaced) > 0 && len(c.Claims) == 0 {
 			lines = append(lines, fmt.Sprintf("to let all commands follow %s, save it once with --continues %s", c.ID, strings.Join(replaced, ",")))

@@ -51,12 +51,11 @@ type saveFlags struct {
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
 s3://BUCKET/PREFIX/, azblob://CONTAINER/PREFIX/, @NAME of a configured
-repository, or - for standard output.
+repository, or - for standard output. Without it, the default repository.
 The snapshot comes from a healthy follower if there is one, else from another
 member. The SHA-256 that etcd appends is checked before an upload completes. An
 existing file is replaced only by a newer snapshot of the same cluster. In a
 repository, leftovers of killed runs are removed first; --keep-* prunes last.
-Without TARGET, the default repository is used (see snapshot --help).
 The ping and the metrics file report success exactly if the exit code is 0.
 
 Exit codes: 0 saved; 1 not saved, or saved but a file could not be read, or

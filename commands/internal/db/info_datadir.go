@@ -63,7 +63,7 @@ func forecastRescue(ctx context.Context, d *sources.Database, dir string) *rescu
 		err = r.Close()
 	}
 	if err != nil {
-		d.App.Note("cannot tell what a rescue would give: %v", err)
+		d.App.Note("the result of a rescue is unknown: %v", err)
 		return nil
 	}
 	return &rescueForecast{r.Result, r.Revision, r.Keys}

@@ -88,7 +88,8 @@ func explainRebuild(err error, access []string) error {
 		line := append([]string{"etcdkit", "snapshot", "restore", "SOURCE", "--files-to", "FOLDER"}, access...)
 		return cli.Guard(hint.With(err, "write its files to a folder, which also prints the steps of its distribution:%s", hint.Command(line...)))
 	case errors.Is(err, repository.ErrNoFiles):
-		return hint.Replace(err, "use a backup that was saved with --node-files; or set up the node with its old keys yourself, and run \"etcdkit node restore\"")
+		return hint.Replace(err, "use a backup that was saved with --node-files; or set up the node with its old keys yourself, and run:%s",
+			hint.Command(append([]string{"etcdkit", "node", "restore", "SOURCE"}, access...)...))
 	}
 	return err
 }
