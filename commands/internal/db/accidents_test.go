@@ -114,3 +114,21 @@ func TestSnapshotsOfTwoClustersAreNotRanked(t *testing.T) {
 	m.Start() // with the same IDs
 	expect(t, 4, "db compare -o json"+first+saveAfter("put b 1", "put b 2"), `"best":""`, "different writes at revision 2")
 }
+
+func TestInfoFindsADatabaseThatIsOlderThanTheRaftSnapshot(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--snapshot-count=3"}})
+	m, endpoint := servers.Members[0], " --endpoints "+servers.Endpoints()[0]
+	backup := filepath.Join(t.TempDir(), "s.db")
+	expect(t, 0, "snapshot save "+backup+endpoint)
+	for i := range 10 {
+		expect(t, 0, fmt.Sprintf("put k%d v%s", i, endpoint))
+	}
+	m.Stop()
+	expect(t, 4, "db info "+m.DataDir, "no damage was found")
+
+	if err := os.Rename(backup, filepath.Join(m.DataDir, "member", "snap", "db")); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 3, "db info "+m.DataDir, "damage +the database is outdated", "rescue +would be complete: revision 11, 10 keys")
+}
