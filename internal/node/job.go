@@ -204,6 +204,25 @@ func (j *Job) WayBack() (lines []string) {
 	return lines
 }
 
+// RestoreOld returns the command that makes a new cluster from the data that a job has set aside, or "". Unlike
+// Job.WayBack, it bumps the revision: Kubernetes' controllers see no more changes if that goes back.
+func (m *Machine) RestoreOld(j *Job) string {
+	var member, wal []string
+	for _, kept := range j.OldData {
+		switch {
+		case !exists(kept.At):
+		case kept.Path == m.WALDir:
+			wal = []string{"--source-wal-dir", kept.At}
+		default:
+			member = []string{kept.At}
+		}
+	}
+	if member == nil {
+		return ""
+	}
+	return hint.ShellLine(slices.Concat([]string{"etcdkit", "node", "restore"}, member, wal)...)
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return !errors.Is(err, fs.ErrNotExist)

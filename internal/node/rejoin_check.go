@@ -162,8 +162,11 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 func (j *joining) refuseMissingVoters(members []Peer, answered []answer) error {
 	voters, running := votes(members, answered)
 	if running <= voters/2 {
-		return hint.With(refuse("the other members have no quorum without this node: %d of %s", running, output.Count(voters, "voter")),
-			"start the other nodes first; if the cluster has only two, remove this member while both run:%s", hint.Command("etcdkit", "member", "remove", output.ID(j.job.OldMemberID)))
+		err := refuse("the other members have no quorum without this node: %d of %s", running, output.Count(voters, "voter"))
+		if voters == 2 && running == 1 {
+			return hint.With(err, "the cluster has only two, so remove this member while both run:%s", hint.Command("etcdkit", "member", "remove", output.ID(j.job.OldMemberID)))
+		}
+		return hint.With(err, "this node is %s; first start or repair the nodes that are down:%s", j.MemberName, hint.Command("etcdkit", "health"))
 	}
 	for _, p := range j.others(members) {
 		if isVoter, runs := votes([]Peer{p}, answered); isVoter > runs && p.ID != j.job.OldMemberID && !j.Force {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -114,7 +115,7 @@ func TestLostQuorum(t *testing.T) {
 	cp3.want(0, stop)
 	cp2.want(0, rejoin)
 	wantVoters(t, "first", cp1, cp2)
-	cp2.refuses(rejoin, "no quorum without this node")
+	cp2.refuses(rejoin, "no quorum without this node", "member remove")
 }
 
 func TestADamagedFirstNodeRejoins(t *testing.T) {
@@ -136,6 +137,7 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	}
 	const bare = "!--listen-peer-urls"
 	cp2.await("health --sample 1ms --max-latency 1m", "on cp1, set the data aside and join the cluster again: etcdkit node rejoin", "!member replace")
+	cp2.refuses(rejoin, "this node is cp2", "!member remove")
 	cp1.want(4, "db rank /var/lib/etcd", "etcdkit node rejoin", "!member replace")
 	cp2.want(1, "member replace cp1 --name cp1 --peer-urls https://10.0.0.1:2380 --deadline 1ms", "etcdkit node rejoin --endpoints", bare, "!empty data")
 	cp1.want(0, rejoin)
@@ -239,6 +241,28 @@ func TestASecondTryAndTheWayBack(t *testing.T) {
 	second := m.result(restore)
 	if first.ClusterID == second.ClusterID || first.Revision < 1e9 || second.Revision < first.Revision+1e9 {
 		t.Errorf("want a new cluster and a higher revision each time: %+v, then %+v", first, second)
+	}
+}
+
+func TestThePrintedWayBackRaisesTheRevisionAndKeepsTheBackupsGoing(t *testing.T) {
+	for name, flags := range map[string][]string{"plain": nil, "wal": {"wal-dir=/var/lib/wal"}} {
+		t.Run(name, func(t *testing.T) {
+			if !isolated(t) {
+				return
+			}
+			const confirmed = " --api-servers-stopped"
+			m := newCluster(t, 1, true, flags...)[0]
+			m.want(0, save)
+			m.want(0, "put state second")
+			printed := regexp.MustCompile(`node restore .*`).FindString(m.want(0, restore+confirmed, "!mv -T"))
+			m.want(0, save)
+			if back := m.result(printed + " --yes" + confirmed); back.Revision < 2e9 {
+				t.Errorf("revision %d is not above that of the restored cluster", back.Revision)
+			}
+			wantVoters(t, "second", m)
+			m.want(0, save)
+			m.want(0, "snapshot age /var/lib/backups/ --max 1h")
+		})
 	}
 }
 

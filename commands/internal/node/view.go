@@ -17,20 +17,21 @@ import (
 
 // nodeView is the result of a node command.
 type nodeView struct {
-	Command   node.Procedure `json:"command"`
-	DryRun    bool           `json:"dryRun"`
-	Name      string         `json:"name"` // of the member; "" on a node with only an API server
-	PeerURLs  []string       `json:"peerURLs"`
-	DataDir   string         `json:"dataDir"`
-	ClusterID string         `json:"clusterID"` // of the cluster that is made or joined, else ""
-	Revision  int64          `json:"revision"`  // of the restored data after the bump, else 0
-	Source    *sourceView    `json:"source"`    // nil if the command restores nothing
-	Steps     []stepView     `json:"steps"`
-	Warnings  []string       `json:"warnings"`
-	Kept      []node.Kept    `json:"kept"`    // where the old data and the old settings are
-	WayBack   []string       `json:"wayBack"` // commands that put them back, between node stop and node start
-	Next      []nextView     `json:"next"`
-	Seconds   float64        `json:"seconds"` // that the steps of this run took
+	Command    node.Procedure `json:"command"`
+	DryRun     bool           `json:"dryRun"`
+	Name       string         `json:"name"` // of the member; "" on a node with only an API server
+	PeerURLs   []string       `json:"peerURLs"`
+	DataDir    string         `json:"dataDir"`
+	ClusterID  string         `json:"clusterID"` // of the cluster that is made or joined, else ""
+	Revision   int64          `json:"revision"`  // of the restored data after the bump, else 0
+	Source     *sourceView    `json:"source"`    // nil if the command restores nothing
+	Steps      []stepView     `json:"steps"`
+	Warnings   []string       `json:"warnings"`
+	Kept       []node.Kept    `json:"kept"`       // where the old data and the old settings are
+	WayBack    []string       `json:"wayBack"`    // commands that put them back, between node stop and node start; only if no client has used the new data
+	RestoreOld string         `json:"restoreOld"` // command that makes a new cluster from the old data, else ""
+	Next       []nextView     `json:"next"`
+	Seconds    float64        `json:"seconds"` // that the steps of this run took
 
 	next distro.Steps
 }
@@ -60,6 +61,7 @@ func viewOf(m *node.Machine, p *node.Plan, source *sourceView, dryRun bool) node
 		Command: job.Procedure, DryRun: dryRun, Name: m.MemberName, PeerURLs: append([]string{}, m.PeerURLs...), DataDir: m.DataDir,
 		Revision: job.Revision, Source: source, Warnings: append([]string{}, p.Warnings...), next: p.Next,
 		Kept: append(append([]node.Kept{}, job.OldData...), job.OldSettings...), WayBack: append([]string{}, job.WayBack()...),
+		RestoreOld: m.RestoreOld(job),
 	}
 	if job.ClusterID != 0 {
 		v.ClusterID = output.ID(job.ClusterID)
@@ -143,10 +145,13 @@ func (v nodeView) outcome(w io.Writer) {
 }
 
 func (v nodeView) wayBack() string {
-	lines := strings.Join(v.WayBack, "\n"+hint.Indent)
-	text := "What this node had before is kept. To return to it, stop all nodes, and run this before you start them:\n" + hint.Indent + lines
-	if v.Command == node.Rejoin {
-		text += "\nA member that was removed cannot start again, but \"node restore\" accepts its data."
+	const kept, line = "What this node had before is kept. ", "\n" + hint.Indent
+	putBack := kept + "To return to it, stop all nodes, and run this before you start them:" + line + strings.Join(v.WayBack, line)
+	switch {
+	case v.RestoreOld == "":
+		return putBack
+	case v.Command == node.Restore || v.Command == node.Rejoin:
+		return kept + "Only to return the whole cluster to that data, stop the other nodes, and run here:" + line + v.RestoreOld
 	}
-	return text
+	return putBack + "\nIf clients have used the new data, they would then miss changes. In that case, run this instead:" + line + v.RestoreOld
 }
