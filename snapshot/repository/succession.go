@@ -141,7 +141,8 @@ func (e *AmbiguousError) adviseClaims() (lines []string) {
 	for _, c := range e.Succession {
 		for _, claim := range e.Succession.Void(c.ID) {
 			lines = append(lines, fmt.Sprintf("%s does not continue %s, which has stored something since it was replaced. "+
-				"If that cluster is gone now, save the new one once with --continues %[2]s --yes", c.ID, claim.ClusterID))
+				"If that cluster is gone now, save the new one once with --continues %[2]s --yes", c.ID, claim.ClusterID),
+				fmt.Sprintf("if you have returned to %s instead, save it once with --continues %s --yes", claim.ClusterID, c.ID))
 		}
 		if c.LogUnread {
 			lines = append(lines, "it is unknown whether "+c.ID+" still runs, because the end of its change log is unreadable")

@@ -166,6 +166,14 @@ func TestAClaimIsVoidOnceTheOldClusterStoresSomething(t *testing.T) {
 			t.Errorf("age does not name the next step: %s", errs)
 		}
 	}
+
+	back := []string{"--continues", output.ID(next.id), "--yes"}
+	if _, errs := expectRun(t, 4, "snapshot", "age", repo); !strings.Contains(errs, strings.Join(back, " ")) {
+		t.Errorf("age does not name the step after a return to the old cluster: %s", errs)
+	}
+	old.save("back", back...)
+	expectRun(t, 0, "snapshot", "age", repo)
+	wantMarkIn(t, repo+"latest", "back")
 }
 
 // awaitNextSecond separates objects whose names have their time.
