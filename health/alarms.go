@@ -40,6 +40,9 @@ func ReplaceCommand(m Member) string {
 	return hint.Command("etcdkit", "member", "replace", m.IDHex, "--name", name, "--peer-urls", strings.Join(m.PeerURLs, ","))
 }
 
+// LocalOf returns the Doors.Local with which facts were gathered.
+func LocalOf(facts Facts) Local { return facts.local }
+
 // Alarmed returns the IDs of the members whose alarm of this kind is armed, according to any
 // member.
 func (f Facts) Alarmed(kind string) []uint64 {

@@ -273,7 +273,12 @@ func (d Data) memberActions(i int) (all []action) {
 		}
 	}
 	all = append(all, d.saveAction(), usageAction())
-	if m.Name == "" { // it has never started
+	switch node := health.LocalOf(d.Tick.Facts).Node; {
+	case m.Name == "": // it has never started
+		return all
+	case node.Operable():
+		return append(all, action{"R", "rejoin (its node)", hint.Command("etcdkit", "node", "rejoin", dryRun)})
+	case node.ReplacesMembers(): // with several steps, which the problem of the member lists
 		return all
 	}
 	return append(all, action{"R", "replace (plan)", health.ReplaceCommand(m) + " --dry-run"})

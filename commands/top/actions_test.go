@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/internal/testing/healthtest"
 	"github.com/etcdkit/etcdkit/objects"
 )
 
 func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 	t.Parallel()
+	onNode := cluster()
+	onNode.Tick.Facts = healthtest.OnNode(t, onNode.Tick.Facts)
 	for name, tc := range map[string]struct {
 		data       Data
 		keys       string
@@ -20,6 +23,7 @@ func TestTheCommandsFitTheSelectedRow(t *testing.T) {
 		"a follower":          {cluster(), up + "a", "etcdkit --context=prod defrag-all --members 00000000000000a3", "--to-any"},
 		"from its details":    {cluster(), up + "\ra", "etcdkit --context=prod move-leader 00000000000000a3", "raft index"},
 		"a member is down":    {cluster(), "a", "member replace 00000000000000a2 --name control-2 --peer-urls https://10.0.0.2:2380 --dry-run", "defrag"},
+		"on a node":           {onNode, up + "a", "node rejoin --dry-run", "member replace"},
 		"the whole cluster":   {cluster(), down + "a", "etcdkit --context=prod defrag-all --dry-run", "move-leader"},
 		"a row of a panel":    {cluster(), "2a", "COMMANDS FOR control-1", "RANGE/S"},
 		"no quorum":           {lost(), up + "a", "etcdkit --context=prod snapshot save", "replace"},

@@ -25,12 +25,20 @@ func refuseIfCorrupt(facts health.Facts) error {
 	var replace []string
 	for _, m := range facts.Members {
 		if m.Listed && slices.Contains(who, m.ID) {
-			replace = append(replace, health.ReplaceCommand(m))
+			replace = append(replace, replaceSteps(facts, m))
 		}
 	}
 	return hint.With(fmt.Errorf("%w: %w on %s: its data differs from the other members", ErrRefused, ErrCorrupt, member),
 		"find the keys that differ:\n  etcdkit check consistency\nthen replace the member, or restore the cluster from a backup:%s",
 		strings.Join(replace, ""))
+}
+
+// replaceSteps returns the lines that follow an instruction to replace a member.
+func replaceSteps(facts health.Facts, m health.Member) string {
+	if node := health.LocalOf(facts).Node; node.ReplacesMembers() {
+		return "\n" + node.ToReplace(m.Label()).String()
+	}
+	return health.ReplaceCommand(m)
 }
 
 // checkAlarms returns an error if an armed alarm forbids a defragmentation. Waiting does not help.

@@ -219,7 +219,7 @@ func (r *replacement) planned(facts health.Facts) ([]Action, error) {
 	plan := []Action{}
 	if r.old == nil && r.new != nil && !r.new.Learner && !r.new.Life().Alive {
 		return plan, hint.With(fmt.Errorf("%w: %s has already replaced %s, but is not alive: %s", health.ErrUnhealthy, r.new.Named(), r.request.Old, r.new.Life().Evidence),
-			"start it, or replace it:%s", health.ReplaceCommand(*r.new))
+			"start it, or replace it:%s", replaceSteps(facts, *r.new))
 	}
 	if r.note.OldID == "" && r.done() {
 		return append(plan, Action{Action: actionSkip, Member: r.new.Label(), MemberIDHex: r.new.IDHex, Detail: "already has a vote, and the cluster has no member " + r.request.Old}), nil
