@@ -45,6 +45,10 @@ func fillRepository(t *testing.T, w *world, newest *repository.Manifest, n int) 
 		if err := os.WriteFile(filepath.Join(dir, m.Name+".json"), raw, 0o600); err != nil {
 			t.Fatal(err)
 		}
+		// A backup that arrives after the newest one costs a request, because its clock may be behind.
+		if err := os.Chtimes(filepath.Join(dir, m.Name+".json"), m.CreatedAt, m.CreatedAt); err != nil {
+			t.Fatal(err)
+		}
 		file, err := os.Create(filepath.Join(dir, m.Data))
 		if err != nil {
 			t.Fatal(err)
