@@ -52,7 +52,7 @@ func (m *Machine) stop(ctx context.Context, s distro.Service, address string) (e
 
 // stopUnit uses an assertion, because a disabled unit starts when another one wants it, and a unit in /etc cannot be masked.
 func stopUnit(ctx context.Context, s distro.Service) error {
-	text := "# This command removes this file:\n#   etcdkit node start\n[Unit]\nAssertPathExists=!" + s.StopFile() + "\n"
+	text := "# Written by etcdkit, whose \"node start\" removes this file.\n[Unit]\nAssertPathExists=!" + s.StopFile() + "\n"
 	if err := writeFile(s.StopFile(), []byte(text), 0o644); err != nil {
 		return err
 	}
