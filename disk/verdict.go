@@ -138,12 +138,22 @@ func (r *Report) judge(required Requirements) error {
 		for i, o := range bad {
 			texts[i] = o.String()
 		}
-		return fmt.Errorf("%w: %s", ErrTooSlow, strings.Join(texts, "; "))
+		return hint.With(fmt.Errorf("%w: %s", ErrTooSlow, strings.Join(texts, "; ")), "%s", r.slowNext())
 	}
 	if undecided == nil {
 		r.Verdict = OK
 	}
 	return undecided
+}
+
+// slowNext returns the next step for a slow disk.
+func (r *Report) slowNext() string {
+	const defaultElection, maxElection = 1, 50 // of etcd, in seconds
+	next := "give etcd an SSD of its own or a volume with more IOPS, or move other writers away; then measure again"
+	if r.LeastElectionTimeout > defaultElection {
+		next += fmt.Sprintf("\nuntil then, give all members at least --election-timeout=%.0f", 1000*min(r.LeastElectionTimeout, maxElection))
+	}
+	return next
 }
 
 // classify finds the class. It goes up step by step, and stops at the first

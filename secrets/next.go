@@ -13,7 +13,9 @@ import (
 // It does not overwrite an existing file. %s is replaced with the resources.
 const newConfig = `(umask 077; set -C; printf 'apiVersion: apiserver.config.k8s.io/v1\nkind: EncryptionConfiguration\nresources:\n` +
 	`- resources: [%s]\n  providers:\n  - identity: {}\n  - secretbox: {keys: [{name: key1, secret: %%s}]}\n' ` +
-	`"$(head -c 32 /dev/urandom | base64)" > encryption-config.new.yaml)`
+	`"$(head -c 32 /dev/urandom | base64)" > ` + newConfigFile + `)`
+
+const newConfigFile = "encryption-config.new.yaml"
 
 const scanWithConfig = "etcdkit secrets scan --encryption-config FILE"
 
@@ -25,7 +27,7 @@ func clearStates() []State { return []State{Plain, PlainAsConfigured, Unknown} }
 // copies. So nothing is deleted before encryption works.
 func nextSteps(r *Report, opts Options) []Step {
 	config, own := opts.Config, distro.AdviceOf(opts.Distribution)
-	steps := keySteps(r, config)
+	steps := append(keySteps(r, config), identitySteps(r, config)...)
 	if len(steps) > 0 && own.Encrypt != nil {
 		steps = append(steps, Step{Why: "do not edit the configuration on the node: " + opts.Distribution + " owns it, so use its commands"})
 	}
@@ -43,7 +45,7 @@ func nextSteps(r *Report, opts Options) []Step {
 			Command: scanWithConfig,
 		})
 	default:
-		steps = slices.Concat(steps, orOwn(encryptSteps(r, config), own.Encrypt), orOwn(rewriteSteps(r), own.Rewrite))
+		steps = slices.Concat(steps, orOwn(encryptSteps(r, config, opts.Distribution), own.Encrypt), orOwn(rewriteSteps(r), own.Rewrite))
 	}
 	if unknown := inState(r, Live, Unknown); len(unknown) > 0 {
 		steps = append(steps, Step{Why: "find out which program wrote the " + joinWithCommas(unknown) + " in an unknown format"})
@@ -108,7 +110,7 @@ func stepsOf(advice distro.Steps) (steps []Step) {
 }
 
 // encryptSteps make the API servers encrypt new writes. Every API server must know a key before any of them uses it.
-func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
+func encryptSteps(r *Report, config *kube.EncryptionConfig, distribution string) []Step {
 	var plain []string
 	for _, resource := range inState(r, Live, Plain, PlainAsConfigured) {
 		if !encrypts(config, resource) {
@@ -130,7 +132,26 @@ func encryptSteps(r *Report, config *kube.EncryptionConfig) []Step {
 	if slices.ContainsFunc(plain, isResourceName) {
 		write.Command = fmt.Sprintf(newConfig, strings.Join(slices.DeleteFunc(plain, func(s string) bool { return !isResourceName(s) }), ", "))
 	}
+	if distribution == distro.Kubeadm && write.Command != "" {
+		return append([]Step{write}, stepsOf(distro.KubeadmEncryption(newConfigFile))...)
+	}
 	return []Step{write, rollOut}
+}
+
+// identitySteps name the resources with objects in clear text that no provider reads.
+func identitySteps(r *Report, config *kube.EncryptionConfig) []Step {
+	if config == nil {
+		return nil
+	}
+	unreadable := slices.DeleteFunc(inState(r, Live, Plain), func(resource string) bool {
+		providers, covered := config.Providers(kube.ParseGroupResource(resource))
+		return !covered || slices.ContainsFunc(providers, func(p kube.Provider) bool { return p.Kind == kube.Identity })
+	})
+	if len(unreadable) == 0 {
+		return nil
+	}
+	return []Step{{Why: "add `identity: {}` as the last provider for " + joinWithCommas(unreadable) + ", and restart the API servers one at a time: " +
+		"without it, they cannot read or list the objects in clear text"}}
 }
 
 // encrypts reports whether a configuration, which can be nil, makes the API servers encrypt a resource.

@@ -67,7 +67,7 @@ func (f *Flags) addDiscovered(changes Context) error {
 	case discoverAuto:
 		name = ""
 	}
-	c, err := distro.Discover(f.root(), name)
+	c, err := distro.Discover(f.NodeRoot(), name)
 	switch {
 	case err != nil && changes.namesCluster():
 		return hint.With(err, "set --cacert, --cert and --key, or run the command with sudo on a node of the cluster")

@@ -56,6 +56,7 @@ type File struct {
 	Warnings     []string // valid but unsafe settings
 
 	defaults []string // the default files, nil if the user has named a file
+	denied   string   // a default file that this user may not read
 	disabled bool     // by NoFile
 }
 
@@ -72,8 +73,12 @@ func Load(path string, env *cli.Env) (*File, error) {
 		return read(path, env)
 	}
 	var warnings []string
+	var denied string
 	for _, p := range defaultPaths(env) {
 		file, err := read(p, env)
+		if errors.Is(err, fs.ErrPermission) {
+			denied = p
+		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && isLink(p):
 			warnings = append(warnings, fmt.Sprintf("configuration file %s is a broken symbolic link; the file is ignored", p))
@@ -89,7 +94,7 @@ func Load(path string, env *cli.Env) (*File, error) {
 		file.Warnings, file.defaults = append(warnings, file.Warnings...), defaultPaths(env)
 		return file, nil
 	}
-	return &File{Warnings: warnings, defaults: defaultPaths(env)}, nil
+	return &File{Warnings: warnings, defaults: defaultPaths(env), denied: denied}, nil
 }
 
 // Searched returns lines for a hint that say where the configuration came from. A cron job or
@@ -98,6 +103,8 @@ func (f *File) Searched() (lines string) {
 	switch {
 	case f.Path != "":
 		lines = "the configuration file is " + f.Path + "\n"
+	case f.denied != "":
+		lines = "this user may not read " + f.denied + ": run the command with sudo\n"
 	case len(f.defaults) > 0:
 		lines = "found no configuration file at " + strings.Join(f.defaults, " or ") + "\n"
 	}

@@ -50,7 +50,7 @@ type Flags struct {
 	Root  fs.FS       // the files that discovery looks at, nil means the machine's
 	Found distro.Node // what discovery found, after Connection
 
-	denied bool // discovery may not read the files of the node
+	discoveryErr error // why the etcd of this node cannot be used
 
 	Several []string          // the contexts, if several were selected, after Fill
 	File    *File             // the configuration file, after Fill

@@ -36,15 +36,15 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	if name == discoverAuto {
 		name = ""
 	}
-	found, err := distro.Discover(f.root(), name)
-	f.denied = errors.Is(err, fs.ErrPermission)
+	found, err := distro.Discover(f.NodeRoot(), name)
 	switch {
 	case errors.Is(err, distro.ErrNothingFound) && name == "":
 		return nil
 	case err != nil && name == "":
+		f.discoveryErr = err
 		f.notify(env, "warning: %v; trying %s without certificates", err, c.Endpoints[0])
 		return nil
-	case f.denied:
+	case errors.Is(err, fs.ErrPermission):
 		return cli.Usage(hint.Replace(err, useSudo))
 	case err != nil:
 		return cli.Usage(hint.With(err, "use --discover auto to search for all layouts, or set --endpoints"))
@@ -56,7 +56,7 @@ func (f *Flags) discover(env *cli.Env, c *etcd.Config) error {
 	}
 	c.Endpoints = slices.Clone(found.Endpoints)
 	if !f.Quiet {
-		f.notify(env, "found %s on this node: %s", found.Name, found.Endpoints[0])
+		f.notify(env, "found %s on this node: %s", found.Title(), found.Endpoints[0])
 	}
 	return nil
 }
@@ -87,13 +87,16 @@ const useSudo = "only root can read the certificates of this node: run the comma
 // ReachNext returns what to try first if no member could be reached, and the cause may be the
 // lack of this node's certificates. Otherwise it returns "". Call Connection first.
 func (f *Flags) ReachNext() string {
-	if f.denied {
+	if errors.Is(f.discoveryErr, fs.ErrPermission) {
 		return useSudo
+	}
+	if f.discoveryErr != nil {
+		return "set --endpoints, or correct this first: " + f.discoveryErr.Error()
 	}
 	if f.Discover != discoverAuto || !f.onlyEndpointsTyped() {
 		return ""
 	}
-	found, err := distro.Discover(f.root(), "")
+	found, err := distro.Discover(f.NodeRoot(), "")
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "to use the certificates of this node, run the command with sudo and --discover " + found.Name
@@ -143,7 +146,7 @@ func (f *Flags) directed() bool {
 func (f *Flags) NodeAt(dataDir string) distro.Node {
 	found := f.Node()
 	if found.DataDir == "" {
-		found.DataDir = distro.UsualDataDir(f.root(), found.Name)
+		found.DataDir = distro.UsualDataDir(f.NodeRoot(), found.Name)
 	}
 	if found.DataDir == "" || !isSameFolder(dataDir, found.DataDir) {
 		return distro.Node{}
@@ -166,14 +169,15 @@ func (f *Flags) Node() distro.Node {
 	if f.Discover == discoverNone {
 		return distro.Node{}
 	}
-	found, err := distro.Discover(f.root(), "")
+	found, err := distro.Discover(f.NodeRoot(), "")
 	if err != nil {
 		return distro.Node{}
 	}
 	return found
 }
 
-func (f *Flags) root() fs.FS {
+// NodeRoot returns the files of this node.
+func (f *Flags) NodeRoot() fs.FS {
 	if f.Root != nil {
 		return f.Root
 	}

@@ -58,13 +58,27 @@ func distributions() []distribution {
 		{"k8s-snap", k8sSnap},
 		{"microk8s", microk8s},
 		{"minikube", minikube},
-		{"kubeadm", kubeadm},
+		{Kubeadm, kubeadm},
 		{"kubespray", kubespray},
 		{"etcd.conf", packaged("/etc/etcd/etcd.conf", "/etc/etcd/etcd.env")},
-		{"default", packaged("/etc/default/etcd", "/etc/sysconfig/etcd")},
+		{packageDefaults, packaged("/etc/default/etcd", "/etc/sysconfig/etcd")},
 		{"etcd.yml", packaged("/etc/etcd/etcd.conf.yml", "/etc/etcd/etcd.conf.yaml", "/etc/etcd/etcd.yml", "/etc/etcd/etcd.yaml", "/etc/etcd/conf.yml")},
 		{running, unknown},
 	}
+}
+
+// Kubeadm is the name of that distribution.
+const Kubeadm = "kubeadm"
+
+// packageDefaults is the name of an etcd whose settings are in /etc/default.
+const packageDefaults = "default"
+
+// Title returns what was found, for a sentence.
+func (n Node) Title() string {
+	if n.Name == packageDefaults {
+		return "a packaged etcd"
+	}
+	return n.Name
 }
 
 // running is the name of an etcd that only the flags of its process, its unit or its API server describe.
@@ -165,6 +179,11 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 	if d.hasServices {
 		n.Etcd, member = h.etcdService(d, member, api.list("etcd-servers"))
 	}
+	n.EtcdFlags, n.APIFlags, n.SettingsFiles = member, api, h.existing(d.etcd)
+	if n.Etcd.Manager == Systemd {
+		u := h.readUnit(programEtcd)
+		n.Journal, n.SettingsFiles = n.Etcd.Unit(), h.existing(slices.Concat(n.SettingsFiles, []string{u.flags()["config-file"]}, u.variableFiles, u.files))
+	}
 	h.applyEtcd(&n, member)
 	if n.Operable() {
 		n.Advice.Stop, n.Advice.Start = "etcdkit node stop", "etcdkit node start"
@@ -185,7 +204,7 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 }
 
 // applyEtcd applies the flags of the node's member, which can be nil.
-func (h *host) applyEtcd(n *Node, member settings) {
+func (h *host) applyEtcd(n *Node, member Settings) {
 	if !h.exists(n.DataDir) {
 		n.DataDir = ""
 	}
@@ -209,7 +228,7 @@ func (h *host) applyEtcd(n *Node, member settings) {
 
 // applyAPIServer applies the flags of the node's API server, which can be nil. They also name the
 // endpoints, unless the member on this node does.
-func applyAPIServer(n *Node, api settings, hasMember bool) {
+func applyAPIServer(n *Node, api Settings, hasMember bool) {
 	n.APIAddress = apiAddress(api)
 	if file := api["encryption-provider-config"]; file != "" {
 		if n.EncryptionConfig != "" && n.EncryptionConfig != file { // the distribution does not own this one

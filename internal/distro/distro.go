@@ -41,6 +41,12 @@ type Node struct {
 
 	// Etcd and APIServer say what starts these programs, unless the distribution does.
 	Etcd, APIServer Service
+	// EtcdFlags and APIFlags are the settings of these programs; nil if unknown.
+	EtcdFlags, APIFlags Settings
+	// SettingsFiles are where the settings of etcd can be changed.
+	SettingsFiles []string
+	// Journal is the unit whose journal has the messages of etcd, or "".
+	Journal string
 	// APIAddress is the host and port of this node's API server, or the usual ones.
 	APIAddress string
 

@@ -42,7 +42,7 @@ func (n Node) WithFlags(root fs.FS, flags map[string]string) (map[string][]byte,
 }
 
 // settingsOf returns the flags with which etcd will start, or nil.
-func (h *host) settingsOf(s Service) settings {
+func (h *host) settingsOf(s Service) Settings {
 	if s.Manager == Systemd {
 		return h.etcdOf(h.readUnit(programEtcd))
 	}
@@ -78,7 +78,7 @@ func (h *host) setFlag(s Service, name, value string) error {
 
 // setInUnit changes a setting where it stands, because etcd refuses a flag beside its variable.
 func (h *host) setInUnit(u unit, name, value string) error {
-	variable := "ETCD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+	variable := variableOf(name)
 	setting := regexp.MustCompile(`(?m)^((?:[^#\n]*[\s"'=])?(?:--?` + name + `(?:=|[ \t]+)|` + variable + `[ \t]*=[ \t]*)\\?["']?)[^\s"'\\$][^\s"'\\]*`)
 	found := false
 	for _, file := range slices.Concat(u.files, u.variableFiles) {

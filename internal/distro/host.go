@@ -116,7 +116,7 @@ func (h *host) checkReadable(files etcd.TLS) error {
 
 // listedTLS returns the certificates that the flags name: those of clients if there are any,
 // otherwise one of the member that a client may use.
-func (h *host) listedTLS(member, api settings) (etcd.TLS, error) {
+func (h *host) listedTLS(member, api Settings) (etcd.TLS, error) {
 	candidates := slices.DeleteFunc([]pair{
 		{cmp.Or(member["etcdctl-cert"], member["etcdctl-cert-file"]), cmp.Or(member["etcdctl-key"], member["etcdctl-key-file"])},
 		{member["cert-file"], member["key-file"]},
@@ -155,7 +155,7 @@ func (h *host) isOnlyForServers(name string) bool {
 
 // clientURL returns the URL at which this node reaches a member: one on loopback if the
 // certificate of the member permits that. It returns "" if the flags name none.
-func (h *host) clientURL(member settings) string {
+func (h *host) clientURL(member Settings) string {
 	urls := member.clientURLs()
 	if urls == nil {
 		return ""

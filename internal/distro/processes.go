@@ -15,7 +15,7 @@ import (
 type process struct {
 	pid     int
 	program string
-	flags   settings // with the paths of the node
+	flags   Settings // with the paths of the node
 }
 
 // running returns the processes that serve the node. It reads /proc once.
@@ -68,7 +68,7 @@ func (h *host) isService(dir string) bool {
 }
 
 // flagsOf returns the flags of a process, or nil if it is a proxy or an experiment.
-func (h *host) flagsOf(dir, program string) settings {
+func (h *host) flagsOf(dir, program string) Settings {
 	args := strings.Split(strings.TrimSuffix(h.text(dir+"/cmdline"), "\x00"), "\x00")[1:]
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") { // grpc-proxy, gateway
 		return nil
@@ -127,13 +127,13 @@ func (h *host) onNode(dir, name string) string {
 }
 
 // runningAPIServer returns the flags of the only API server, or nil.
-func (h *host) runningAPIServer() settings {
+func (h *host) runningAPIServer() Settings {
 	return h.only(func(p process) bool { return p.program == programAPIServer })
 }
 
 // runningEtcd returns the flags of the etcd that listens at one of the endpoints. Without an
 // endpoint, it is the only etcd, or else the one on the default port. The result can be nil.
-func (h *host) runningEtcd(endpoints []string) settings {
+func (h *host) runningEtcd(endpoints []string) Settings {
 	endpoints = slices.DeleteFunc(endpoints, func(e string) bool { return e == "" })
 	if len(endpoints) == 0 {
 		if flags := h.only(func(p process) bool { return p.program == programEtcd }); flags != nil {
@@ -147,7 +147,7 @@ func (h *host) runningEtcd(endpoints []string) settings {
 }
 
 // only returns the flags of the one process that matches, or nil if there are none or several.
-func (h *host) only(matches func(process) bool) (flags settings) {
+func (h *host) only(matches func(process) bool) (flags Settings) {
 	for _, p := range h.running() {
 		if !matches(p) {
 			continue

@@ -16,6 +16,7 @@ const BootstrapPrefix = "/bootstrap"
 // its manual docs/cli/secrets-encrypt.md (March 2026) and docs/cli/certificate.md (01f91e0b).
 func k3s(h *host) description {
 	d := rancher(h, "k3s", "k3s", func(string) string { return "systemctl stop k3s" })
+	d.defaults.Journal = "k3s.service"
 	d.defaults.Advice.Encrypt = Steps{
 		{ByHand, "never edit the encryption configuration of k3s: the server would not start again. Upgrade to 1.33.10, 1.34.6, 1.35.3 or newer, then on one server", "k3s secrets-encrypt enable"},
 		{ByHand, "set `secrets-encryption: true` in /etc/rancher/k3s/config.yaml on every server, and restart them one at a time", "systemctl restart k3s"},

@@ -108,7 +108,7 @@ func (n Node) Operable() bool {
 
 // etcdService returns what starts the node's member, and adds the settings of its unit to member, which
 // can be nil. servers are the endpoints of the node's API server.
-func (h *host) etcdService(d description, member settings, servers []string) (Service, settings) {
+func (h *host) etcdService(d description, member Settings, servers []string) (Service, Settings) {
 	pod := Service{Manager: Kubelet, Program: programEtcd}
 	if slices.Contains(d.etcd, pod.Manifest()) && h.existing(podFiles(programEtcd)) != nil {
 		return pod, member
@@ -128,7 +128,7 @@ func (h *host) etcdService(d description, member settings, servers []string) (Se
 }
 
 // apiService returns what starts the node's API server, and the flags of its unit if api is nil.
-func (h *host) apiService(api settings) (Service, settings) {
+func (h *host) apiService(api Settings) (Service, Settings) {
 	if h.existing(podFiles(programAPIServer)) != nil {
 		return Service{Manager: Kubelet, Program: programAPIServer}, api
 	}
@@ -143,7 +143,7 @@ func (h *host) apiService(api settings) (Service, settings) {
 }
 
 // applyMembership applies the flags that say who the member is, and whom it joins.
-func applyMembership(n *Node, member settings) {
+func applyMembership(n *Node, member Settings) {
 	if member == nil {
 		return
 	}
@@ -154,15 +154,15 @@ func applyMembership(n *Node, member settings) {
 		Cert:   cmp.Or(member["peer-client-cert-file"], member["peer-cert-file"]),
 		Key:    cmp.Or(member["peer-client-key-file"], member["peer-key-file"]),
 	}
-	n.PeerTLS.InsecureSkipVerify = n.PeerTLS.Cert == "" && member.isOn("peer-auto-tls") // as etcd does
-	n.ForcesNewCluster = member.isOn("force-new-cluster")
+	n.PeerTLS.InsecureSkipVerify = n.PeerTLS.Cert == "" && member.IsOn("peer-auto-tls") // as etcd does
+	n.ForcesNewCluster = member.IsOn("force-new-cluster")
 	if dir := member["wal-dir"]; dir != "" && path.Clean(dir) != path.Join(n.DataDir, "member/wal") {
 		n.WALDir = path.Clean(dir)
 	}
 }
 
 // apiAddress returns the host and port at which this node reaches its own API server.
-func apiAddress(api settings) string {
+func apiAddress(api Settings) string {
 	listen := net.JoinHostPort(cmp.Or(api["bind-address"], "0.0.0.0"), cmp.Or(api["secure-port"], "6443"))
 	return parseURL(dialable("https://" + listen)).Host
 }

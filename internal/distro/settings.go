@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -21,12 +22,35 @@ const (
 	programAPIServer = "kube-apiserver"
 )
 
-// settings are the flags of a program by their names, wherever they were written down. The
-// variable ETCDCTL_NAME is "etcdctl-name".
-type settings map[string]string
+// Settings are the flags of a program by their names, wherever they were written down. The
+// variable ETCDCTL_NAME is "etcdctl-name". A flag or a variable has a second key, without a value,
+// that says how it was written: "--data-dir" or "ETCD_DATA_DIR". The values can be secret.
+type Settings map[string]string
+
+// IsFlag reports whether a setting is on the command line.
+func (s Settings) IsFlag(name string) bool {
+	_, ok := s["--"+name]
+	return ok
+}
+
+// Spelling returns NAME or NAME=VALUE in the form of the setting like: as a flag, a variable or a key of a file.
+func (s Settings) Spelling(like, setting string) string {
+	name, _, _ := strings.Cut(setting, "=")
+	switch _, isVariable := s[variableOf(like)]; {
+	case s.IsFlag(like):
+		return "--" + setting
+	case isVariable:
+		return variableOf(name) + setting[len(name):]
+	}
+	return strings.Replace(setting, "=", ": ", 1)
+}
+
+func variableOf(flag string) string {
+	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
 
 // list returns the items of a flag that separates them with commas, or nil.
-func (s settings) list(name string) (items []string) {
+func (s Settings) list(name string) (items []string) {
 	for item := range strings.SplitSeq(s[name], ",") {
 		item = strings.TrimSpace(item)
 		if item != "" {
@@ -36,15 +60,15 @@ func (s settings) list(name string) (items []string) {
 	return items
 }
 
-// isOn reports whether a flag that needs no value is set.
-func (s settings) isOn(name string) bool {
+// IsOn reports whether a flag that needs no value is set.
+func (s Settings) IsOn(name string) bool {
 	value, isSet := s[name]
 	on, _ := strconv.ParseBool(cmp.Or(value, "true")) // etcd does not start with another value
 	return isSet && on
 }
 
 // listensAt reports whether an etcd serves one of the endpoints.
-func (s settings) listensAt(endpoints []string) bool {
+func (s Settings) listensAt(endpoints []string) bool {
 	return slices.ContainsFunc(s.clientURLs(), func(own string) bool {
 		return slices.ContainsFunc(endpoints, func(e string) bool {
 			return e == own || (isLoopback(e) && isLoopback(own) && portOf(e) == portOf(own))
@@ -53,7 +77,7 @@ func (s settings) listensAt(endpoints []string) bool {
 }
 
 // clientURLs returns where a client on the same node may reach an etcd, loopback first.
-func (s settings) clientURLs() []string {
+func (s Settings) clientURLs() []string {
 	var loopback, others []string
 	for _, listen := range s.list("listen-client-urls") {
 		listen = dialable(listen)
@@ -72,7 +96,7 @@ func (s settings) clientURLs() []string {
 }
 
 // movePaths replaces the value of each flag that names a file or a folder.
-func (s settings) movePaths(to func(string) string) {
+func (s Settings) movePaths(to func(string) string) {
 	for name, value := range s {
 		isPath := strings.HasSuffix(name, "file") || name == "data-dir" || name == "wal-dir" || name == "encryption-provider-config"
 		if isPath && value != "" {
@@ -82,7 +106,7 @@ func (s settings) movePaths(to func(string) string) {
 }
 
 // firstSettings returns the flags in the first file that exists, or nil.
-func (h *host) firstSettings(files []string, program string) (settings, error) {
+func (h *host) firstSettings(files []string, program string) (Settings, error) {
 	for _, name := range files {
 		s, err := h.readSettings(name, program)
 		if err == nil && s["config-file"] != "" && program == programEtcd { // etcd then ignores all other flags
@@ -96,7 +120,7 @@ func (h *host) firstSettings(files []string, program string) (settings, error) {
 }
 
 // readSettings reads a file in the format that its place implies.
-func (h *host) readSettings(name, program string) (settings, error) {
+func (h *host) readSettings(name, program string) (Settings, error) {
 	dir, ext := path.Base(path.Dir(name)), path.Ext(name)
 	isPod := strings.HasSuffix(dir, "manifests")
 	if !isPod && (ext == ".yaml" || ext == ".yml" || path.Base(name) == "config") {
@@ -121,7 +145,7 @@ func (h *host) readSettings(name, program string) (settings, error) {
 }
 
 // readYAML reads a configuration file of etcd, k3s or RKE2, whose keys are the names of flags.
-func (h *host) readYAML(name string) (settings, error) {
+func (h *host) readYAML(name string) (Settings, error) {
 	raw, err := h.read(name)
 	if err != nil {
 		return nil, err
@@ -130,12 +154,12 @@ func (h *host) readYAML(name string) (settings, error) {
 	if yaml.Unmarshal(raw, &file) != nil { // the error can quote a token
 		return nil, fmt.Errorf("read %s: invalid YAML", name)
 	}
-	s := settings{}
+	s := Settings{}
 	add := func(prefix string, section any) {
 		values, _ := section.(map[string]any)
 		for key, value := range values {
 			switch value.(type) {
-			case string, bool:
+			case string, bool, float64:
 				s[prefix+key] = fmt.Sprint(value)
 			}
 		}
@@ -160,9 +184,10 @@ type pod struct {
 }
 
 type container struct {
-	Name    string   `json:"name"`
-	Command []string `json:"command"`
-	Args    []string `json:"args"`
+	Name    string                         `json:"name"`
+	Command []string                       `json:"command"`
+	Args    []string                       `json:"args"`
+	Env     []struct{ Name, Value string } `json:"env"`
 	Mounts  []struct {
 		Name      string `json:"name"`
 		MountPath string `json:"mountPath"`
@@ -171,7 +196,7 @@ type container struct {
 }
 
 // parsePod returns the flags of the container that is called program or runs it, with the paths of the node.
-func parsePod(raw []byte, program string) (settings, error) {
+func parsePod(raw []byte, program string) (Settings, error) {
 	var p pod
 	if err := yaml.Unmarshal(raw, &p); err != nil {
 		return nil, err
@@ -184,7 +209,13 @@ func parsePod(raw []byte, program string) (settings, error) {
 		if i := slices.Index(line, "-c"); i >= 0 && i+1 < len(line) { // a shell starts the program
 			line = words(line[i+1])
 		}
-		s := parseFlags(line)
+		s := Settings{}
+		for _, v := range c.Env {
+			if strings.HasPrefix(v.Name, "ETCD_") && !strings.Contains(v.Value, "$") { // the kubelet replaces $(NAME)
+				maps.Copy(s, parseVariables([]string{v.Name + "=" + v.Value}))
+			}
+		}
+		maps.Copy(s, parseFlags(line))
 		s.movePaths(func(name string) string { return p.onNode(c, name) })
 		return s, nil
 	}
@@ -221,8 +252,8 @@ func words(text string) (all []string) {
 }
 
 // parseFlags reads --name=value and --name value, also with one dash. It skips other words.
-func parseFlags(words []string) settings {
-	s := settings{}
+func parseFlags(words []string) Settings {
+	s := Settings{}
 	for i := 0; i < len(words); i++ {
 		if !strings.HasPrefix(words[i], "-") {
 			continue
@@ -232,32 +263,35 @@ func parseFlags(words []string) settings {
 			i++
 			value = words[i]
 		}
-		s[name] = value
+		s[name], s["--"+name] = value, ""
 	}
 	return s
 }
 
 // parseVariables reads the variables of etcd and etcdctl from NAME=value lines, as systemd and shells do.
-func parseVariables(lines []string) settings {
-	s := settings{}
+func parseVariables(lines []string) Settings {
+	s := Settings{}
 	for _, line := range lines {
 		line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
 		name, value, ok := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		name, value = strings.TrimSpace(name), strings.TrimSpace(value)
+		if name == "DAEMON_ARGS" { // Debian's service passes them to etcd
+			maps.Copy(s, parseFlags(words(value)))
+		}
 		if !ok || !strings.HasPrefix(name, "ETCD") {
 			continue
 		}
 		if len(value) >= 2 && (value[0] == '"' || value[0] == '\'') && value[len(value)-1] == value[0] {
 			value = value[1 : len(value)-1]
 		}
-		s[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "ETCD_"), "_", "-"))] = value
+		s[strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "ETCD_"), "_", "-"))], s[name] = value, ""
 	}
 	return s
 }
 
 // home returns the --data-dir of a distribution: from its unit, from the last file that sets it, or else usual.
 func (h *host) home(usual string, u unit, files ...string) string {
-	apply := func(s settings) {
+	apply := func(s Settings) {
 		if dir := cmp.Or(s["data-dir"], s["d"]); path.IsAbs(dir) {
 			usual = path.Clean(dir)
 		}

@@ -105,7 +105,7 @@ func (u *unit) setVariables(line string) {
 }
 
 // flags returns the settings of the unit's etcd, without those of a configuration file.
-func (u unit) flags() settings {
+func (u unit) flags() Settings {
 	var lines []string
 	for name, value := range u.variables {
 		lines = append(lines, name+"="+value)
@@ -116,7 +116,7 @@ func (u unit) flags() settings {
 }
 
 // etcdOf returns the settings of a unit's etcd, or nil if they name no client URL.
-func (h *host) etcdOf(u unit) settings {
+func (h *host) etcdOf(u unit) Settings {
 	all := u.flags()
 	if file := all["config-file"]; file != "" { // etcd then ignores all other flags
 		all, _ = h.readYAML(file)

@@ -174,7 +174,6 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	explainDamage(ctx, a, &report)
 	watched := a.OneTTY && a.Format == output.Simple
 	if watched && errors.Is(err, health.ErrUnknown) && foundNoCluster(report) && len(report.Problems) == 1 && opts.metricsFile == "" {
 		p := report.Problems[0] // one error says everything
@@ -241,6 +240,7 @@ func checkHealth(ctx context.Context, a *app.App, doors health.Doors, endpoints 
 	if err != nil && !answers {
 		err = a.AdviseCertificates(err)
 	}
+	err = askNode(ctx, a, &report, opts, err)
 	if opts.upgrade.to != "" && len(report.Members) > 0 {
 		if upgradeErr := opts.upgrade.judge(ctx, a, &report); upgradeErr != nil {
 			err = upgradeErr

@@ -5,15 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"github.com/etcdkit/etcdkit/commands/internal/damage"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
-	"github.com/etcdkit/etcdkit/internal/raftlog"
 	"github.com/etcdkit/etcdkit/internal/rescue"
-	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 )
 
 // checkWAL describes the WAL of a data directory. faults are its damage, or why it does not continue the database.
@@ -36,27 +33,7 @@ func checkWAL(ctx context.Context, d *sources.Database, dir string) (state strin
 	if damage.InUse(dir) {
 		return state, nil
 	}
-	both, err := dbfile.OpenDataDir(ctx, dir, "", d.Wait)
-	if errors.Is(err, dbfile.ErrNoLog) {
-		return state, []string{err.Error()}
-	}
-	if err == nil {
-		faults = checkRaftSnapshot(l, both.State.ConsistentIndex)
-		_ = both.Close() // nothing was written
-	}
-	return state, faults
-}
-
-// checkRaftSnapshot returns a fault if a database that ends at the entry applied is older than the last committed raft snapshot.
-// etcd replays only the entries after that snapshot, even if the WAL still has the earlier ones.
-func checkRaftSnapshot(l *raftlog.Log, applied uint64) (faults []string) {
-	for _, s := range slices.Backward(l.Snapshots) {
-		if applied < s.Index && s.Index <= l.Commit() {
-			return []string{fmt.Sprintf("the database is outdated: it ends at entry %d, but etcd needs entry %d to start; "+
-				"an older file may have been copied over it", applied, s.Index)}
-		}
-	}
-	return nil
+	return state, damage.Mismatch(ctx, dir, l, d.Wait)
 }
 
 // rescueForecast is the result of a rescue from one data directory.

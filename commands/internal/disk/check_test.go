@@ -32,6 +32,7 @@ func TestDiskCheckJudges(t *testing.T) {
 		err  string
 	}{
 		"limits that any disk meets":        {[]string{"--require", "p99=1h,iops=0.01"}, 0, "verdict: ok", ""},
+		"a slow disk has a next step":       {[]string{"--require", "p99=1ns"}, 3, "(your limit)", "an SSD of its own"},
 		"limits that no disk meets":         {[]string{"--require", "p99=1ns"}, 3, "verdict: slow", "disk is too slow: p99 "},
 		"a limit on what was not measured":  {[]string{"--require", "read=1GB"}, 4, "", "read is required"},
 		"a limit that is none":              {[]string{"--require", "p99=soon"}, 2, "", `invalid time "soon"`},

@@ -199,7 +199,7 @@ func printVerdict(w io.Writer, r *disk.Report) {
 	fmt.Fprintln(w, strings.TrimPrefix(verdictWords(r), string(r.Verdict)))
 	for _, c := range r.Checks {
 		state := map[bool]string{true: "  ok      ", false: "  not met "}[c.OK]
-		output.Lead(w, len(state), output.ToneOf(state), state, fmt.Sprintf("%s (%s)", c, c.Source))
+		output.Lead(w, len(state), output.ToneOf(state), state, fmt.Sprintf("%s (%s)", c, sourceWords(c.Source)))
 	}
 	for _, c := range r.Borderline {
 		output.Text(w, 4, fmt.Sprintf("  borderline: in the worst round, %s; measure again with more --rounds", c))
@@ -212,10 +212,14 @@ func printVerdict(w io.Writer, r *disk.Report) {
 	}
 	for _, c := range r.Blockers {
 		if !slices.Contains(r.Checks, c) { // printed above
-			output.Text(w, 4, fmt.Sprintf("  for %s: %s (%s)", r.Next, c, c.Source))
+			output.Text(w, 4, fmt.Sprintf("  for %s: %s (%s)", r.Next, c, sourceWords(c.Source)))
 		}
 	}
-	output.Text(w, 2, fmt.Sprintf("election timeout: at least %s for this disk; add time for the network (derived)", disk.FormatSeconds(r.LeastElectionTimeout)))
+	output.Text(w, 2, fmt.Sprintf("election timeout: this disk needs %s, plus the network; etcd's default is 1 s", disk.FormatSeconds(r.LeastElectionTimeout)))
+}
+
+func sourceWords(s disk.Source) string {
+	return map[disk.Source]string{disk.Documented: "etcd's limit", disk.Derived: "an estimate", disk.Required: "your limit"}[s]
 }
 
 // verdictWords returns the verdict and the doubts about it.

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/distro"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/metricsfile"
@@ -135,6 +136,10 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 	if err != nil {
 		return cli.CannotTell(errors.Join(sources.AdviseScan(err), metricsErr))
 	}
+	var apiErr error
+	if source == "" {
+		apiErr = judgeAPIServer(a, report)
+	}
 	for i, step := range report.Next {
 		report.Next[i].Command = f.commandOf(a, step)
 	}
@@ -142,14 +147,16 @@ func runSecretsScan(ctx context.Context, a *app.App, f *secretsFlags, args []str
 		a.Note("only live keys were scanned; to scan the rest, name the data directory on the host of a member:%s",
 			hint.Command("etcdkit", "secrets", "scan", cmp.Or(a.Global.Found.DataDir, "/var/lib/etcd")))
 	}
-	return errors.Join(a.Print(secretsView(report, failOn, f.limit)), judgeSecrets(report, failOn), metricsErr)
+	view := secretsView(report, failOn, f.limit)
+	view.Routine = view.Routine && apiErr == nil
+	return errors.Join(a.Print(view), apiErr, judgeSecrets(report, failOn), metricsErr)
 }
 
 // commandOf returns the command of a step with the flags of this scan. Without them, the next scan would check less.
 func (f *secretsFlags) commandOf(a *app.App, step secrets.Step) string {
 	command := step.Command
 	if strings.Contains(command, "etcdkit secrets scan") {
-		if f.config != "" {
+		if f.config != "" && !strings.Contains(command, "--encryption-config") {
 			command += " " + hint.ShellLine("--encryption-config="+f.config)
 		}
 		if len(f.prefixes) > 0 {
@@ -209,7 +216,7 @@ func (f *secretsFlags) options(a *app.App, source string) (opts secrets.Options,
 		return opts, nil, err
 	}
 	opts.Known = found.KeyPrefixes
-	if found.Advice.Encrypt != nil {
+	if found.Advice.Encrypt != nil || found.Name == distro.Kubeadm {
 		opts.Distribution = found.Name
 	}
 	opts.Config, err = f.encryptionConfig(a, node, found)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/etcdkit/etcdkit/commands/app"
@@ -62,19 +61,12 @@ func parseEncryptionConfig(file io.ReadCloser, name string) (*kube.EncryptionCon
 // NodeOf discovers the etcd and the API server of this node, if the source is the
 // etcd of this node.
 func NodeOf(a *app.App, source string) (root fs.FS, found distro.Node, err error) {
-	root = rootOf(a)
+	root = a.Global.NodeRoot()
 	if source == "" {
 		_, err := a.Settings()
 		return root, a.Global.Found, err
 	}
 	return root, a.Global.NodeAt(source), nil
-}
-
-func rootOf(a *app.App) fs.FS {
-	if a.Global.Root == nil {
-		return os.DirFS("/")
-	}
-	return a.Global.Root
 }
 
 // Plugins are connections to key management plugins. Only they know which key is

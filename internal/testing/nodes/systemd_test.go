@@ -50,5 +50,8 @@ func TestRestoreUnderSystemd(t *testing.T) {
 			t.Errorf("on %s, etcd does not own:\n%s", m.name, foreign)
 		}
 	}
+
+	m3.run("systemctl stop etcd; chown -R root: /var/lib/etcd/default; systemctl start etcd || journalctl --sync")
+	beginRecovery(t).follow(m3, badVerdict, `(?s)files of another user.*permission denied`, "chown ", "etcdkit node ")
 	rig(t, "wipe", "m1", "m2", "m3")
 }

@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/damage"
+	"github.com/etcdkit/etcdkit/health"
+	"github.com/etcdkit/etcdkit/health/upgrade"
+	"github.com/etcdkit/etcdkit/internal/diagnosis"
+	"github.com/etcdkit/etcdkit/internal/distro"
+)
+
+// askNode adds to a report what the files of this node say, and returns the new verdict.
+func askNode(ctx context.Context, a *app.App, report *health.Report, opts healthOptions, verdict error) error {
+	known, own := knownOf(a, *report, opts)
+	if known.State == diagnosis.Silent && opts.watch == 0 { // it reads all the data
+		known.Data = damage.Examine(ctx, a, known.Node)
+	}
+	result := diagnosis.Judge(diagnosis.Gather(ctx, a.Global.NodeRoot(), known))
+	if opts.upgrade.to != "" && len(report.Members) > 0 {
+		result.Findings = append(result.Findings, diagnosis.JudgeUpgrade(known.Node, opts.upgrade.to)...)
+		noteUnseenFlags(report, known.Node, own)
+	}
+	answers := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable })
+	for i := range report.Problems {
+		p := &report.Problems[i]
+		switch {
+		case p.Check == health.KindCerts:
+			p.Next = cmp.Or(result.RenewCA, p.Next)
+		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "": // discovery may have failed
+			p.Next = cmp.Or(a.Global.ReachNext(), p.Next)
+		}
+	}
+	explainSilence(report, own, result)
+	addFindings(report, own, result.Findings, answers)
+	if !answers || len(result.Findings) == 0 {
+		return verdict
+	}
+	return cmp.Or(report.Err(opts.Strict), verdict)
+}
+
+// knownOf returns what a report says about this node, and the label of its member.
+func knownOf(a *app.App, report health.Report, opts healthOptions) (known diagnosis.Known, own string) {
+	node := a.Global.Found
+	conn, _ := a.Connection() // the check has used it
+	known = diagnosis.Known{Now: a.Now(), CertExpiry: opts.Limits.CertExpiry, CAFile: conn.TLS.CACert}
+	for _, m := range report.Members {
+		for _, c := range m.Certs {
+			known.Presented = append(known.Presented, diagnosis.Certificate{Subject: c.Subject, Issuer: c.Issuer, NotAfter: c.NotAfter})
+		}
+		isOwn := health.WithoutScheme(m.Endpoint) == health.WithoutScheme(node.LocalURL) || health.SharesURL(m.PeerURLs, node.PeerURLs)
+		if node.LocalURL == "" || !isOwn || !m.Asked() || known.State == diagnosis.Answers {
+			continue
+		}
+		own, known.State = m.Label(), diagnosis.Silent
+		if m.Reachable {
+			known.State = diagnosis.Answers
+		}
+		if m.Status != nil {
+			known.InUseBytes = m.Status.InUseBytes
+		}
+	}
+	if own != "" || !a.Global.Typed("endpoints") { // otherwise it may be another cluster
+		known.Node = node
+	}
+	return known, own
+}
+
+// explainSilence adds the cause to the problem that the member of this node does not answer.
+func explainSilence(report *health.Report, own string, result diagnosis.Result) {
+	if result.Why == "" {
+		return
+	}
+	i := slices.IndexFunc(report.Problems, func(p health.Problem) bool { return p.Check == health.KindReach && p.Member == own })
+	if i < 0 {
+		i, report.Problems = len(report.Problems), append(report.Problems, health.Problem{Severity: health.Warning, Member: own, Check: health.KindReach})
+	}
+	p := &report.Problems[i]
+	p.Evidence, p.Next = strings.TrimPrefix(p.Evidence+"; "+result.Why, "; "), result.Next
+}
+
+// addFindings puts the findings before the problems of the same severity, which they may cause. If no member
+// answers, the verdict stays unknown.
+func addFindings(report *health.Report, own string, findings []diagnosis.Finding, answers bool) {
+	for i, f := range findings {
+		p := health.Problem{Severity: health.Severity(f.Severity), Member: own, Check: health.Kind(f.Check), Evidence: f.Evidence, Next: f.Next}
+		report.Problems = slices.Insert(report.Problems, i, p)
+		switch {
+		case p.Severity == health.Critical && answers:
+			report.Verdict = health.Unhealthy
+		case p.Severity == health.Warning && report.Verdict == health.Healthy:
+			report.Verdict = health.Degraded
+		}
+	}
+	health.SortProblems(report.Problems)
+}
+
+func noteUnseenFlags(report *health.Report, node distro.Node, own string) {
+	for _, m := range report.Members {
+		if m.Listed && (m.Label() != own || node.EtcdFlags == nil) {
+			report.Gaps = append(report.Gaps, health.Gap{
+				Member: m.Label(), Check: upgrade.Kind, Reason: "etcd's flags cannot be seen from here: run this check on each node, as root and without --endpoints",
+			})
+		}
+	}
+}

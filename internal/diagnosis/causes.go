@@ -1,0 +1,172 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// Messages of etcd that are not marked as fatal.
+const (
+	unknownFlag  = "flag provided but not defined"
+	invalidFlags = "failed to verify flags"
+	removed      = "permanently removed from the cluster"
+)
+
+// Cause is a reason for which etcd ends.
+type Cause struct {
+	Messages   []string // etcd's last message contains one of them
+	What, Next string
+
+	steps func(f Facts, next string) distro.Steps // adds the commands of a node to Next
+}
+
+// The causes that the files show, too.
+func fullDisk() Cause {
+	return Cause{
+		[]string{"no space left on device", "disk quota exceeded"},
+		"the disk is full", "free space on that disk, but delete nothing in the data directory", Facts.freeSpace,
+	}
+}
+
+func noAccess() Cause {
+	return Cause{[]string{"permission denied"}, "etcd's user cannot open a file", "give the file to etcd's user", Facts.changeOwner}
+}
+
+func newerData() Cause {
+	return Cause{
+		[]string{"invalid downgrade", `.0" is not supported`},
+		"a newer etcd has written the data", "run the newer version of etcd again; only a running cluster can be downgraded", Facts.thenStart,
+	}
+}
+
+// Causes returns the known causes. The first one that matches a message applies.
+func Causes() []Cause {
+	const replace = "replace the member while the others have quorum"
+	return []Cause{
+		fullDisk(),
+		{[]string{"read-only file system"}, "the disk is read-only", "look for disk errors with dmesg, and mount the disk for writing", Facts.thenStart},
+		noAccess(),
+		{[]string{"address already in use"}, "another program uses etcd's port", "find that program, and stop it", Facts.findListener},
+		{
+			[]string{"cannot assign requested address"},
+			"this node does not have the address in etcd's settings", "add the address to the node, or correct the URLs", Facts.edit,
+		},
+		{[]string{unknownFlag}, "this version of etcd does not know a flag", "correct or remove the flag", Facts.dropFlag},
+		{[]string{"conflicting environment variable"}, "a setting is both a flag and a variable", "remove one of the two", Facts.edit},
+		newerData(),
+		{[]string{removed}, "the member was removed from its cluster", "if it should be a member, add it again without its old data", Facts.replace},
+		{[]string{"has already been bootstrapped"}, "the member has lost its data", "check that its disk is mounted; otherwise, " + replace, Facts.replace},
+		{[]string{"Was the raft log corrupted, truncated, or lost?"}, "the member has lost entries that it had confirmed", replace, Facts.replace},
+		{
+			[]string{"error validating peerURLs"},
+			"--initial-cluster differs from the members of the cluster", "add this member to the cluster, and list exactly its members", Facts.join,
+		},
+		{
+			[]string{"cannot fetch cluster info from peer urls"},
+			"the new member reaches no other member", "check that the others run; then check the firewall, the peer certificates and --initial-cluster", Facts.edit,
+		},
+		{
+			[]string{"couldn't find local name", "but missing from --initial-", "--initial-cluster has"},
+			"--initial-cluster lacks this member", "make --name and --initial-advertise-peer-urls agree with --initial-cluster", Facts.edit,
+		},
+		{
+			[]string{"crc mismatch", "wal: file not found", "freepages", "invalid database", "failed to find database snapshot file"},
+			"the WAL or the database is damaged", "check the data directory, which shows whether to replace the member or to rescue its data", Facts.inspect,
+		},
+		{[]string{"tls: "}, "a certificate or its key is invalid", "put a certificate and the key that belongs to it in place", Facts.thenStart},
+		{[]string{"no such file or directory"}, "a file is missing", "put the file back, or correct its path", Facts.edit},
+		{[]string{invalidFlags, "invalid value", "invalid boolean value"}, "a setting is invalid", "correct the setting", Facts.edit},
+	}
+}
+
+func causeOf(message string) (Cause, bool) {
+	for _, c := range Causes() {
+		if slices.ContainsFunc(c.Messages, func(part string) bool { return strings.Contains(message, part) }) {
+			return c, true
+		}
+	}
+	return Cause{}, false
+}
+
+func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
+
+// start returns the step that starts etcd. The kubelet waits up to five minutes after a crash, but a new one does not.
+func (f Facts) start(lead string) distro.Step {
+	if f.manifest != "" && f.hasUnit {
+		return distro.Step{Why: lead + "make the kubelet start etcd now", Command: "systemctl restart kubelet"}
+	}
+	return distro.Step{Why: lead + "start etcd", Command: f.Node.Advice.Start}
+}
+
+// repair returns a step, and then the start of an etcd that needs it.
+func (f Facts) repair(why, command string) distro.Steps {
+	steps := distro.Steps{{Why: why, Command: command}}
+	if f.isDown() {
+		steps = append(steps, f.start("then "))
+	}
+	return steps
+}
+
+func (f Facts) thenStart(next string) distro.Steps { return f.repair(next, "") }
+
+func (f Facts) edit(next string) distro.Steps { return f.repair(next+inSettings(f.Node), "") }
+
+func inSettings(n distro.Node) string {
+	if len(n.SettingsFiles) == 0 || n.Advice.OwnsMembers { // the distribution writes them anew
+		return ""
+	}
+	return " in " + strings.Join(n.SettingsFiles, " or ")
+}
+
+func (f Facts) findListener(next string) distro.Steps {
+	if port := submatch(`:(\d+): bind`, f.failure.text); port != "" {
+		return f.repair(next, "ss -ltnp sport = :"+port)
+	}
+	return f.repair(next, "ss -ltnp")
+}
+
+func (f Facts) freeSpace(next string) distro.Steps {
+	if len(f.disks) == 0 {
+		return f.thenStart(next)
+	}
+	return f.repair(next+"; list what is largest", `du -xah "$(`+hint.ShellLine("stat", "-c", "%m", f.fullest().path)+`)" | sort -h | tail -n 20`)
+}
+
+func (f Facts) changeOwner(next string) distro.Steps {
+	if len(f.denied) == 0 {
+		return f.thenStart(next + "; also check the folders above it, and SELinux")
+	}
+	return f.repair("make "+f.Node.Etcd.User+" the owner", hint.ShellLine(append([]string{"chown", "-RH", f.Node.Etcd.User + ":"}, f.denied...)...))
+}
+
+// dropFlag has a command only for a flag that etcd has given up. Another one may be misspelled, and needed.
+func (f Facts) dropFlag(next string) distro.Steps {
+	name := submatch(unknownFlag+`: -+([\w-]+)`, f.failure.text)
+	old, ok := removedFlags()[name]
+	switch {
+	case !ok:
+		return f.edit(next)
+	case old.successor == "" && strings.Contains(f.manifest, " - --"+name+"="):
+		return f.repair(old.advice(name, f.Node.EtcdFlags), hint.ShellLine("sed", "-i", "/ - --"+name+"=/d", f.Node.Etcd.Manifest()))
+	}
+	return f.edit(old.advice(name, f.Node.EtcdFlags))
+}
+
+func (f Facts) replace(next string) distro.Steps {
+	return append(distro.Steps{{Why: next}}, f.Node.ToReplace("this node")...)
+}
+
+func (f Facts) join(next string) distro.Steps {
+	if f.Node.ReplacesMembers() {
+		return f.Node.ToReplace("this node")
+	}
+	return f.edit(next)
+}
+
+func (f Facts) inspect(next string) distro.Steps {
+	return distro.Steps{{Why: next, Command: hint.ShellLine("etcdkit", "db", "info", cmp.Or(f.Node.DataDir, "DATADIR"))}}
+}

@@ -1,0 +1,121 @@
+package diagnosis
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
+)
+
+// prelude has the member a, and b, which joins it. The output of "fail" is that of the test.
+const prelude = `ip link set lo up; mount -t tmpfs none "$PWD"; cd "$PWD"; exec 3>&1 >&2
+A="--name a --data-dir a"
+B="--name b --data-dir b --listen-client-urls http://127.0.0.1:3379 --advertise-client-urls http://127.0.0.1:3379
+  --listen-peer-urls http://127.0.0.1:3380 --initial-advertise-peer-urls http://127.0.0.1:3380
+  --initial-cluster a=http://localhost:2380,b=http://127.0.0.1:3380"
+JOIN="$B --initial-cluster-state existing"
+ctl() { until "$CTL" --endpoints 127.0.0.1:${port:-2379} "$@"; do sleep .2; done; }
+up() { "$SERVER" "$@" 2>>messages 3>&- & pid=$!; }
+one() { up $A; ctl put key stored-value; }
+two() { one; id=$(ctl member add b --learner --peer-urls http://127.0.0.1:3380 | awk '/^Member/{print $2}'); up $JOIN; port=3379 ctl get key --consistency s; }
+down() { kill $pid; wait $pid || :; }
+fail() { $as "$SERVER" "$@" >&3 2>&3 || :; }
+`
+
+// accidents has scripts for each cause.
+var accidents = map[string][]string{
+	"the disk is full":      {`mount -o remount,size=10m "$PWD"; fail $A`},
+	"the disk is read-only": {`mount -o remount,ro "$PWD"; fail $A`},
+
+	"etcd's user cannot open a file":                         {`mkdir -m 700 a; chown 1 a; as="setpriv --bounding-set -all" fail $A`},
+	"another program uses etcd's port":                       {`one; fail`},
+	"this node does not have the address in etcd's settings": {`fail --listen-peer-urls http://192.0.2.1:2380`},
+	"this version of etcd does not know a flag":              {`fail --data-dri a`},
+	"a setting is both a flag and a variable":                {`ETCD_NAME=b fail $A`},
+	"the member was removed from its cluster":                {`two; down; ctl member remove $id; fail $JOIN`},
+	"the member has lost its data":                           {`up $A --initial-cluster a=http://localhost:2380,b=http://127.0.0.1:3380; up $B; port=3379 ctl put k v; ctl get k; down; rm -r b; fail $B`},
+	"the member has lost entries that it had confirmed":      {`two; down; rm -r b; fail $JOIN`},
+
+	"--initial-cluster differs from the members of the cluster": {`one; fail $JOIN`},
+
+	"the new member reaches no other member": {`fail $JOIN`},
+	"--initial-cluster lacks this member":    {`fail $B --name c`, `fail $A --initial-cluster a=http://127.0.0.1:9,a=http://localhost:2380`},
+	"the WAL or the database is damaged":     {`one; down; sed -i s/stored-value/broken-value/ a/member/wal/*.wal; fail $A`, `one; down; seq 9999 >a/member/snap/db; fail $A`},
+	"a certificate or its key is invalid":    {`echo >f; fail --listen-peer-urls https://127.0.0.1:2380 --peer-cert-file f --peer-key-file f`},
+	"a file is missing":                      {`fail --config-file f`},
+	"a setting is invalid":                   {`fail --heartbeat-interval 900`, `fail --snapshot-count x`},
+	newerData().What:                         {`SERVER=$NEWEST one; until ctl endpoint status -w json | grep 'storageVersion":"3.7'; do sleep .2; done; down; fail $A`},
+}
+
+func TestCausesOfARealEtcd(t *testing.T) {
+	t.Parallel()
+	testCauses(t, reference.Etcd37)
+}
+
+func TestLongCausesOfOlderVersions(t *testing.T) {
+	t.Parallel()
+	for _, server := range reference.OlderServers() {
+		t.Run(string(server), func(t *testing.T) { testCauses(t, server) })
+	}
+}
+
+func testCauses(t *testing.T, server reference.Program) {
+	for _, want := range Causes() {
+		if accidents[want.What] == nil {
+			t.Errorf("no accident for %q", want.What)
+		}
+		if want.What == newerData().What && server == reference.Etcd37 {
+			continue
+		}
+		for _, script := range accidents[want.What] {
+			t.Run(want.What, func(t *testing.T) {
+				t.Parallel()
+				last := lastFailure([]run{runAlone(t, server, script)}).text
+				if got, _ := causeOf(last); got.What != want.What {
+					t.Errorf("the cause of %q is %q", last, got.What)
+				}
+			})
+		}
+	}
+}
+
+func TestAnOrderlyStopIsNoFailure(t *testing.T) {
+	t.Parallel()
+	lines := runAlone(t, reference.Etcd37, "one; down; cat messages >&3")
+	if got := lastFailure([]run{lines}); got.text != "" || len(lines) == 0 {
+		t.Errorf("%d lines, failure %q", len(lines), got.text)
+	}
+}
+
+// runAlone runs a script with a network, a disk and processes of its own.
+func runAlone(t *testing.T, server reference.Program, script string) (lines run) {
+	if _, err := exec.LookPath("ip"); err != nil || os.Geteuid() != 0 {
+		t.Skip("SKIPPED: namespaces need root, and ip from iproute2")
+	}
+	env := []string{
+		"PATH=" + os.Getenv("PATH"), "SERVER=" + reference.Path(t, server),
+		"NEWEST=" + reference.Path(t, reference.Etcd37), "CTL=" + reference.Path(t, reference.Etcdctl),
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "bash", "-ec", prelude+script)
+	cmd.Dir, cmd.Env, cmd.Stderr = t.TempDir(), env, &stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+	out, err := cmd.Output()
+	if cmd.ProcessState == nil {
+		t.Skipf("SKIPPED: no namespaces here: %v", err)
+	}
+	if err != nil {
+		t.Fatalf("%v\n%s", err, &stderr)
+	}
+	for text := range strings.Lines(string(out)) {
+		lines = append(lines, line{text: text})
+	}
+	return lines
+}

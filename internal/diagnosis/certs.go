@@ -1,0 +1,178 @@
+package diagnosis
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Certificate is what the judgement needs of a certificate.
+type Certificate struct {
+	Subject, Issuer string
+	NotAfter        time.Time // in UTC
+}
+
+func summary(c *x509.Certificate) Certificate {
+	return Certificate{c.Subject.String(), c.Issuer.String(), c.NotAfter.UTC()}
+}
+
+// certificateFile is a certificate that the control plane needs.
+type certificateFile struct {
+	Certificate
+	role, path string
+	isCA       bool
+	key        string // of a CA that has signed itself and is alone in its file, if the key is beside it
+}
+
+func parseCertificates(text []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func certificatesIn(root fs.FS, file string) []*x509.Certificate {
+	text, _ := readEnd(root, file) // then nothing is known
+	return parseCertificates(text)
+}
+
+// readCertificates returns those that no handshake has shown: the CAs in use, and then the others.
+func readCertificates(root fs.FS, k Known) (all []certificateFile) {
+	member, api := k.Node.EtcdFlags, k.Node.APIFlags
+	used := slices.Clone(k.Presented)
+	var leaves []certificateFile
+	for _, file := range []certificateFile{
+		{role: "the API server's client certificate", path: api["etcd-certfile"]},
+		{role: "the server certificate", path: member["cert-file"]},
+		{role: "the peer certificate", path: member["peer-cert-file"]},
+		{role: "the peer client certificate", path: member["peer-client-cert-file"]},
+	} {
+		for i, c := range certificatesIn(root, file.path) {
+			file.Certificate = summary(c)
+			if i == 0 && !slices.Contains(used, file.Certificate) {
+				leaves = append(leaves, file)
+			}
+			used = append(used, file.Certificate)
+		}
+	}
+	addCAs := func(file string, bundle []*x509.Certificate) {
+		for _, c := range issuersIn(bundle, used) {
+			ca := certificateFile{Certificate: c, role: "the CA", path: file, isCA: true}
+			key := strings.TrimSuffix(file, path.Ext(file)) + ".key"
+			if _, err := fs.Stat(root, strings.TrimPrefix(key, "/")); err == nil && len(bundle) == 1 && c.Subject == c.Issuer {
+				ca.key = key
+			}
+			if !slices.Contains(all, ca) {
+				all = append(all, ca)
+			}
+		}
+	}
+	for _, file := range []string{member["trusted-ca-file"], member["peer-trusted-ca-file"], api["etcd-cafile"]} {
+		addCAs(file, certificatesIn(root, file))
+	}
+	if text, err := regular.ReadFile(k.CAFile, maxFileBytes); err == nil {
+		addCAs(k.CAFile, parseCertificates(text))
+	}
+	return append(all, leaves...)
+}
+
+// issuersIn returns the CAs of a bundle on which certificates depend. Of several with one name, the one that
+// lasts longest counts, because a bundle keeps the old CA during a rotation.
+func issuersIn(bundle []*x509.Certificate, used []Certificate) (issuers []Certificate) {
+	if len(bundle) == 1 && len(used) > 0 { // a server may send the CAs in between
+		return []Certificate{summary(bundle[0])}
+	}
+	byName := map[string]Certificate{}
+	for _, c := range bundle {
+		if ca := summary(c); ca.NotAfter.After(byName[ca.Subject].NotAfter) {
+			byName[ca.Subject] = ca
+		}
+	}
+	for _, c := range used {
+		for ca, ok := byName[c.Issuer]; ok && !slices.Contains(issuers, ca); ca, ok = byName[ca.Issuer] {
+			issuers = append(issuers, ca)
+		}
+	}
+	return issuers
+}
+
+// apiFault returns why the member of this node cannot accept the certificate of the API server, apart from its age.
+func apiFault(ctx context.Context, root fs.FS, n distro.Node) string {
+	certFile, keyFile := n.APIFlags["etcd-certfile"], n.APIFlags["etcd-keyfile"]
+	var pair [][]byte
+	for _, file := range []string{certFile, keyFile} {
+		text, err := readEnd(root, file)
+		// A container may see only some files of its node.
+		if errors.Is(err, fs.ErrNotExist) && path.IsAbs(file) && n.APIServer.Manager != distro.Unmanaged && refuses(ctx, n.APIAddress) {
+			return file + " is missing"
+		}
+		if err != nil {
+			return ""
+		}
+		pair = append(pair, text)
+	}
+	if _, err := tls.X509KeyPair(pair[0], pair[1]); err != nil {
+		return certFile + " and " + keyFile + " are not a certificate and its key"
+	}
+	caFile := n.EtcdFlags["trusted-ca-file"]
+	trusted := certificatesIn(root, caFile)
+	isTrusted := func(c *x509.Certificate) bool {
+		return slices.ContainsFunc(trusted, func(ca *x509.Certificate) bool { return c.Equal(ca) || c.CheckSignatureFrom(ca) == nil })
+	}
+	if trusted != nil && slices.Contains(apiEndpoints(n), n.LocalURL) && !slices.ContainsFunc(parseCertificates(pair[0]), isTrusted) {
+		return certFile + " is not signed by " + caFile
+	}
+	return ""
+}
+
+// expiry judges the certificates. renewCA is the next step for the first CA that has expired.
+func (f Facts) expiry() (all []Finding, renewCA string) {
+	const day = 24 * time.Hour
+	for _, c := range f.certificates {
+		next := cmp.Or(renewCA, f.Node.Advice.Renew.String(), "renew it, then restart the processes that use it")
+		if c.isCA {
+			next = f.renewCA(c)
+		}
+		what, date := fmt.Sprintf("%s %s (%s)", c.role, c.path, output.Printable(c.Subject)), c.NotAfter.Format(time.DateOnly)
+		switch left := c.NotAfter.Sub(f.Now); {
+		case left <= 0:
+			all = append(all, Finding{Critical, CheckCerts, what + " expired on " + date, next})
+			if c.isCA {
+				renewCA = cmp.Or(renewCA, next)
+			}
+		case left < f.CertExpiry:
+			all = append(all, Finding{Warning, CheckCerts, fmt.Sprintf("%s expires in %s, on %s", what, output.Count(int(left/day), "day"), date), next})
+		}
+	}
+	return all, renewCA
+}
+
+func (f Facts) renewCA(ca certificateFile) string {
+	const lead = "renewing the other certificates does not help: "
+	if f.Node.Advice.OwnsMembers { // it may keep a copy, and refuse a changed file
+		return lead + "rotate the CA as the manual of " + f.Node.Name + " says"
+	}
+	extend := distro.Step{Why: lead + "issue the CA again with the same key and name, so that they stay valid"}
+	if ca.key != "" {
+		old := ca.path + ".until-" + ca.NotAfter.Format(time.DateOnly)
+		extend.Command = hint.ShellLine("cp", ca.path, old) + " && " +
+			hint.ShellLine("openssl", "x509", "-in", old, "-signkey", ca.key, "-days", "3650", "-out", ca.path)
+	}
+	return distro.Steps{extend, {Why: "copy it to all members and clients; restart etcd and the API server on one node at a time, and check again"}}.String()
+}

@@ -1,0 +1,141 @@
+// Package diagnosis finds out from the files of a node why its etcd does not run or will fail, and why its
+// API server cannot use it. Gather reads the facts, and Judge is a pure function of them. What cannot be
+// read is no fact, and causes no finding.
+package diagnosis
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
+)
+
+// State is what a check of the cluster has found out about the member of this node.
+type State int
+
+// The states.
+const (
+	NotAsked State = iota // also if the node has no member
+	Answers
+	Silent
+)
+
+// Known is what the caller knows already.
+type Known struct {
+	Node       distro.Node // the zero value if the cluster is not that of this node
+	Now        time.Time
+	CertExpiry time.Duration
+	State      State
+	InUseBytes int64 // of the member's database
+	Data       Data
+
+	CAFile    string        // with which the caller checks the servers
+	Presented []Certificate // by the servers and the caller; they are judged already
+}
+
+// Data is the data directory of a stopped member. In the zero value, nothing is known.
+type Data struct {
+	IsEmpty        bool   // the member has stored nothing
+	Version        string // the oldest etcd that can open it, such as 3.6
+	Damage, Repair string // a fault, and its next step
+}
+
+// Facts is the evidence on a node.
+type Facts struct {
+	Known
+	lacksRoot bool
+	isStopped bool   // nothing listens at the member's client URL
+	manifest  string // the text of etcd's manifest, if the kubelet sees one
+	hasUnit   bool   // systemd runs the kubelet
+	failure   failure
+	disks     []disk
+	denied    []string // files that etcd's user cannot open
+
+	certificates []certificateFile
+	apiFault     string // why etcd cannot accept the certificate of the API server
+	isAPIAstray  bool   // nothing listens at the endpoints of the API server
+}
+
+// Gather reads the facts of the node whose files are below root.
+func Gather(ctx context.Context, root fs.FS, known Known) Facts {
+	f, n := Facts{Known: known, lacksRoot: os.Geteuid() > 0}, known.Node
+	f.certificates, f.apiFault = readCertificates(root, known), apiFault(ctx, root, n)
+	if known.State == NotAsked {
+		return f
+	}
+	f.failure, f.disks, f.denied = lastFailure(readRuns(ctx, root, known)), disksOf(n), deniedFiles(n)
+	if known.State == Answers {
+		mayWork := func(url string) bool { return !isLoopback(url) || !refuses(ctx, etcd.HostPort(url)) }
+		f.isAPIAstray = !slices.ContainsFunc(apiEndpoints(n), mayWork) && !refuses(ctx, etcd.HostPort(n.LocalURL))
+		return f
+	}
+	f.isStopped = refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
+	if n.Etcd.Manager == distro.Kubelet {
+		text, _ := readEnd(root, n.Etcd.Manifest()) // it is elsewhere after a stop
+		f.manifest, f.hasUnit = string(text), distro.KubeletOf(root).Manager == distro.Systemd
+	}
+	return f
+}
+
+// imageVersion returns the minor version of etcd in its manifest, or "".
+func (f Facts) imageVersion() string {
+	return submatch(`(?m)^[ -]*image: \S*etcd:v?(3\.\d+)\.`, f.manifest)
+}
+
+// submatch returns what the only group of a pattern matches in a text, or "".
+func submatch(pattern, text string) string {
+	if found := regexp.MustCompile(pattern).FindStringSubmatch(text); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
+// apiEndpoints returns where the API server looks for etcd. If that is unknown, the only item is "".
+func apiEndpoints(n distro.Node) []string { return strings.Split(n.APIFlags["etcd-servers"], ",") }
+
+func isLoopback(url string) bool {
+	host, _, err := net.SplitHostPort(etcd.HostPort(url))
+	return err == nil && strings.HasPrefix(url, "http") && etcd.IsLoopback(host)
+}
+
+// refuses reports whether nothing listens at an address of this node.
+func refuses(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	if err == nil {
+		_ = conn.Close() // nothing was sent
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+const maxFileBytes = 1 << 20
+
+// readEnd returns a regular file, or the end of a large one.
+func readEnd(root fs.FS, name string) ([]byte, error) {
+	name = strings.TrimPrefix(name, "/")
+	info, err := fs.Stat(root, name)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // a pipe would block
+		return nil, fs.ErrInvalid
+	}
+	file, err := root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	if at, ok := file.(io.ReaderAt); ok {
+		return io.ReadAll(io.NewSectionReader(at, max(0, info.Size()-maxFileBytes), maxFileBytes))
+	}
+	return io.ReadAll(io.LimitReader(file, maxFileBytes))
+}

@@ -1,0 +1,179 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-semver/semver"
+
+	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+)
+
+// Severity has the values of the same type in package health.
+type Severity string
+
+// The severities.
+const (
+	Critical Severity = "critical"
+	Warning  Severity = "warning"
+	Info     Severity = "info"
+)
+
+// Check is the subject of a finding, as the report of health names it.
+type Check string
+
+// The checks.
+const (
+	CheckNode    Check = "node"
+	CheckCerts   Check = "certs"
+	CheckUpgrade Check = "upgrade"
+)
+
+// Finding is a problem with its next step.
+type Finding struct {
+	Severity       Severity
+	Check          Check
+	Evidence, Next string
+}
+
+// Result is the judgement of a node.
+type Result struct {
+	// Why says why the member does not answer, and Next what to do about it. Each can be "".
+	Why, Next string
+	// Findings are the other problems.
+	Findings []Finding
+	// RenewCA is the next step for every certificate, if a CA has expired.
+	RenewCA string
+}
+
+// Judge returns what the facts mean.
+func Judge(f Facts) (r Result) {
+	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version())
+	if f.isDown() {
+		r.Why, r.Next = f.explain(obstacles)
+		obstacles = obstacles[min(1, len(obstacles)):]
+	}
+	r.Findings, r.RenewCA = f.expiry()
+	r.Findings = slices.Concat(r.Findings, obstacles, f.apiServer(), f.littleSpace(), f.restart())
+	return r
+}
+
+func (f Facts) hasFailed() bool {
+	return f.State == Silent && f.failure.text != "" && !f.failure.isPast
+}
+
+// isDown reports whether etcd has ended. A silent one may also hang, or wait for its peers.
+func (f Facts) isDown() bool { return f.isStopped || f.hasFailed() || f.Data.Damage != "" }
+
+// explain prefers the files to the last message, whose cause may have been repaired since.
+func (f Facts) explain(obstacles []Finding) (why, next string) {
+	cause, isKnown := causeOf(f.failure.text)
+	switch {
+	case len(obstacles) > 0:
+		why, next = obstacles[0].Evidence, obstacles[0].Next
+	case f.hasFailed() && isKnown:
+		why, next = cause.What, cause.nextOn(f)
+	case f.hasFailed():
+		next = distro.Steps{readMessages(f.Node), f.start("when the cause is repaired, ")}.String()
+	case f.Data.IsEmpty:
+		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
+		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
+			f.start("only for a new member or cluster, ")).String()
+	default:
+		why, next = "etcd is stopped", distro.Steps{f.start("on this node, ")}.String()
+	}
+	if f.hasFailed() {
+		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
+	} else if f.lacksRoot {
+		next = "only root can read the messages and the data of etcd:" + hint.Command("sudo", "etcdkit", "health") + "\n" + next
+	}
+	return why, next
+}
+
+func (f failure) String() string {
+	return fmt.Sprintf("etcd ended at %s UTC with: %s", f.time.UTC().Format(time.DateTime), f.text)
+}
+
+func find(s Severity, next, evidence string, args ...any) []Finding {
+	return []Finding{{s, CheckNode, fmt.Sprintf(evidence, args...), next}}
+}
+
+func (f Facts) damage() []Finding {
+	if f.Data.Damage == "" {
+		return nil
+	}
+	return find(Warning, f.Data.Repair, "its data directory is damaged: %s", f.Data.Damage)
+}
+
+// segmentBytes is the size of a file of the WAL. etcd ends if it cannot reserve the next one.
+const segmentBytes = 64_000_000
+
+func (f Facts) noSpace() []Finding {
+	if len(f.disks) == 0 || f.fullest().free >= segmentBytes {
+		return nil
+	}
+	return find(Critical, fullDisk().nextOn(f), "the disk of %s is full: %s free, but the next WAL file needs %s",
+		f.fullest().path, output.Bytes(f.fullest().free), output.Bytes(segmentBytes))
+}
+
+func (f Facts) littleSpace() []Finding {
+	need := f.InUseBytes + segmentBytes
+	for _, d := range f.disks {
+		if d.path == f.Node.DataDir && segmentBytes <= d.free && d.free < need {
+			return find(Warning, fullDisk().nextOn(f), "the disk of %s has %s free, but a defragmentation needs %s", d.path, output.Bytes(d.free), output.Bytes(need))
+		}
+	}
+	return nil
+}
+
+func (f Facts) access() []Finding {
+	if len(f.denied) == 0 {
+		return nil
+	}
+	return find(Warning, noAccess().nextOn(f), "etcd runs as %s, and cannot open files of another user: %s", f.Node.Etcd.User, strings.Join(f.denied, ", "))
+}
+
+func (f Facts) version() []Finding {
+	image := f.imageVersion()
+	if !isOlder(image, f.Data.Version) {
+		return nil
+	}
+	return find(Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+}
+
+// isOlder reports whether both minor versions are known, and a is before b.
+func isOlder(a, b string) bool {
+	first, err := semver.NewVersion(a + ".0")
+	second, otherErr := semver.NewVersion(b + ".0")
+	return err == nil && otherErr == nil && first.LessThan(*second)
+}
+
+// restart reports an etcd that runs between two failures, or has just been repaired.
+func (f Facts) restart() []Finding {
+	if !f.failure.isPast || f.Now.Sub(f.failure.time) > recently {
+		return nil
+	}
+	next := distro.Steps{readMessages(f.Node)}.String()
+	if cause, ok := causeOf(f.failure.text); ok {
+		next = cause.Next
+	}
+	return find(Info, "if it ends again: "+next, "before its last start, %s", f.failure)
+}
+
+func (f Facts) apiServer() (all []Finding) {
+	if f.isAPIAstray {
+		all = find(Critical, "set --etcd-servers of the API server to "+f.Node.LocalURL,
+			"the API server looks for etcd at %s, where nothing listens", shown(f.Node.APIFlags["etcd-servers"]))
+	}
+	if f.apiFault != "" {
+		all = append(all, Finding{
+			Critical, CheckCerts, "the API server cannot log in to etcd: " + f.apiFault,
+			"give --etcd-certfile and --etcd-keyfile of the API server a certificate from etcd's CA, and its key",
+		})
+	}
+	return all
+}

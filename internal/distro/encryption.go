@@ -1,0 +1,76 @@
+package distro
+
+import (
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const flagEncryption = "encryption-provider-config"
+
+// RestartCommand restarts etcd and the API server of a node, and waits for both.
+const RestartCommand = "etcdkit node stop && etcdkit node start"
+
+// KubeadmEncryption returns the steps that turn on encryption with a new file, whose last two lines are identity and
+// the new provider.
+func KubeadmEncryption(newFile string) Steps {
+	const dir = "/etc/kubernetes/encryption"
+	const file = dir + "/config.yaml"
+	return Steps{
+		{ByHand, "copy that file to every control-plane node, and put it in place on each", "(umask 077; set -C; mkdir -p " + dir + "; cat " + newFile + " > " + file + ")"},
+		{
+			ByHand, "add the flag and the mount to apiServer in the ClusterConfiguration, where an upgrade keeps them: " +
+				"`extraArgs: [{name: " + flagEncryption + ", value: " + file + "}]` (in v1beta3, NAME: VALUE) and " +
+				"`extraVolumes: [{name: encryption, hostPath: " + dir + ", mountPath: " + dir + ", readOnly: true}]`",
+			"kubectl -n kube-system edit configmap kubeadm-config",
+		},
+		{
+			ByHand, "on one control-plane node at a time, restart the API server with --" + flagEncryption + ". Like an upgrade, this writes the manifests anew: " +
+				"first add your own changes of them to the ClusterConfiguration, or pass your --patches",
+			"kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
+		},
+		{
+			ByHand, "only when all API servers know the key, on one node at a time, move identity to the last place and restart",
+			"sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file + " && " + RestartCommand,
+		},
+	}
+}
+
+// LacksEncryption reports whether the node's API server is known to have no encryption configuration.
+func (n Node) LacksEncryption() bool {
+	return n.APIFlags["etcd-servers"] != "" && n.EncryptionConfig == ""
+}
+
+// HasUnloadedEncryption reports whether the node's API server has started without its encryption configuration,
+// or before the last change of that file.
+func (n Node) HasUnloadedEncryption(root fs.FS) bool {
+	info, err := fs.Stat(root, inRoot(n.EncryptionConfig))
+	if n.APIFlags[flagEncryption] == "" || err != nil {
+		return false
+	}
+	h := &host{root: root}
+	return slices.ContainsFunc(h.running(), func(p process) bool {
+		if p.program != programAPIServer || apiAddress(p.flags) != n.APIAddress {
+			return false
+		}
+		start, isKnown := h.startOf(p.pid)
+		isOutdated := isKnown && info.ModTime().After(start) && !p.flags.IsOn(flagEncryption+"-automatic-reload")
+		return p.flags[flagEncryption] == "" || isOutdated
+	})
+}
+
+// startOf returns when a process has started, at the latest. Source: proc_pid_stat(5).
+func (h *host) startOf(pid int) (start time.Time, ok bool) {
+	const startField, tick = 21, 10 * time.Millisecond
+	fields := strings.Fields(h.text("/proc/" + strconv.Itoa(pid) + "/stat")) // the name of the program has no space
+	if len(fields) <= startField {
+		return start, false
+	}
+	_, rest, _ := strings.Cut(h.text("/proc/stat"), "\nbtime ")
+	seconds, _, _ := strings.Cut(rest, "\n")
+	boot, bootErr := strconv.ParseInt(seconds, 10, 64)
+	ticks, err := strconv.ParseInt(fields[startField], 10, 64)
+	return time.Unix(boot+1, 0).Add(time.Duration(ticks+1) * tick), err == nil && bootErr == nil // both are rounded down
+}

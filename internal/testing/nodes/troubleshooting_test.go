@@ -1,0 +1,98 @@
+//go:build nodes
+
+package nodes_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// follow runs one health check, which must name a cause, and then the commands of that problem's next step.
+func (r *recovery) follow(m *machine, code int, cause string, beginnings ...string) {
+	r.t.Helper()
+	out := r.wantExit(code, m, "etcdkit health")
+	at := regexp.MustCompile(strings.ReplaceAll(cause, " ", `\s+`)).FindStringIndex(out)
+	if at == nil {
+		r.t.Fatalf("health does not say %q", cause)
+	}
+	for _, beginning := range beginnings {
+		r.run(m, advised(r.t, out[at[0]:], beginning))
+	}
+	m.await("etcdkit health --sample 0 --max-latency 1m --strict")
+}
+
+// reissue returns commands that make a certificate expire.
+func reissue(name, signer string) string {
+	return "cd /etc/kubernetes/pki; openssl x509 -in " + name + " " + signer + " -days -1 -out new; mv new " + name
+}
+
+func TestTroubleshooting(t *testing.T) {
+	s := useSite(t)
+	t.Cleanup(func() { rig(t, "off", "cp1", "cp2", "cp3") }) // the next test needs the first state
+	s.turnOffEncryption()
+	r, m := beginRecovery(t), s.cp3
+	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
+	hasEnded := func(words string) string {
+		return "grep -q '" + words + "' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd"
+	}
+
+	m.run("systemctl stop kubelet; kill -KILL $(pidof etcd)")
+	m.await("! pidof etcd")
+	r.follow(m, badVerdict, "etcd is stopped", "systemctl ")
+
+	m.run(`sed -i 's/^    - etcd$/&\n    - --enable-v2=true/' ` + manifest)
+	m.await(hasEnded("not defined"))
+	r.follow(m, badVerdict, "does not know a flag", "sed ", "systemctl ")
+
+	s.cp1.await("etcdkit member remove cp3 --yes --force")
+	m.await(hasEnded("permanently removed"))
+	r.follow(m, cannotTell, "was removed from its cluster", "etcdkit node ")
+
+	m = s.cp1
+	m.run(reissue("etcd/ca.crt", "-signkey etcd/ca.key"))
+	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "cp ")
+
+	m.run(reissue("apiserver-etcd-client.crt", "-CA etcd/ca.crt -CAkey etcd/ca.key") + "; kill -KILL $(pidof kube-apiserver)")
+	m.await("grep -q 'expired certificate' /var/log/pods/*_kube-apiserver-*/*/*.log || grep -q 'x509: certificate has expired' /var/log/pods/*_etcd-*/*/*.log")
+	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ")
+	m.await(m.kubectl("get --raw /readyz"))
+
+	r.encrypt(m)
+}
+
+// turnOffEncryption does to cp1 what an upgrade does to settings that were made by hand. It removes the other API
+// servers, because kubeadm upgrades no node without controllers.
+func (s *site) turnOffEncryption() {
+	const manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+	s.cp2.run("rm " + manifest + "; kill -KILL $(pidof kube-apiserver)")
+	s.cp3.run("rm " + manifest + "; kill -KILL $(pidof kube-apiserver)")
+	s.cp1.run("sed -i /encryption-provider-config/d " + manifest + "; kill -KILL $(pidof kube-apiserver)")
+	s.cp1.wantExit(badVerdict, "etcdkit secrets scan", "has no --encryption-provider-config")
+	s.cp1.run("etcdkit del --prefix /registry/secrets/ --yes --force")
+}
+
+// encrypt follows the steps of the scan, until Secrets are encrypted.
+func (r *recovery) encrypt(m *machine) {
+	m.await("kubectl -n shop create secret generic db --from-literal a=b")
+	out := r.wantExit(badVerdict, m, "etcdkit secrets scan")
+	step := func(beginning string) string { return advised(r.t, out, beginning) }
+	r.run(m, step("(umask 077; set -C; printf"))
+	r.run(m, step("(umask 077; set -C; mkdir"))
+	settings := regexp.MustCompile("`(extraArgs.*?)`.*?`(.*?)`").FindStringSubmatch(strings.Join(strings.Fields(out), " "))
+	m.write("/root/edit.sed", "s|apiServer: {}|apiServer: {"+settings[1]+", "+settings[2]+"}|")
+	r.run(m, "KUBE_EDITOR='sed -i -f /root/edit.sed' "+step("kubectl -n kube-system edit"), "edited")
+	r.run(m, step("kubeadm upgrade"))
+	edit, restart, _ := strings.Cut(step("sed "), " && ")
+	r.run(m, edit)
+	m.wantExit(badVerdict, "etcdkit secrets scan", "has not loaded")
+	r.run(m, restart)
+	m.await("kubectl get --raw /readyz")
+	r.run(m, step("kubectl get secrets"))
+	if out := r.run(m, "etcdkit secrets scan --decrypt-check", "secretbox"); strings.Contains(out, "next steps") {
+		r.t.Error("steps are left")
+	}
+	out = r.wantExit(badVerdict, m, strings.Replace(step("etcdkit secrets scan DATADIR"), "DATADIR", "/var/lib/etcd", 1))
+	r.run(m, step("etcdkit defrag-all")+" --yes")
+	m.run("etcdkit secrets scan --place live,history")
+}
