@@ -26,6 +26,7 @@ run() { systemctl start "etcdkit-$1" 2>/dev/null; echo "$1: $(systemctl show -P 
 await() { timeout 90 sh -c "until [ -e $1 ]; do sleep 0.1; done" || echo "$1 is missing"; }
 run age
 await /alerted
+etcdkit snapshot init >>/log 2>&1
 mkdir -p /var/cache/etcdkit/verify/left
 for job in backup verify age health scan archive; do run $job; done
 await /var/lib/etcdkit/archive.prom

@@ -34,7 +34,9 @@ func TestUnitsRunValidCommands(t *testing.T) {
 			t.Errorf("%s does not start etcdkit", path)
 			continue
 		}
-		commandstest.CheckLine(t, strings.Fields(line[1]))
+		commandstest.CheckLine(t, strings.Fields(os.Expand(line[1], func(name string) string {
+			return regexp.MustCompile(`(?m)^Environment=` + name + `=(.+)$`).FindStringSubmatch(read(t, path))[1]
+		})))
 		if strings.Contains(read(t, path), "\n[Install]\n") { // runs all the time
 			continue
 		}

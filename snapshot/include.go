@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/internal/files/bundle"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -101,7 +102,7 @@ func (k *keeper) storeFiles(ctx context.Context, saved *Saved) {
 	}
 	sum := sha256.Sum256(encoded)
 	m.Files = &repository.Files{Data: name, StoredBytes: int64(len(encoded)), StoredSHA256: hex.EncodeToString(sum[:]), Distribution: c.distribution, Omitted: len(c.omitted)}
-	saved.Included = bundle.Count(c.files)
+	saved.Included, saved.encryption = bundle.Count(c.files), kube.EncryptionConfigsIn(c.files)
 }
 
 func encodeFiles(files []bundle.File, c Codec) ([]byte, error) {

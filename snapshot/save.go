@@ -6,11 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"regexp"
+	"syscall"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
@@ -147,6 +150,8 @@ type Saved struct {
 	apart     []string            // lineages whose logs of changes contradict the snapshot
 	logged    string              // lineage whose log of changes leads to the snapshot
 	lastBase  *repository.Backup  // see keeper.hiddenBase
+
+	encryption []*kube.EncryptionConfig // among the stored files
 }
 
 // Save saves a snapshot in a repository: first the data, then the manifest, then the locks.
@@ -161,7 +166,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 	opts.examineFile = folder && opts.Plain()
 	k := &keeper{repo: repo, opts: opts}
 	k.run, err = opts.Runs.Start(repository.NewRun(), repository.RunFile{Repository: repository.PlaceOf(repo)})
-	if err != nil {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // usual in a container
+		k.notes = append(k.notes, err.Error()+"; if this run is killed, its leftovers stay longer. XDG_STATE_HOME selects another folder")
+	} else if err != nil {
 		k.warn(err)
 	}
 	// This also checks that the store can be reached before a stream is opened.
@@ -205,6 +212,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		return saved, err
 	}
 	k.run.End()
+	if opts.Include.Node != nil {
+		src.warnOfMissingKey(ctx, saved)
+	}
 	return saved, nil
 }
 

@@ -30,7 +30,8 @@ type Env struct {
 	ErrWidth int  // columns of the terminal behind Err, 0 when there is none
 	Environ  []string
 	Now      func() time.Time
-	Root     fs.FS // the files of this node; nil means its root folder
+	Root     fs.FS  // the files of this node; nil means its root folder
+	RootDir  string // the path of Root, for writing; "" means the root folder
 	// TTY opens the user's terminal for a question, even if the standard streams are redirected. It fails
 	// without a terminal, as under cron.
 	TTY func() (Terminal, error)
@@ -48,7 +49,8 @@ type Env struct {
 	// LowerPriority is the function of the same name. It is also nil in tests.
 	LowerPriority func()
 
-	ending context.Context // of EndOn
+	ending    context.Context // of EndOn
+	isProcess bool            // it comes from System
 }
 
 // A Terminal can be asked.
@@ -73,6 +75,8 @@ func System() *Env {
 		Now:      time.Now,
 		TTY:      openTerminal,
 		Notify:   NotifyContext,
+
+		isProcess: true,
 	}
 	if env.InTTY && env.OutTTY && os.Getenv("TERM") != "dumb" {
 		env.Editor = openEditor
@@ -201,3 +205,17 @@ func readLine(r io.Reader) (string, error) {
 
 // maxLine bounds a password or an answer on standard input, in bytes.
 const maxLine = 64 << 10
+
+// Export sets variables for libraries that read those of the process, such as that of AWS. It does nothing unless
+// env is that of the process.
+func Export(env *Env, variables map[string]string) error {
+	if !env.isProcess {
+		return nil
+	}
+	for name, value := range variables {
+		if err := os.Setenv(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}

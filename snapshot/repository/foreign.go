@@ -57,6 +57,22 @@ func (c *Contents) Foreign(ctx context.Context) (found []Foreign, unread int) {
 	return found, unread
 }
 
+// Nested returns the backups of the repositories directly below this one, the oldest first. Their names are FOLDER/ID.
+func (c *Contents) Nested() (found []Foreign) {
+	hasManifest := map[string]bool{}
+	for _, o := range c.others {
+		folder, key, _ := strings.Cut(o.Key, "/")
+		switch name, ok := ParseKey(key); {
+		case ok && name.Kind == KindManifest:
+			hasManifest[folder+"/"+ShortID(name.Base)] = true
+		case ok && name.Kind == KindData:
+			found = append(found, Foreign{Name: folder + "/" + ShortID(name.Base), Format: "backup", StoredBytes: o.Size, ModifiedAt: name.At})
+		}
+	}
+	slices.SortStableFunc(found, func(a, b Foreign) int { return a.ModifiedAt.Compare(b.ModifiedAt) })
+	return slices.DeleteFunc(found, func(f Foreign) bool { return !hasManifest[f.Name] })
+}
+
 func identify(ctx context.Context, repo store.Store, key string) (format string, err error) {
 	body, _, err := repo.Get(ctx, key)
 	if err != nil {

@@ -34,6 +34,7 @@ type destination struct {
 	server       string // of a bucket
 	prepared     bool   // the folder or the bucket existed before the save, so its name is not mistyped
 	archive      bool   // the backups are the bases of an archive
+	expectsNew   bool   // the user is setting the repository up
 }
 
 // newDestination must be called before the first write.
@@ -61,7 +62,7 @@ func (d destination) check(a *app.App, saved *snapshot.Saved) (unusual string) {
 		fallthrough
 	case saved.ForeignRepository:
 		return "the repository of ANOTHER CLUSTER"
-	case !saved.NewRepository, d.prepared && previous == "":
+	case !saved.NewRepository, d.expectsNew, d.prepared && previous == "":
 		return ""
 	case d.archive && previous == "": // an archive often gets a repository of its own
 		a.Note("%s is a new repository", d.typed)

@@ -60,7 +60,7 @@ usage or configuration.`,
 				err = found.FindUntimed(ctx)
 			}
 			foreign := findForeign(ctx, a, found)
-			if len(found.Backups) == 0 && len(foreign) == 0 {
+			if len(found.Backups) == 0 && len(foreign) == 0 && len(datedBackups(found)) == 0 {
 				a.Note("no backups in %s", location)
 			}
 			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
@@ -107,19 +107,25 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 	for i, b := range all {
 		list[i] = listed(b)
 	}
+	dated := datedBackups(found)
 	after := func(w io.Writer) {
 		writeWindows(w, found, location, now)
 		writeForeign(w, foreign, location, true)
+		if len(all) > 0 {
+			writeDated(w, dated, location)
+		}
 	}
 	return output.Result{
 		JSON: struct {
 			Backups []listedBackup       `json:"backups"`
 			Windows []archive.Window     `json:"windows"`
 			Foreign []repository.Foreign `json:"foreign"`
-		}{list, append([]archive.Window{}, found.Windows...), foreign},
+			Dated   []repository.Foreign `json:"dated,omitempty"` // backups that were saved to file names below REPO
+		}{list, append([]archive.Window{}, found.Windows...), foreign, dated},
 		Simple: func(w io.Writer) {
 			if len(all) == 0 {
 				writeForeign(w, foreign, location, false)
+				writeDated(w, dated, location)
 				return
 			}
 			if output.IsScreen(w) {
@@ -134,7 +140,12 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 		WideOnly: wideInList(all),
 		Optional: optionalInList(),
 		Shared:   map[string]string{"cluster": "cluster"},
-		Table:    func() ([]string, [][]string) { return withShortIDs(listTable(all, now)) },
+		Table: func() ([]string, [][]string) {
+			if len(all) == 0 && len(dated) > 0 {
+				return datedTable(dated)
+			}
+			return withShortIDs(listTable(all, now))
+		},
 	}
 }
 

@@ -37,10 +37,11 @@ func (t *monitoring) isMonitored() bool { return t.metricsFile != "" || t.pingUR
 
 // outcome is the result of a save.
 type outcome struct {
-	saved   *snapshot.Saved
-	pruned  *retention.Pruned
-	target  string
-	unusual string // see destination.check
+	lockedUntil time.Time // zero without a lock
+	saved       *snapshot.Saved
+	pruned      *retention.Pruned
+	target      string
+	unusual     string // see destination.check
 }
 
 // Metrics of the last successful run, which a failed run keeps.

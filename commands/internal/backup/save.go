@@ -19,6 +19,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/duration"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
@@ -46,7 +47,11 @@ type saveFlags struct {
 	noCreate  bool
 	continues []string
 
-	destination destination // set if the target is a repository
+	destination destination     // set if the target is a repository
+	ownFlags    func() []string // the typed ones, for a hint
+
+	isFirst   bool // snapshot init saves: a new repository is expected, and nothing is pruned
+	savedName string
 }
 
 const saveHelp = `Saves a snapshot of the cluster to TARGET: a file, a folder ending in /,
@@ -63,8 +68,7 @@ pruning or locking failed; 2 wrong usage or configuration; 4 saved, but without
 quorum (--require-quorum); 5 TARGET is a file that must not be replaced, or
 pruning or a backup without encryption was refused.`
 
-func newSnapshotSaveCmd(a *app.App) *cobra.Command {
-	f := &saveFlags{}
+func newSnapshotSaveCmd(a *app.App, f *saveFlags) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Takes(app.ArgTarget).
 			CommonFlags("compress encrypt-to node-files keep-last keep-daily require-quorum keep-hourly metrics-file").
@@ -82,6 +86,7 @@ func newSnapshotSaveCmd(a *app.App) *cobra.Command {
 		Args: cobra.MaximumNArgs(1),
 		RunE: a.Run(func(ctx context.Context, args []string) error { return runSnapshotSave(ctx, a, f, args) }),
 	}
+	f.ownFlags = func() []string { return sources.OwnFlags(cmd) }
 	f.BindS3(cmd, "")
 	f.BindTrust()
 	f.BindSigning()
@@ -154,14 +159,17 @@ func runSnapshotSave(ctx context.Context, a *app.App, f *saveFlags, args []strin
 	if err != nil {
 		return sources.StoreKind(err)
 	}
-	done.target = target
-	if sources.IsRepository(target) {
+	done.target, done.lockedUntil, f.savedName = target, opts.Lock.Until, done.saved.Manifest.Name
+	if isFileInBucket(f.Target) && done.saved.NewRepository {
+		f.adviseOneRepository(a, target)
+	} else if sources.IsRepository(target) {
+		f.destination.expectsNew = f.isFirst
 		done.unusual = f.destination.check(a, done.saved)
 	}
 	if err := f.judge(done.saved); err != nil { // such a backup must not replace better ones
 		return errors.Join(err, f.printSaved(a, done))
 	}
-	if policy := f.Retention.Rules(); sources.IsRepository(target) && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
+	if policy := f.Retention.Rules(); sources.IsRepository(target) && !f.isFirst && !policy.IsZero() && done.saved.Manifest.Lineage != "" {
 		done.pruned, err = f.prune(ctx, a, target, policy, done.saved)
 		if done.pruned != nil {
 			for _, note := range done.pruned.Notes {
@@ -270,6 +278,10 @@ func (f *saveFlags) options(a *app.App) (snapshot.SaveOptions, error) {
 	opts.Lock.Until, f.lockFor, err = parseUntil(f.lockUntil, a.Now())
 	if err != nil {
 		return opts, cli.Usage(err)
+	}
+	if kept, _ := duration.ParseRetention(f.lockUntil); kept.Months > 0 { // a lock cannot be shortened, so the shorter meaning applies
+		a.Warn("--lock-until %s: m was read as minutes, so the lock ends at %s; write %dd for months, or %dmin for minutes",
+			f.lockUntil, output.Time(opts.Lock.Until), kept.Length/duration.Day, kept.Months)
 	}
 	for _, label := range f.labels {
 		key, value, ok := strings.Cut(label, "=")

@@ -3,6 +3,7 @@ package backup
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
@@ -42,16 +43,18 @@ func savedResult(o outcome) output.Result {
 	return output.Result{
 		JSON: struct {
 			*repository.Manifest
-			ID        string            `json:"id"`
-			Unchanged bool              `json:"unchanged"`
-			New       bool              `json:"newRepository,omitempty"`     // the repository had no backups
-			Foreign   bool              `json:"foreignRepository,omitempty"` // it had only backups of other clusters
-			Pruned    *retention.Pruned `json:"pruned,omitempty"`
-		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned},
+			ID          string            `json:"id"`
+			Unchanged   bool              `json:"unchanged"`
+			New         bool              `json:"newRepository,omitempty"`     // the repository had no backups
+			Foreign     bool              `json:"foreignRepository,omitempty"` // it had only backups of other clusters
+			Pruned      *retention.Pruned `json:"pruned,omitempty"`
+			LockedUntil time.Time         `json:"lockedUntil,omitzero"` // the end of the lock of --lock-until
+		}{m, repository.ShortID(m.Name), o.saved.Unchanged, o.saved.NewRepository, o.saved.ForeignRepository, o.pruned, o.lockedUntil},
 		Routine: true,
 		Simple: func(w io.Writer) {
 			if o.saved.Unchanged {
 				output.Lead(w, 2, output.Good, "Unchanged ", fmt.Sprintf("since backup %s, revision %d", m.Name, m.RevisionAfter))
+				writeLock(w, o.lockedUntil)
 				return
 			}
 			where := backupPath(o.target, m)
@@ -67,11 +70,18 @@ func savedResult(o outcome) output.Result {
 			}
 			output.Lead(w, 2, tone, lead, fmt.Sprintf("%s from %s to %s", output.Bytes(m.SnapshotBytes), m.Endpoint, where))
 			output.Text(w, 2, savedDetails(o.target, o.saved))
+			writeLock(w, o.lockedUntil)
 			if o.pruned != nil {
 				output.Text(w, 2, prunedTotal(o.pruned))
 			}
 		},
 		Table: func() ([]string, [][]string) { return manifestTable(m) },
+	}
+}
+
+func writeLock(w io.Writer, until time.Time) {
+	if !until.IsZero() {
+		output.Text(w, 2, "Locked until "+output.Time(until))
 	}
 }
 

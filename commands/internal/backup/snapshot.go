@@ -13,7 +13,8 @@ import (
 // NewCmd returns the group of commands for backups.
 func NewCmd(a *app.App) *cobra.Command {
 	cmd := a.Group("snapshot", "Take, manage, verify and restore backups",
-		nextstep.Declare(nextstep.Cluster, newSnapshotSaveCmd(a)),
+		nextstep.Declare(nextstep.Cluster, newSnapshotInitCmd(a)),
+		nextstep.Declare(nextstep.Cluster, newSnapshotSaveCmd(a, &saveFlags{})),
 		nextstep.Declare(nextstep.Cluster, newSnapshotArchiveCmd(a)),
 		nextstep.Declare(nextstep.Context, newSnapshotListCmd(a)),
 		newSnapshotShowCmd(a),
@@ -33,7 +34,7 @@ configuration file. REPO/CLUSTERID/ is one of its clusters. The first save
 creates a repository.
 
 ` + sources.DefaultRepositoryHelp
-	cmd.Example = `  etcdkit config set-repository main /var/backups/etcd/ --keep-within 14d
+	cmd.Example = `  etcdkit snapshot init /var/backups/etcd/ --schedule hourly
   etcdkit snapshot save
   etcdkit snapshot list
   etcdkit snapshot verify --drill

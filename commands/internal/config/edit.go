@@ -1,14 +1,11 @@
 package config
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -17,11 +14,8 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/config"
-	"github.com/etcdkit/etcdkit/internal/files/regular"
-	"github.com/etcdkit/etcdkit/internal/files/wholefile"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/owner"
 )
 
 const editExitCodes = `
@@ -248,57 +242,5 @@ func editConfig(ctx context.Context, a *app.App, apply func(*config.Edit) error)
 	if err != nil {
 		return nil, false, cli.Usage(err)
 	}
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	unlock, err := a.LockConfig(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	defer unlock()
-	before, err := regular.ReadFile(path, config.MaxFileSize)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, false, fmt.Errorf("read configuration file: %w", err)
-	}
-	edit, err := config.NewEdit(path, before)
-	if err == nil {
-		err = apply(edit)
-	}
-	if err != nil {
-		return nil, false, cli.Usage(err)
-	}
-	after, err := edit.Content()
-	if err != nil || bytes.Equal(before, after) {
-		return edit.File, false, err
-	}
-	if err = writeConfig(path, after); err != nil {
-		err = fmt.Errorf("write configuration file %s: %w", path, err)
-	}
-	if errors.Is(err, fs.ErrPermission) {
-		err = hint.With(err, "use sudo, or name a file of your own with --config")
-	}
-	return edit.File, true, err
-}
-
-// writeConfig replaces the file atomically. A new file is private. An existing one keeps its
-// mode and its owner, because the jobs of another user may read it.
-func writeConfig(path string, content []byte) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	f, err := wholefile.Create(path)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if ids := owner.Of(path); err == nil && ids != nil {
-		err = f.Chown(ids.UID, ids.GID)
-	}
-	if info, statErr := os.Stat(path); err == nil && statErr == nil {
-		err = f.Chmod(info.Mode().Perm())
-	}
-	if err != nil {
-		return errors.Join(err, f.Discard())
-	}
-	return f.Keep()
+	return sources.EditConfigAt(ctx, a, path, apply)
 }

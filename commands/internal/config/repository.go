@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +20,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
-	"github.com/etcdkit/etcdkit/internal/store"
 )
 
 const setRepositoryHelp = `Stores a folder or s3://BUCKET/PREFIX/ under a name, with the flags that you
@@ -59,7 +56,7 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 			}
 			changes, err := f.Storable(a, unset)
 			if err == nil && len(args) == 2 {
-				changes.URL, err = storableURL(a, args[1])
+				changes.URL, err = sources.StorableURL(a, args[1])
 			}
 			if err != nil {
 				return cli.Usage(err)
@@ -73,43 +70,6 @@ func newConfigSetRepositoryCmd(a *app.App) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&unset, "unset", nil, "settings to remove from the repository, such as keep-daily,identity")
 	return cmd
-}
-
-// storableURL checks the location of a repository, and returns it as the configuration file stores it.
-func storableURL(a *app.App, location string) (_ string, err error) {
-	if store.IsRemote(location) {
-		err = checkBucketURL(a, location)
-	} else {
-		location, err = absoluteFolder(location)
-	}
-	return store.WithSlash(location), err
-}
-
-// checkBucketURL checks the URL of a repository without contacting the store.
-func checkBucketURL(a *app.App, location string) error {
-	l, err := store.Parse(location)
-	if err != nil {
-		return err
-	}
-	warning, err := l.CheckName()
-	if warning != "" {
-		a.Warn("%s", warning)
-	}
-	return err
-}
-
-// absoluteFolder checks the folder of a repository, which need not exist, and returns its absolute path.
-func absoluteFolder(location string) (string, error) {
-	if strings.HasPrefix(location, "@") || store.BeginsLikeURL(location) {
-		return "", errors.New("invalid URL: want a folder or s3://BUCKET/PREFIX/")
-	}
-	if err := store.CheckPath(location); err != nil {
-		return "", err
-	}
-	if info, err := os.Stat(location); (err == nil && !info.IsDir()) || errors.Is(err, syscall.ENOTDIR) {
-		return "", hint.With(fmt.Errorf("%s is not a folder", location), "name a folder or s3://BUCKET/PREFIX/; the first save creates the folder")
-	}
-	return filepath.Abs(location)
 }
 
 func setRepository(ctx context.Context, a *app.App, name string, changes config.Repository) error {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
@@ -19,8 +20,8 @@ import (
 // journeyStore is a remote store without backups, as the reader of the guides knows it.
 type journeyStore struct {
 	url     string   // of the repository, with a slash at its end
-	flags   string   // of config set-repository, such as the endpoint
-	environ []string // the credentials, as lines of backup.env
+	flags   string   // of snapshot init, such as the endpoint
+	environ []string // the credentials, as NAME=VALUE
 }
 
 func TestJourney(t *testing.T) {
@@ -51,6 +52,8 @@ func followTheGuides(t *testing.T, store journeyStore) {
 	first := j.nodes[0]
 
 	j.setUpBackups(store)
+	j.wantAWarningWithoutTheKeys()
+	j.changeTheKey()
 	first.run("etcdkit put /mark nightly")
 	j.runJobs(first)
 	j.wantAlertsToWork()
@@ -111,23 +114,48 @@ func (j *journey) startCluster() {
 }
 
 func (j *journey) setUpBackups(store journeyStore) {
-	node := j.nodes[0]
-	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(node.run(j.backups.Block("keygen"))))
-	node.run(j.backups.Block("set-repository"))
-	settings, _, _ := strings.Cut(j.backups.Block("AWS_ACCESS_KEY_ID="), "AWS_")
-	for _, line := range store.environ {
-		name, value, _ := strings.Cut(line, "=")
-		settings += name + "='" + value + "'\n"
+	first, second := j.nodes[0], j.nodes[1]
+	j.words = append(j.words, "AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...", "env "+hint.ShellLine(store.environ...))
+	out := first.sample(j.backups.Block("snapshot init s3:"))
+	if !strings.Contains(out, "configuration in the backup opens the Secrets") || strings.Contains(out, "warning") {
+		j.t.Errorf("want a drill that opens the Secrets, and no warning:\n%s", out)
 	}
-	node.write("/etc/etcdkit/backup.env", node.here(settings), 0) // the file exists
-	if mode := node.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
+	printed := strings.Join(strings.Fields(strings.ReplaceAll(out, first.root, "")), " ")
+	for _, step := range []string{"ssh ", "systemctl enable", "snapshot age"} { // make test-nodes runs systemctl
+		if want := strings.Join(strings.Fields(j.backups.Block(step)), " "); !strings.Contains(printed, want) {
+			j.t.Errorf("the guide has %q, but the command prints:\n%s", want, out)
+		}
+	}
+	if mode := first.run("stat -c %a /etc/etcdkit/backup.env /etc/etcdkit/backup.key"); mode != "600\n600\n" {
 		j.t.Errorf("the secrets have the modes %q", mode)
 	}
-	node.run(j.backups.Block("check-store"))
-	if out := node.sample(j.backups.Block("$ etcdkit snapshot verify")); !strings.Contains(out, "configuration in the backup opens the Secrets") {
-		j.t.Errorf("the drill says nothing of the Secrets:\n%s", out)
+	first.run(j.backups.Block("ssh "))
+	second.run(j.backups.Block("root@cp1") + "test ! -e /etc/etcdkit/backup.key")
+	for _, n := range []*machine{first, second} {
+		if mails := n.cron(n.read("/etc/cron.d/etcdkit")); mails != "" {
+			j.t.Errorf("the job on %s sends mails:\n%s", n.name, mails)
+		}
 	}
-	node.run(j.backups.Block("scp "))
+	first.run(j.backups.Block("snapshot list"))
+}
+
+// changeTheKey leaves the old backups readable. The rest of the journey uses the new key.
+func (j *journey) changeTheKey() {
+	j.words = append(j.words, "age1...", regexp.MustCompile(`age1\w+`).FindString(j.vault.run(j.backups.Block("keygen"))))
+	for _, m := range []*machine{j.vault, j.nodes[0], j.nodes[1]} {
+		m.run(j.backups.Block("set-repository"))
+	}
+	j.vault.run(j.backups.Block("snapshot list") + "etcdkit snapshot verify @main --level decoded")
+	j.nodes[0].run("etcdkit snapshot save @main")
+	j.vault.run("etcdkit snapshot verify @main --level decoded --identity /root/new.key")
+}
+
+// wantAWarningWithoutTheKeys saves on a node whose encryption configuration is gone.
+func (j *journey) wantAWarningWithoutTheKeys() {
+	out := j.nodes[0].run("mv " + encryptionConfig + " /root/enc\netcdkit snapshot save @main --quiet\nmv /root/enc " + encryptionConfig)
+	if !strings.Contains(out, "warning: the backup has no key for the Secrets") {
+		j.t.Errorf("want a warning:\n%s", out)
+	}
 }
 
 // runJobs runs the backup job on a node, and then the checks. None may fail or print anything.

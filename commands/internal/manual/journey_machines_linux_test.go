@@ -50,11 +50,19 @@ cp -pR "$(at "$2")" "$to"
 sed -i "s|%[1]s/[a-z0-9]*/etc/|$to|" "$to"etcdkit/*
 `
 
-// newMachine returns a machine with etcdkit and an empty home folder.
+// sshScript stands for ssh root@HOST COMMAND /etc/NAME.
+const sshScript = `#!/bin/sh
+exec "$2" "%s/${1#root@}/etc/${3##*/}"
+`
+
+// newMachine returns a machine with etcdkit, cron and an empty home folder.
 func (s *site) newMachine(name string) *machine {
 	m := &machine{site: s, name: name, root: filepath.Join(s.dir, name), client: "https://" + etcdtest.ReservePort(s.t), peer: "https://" + etcdtest.ReservePort(s.t)}
 	m.write("/usr/local/bin/etcdkit", fmt.Sprintf(etcdkitScript, m.root, m.client, clitest.Patience, clitest.RootVariable, s.program), 0o700)
 	m.write("/usr/local/bin/scp", fmt.Sprintf(scpScript, s.dir), 0o700)
+	m.write("/usr/local/bin/ssh", fmt.Sprintf(sshScript, s.dir), 0o700)
+	m.write("/usr/sbin/cron", "", 0o700)
+	m.write("/etc/cron.d/.placeholder", "", 0o644)
 	m.write("/etc/hostname", name, 0o644)
 	m.write("/root/.profile", "", 0o644)
 	return m

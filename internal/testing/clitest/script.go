@@ -31,7 +31,7 @@ func Main(m *testing.M) {
 		env := cli.System()
 		env.GRPCLog = grpclog.SetLoggerV2 // as main does
 		if root := os.Getenv(RootVariable); root != "" {
-			env.Root = os.DirFS(root)
+			env.Root, env.RootDir = os.DirFS(root), root
 		}
 		os.Exit(commands.Main(context.Background(), config.TakeArgs(), env))
 	}

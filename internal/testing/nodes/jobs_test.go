@@ -23,8 +23,20 @@ func TestBackupJobs(t *testing.T) {
 	// The sandbox of the service must not hide these files.
 	s.vault.run("dir=$(mktemp -d); etcdkit snapshot restore @main/latest --files-to $dir/files; cd $dir/files/etc/kubernetes; ls enc/enc.yaml pki/sa.key manifests/etcd.yaml")
 
-	s.cp1.run("systemctl enable --now etcdkit-backup.timer; systemctl list-timers", "etcdkit-backup.service")
-	s.cp1.run("systemctl disable --now etcdkit-backup.timer") // it would change the latest backup of another test
+	s.cp2.run(block(t, "backups.md", "root@cp1"), "hourly, by etcdkit-backup.timer")
+	s.cp2.endTimer("backup")
+	s.cp2.job("backup")
+
+	// Drop-ins fit the shipped units to another schedule, and to other folders.
+	s.cp2.run("etcdkit snapshot init /srv/etcd/ --config /etc/other/config.yaml --schedule daily; systemctl show -P TimersCalendar etcdkit-backup.timer", "*-*-* 00:00:00")
+	s.cp2.endTimer("backup")
+	const newest = "etcdkit snapshot list /srv/etcd/ -o name | tail -1"
+	first := s.cp2.run(newest)
+	s.cp2.job("backup")
+	if s.cp2.run(newest) == first {
+		t.Error("the job has not saved to the folder")
+	}
+	s.cp2.run("rm -r /etc/etcdkit /etc/other /srv/etcd /etc/systemd/system/etcdkit-backup.*.d; systemctl daemon-reload")
 }
 
 func TestCronJobs(t *testing.T) {

@@ -60,13 +60,20 @@ func useSite(t *testing.T) *site {
 
 func (s *site) setUpBackups() {
 	step := func(text string) string { return block(s.t, "backups.md", text) }
-	key := regexp.MustCompile(`age1\w+`).FindString(s.cp1.run(step("keygen")))
-	s.cp1.run(strings.Replace(step("set-repository"), "age1...", key, 1))
-	s.cp1.write("/etc/etcdkit/backup.env", step("AWS_ACCESS_KEY_ID="))
-	s.cp1.run(step("check-store"))
-	drill, _, _ := strings.Cut(strings.TrimPrefix(step("$ etcdkit snapshot verify"), "$ "), "\n")
-	s.cp1.run(drill, "configuration in the backup opens the Secrets")
-	s.cp1.run(step("scp "))
+	command := regexp.MustCompile(`(.*\\\n)*.*\n`).FindString(strings.TrimPrefix(step("snapshot init s3:"), "$ "))
+	s.cp1.run(command, "configuration in the backup opens the Secrets")
+	s.cp1.endTimer("backup")
+	s.cp1.run(step("ssh "))
+	s.vault.run(step("systemctl enable"))
+	s.vault.endTimer("verify")
+	s.vault.endTimer("age")
+}
+
+// endTimer disables a timer, which must be active. It would change the backups in the middle of a test.
+func (m *machine) endTimer(name string) {
+	m.t.Helper()
+	m.run("systemctl list-timers", "etcdkit-"+name+".service")
+	m.run("systemctl disable --now etcdkit-" + name + ".timer")
 }
 
 // kubectl returns a command that asks the API server of this node, and not the load balancer.

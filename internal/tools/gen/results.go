@@ -21,6 +21,7 @@ func resultTitles() map[string][]string {
 		"internal/backup/chain.go":              {"snapshot verify --chain"},
 		"internal/backup/checkstore.go":         {"snapshot check-store"},
 		"internal/backup/copy.go":               {"snapshot copy"},
+		"internal/backup/init_view.go":          {"snapshot init"},
 		"internal/backup/keygen.go":             {"snapshot keygen"},
 		"internal/backup/list.go":               {"snapshot list"},
 		"internal/backup/prune.go":              {"snapshot prune, snapshot delete"},

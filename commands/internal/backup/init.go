@@ -1,0 +1,188 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+const initHelp = `Sets up encrypted backups to URL: a folder, s3://BUCKET/PREFIX/ or
+azblob://CONTAINER/PREFIX/. It checks the store, creates a key, takes the first
+backup, and proves that it can be restored. It never prunes, overwrites no key
+and no setting, and can be repeated, then also without URL.
+
+The key, the repository @main, the connection, and the store's variables in this
+shell, such as AWS_SECRET_ACCESS_KEY, go to /etc/etcdkit. For another user than
+root, they go to ~/.config/etcdkit, and with --config to the folder of that file.
+
+The defaults are --compress zstd, --node-files on a node, and for a repository
+without backups --keep-hourly 48 --keep-daily 14 --keep-weekly 8. If there is a
+recipient, no key is created, and the drill runs only with its identity.
+
+Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
+store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
+could not tell; 5 another setting, key or job exists.`
+
+// mainRepository is the repository that snapshot init sets up.
+const mainRepository = "@" + backupjob.Repository
+
+type initFlags struct {
+	sources.RepoFlags
+	schedule backupjob.Schedule
+	dryRun   bool
+	all      *cobra.Command // has the global flags, too
+}
+
+func newSnapshotInitCmd(a *app.App) *cobra.Command {
+	f := &initFlags{}
+	cmd := &cobra.Command{
+		Annotations: app.AddsContexts().Takes(app.ArgFolder).
+			CommonFlags("schedule dry-run s3-endpoint encrypt-to").
+			FlagGroup("Setting up", "schedule dry-run").
+			FlagGroup("Which backups to keep", sources.KeepFlagNames).
+			FlagGroup("What to save", "node-files include compress").
+			FlagGroup("Encryption and signatures", "encrypt-to identity sign-with sign-password-file trust"),
+		Use:   "init [URL]",
+		Short: "Set up scheduled, encrypted and tested backups",
+		Long:  initHelp,
+		Example: "  etcdkit snapshot init s3://backups/etcd/ --schedule hourly\n" +
+			"  etcdkit snapshot init /var/backups/etcd/ --schedule daily --dry-run",
+		Args: app.Named(cobra.MaximumNArgs(1)),
+		RunE: a.Run(func(ctx context.Context, args []string) error {
+			s, err := planSetup(ctx, a, f, args)
+			if err == nil && !f.dryRun {
+				err = s.apply(ctx)
+			}
+			if err != nil {
+				return err
+			}
+			return a.Print(s.result())
+		}),
+	}
+	f.all = cmd
+	f.BindSettings(&cobra.Command{})
+	fs := cmd.Flags()
+	for _, name := range config.RepositorySettings() {
+		fs.AddFlag(f.FlagSet.Lookup(name))
+	}
+	fs.StringVar((*string)(&f.schedule), "schedule", "", "install a timer, or a cron line without systemd: hourly or daily")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "show the settings and the files, but change nothing")
+	config.Filled(fs, "schedule")
+	app.DeclareValues(cmd, "schedule", string(backupjob.Hourly), string(backupjob.Daily))
+	return cmd
+}
+
+// apply writes the settings, proves them, and then schedules the job.
+func (s *setup) apply(ctx context.Context) error {
+	checks, err := repository.CheckStore(ctx, s.store, s.a.Now)
+	if errors.Is(err, repository.ErrStoreLacks) {
+		return errors.Join(s.a.Print(checkStoreResult(s.store.URL(), checks)), cli.Verdict(err))
+	}
+	if err != nil {
+		return sources.StoreKind(err)
+	}
+	s.a.Note("the store has passed %s", output.Count(len(checks), "check"))
+	if err := s.write(ctx); err != nil {
+		return err
+	}
+	err = s.saveAndDrill(ctx)
+	if err == nil && s.installation != nil {
+		err = s.installation.Apply(ctx)
+	}
+	if err != nil {
+		return hint.Append(err, "the settings stay in "+s.folder+", but this run has scheduled nothing; repeat it when the cause is gone")
+	}
+	return nil
+}
+
+// write stores the key first, so that no setting names a key that does not exist.
+func (s *setup) write(ctx context.Context) error {
+	if err := os.MkdirAll(s.folder, 0o700); err != nil {
+		return err
+	}
+	if s.createsKey {
+		recipient, err := repository.CreateIdentity(s.key)
+		if err != nil {
+			return err
+		}
+		s.setDefault("encrypt-to", recipient)
+	}
+	if len(s.variables.Added) > 0 {
+		if err := s.variables.Write(); err != nil {
+			return err
+		}
+	}
+	_, _, err := sources.EditConfigAt(ctx, s.a, s.file.Path, s.edit)
+	return err
+}
+
+func (s *setup) saveAndDrill(ctx context.Context) error {
+	flags := &saveFlags{isFirst: true}
+	save := func(a *app.App) *cobra.Command { return newSnapshotSaveCmd(a, flags) }
+	if err := s.asJob(ctx, s.file.Path, save, mainRepository, "--cluster", "--require-quorum"); err != nil {
+		return fmt.Errorf("take the first backup: %w", err)
+	}
+	s.backup = repository.ShortID(flags.savedName)
+	if s.key == "" {
+		return nil
+	}
+	if err := s.asJob(ctx, s.file.Path, newSnapshotVerifyCmd, mainRepository, flags.savedName, "--drill"); err != nil {
+		return fmt.Errorf("restore the first backup: %w", err)
+	}
+	return nil
+}
+
+// asJob runs a command as the job would: with its variables, a configuration file, and nobody to ask.
+func (s *setup) asJob(ctx context.Context, file string, command func(*app.App) *cobra.Command, args ...string) error {
+	env := *s.a.Env
+	env.InTTY, env.TTY = false, func() (cli.Terminal, error) { return nil, errors.New("a job has no terminal") }
+	env.In = strings.NewReader("")
+	if s.a.Format != output.Simple {
+		env.Out = io.Discard
+	}
+	env.Environ = slices.DeleteFunc(slices.Clone(env.Environ), func(variable string) bool {
+		name, _, _ := strings.Cut(variable, "=")
+		_, isStored := s.variables.Values[name]
+		return isStored
+	})
+	for _, name := range slices.Sorted(maps.Keys(s.variables.Values)) {
+		env.Environ = append(env.Environ, name+"="+s.variables.Values[name])
+	}
+	if err := cli.Export(&env, s.variables.Values); err != nil {
+		return err
+	}
+	a := app.New(s.a.Name, s.a.Dialect, &env)
+	a.Tree = s.a.Tree
+	cmd := command(a)
+	a.Global.Bind(cmd.Flags(), a.Dialect)
+	cmd.SetContext(ctx)
+	args = append(args, sources.GivenFlags(s.flags.all.Flags(), func(flag string) bool {
+		return slices.Contains([]string{"quiet", "debug", "expect-cluster-id", "dial-timeout", "command-timeout"}, flag) || (flag == "discover" && s.context == "")
+	})...)
+	if s.context != "" {
+		args = append(args, "--context", s.context)
+	}
+	if err := cmd.ParseFlags(append(args, "--config", file, "--write-out", "simple")); err != nil {
+		return err
+	}
+	if err := a.Prepare(cmd, nil); err != nil {
+		return err
+	}
+	return cmd.RunE(cmd, cmd.Flags().Args())
+}

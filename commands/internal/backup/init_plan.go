@@ -1,0 +1,343 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
+	"github.com/etcdkit/etcdkit/internal/cli"
+	"github.com/etcdkit/etcdkit/internal/config"
+	"github.com/etcdkit/etcdkit/internal/files/bundle"
+	"github.com/etcdkit/etcdkit/internal/files/regular"
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/snapshot/repository"
+)
+
+// setup is one run of snapshot init.
+type setup struct {
+	a       *app.App
+	flags   *initFlags
+	machine backupjob.Machine
+
+	folder    string
+	file      *config.File // as it was before
+	content   []byte       // of file
+	variables *backupjob.Variables
+
+	repository config.Repository
+	context    string // "" if the job finds its etcd by itself
+	connection config.Context
+	key        string // the file with the secret key; "" if this machine has none
+	createsKey bool
+
+	store        store.Store
+	listing      *repository.Listing
+	installation *backupjob.Installation // nil without a schedule
+	backup       string                  // the ID of the first one
+}
+
+// planSetup decides all settings, and changes nothing. So a mistyped one is not stored.
+func planSetup(ctx context.Context, a *app.App, f *initFlags, args []string) (*setup, error) {
+	if !slices.Contains([]backupjob.Schedule{"", backupjob.Hourly, backupjob.Daily}, f.schedule) {
+		return nil, cli.Usagef("invalid --schedule %q: want hourly or daily", f.schedule)
+	}
+	s := &setup{a: a, flags: f, machine: machineOf(a)}
+	if err := s.read(); err != nil {
+		return nil, cli.Usage(err)
+	}
+	if err := s.planRepository(args); err != nil {
+		return nil, err
+	}
+	if err := s.planConnection(); err != nil {
+		return nil, err
+	}
+	if err := s.planVariables(); err != nil {
+		return nil, err
+	}
+	if err := s.planJob(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.reach(ctx); err != nil {
+		return nil, err
+	}
+	s.planDefaults()
+	return s, s.planKey()
+}
+
+func machineOf(a *app.App) backupjob.Machine {
+	m := backupjob.Machine{Root: a.RootDir, ConfigHome: a.Getenv("XDG_CONFIG_HOME")}
+	m.IsRoot = os.Geteuid() == 0 || m.Root != "" // whoever has a root folder of their own is root in it
+	if home := a.Getenv("HOME"); m.ConfigHome == "" && home != "" {
+		m.ConfigHome = filepath.Join(home, ".config")
+	}
+	if u, err := user.Current(); err == nil {
+		m.User = u.Username
+	}
+	return m
+}
+
+// read reads the files of an earlier run.
+func (s *setup) read() error {
+	if err := s.a.Global.File.CheckEnabled(); err != nil {
+		return err
+	}
+	path := s.a.Global.ConfigFile
+	switch {
+	case path != "":
+	case s.machine.IsRoot:
+		path = filepath.Join(s.machine.Root+backupjob.SystemFolder, "config.yaml")
+	case s.machine.ConfigHome != "":
+		path = filepath.Join(s.machine.ConfigHome, "etcdkit", "config.yaml")
+	default:
+		return hint.With(errors.New("HOME is not set"), "name the configuration file with --config")
+	}
+	path = repository.Absolute(path)
+	content, err := regular.ReadFile(path, config.MaxFileSize)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	edit, err := config.NewEdit(path, content)
+	if err != nil {
+		return err
+	}
+	s.folder, s.file, s.content = filepath.Dir(path), edit.File, content
+	s.variables, err = backupjob.ReadVariables(filepath.Join(s.folder, backupjob.VariablesFile))
+	return err
+}
+
+// planRepository joins the stored settings and the given ones.
+func (s *setup) planRepository(args []string) error {
+	for _, name := range config.RepositorySettings() {
+		if s.a.Global.Variable(name) != "" { // the job does not have the variables of this shell
+			s.flags.FlagSet.Lookup(name).Changed = true
+		}
+	}
+	given, err := s.flags.Storable(s.a, nil)
+	if err == nil && len(args) > 0 && args[0] != mainRepository {
+		given.URL, err = sources.StorableURL(s.a, args[0])
+	}
+	if err != nil {
+		return cli.Usage(err)
+	}
+	from := s.file
+	stored, exists := from.Repositories[backupjob.Repository]
+	if own := s.a.Global.File.Repositories[backupjob.Repository]; !exists && (given.URL == "" || own.IsAt(given.URL)) {
+		from, stored = s.a.Global.File, own
+	}
+	s.repository = config.Repository{URL: cmp.Or(stored.URL, given.URL), Settings: given.Settings}
+	if s.repository.URL == "" {
+		return cli.Usagef("missing argument URL: want a folder, s3://BUCKET/PREFIX/ or azblob://CONTAINER/PREFIX/")
+	}
+	other := differing(stored.Settings, given.Settings)
+	change := sources.GivenFlags(s.flags.FlagSet, func(flag string) bool { return slices.Contains(other, flag) })
+	if given.URL != "" && !s.repository.IsAt(given.URL) {
+		other, change = append(other, "url"), append(change, given.URL)
+	}
+	if len(other) > 0 {
+		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite settings of %s in %s: %s", mainRepository, from.Path, strings.Join(other, ", ")),
+			"omit them, or change them first:%s", hint.Command(append([]string{"etcdkit", "config", "set-repository", backupjob.Repository, "--config", from.Path}, change...)...)))
+	}
+	maps.Copy(s.repository.Settings, stored.Settings)
+	return nil
+}
+
+// differing returns the stored settings for which other values are given.
+func differing(stored, given map[string]config.FileSetting) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if own, exists := stored[name]; exists && !slices.Equal(own.Values, given[name].Values) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// planVariables gives the job those variables of this shell that it needs.
+func (s *setup) planVariables() error {
+	own := map[string]string{"ETCDKIT_CONFIG": s.file.Path}
+	if s.context != "" { // config use-context must not send the job to another cluster
+		own[contextVariable] = s.context
+	}
+	if s.flags.schedule != "" {
+		own[backupjob.MaxAgeVariable] = s.flags.schedule.MaxAge()
+	}
+	if other := s.variables.Add(own); other != nil {
+		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
+			"that job has another schedule, context or configuration file; to change it, delete the line first"))
+	}
+	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
+	for _, settings := range []config.Context{s.connection, s.repository.Settings} {
+		for flag, setting := range settings {
+			if name, ok := strings.CutPrefix(strings.Join(setting.Values, ""), "env:"); ok && config.Secret(flag) && s.a.Getenv(name) != "" {
+				access[name] = s.a.Getenv(name)
+			}
+		}
+	}
+	if other := s.variables.Add(access); other != nil {
+		s.a.Warn("using %s of %s, and not of this shell; to change that, edit the file", strings.Join(other, ", "), s.variables.Path)
+	}
+	if s.variables.Values["AWS_SESSION_TOKEN"] != "" {
+		s.a.Warn("the job will fail when AWS_SESSION_TOKEN expires; put a permanent key into %s", s.variables.Path)
+	}
+	if err := s.variables.Check(); err != nil {
+		return cli.Usage(err)
+	}
+	return nil
+}
+
+func (s *setup) planJob(ctx context.Context) (err error) {
+	if s.flags.schedule == "" {
+		return nil
+	}
+	job := backupjob.Job{Schedule: s.flags.schedule, Variables: s.variables.Path}
+	job.Host, _ = os.Hostname()
+	if !store.IsRemote(s.repository.URL) {
+		job.Folder = s.repository.URL
+	}
+	job.Program, err = exec.LookPath("etcdkit") // unlike the target of a link, this path outlasts an upgrade
+	if err != nil {
+		job.Program, err = os.Executable()
+	}
+	if err == nil {
+		s.installation, err = s.machine.Plan(ctx, job)
+	}
+	if errors.Is(err, backupjob.ErrOtherJob) {
+		return cli.Guard(err)
+	}
+	return err
+}
+
+// edit adds the repository and the context to a configuration file.
+func (s *setup) edit(e *config.Edit) error {
+	if err := e.SetRepository(backupjob.Repository, s.repository); err != nil || s.context == "" {
+		return err
+	}
+	hasCluster := len(e.File.Contexts) > 0 || s.a.Global.Node().Name != ""
+	if err := e.Set(s.context, s.connection); err != nil || hasCluster {
+		return err
+	}
+	return e.Use(s.context)
+}
+
+// reach asks the cluster and lists the store, with a draft of the configuration file.
+func (s *setup) reach(ctx context.Context) (err error) {
+	edit, err := config.NewEdit(s.file.Path, s.content)
+	if err == nil {
+		err = s.edit(edit)
+	}
+	if err != nil {
+		return cli.Usage(err)
+	}
+	content, err := edit.Content()
+	if err != nil {
+		return err
+	}
+	folder, err := sources.TemporaryFolder(os.TempDir())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, folder.Remove()) }()
+	draft := filepath.Join(folder.Path(), "config.yaml")
+	if err := os.WriteFile(draft, content, 0o600); err != nil {
+		return err
+	}
+	return s.asJob(ctx, draft, s.newReachCmd, "--quiet")
+}
+
+func (s *setup) newReachCmd(a *app.App) *cobra.Command {
+	var f sources.RepoFlags
+	cmd := &cobra.Command{Annotations: app.ChangesNothing(), RunE: a.Run(func(ctx context.Context, _ []string) error {
+		if _, err := a.AskClusterID(ctx); err != nil {
+			return err
+		}
+		location, err := f.Locate(a, mainRepository)
+		if err != nil {
+			return err
+		}
+		s.store, err = f.OpenTarget(ctx, a, location)
+		if err != nil {
+			return err
+		}
+		s.listing, err = repository.ReadListing(ctx, s.store, "")
+		return sources.StoreKind(err)
+	})}
+	f.BindS3(cmd, "")
+	return cmd
+}
+
+func (s *setup) has(setting string) bool { return s.repository.Settings[setting].Values != nil }
+
+func (s *setup) hasRules() bool {
+	return slices.ContainsFunc(strings.Fields(sources.KeepFlagNames), s.has)
+}
+
+func (s *setup) setDefault(setting, value string) {
+	if !s.has(setting) {
+		s.repository.Settings[setting] = config.FileSetting{Values: []string{value}}
+	}
+}
+
+func (s *setup) planDefaults() {
+	s.setDefault("compress", "zstd")
+	if !s.hasRules() && len(s.listing.Clusters()) == 0 {
+		s.setDefault("keep-hourly", "48")
+		s.setDefault("keep-daily", "14")
+		s.setDefault("keep-weekly", "8")
+	}
+	paths := s.a.Global.Node().Files
+	if len(paths) == 0 || s.has("node-files") {
+		return
+	}
+	if _, omitted := bundle.Collect(s.a.Root, paths); len(omitted) > 0 {
+		s.a.Warn("the backups will lack the files of this node: %v", omitted[0])
+		return
+	}
+	s.setDefault("node-files", "true")
+}
+
+// planKey finds the secret key of this machine, or decides to create one. It takes no recipient from the store,
+// because whoever can write there could then read the next backup.
+func (s *setup) planKey() error {
+	path := filepath.Join(s.folder, backupjob.KeyFile)
+	isNamed := s.has("identity")
+	if isNamed {
+		path = s.repository.Settings["identity"].Values[0]
+	}
+	raw, err := regular.ReadFile(path, cli.MaxSecretFile)
+	isMissing := errors.Is(err, fs.ErrNotExist)
+	recipient := repository.RecipientOf(raw)
+	switch {
+	case err != nil && !isMissing:
+		return err
+	case s.has("encrypt-to"):
+		if isMissing || (!isNamed && !slices.Contains(s.repository.Settings["encrypt-to"].Values, recipient)) {
+			return nil
+		}
+	case recipient != "":
+		s.setDefault("encrypt-to", recipient)
+	case !isMissing || isNamed:
+		return cli.Guard(hint.With(fmt.Errorf("found no secret key in %s", path), "name the public key with --encrypt-to"))
+	case slices.ContainsFunc(slices.Collect(maps.Keys(s.listing.Data)), func(key string) bool { return strings.HasSuffix(key, ".age") }):
+		return cli.Guard(hint.With(fmt.Errorf("refusing to create a second key: %s has encrypted backups", s.repository.URL),
+			"copy %s from the machine that takes them, or add --encrypt-to with the public key in your key file", s.folder))
+	default:
+		s.createsKey = true
+	}
+	s.key = path
+	s.setDefault("identity", path)
+	return nil
+}
