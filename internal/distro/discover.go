@@ -199,6 +199,11 @@ func (h *host) find(d description, anyProcess bool) (Node, error) {
 		}
 	}
 	h.addOthers(&n, d.otherEtcds)
+	for _, s := range []Service{n.Etcd, n.APIServer} {
+		if s.Manager == Systemd {
+			n.Files = slices.Concat(n.Files, n.SettingsFiles, h.readUnit(s.Program).allFiles())
+		}
+	}
 	n.Files = h.existing(append(n.Files, n.EncryptionConfig))
 	return n, nil
 }

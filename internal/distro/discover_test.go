@@ -167,7 +167,7 @@ func TestDiscover(t *testing.T) {
 			tls /k/pki/etcd/ca.crt /k/pki/apiserver-etcd-client.crt
 			data /k/etcd
 			encryption /k/enc.yaml
-			files /k/pki`,
+			files /k/pki /etc/systemd/system/k0scontroller.service`,
 		},
 		"kOps up to 1.21, with the data directory of the main cluster": {
 			slices.Concat([]string{pki + "kube-apiserver/etcd-ca.crt", pki + "kube-apiserver/etcd-client.{crt,key}"},

@@ -28,7 +28,8 @@ func k0s(h *host) description {
 		clients: pairs(home+"/pki/apiserver-etcd-client", home+"/pki/etcd/server"),
 		defaults: Node{
 			LocalURL: localEndpoint, DataDir: home + "/etcd",
-			Files: []string{home + "/pki", config},
+			EncryptionConfig: h.passedEncryption(u, config),
+			Files:            append([]string{home + "/pki", config}, u.allFiles()...),
 			Advice: Advice{
 				Stop: stop, Start: start,
 				Renew:       Steps{{ByHand, "restart one controller at a time; k0s issues its certificates when it starts", stop + "; k0s start"}},

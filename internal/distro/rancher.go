@@ -48,7 +48,8 @@ func rke2(h *host) description {
 func rancher(h *host, program, service string, stopIn func(home string) string) description {
 	config := "/etc/rancher/" + program + "/config.yaml"
 	u, usual := h.readUnit(service), "/var/lib/rancher/"+program
-	home := h.home(usual, u, append([]string{config}, h.glob(config+".d/*.yaml")...)...)
+	configs := append([]string{config}, h.glob(config+".d/*.yaml")...)
+	home := h.home(usual, u, configs...)
 	reset := hint.ShellLine(append([]string{program, "server"}, u.shownFlags("server", "s", "cluster-init")...)...)
 	places := strings.Join(slices.Concat([]string{config}, u.files, u.variableFiles), " or ")
 	server, start, stop := home+"/server", "systemctl start "+service, stopIn(home)
@@ -63,7 +64,7 @@ func rancher(h *host, program, service string, stopIn func(home string) string) 
 		defaults: Node{
 			LocalURL: localEndpoint, MetricsURLs: []string{usualMetrics}, DataDir: server + "/db/etcd",
 			EncryptionConfig: server + "/cred/encryption-config.json",
-			Files:            []string{server + "/token", config, config + ".d"},
+			Files:            append([]string{server + "/token", config, config + ".d", h.passedEncryption(u, configs...)}, u.allFiles()...),
 			Advice: Advice{
 				Stop: stop, Start: start,
 				Renew:       Steps{{ByHand, "on one server at a time", "systemctl stop " + service + " && " + program + " certificate rotate" + homeFlag(home, usual) + " && " + start}},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"syscall"
 	"time"
 
@@ -82,7 +83,8 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 		return nil
 	}
 	run, err := runs.Start(repository.NewRun(), file)
-	if err != nil && !errors.Is(err, syscall.ENOSPC) { // pruning is the remedy for a full disk
+	// Pruning is the remedy for a full disk, and a container often has no folder for the file.
+	if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("prune: %w", err)
 	}
 	done, err := store.DeleteAll(ctx, repo, objects)
