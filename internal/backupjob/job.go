@@ -54,8 +54,8 @@ const (
 )
 
 // cronLine returns a line for /etc/cron.d, or for a crontab if user is "".
-func cronLine(when, user, variables, command string) string {
-	line := fmt.Sprintf("%s set -a; . %s; %s --quiet", strings.TrimSpace(when+" "+user), hint.ShellLine(variables), command)
+func cronLine(when, user, variables, program, args string) string {
+	line := fmt.Sprintf("%s set -a; . %s; %s %s --quiet", strings.TrimSpace(when+" "+user), hint.ShellLine(variables), hint.ShellLine(program), args)
 	return strings.ReplaceAll(line, "%", `\%`)
 }
 
@@ -65,15 +65,15 @@ func (j Job) cronLine(user string) string {
 		hour = "0"
 	}
 	when := fmt.Sprintf("%d %s * * *", crc32.ChecksumIEEE([]byte(j.Host))%60, hour)
-	return cronLine(when, user, j.Variables, hint.ShellLine(j.Program)+" "+saveLine) + "\n"
+	return cronLine(when, user, j.Variables, j.Program, saveLine) + "\n"
 }
 
 // CheckLines returns the lines of /etc/cron.d for the machine that checks the backups.
 func CheckLines(variables, maxAge string) []string {
 	return []string{
 		cronPath,
-		cronLine("23 3 * * 0", "root", variables, "etcdkit snapshot verify @"+Repository+" --drill"),
-		cronLine("47 * * * *", "root", variables, "etcdkit snapshot age @"+Repository+" --max "+maxAge+" --verified-max 8d"),
+		cronLine("23 3 * * 0", "root", variables, "etcdkit", "snapshot verify @"+Repository+" --drill"),
+		cronLine("47 * * * *", "root", variables, "etcdkit", "snapshot age @"+Repository+" --max "+maxAge+" --verified-max 8d"),
 	}
 }
 
