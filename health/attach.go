@@ -29,13 +29,16 @@ func attach(ctx context.Context, doors Doors, given []*probe, list *clientv3.Mem
 	cluster := list.Header.GetClusterId()
 	asked := endpointsOf(given) // read before the goroutines below move probes to other endpoints
 	common := commonURLs(list.Members)
+	failed := slices.DeleteFunc(membersOf(given), func(m Member) bool { return m.Reachable })
 	each(out, func(p *probe) {
 		if opts.Only {
 			return
 		}
 		wasGiven := p.Reachable
 		if !wasGiven {
+			p.common = common
 			p.askEverywhere(ctx, doors, cluster, asked, opts)
+			p.ignoreCommonURLs(failed, cluster)
 		}
 		advertisers := owners(list.Members, p.Endpoint)
 		triedOwnURLs := p.Reachable && advertisers > 1
@@ -184,7 +187,7 @@ func (p *probe) askEverywhere(ctx context.Context, doors Doors, cluster uint64, 
 		case i == own:
 			p.adopt(t)
 		default:
-			if own < 0 && !silent && len(t.OtherAnswers) == 0 {
+			if own < 0 && (!silent || HasURL(p.common, p.Endpoint)) && len(t.OtherAnswers) == 0 {
 				p.Endpoint, p.FromList, p.Error, p.hint, p.cause, silent = t.Endpoint, true, t.Error, t.hint, t.cause, true
 			}
 			closeAll([]*probe{t})
@@ -192,6 +195,24 @@ func (p *probe) askEverywhere(ctx context.Context, doors Doors, cluster uint64, 
 	}
 	if own < 0 && !silent && len(p.OtherAnswers) > 0 {
 		p.Endpoint, p.Error, p.hint, p.cause = p.OtherAnswers[0].URL, p.OtherAnswers[0].String(), "", causeOther
+	}
+}
+
+// ignoreCommonURLs judges a silent member by a URL of its own, if it has one. At one that the members share, such as
+// that of a Kubernetes Service, the others are meant to answer. failed are the given endpoints that do not answer.
+func (p *probe) ignoreCommonURLs(failed []Member, cluster uint64) {
+	if p.Reachable {
+		return
+	}
+	for _, m := range failed {
+		if HasURL(p.common, p.Endpoint) && HasURL(p.ClientURLs, m.Endpoint) && !HasURL(p.common, m.Endpoint) {
+			p.Endpoint, p.FromList, p.Error, p.hint, p.cause = m.Endpoint, false, m.Error, m.hint, m.cause
+		}
+	}
+	if !HasURL(p.common, p.Endpoint) {
+		p.OtherAnswers = slices.DeleteFunc(p.OtherAnswers, func(o OtherAnswer) bool {
+			return HasURL(p.common, o.URL) && o.ClusterIDHex == output.ID(cluster)
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -44,11 +45,16 @@ func Uncompacted(page Samples, now time.Time) (Problem, bool) {
 
 // compaction names the cause of a quota that is nearly used up, if nobody compacts.
 func (j *judge) compaction() {
-	for _, m := range j.facts.Members {
-		if m.Status == nil || m.Metrics == nil || j.opts.NoSpace || m.Status.QuotaUsed() < j.limits.QuotaWarning {
+	isFull := func(m Member) bool { return m.Status != nil && m.Status.QuotaUsed() >= j.limits.QuotaWarning }
+	if j.opts.NoSpace || !slices.ContainsFunc(j.facts.Members, isFull) {
+		return
+	}
+	for _, m := range j.facts.Members { // all have the same history, but the full one may hide its metrics
+		if m.Metrics == nil {
 			continue
 		}
 		if p, ok := Uncompacted(m.Metrics.Last, j.facts.Time); ok {
+			p.Next = j.facts.BeforeRestart(p.Next)
 			j.problems = append(j.problems, p)
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
+	"github.com/etcdkit/etcdkit/internal/etcd"
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/progress"
 	"github.com/etcdkit/etcdkit/internal/sleep"
@@ -46,6 +47,8 @@ type Doors struct {
 	Handshake func(ctx context.Context, url string) ([]Certificate, error)
 	// Knock returns nil if a server answers at a URL, even if it refuses the caller.
 	Knock func(ctx context.Context, url string) error
+	// AskPeer returns the cluster of the member at a peer URL. It is used only with Handshake and Knock.
+	AskPeer func(ctx context.Context, peerURL string) (etcd.Roster, error)
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 	// Local is what the caller knows from the files of its own node.
@@ -153,8 +156,11 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 		return facts, slices.Concat(given, probes)[i].final
 	}
 	awaitSameLeader(ctx, doors, probes, opts)
-	answered() // the sample takes its time in a healthy cluster, too
+	answered()                         // the sample takes its time in a healthy cluster, too
+	former := make(chan []sighting, 1) // they may be off, so they are asked during the sample
+	go func() { former <- findFormerPeers(ctx, doors, list, opts) }()
 	examineAll(ctx, doors, given, probes, list, opts)
+	facts.former, facts.diverged = <-former, compareRevisions(ctx, probes, opts)
 	confirmQuorum(ctx, doors, probes, opts)
 	if replicate(ctx, probes, opts) != nil && ctx.Err() == nil { // the voters may have failed meanwhile
 		refreshStatus(ctx, doors, probes, opts)
@@ -168,6 +174,7 @@ func gatherAt(ctx context.Context, doors Doors, endpoints []string, opts Options
 	if list == nil {
 		facts.Gaps = append(facts.Gaps, Gap{Check: KindMembers, Reason: "no endpoint returned the member list"})
 	} else {
+		findSecondClusters(ctx, doors, probes, list.Header.GetClusterId())
 		askAboutLoopback(ctx, doors, probes, output.ID(list.Header.GetClusterId()), opts)
 	}
 	assumeQuota(probes)

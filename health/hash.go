@@ -19,7 +19,7 @@ type Hashes struct {
 	Result   HashResult   `json:"result"`
 	Members  []MemberHash `json:"members"`
 	// Ahead describes members whose newest revisions differ, although their data is equal
-	// at Revision.
+	// at Revision or cannot be compared there.
 	Ahead string `json:"ahead,omitempty"`
 	// Behind describes a member that does not apply the entries that others have applied.
 	Behind string `json:"behind,omitempty"`
@@ -76,6 +76,8 @@ type HashState struct {
 	Revision int64
 	Applied  uint64
 	Leads    bool
+
+	applying bool // Revision may include an entry that Applied does not
 }
 
 // CompareHashes compares the hashes of all members at one revision. It hashes one member at a
@@ -107,13 +109,11 @@ func CompareHashes(ctx context.Context, members []HashSource) Hashes {
 		case last.Result == HashesDiffer:
 			disagreed = last.Revision
 			continue
-		case last.Result != HashesEqual:
-			continue
 		}
-		if last.Revision >= newestOf(before) || (seen != 0 && last.Revision >= seen) {
+		coversAll := last.Revision >= newestOf(before) || (seen != 0 && last.Revision >= seen)
+		if last.Result == HashesEqual && coversAll {
 			return last
 		}
-		seen = newestOf(before)
 		if ahead, newest := steadilyAhead(ctx, members); ahead != "" {
 			last.Result, last.Ahead = HashesDiffer, ahead
 			for i := range last.Members {
@@ -121,6 +121,10 @@ func CompareHashes(ctx context.Context, members []HashSource) Hashes {
 			}
 			return last
 		}
+		if last.Result != HashesEqual {
+			continue
+		}
+		seen = newestOf(before)
 		last.Result, last.Ahead = HashesUnknown, "the newest revisions of the members differ, and they changed between two readings"
 	}
 	if last.Result == HashesUnknown {
@@ -188,7 +192,7 @@ func steadilyAhead(ctx context.Context, members []HashSource) (ahead string, new
 		return "", nil
 	}
 	second := readStates(ctx, members)
-	steady := func(i int) bool { return first[i].err == nil && first[i] == second[i] }
+	steady := func(i int) bool { return first[i].err == nil && first[i] == second[i] && !first[i].applying }
 	for i := range members {
 		for k := range i {
 			if !steady(i) || !steady(k) || first[i].Applied != first[k].Applied || first[i].Revision == first[k].Revision {
@@ -335,5 +339,8 @@ func HashStateOf(r *clientv3.StatusResponse) HashState {
 	if r == nil {
 		return HashState{}
 	}
-	return HashState{Revision: r.Header.GetRevision(), Applied: r.RaftAppliedIndex, Leads: r.Leader != 0 && r.Leader == r.Header.GetMemberId()}
+	return HashState{
+		Revision: r.Header.GetRevision(), Applied: r.RaftAppliedIndex, Leads: r.Leader != 0 && r.Leader == r.Header.GetMemberId(),
+		applying: r.RaftIndex > r.RaftAppliedIndex,
+	}
 }

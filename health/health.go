@@ -69,6 +69,8 @@ const (
 	KindMetrics Kind = "metrics"
 	KindHash    Kind = "hash"
 	KindMembers Kind = "members"
+
+	kindFsync Kind = "fsync" // only of gaps; requiring the metrics does not require writes
 )
 
 // Problem is one finding with its evidence and the next step.
@@ -115,6 +117,9 @@ type Facts struct {
 	first  *firstCluster // nil until a check has read a member list
 	others []OtherAnswer // see withoutOtherClusters
 	local  Local
+
+	former   []sighting  // see findFormerPeers
+	diverged *divergence // nil unless the revisions prove different data
 }
 
 // Cluster is the state of the cluster as a whole.
@@ -174,6 +179,9 @@ type Member struct {
 	label string // replaces a name that several members share
 	hint  string // next step for Error, "" if unknown
 	cause cause  // of Error
+
+	second  *sighting // another cluster at its address, or nil
+	awaited *awaited  // nil unless it waits, and has named its peers
 
 	wasLeader   bool // it lost the leadership during the check
 	hidesCutOff bool // a member without a leader has answered through this load balancer

@@ -84,6 +84,7 @@ func Judge(facts Facts, opts Options) Report {
 	j := &judge{facts: facts, opts: opts, limits: opts.Limits.orDefaults(), problems: []Problem{}}
 	j.facts.Gaps = slices.Clone(facts.Gaps)
 	j.sameCluster()
+	j.formerPeers()
 	if why, next := LostQuorum(facts); why != "" {
 		j.lost = true
 		j.find(Critical, "", KindQuorum, next, "%s", why)
@@ -100,9 +101,11 @@ func Judge(facts Facts, opts Options) Report {
 		j.member(m)
 	}
 	j.compaction()
+	j.revisions()
 	j.hash()
 	j.tolerance()
 	j.downgrade()
+	j.deferRestarts()
 	SortProblems(j.problems)
 	required := j.require()
 	if j.facts.Gaps == nil {
@@ -204,7 +207,7 @@ func (j *judge) alarm(a Alarm) {
 		if j.opts.NoSpace {
 			severity = Info
 		}
-		j.find(severity, who, KindAlarms, j.recoverNext(),
+		j.find(severity, who, KindAlarms, j.spaceNext(RecoverNext),
 			"alarm NOSPACE is armed: the cluster refuses writes")
 	case AlarmCorrupt:
 		if slices.Contains(CorruptGone(j.facts), a.MemberID) {
@@ -219,20 +222,19 @@ func (j *judge) alarm(a Alarm) {
 	}
 }
 
-// recoverNext returns the next step if the quota is used up.
-func (j *judge) recoverNext() string {
-	if j.lost { // etcd could not do it now
-		return "restore the quorum first, then check again"
-	}
-	return RecoverNext
-}
-
 // compareNext is the next step if the data of the members differs.
 const compareNext = "find the keys that differ, and the member to replace:\n  etcdkit check consistency"
 
 func (j *judge) hash() {
 	h := j.facts.Cluster.Hash
-	if h == nil || h.Result != HashesDiffer {
+	if h == nil || j.facts.diverged != nil {
+		return
+	}
+	if h.Result == HashesUnknown && j.answered() && !slices.Contains(j.opts.Require, KindHash) {
+		j.find(Warning, "", KindHash, "repair the cause that is listed as not checked, or try again; with --require hash, this makes the verdict UNKNOWN",
+			"the members' data could not be compared")
+	}
+	if h.Result != HashesDiffer {
 		return
 	}
 	if h.Ahead != "" {

@@ -90,10 +90,7 @@ func (j *judge) lag(m Member) {
 
 func (j *judge) space(m Member) {
 	s := m.Status
-	next := RoomNext
-	if len(j.facts.Alarmed(AlarmNoSpace)) > 0 {
-		next = j.recoverNext()
-	}
+	next := j.spaceNext(RoomNext)
 	switch used := s.QuotaUsed(); {
 	case s.QuotaBytes == 0:
 		j.gap(m.Label(), KindQuota, "etcd "+s.Version+
@@ -107,7 +104,7 @@ func (j *judge) space(m Member) {
 	}
 	free := s.SizeBytes - s.InUseBytes
 	if s.Fragmented() >= j.limits.Fragmentation && free >= j.limits.FragmentedSize {
-		j.find(Warning, m.Label(), KindSpace, "free the unused space; show the plan first:\n  etcdkit defrag-all --dry-run",
+		j.find(Warning, m.Label(), KindSpace, j.spaceNext("free the unused space; show the plan first:\n  etcdkit defrag-all --dry-run"),
 			"%.0f%% of the database file is unused (%s)", 100*s.Fragmented(), output.Bytes(free))
 	}
 }
@@ -151,6 +148,7 @@ func (j *judge) metrics(m Member) {
 		return
 	}
 	j.timing(m, "WAL fsync", m.Metrics.WALFsync, j.limits.Fsync, diskNext)
+	j.quietDisk(m)
 	j.timing(m, "backend commit", m.Metrics.BackendCommit, j.limits.Commit, diskNext)
 	if n := m.Metrics.LeaderChanges.Sample; n > 0 {
 		j.find(Warning, m.Label(), KindMetrics, j.slowNext(),
@@ -176,6 +174,26 @@ func (j *judge) timing(m Member, what string, t *Timing, limit time.Duration, ne
 	case *t.SampleP99Seconds > limit.Seconds():
 		j.find(Warning, m.Label(), KindMetrics, next, "%s p99 is %s for %d events in the sample, above the limit of %s (since the start: %s for %d events)",
 			what, output.Seconds(*t.SampleP99Seconds), t.SampleCount, output.Duration(limit), output.Seconds(*t.TotalP99Seconds), t.TotalCount)
+	}
+}
+
+// quietDisk judges the syncs since the start of a member whose sample has too few. It uses the median, because
+// the 99th percentile would keep one bad hour for weeks.
+func (j *judge) quietDisk(m Member) {
+	t := m.Metrics.WALFsync
+	if t == nil || t.SampleCount >= j.limits.SampleCount {
+		return
+	}
+	if t.TotalCount < j.limits.SampleCount {
+		// top shows each measurement, and the report of an outage has to fit on a screen.
+		if v := VotingOf(j.facts.Members); j.opts.Shown != "top" && (v.Alive == v.Voters || !j.askedAll()) {
+			j.gap(m.Label(), kindFsync, fmt.Sprintf("fewer than %d syncs since the start", j.limits.SampleCount))
+		}
+		return
+	}
+	if typical := median(m.Metrics.Last.histogram(metricFsync, "")); typical > j.limits.Fsync.Seconds() {
+		j.find(Warning, m.Label(), KindMetrics, diskNext, "WAL fsyncs take about %s, above the limit of %s (the median of %d since the start, because the sample has too few)",
+			output.Seconds(typical), output.Duration(j.limits.Fsync), t.TotalCount)
 	}
 }
 

@@ -41,6 +41,8 @@ func (j *judge) reach() {
 		}
 		switch {
 		case !m.Asked():
+		case m.second != nil:
+			j.secondCluster(m)
 		case m.LoopbackOnly:
 			j.loopbackOnly(m)
 		case m.Waiting:
@@ -118,14 +120,6 @@ func (l Local) startCommand() string {
 		return ""
 	}
 	return ":\n" + hint.Indent + l.Node.Advice.Start
-}
-
-// replaceNext ends an instruction to replace a member.
-func (j *judge) replaceNext(m Member) string {
-	if node := j.facts.local.Node; node.ReplacesMembers() {
-		return "; " + node.ToReplace(m.Label()).String()
-	}
-	return ":" + ReplaceCommand(m)
 }
 
 // unlessLost returns a next step, and its alternative that changes the members. Without quorum,

@@ -2,12 +2,32 @@ package health
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
 func p99(sample float64, count uint64) *Timing {
 	return &Timing{SampleP99Seconds: &sample, SampleCount: count, TotalP99Seconds: &sample, TotalCount: count}
+}
+
+// quiet gives a member 100 syncs before the sample, which took so many seconds in all.
+func quiet(t *testing.T, within8ms, within16ms int, seconds float64) func(*Facts) {
+	const text = `# TYPE M histogram
+M_bucket{le="0.008"} %d
+M_bucket{le="0.016"} %d
+M_bucket{le="0.128"} 100
+M_sum %f
+M_count 100
+`
+	page, err := ParseMetrics(strings.NewReader(strings.ReplaceAll(fmt.Sprintf(text, within8ms, within16ms, seconds), "M", metricFsync)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := measure(page, page, 0)
+	m.Last, m.BackendCommit = page, p99(0, 0)
+	return func(f *Facts) { f.Members[0].Metrics = m }
 }
 
 // verdictCase changes one thing in a healthy cluster.
@@ -225,13 +245,16 @@ func TestVerdictsOnSpeed(t *testing.T) {
 			change: func(f *Facts) {
 				f.Members[0].Metrics = &Metrics{WALFsync: p99(0.08, 3), BackendCommit: p99(0.08, 3)}
 			},
-			want: Healthy,
+			want: Healthy, checks: []Kind{kindFsync}, opts: Options{Require: []Kind{KindMetrics}},
 		},
+		"a quiet member whose syncs are slow": {change: quiet(t, 0, 0, 9.5), want: Degraded, checks: []Kind{KindMetrics}},
+		"a quiet member that had a bad hour":  {change: quiet(t, 60, 60, 4), want: Healthy},
+		"a quiet member just below the limit": {change: quiet(t, 0, 100, 0.9), want: Healthy},
 		"the leader changed during the sample": {
 			change: func(f *Facts) {
 				f.Members[0].Metrics = &Metrics{WALFsync: p99(0, 0), BackendCommit: p99(0, 0), LeaderChanges: Count{Sample: 1}}
 			},
-			want: Degraded, checks: []Kind{KindMetrics},
+			want: Degraded, checks: []Kind{KindMetrics, kindFsync},
 		},
 	})
 }
@@ -305,12 +328,12 @@ func TestVerdictsOnMissingEvidence(t *testing.T) {
 			change: func(f *Facts) { f.Cluster.Hash = &Hashes{Revision: 9, Result: HashesDiffer} },
 			want:   Unhealthy, checks: []Kind{KindHash},
 		},
-		"hashes that could not be compared are a gap": {
+		"hashes that could not be compared are a warning and a gap": {
 			change: func(f *Facts) {
 				f.Cluster.Hash = &Hashes{Result: HashesUnknown}
 				f.Gaps = []Gap{{Check: KindHash}}
 			},
-			want: Healthy, checks: []Kind{KindHash},
+			want: Degraded, checks: []Kind{KindHash, KindHash},
 		},
 	})
 }

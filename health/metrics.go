@@ -360,6 +360,16 @@ func cumulative(h *dto.Histogram) map[float64]uint64 {
 	return buckets
 }
 
+// median estimates the median, or returns 0 without events. Each bucket is as wide as all before it, so
+// the estimate can be too high by half; the mean, which is exact, limits it.
+func median(h *dto.Histogram) float64 {
+	n := h.GetSampleCount()
+	if n == 0 {
+		return 0
+	}
+	return min(*quantile(0.5, cumulative(h), n), h.GetSampleSum()/float64(n))
+}
+
 // quantile interpolates inside the bucket that contains q, like PromQL. Above the last finite
 // bound it returns that bound.
 func quantile(q float64, buckets map[float64]uint64, n uint64) *float64 {

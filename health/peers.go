@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -133,38 +132,6 @@ func (p *probe) newPeerURL(ctx context.Context, doors Doors, old string) string 
 	return ""
 }
 
-// isWaiting reports whether a silent member has not joined a quorum since its start. Until then,
-// etcd serves its peers, and only listens on its client port. A paused process serves neither, and
-// a busy one returns its version on both.
-func (p *probe) isWaiting(ctx context.Context, doors Doors) bool {
-	servesPeers := slices.ContainsFunc(p.Peers, func(peer Peer) bool { return peer.Answers })
-	isDirect := !p.Listed || HasURL(p.ClientURLs, p.Endpoint) || doors.Local.serves(p.Member)
-	if !servesPeers || !isDirect || !p.hangs() {
-		return false
-	}
-	target := p.Endpoint
-	if i := slices.IndexFunc(p.ClientURLs, func(u string) bool { return HasURL([]string{u}, target) }); i >= 0 {
-		target = p.ClientURLs[i] // with its scheme
-	}
-	err := knock(ctx, doors, target)
-	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
-}
-
-// peersNext is the next step if members run, but do not reach each other.
-const peersNext = "check the peer URLs, the peer certificates and the network between the members, and their etcd logs"
-
-// waiting reports a member that waits for its peers since its start.
-func (j *judge) waiting(m Member) {
-	next := peersNext + "; a restart does not help"
-	switch {
-	case j.facts.Cluster.Voters == 0:
-		next = startingNext + "\nif they run, " + peersNext
-	case running(j.facts.Members) < j.facts.Cluster.Quorum:
-		next = startingNext
-	}
-	j.find(Warning, m.Label(), KindReach, next, "runs, but serves no clients: it waits for its peers since its start")
-}
-
 // running counts the voters whose process is known to run.
 func running(members []Member) (n int) {
 	for _, m := range members {
@@ -193,7 +160,7 @@ func (j *judge) isCutOff(m Member) (cutOff bool) {
 
 // peerURLs judges the peer URLs of a member that answers its clients, but not there.
 func (j *judge) peerURLs(m Member) {
-	if !m.Listed || !m.Reachable || len(m.Peers) == 0 || slices.ContainsFunc(m.Peers, func(p Peer) bool { return p.Answers }) {
+	if !m.Listed || !m.Reachable || len(m.Peers) == 0 || m.servesPeers() {
 		return
 	}
 	peer, isLocal := m.Peers[0], j.facts.local.serves(m)

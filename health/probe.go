@@ -28,9 +28,10 @@ type probe struct {
 	gaps   []Gap
 	final  error // an error that ends the gathering
 
-	listRefused bool   // by a learner; behind a load balancer, the status can come from another member
-	shared      bool   // other members answer at the endpoint, too
-	home        *probe // the failed attempt to reach the member at its own URLs, or nil
+	listRefused bool     // by a learner; behind a load balancer, the status can come from another member
+	shared      bool     // other members answer at the endpoint, too
+	common      []string // the URLs that several members advertise
+	home        *probe   // the failed attempt to reach the member at its own URLs, or nil
 }
 
 // errNotWanted is the reason of a gap in evidence that was not requested.
@@ -202,6 +203,7 @@ func parseAlarm(text string) (Alarm, bool) {
 func (p *probe) examine(ctx context.Context, doors Doors, opts Options) {
 	if !p.Reachable {
 		p.examineSilent(ctx, doors, opts)
+		p.examineWait(ctx, doors, opts)
 		return
 	}
 	var wg sync.WaitGroup

@@ -80,6 +80,6 @@ func (j *judge) neverStarted(m Member) {
 		j.find(Warning, m.Label(), KindReach, j.unlessLost("start etcd there", ", and give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")),
 			"this learner is being added at %s, and has never started", where)
 	default:
-		j.find(Warning, m.Label(), KindReach, j.unlessLost("start the member", ", or remove it:"+hint.Command("etcdkit", "member", "remove", m.IDHex)), "%s", m.Error)
+		j.find(Warning, m.Label(), KindReach, j.unlessLost("start the member", ", or remove it:"+removeCommand(m)), "%s", m.Error)
 	}
 }

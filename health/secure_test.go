@@ -43,7 +43,7 @@ func TestCheckOverTLSSeesCertificatesAndMetrics(t *testing.T) {
 	got, err := health.Check(t.Context(), d, cluster.Endpoints(), opts)
 	// Embedded members share the metrics of this process, so elections in other tests can
 	// make the verdict degraded.
-	if err != nil || got.Members[0].Metrics == nil || len(got.Gaps) > 0 {
+	if err != nil || got.Members[0].Metrics == nil || slices.ContainsFunc(got.Gaps, func(g health.Gap) bool { return g.Check != "fsync" }) {
 		t.Fatalf("%s, %v; want all evidence: %+v %+v", got.Verdict, err, got.Problems, got.Gaps)
 	}
 	var uses []string

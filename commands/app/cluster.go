@@ -48,9 +48,26 @@ func (a *App) Doors(ctx context.Context, metricsURLs []string) (health.Doors, []
 		Scrape:    scraper(httpClient(conn, cfg.TLS), metricsURLs, node),
 		Handshake: health.Handshaker(cfg.TLS, conn.DialContext),
 		Knock:     health.Knocker(cfg.TLS, conn.DialContext),
+		AskPeer:   peerAsker(conn, cfg.TLS, node.PeerTLS),
 		Now:       a.Now,
 		Local:     health.Local{Endpoint: node.LocalURL, PeerURLs: node.PeerURLs, Renew: node.Advice.Renew.String(), Node: node},
 	}, conn.Endpoints, nil
+}
+
+// peerAsker returns a Doors.AskPeer. It shows the peer certificate of this node if it can read it, and else that of the client.
+func peerAsker(conn etcd.Config, asClient *tls.Config, peer etcd.TLS) func(context.Context, string) (etcd.Roster, error) {
+	return func(ctx context.Context, peerURL string) (etcd.Roster, error) {
+		cfg := asClient.Clone()
+		if peer.Cert != "" {
+			if asPeer, err := (etcd.Config{Endpoints: []string{peerURL}, TLS: peer}).Client(); err == nil {
+				cfg = asPeer.TLS
+			}
+		}
+		if cfg != nil {
+			cfg.NextProtos = nil // peers use HTTP/1
+		}
+		return etcd.AskPeer(ctx, httpClient(conn, cfg).Transport, peerURL)
+	}
 }
 
 func httpClient(conn etcd.Config, cfg *tls.Config) *http.Client {

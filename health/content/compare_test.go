@@ -106,7 +106,7 @@ func TestWhichKeysDiffer(t *testing.T) {
 		"more than are shown":   {[3]string{"a1 b1 c1", "a2 b2 c2", "a1 b1 c1"}, 2, "a b", "m1: 3", true},
 		"a member without keys": {[3]string{"a1", "", "a1"}, 9, "a", "m1: 1", false},
 		"by default many":       {[3]string{"a1 b1 c1", "a2 b2 c2", "a1 b1 c1"}, 0, "a b c", "m1: 3", false},
-		"all of them":           {[3]string{"a1", "a2", "a3"}, 9, "a", "m0: 1, m1: 1, m2: 1", false},
+		"all of them":           {[3]string{"a1", "a2", "a3"}, 9, "a", "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -183,7 +183,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 		if c.Ahead != "" {
 			at = m.NewestRevision
 		}
-		if m.Error != "" || at == 0 {
+		if (m.Error != "" && c.Ahead == "") || at == 0 {
 			continue
 		}
 		client, err := health.DialMember(ctx, doors, c.member(m.Member), c.cluster)
@@ -196,7 +196,7 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 	if c.Ahead == "" {
 		c.ComparedAt = c.Revision
 	}
-	suspects := map[string]int64{}
+	suspects, quorum := map[string]int64{}, health.VotingOf(c.members).Quorum()
 	for {
 		key, found, err := lowest(ctx, walkers)
 		if err != nil || !found {
@@ -209,8 +209,10 @@ func (c *Consistency) narrow(ctx context.Context, doors health.Doors, opts Consi
 		if len(odd) == 0 {
 			continue
 		}
-		for _, name := range odd {
-			suspects[name]++
+		if agreeing := len(versions) - len(odd); agreeing >= quorum {
+			for _, name := range odd {
+				suspects[name]++
+			}
 		}
 		if len(c.Differences) < opts.MaxDifferences {
 			c.Differences = append(c.Differences, Difference{Key: string(key), Members: versions})

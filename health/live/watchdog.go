@@ -208,6 +208,11 @@ func (w *watchdog) watchedDoors(known []health.Member) health.Doors {
 			return watchedAt(ctx, w, known, url, func(ctx context.Context) ([]health.Certificate, error) { return w.doors.Handshake(ctx, url) })
 		}
 	}
+	if d.AskPeer != nil {
+		d.AskPeer = func(ctx context.Context, url string) (etcd.Roster, error) {
+			return watchedAt(ctx, w, known, url, func(ctx context.Context) (etcd.Roster, error) { return w.doors.AskPeer(ctx, url) })
+		}
+	}
 	if d.Knock != nil {
 		d.Knock = func(ctx context.Context, url string) error {
 			_, err := watchedAt(ctx, w, known, url, func(ctx context.Context) (struct{}, error) { return struct{}{}, w.doors.Knock(ctx, url) })

@@ -82,8 +82,8 @@ func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 	}
 	report := health.Judge(now, health.Options{NoSpace: opts.NoSpace})
 	for _, p := range report.Problems {
-		// A used-up quota is a reason to defragment, not to stop.
-		if p.Severity == health.Critical && p.Check != health.KindQuota {
+		// A used-up quota is a reason to defragment, not to stop. Data that differs does not change by waiting.
+		if p.Severity == health.Critical && p.Check != health.KindQuota && p.Check != health.KindHash {
 			kind := health.ErrUnhealthy
 			if p.Check == health.KindAlarms {
 				kind = errArmed
@@ -91,8 +91,8 @@ func checkNotWorse(before, now health.Facts, opts DefragOptions) error {
 			return hint.With(fmt.Errorf("%w: %s", kind, strings.TrimPrefix(p.Member+": "+p.Evidence, ": ")), "%s", p.Next)
 		}
 	}
-	if voting := health.VotingOf(now.Members); voting.Alive < voting.Voters && voting.CanLose() == 0 && !opts.Force {
-		return fmt.Errorf("%w: %s", ErrRefused, voting)
+	if !opts.mayBlock(now) {
+		return fmt.Errorf("%w: %s", ErrRefused, health.VotingOf(now.Members))
 	}
 	return checkCaughtUp(now)
 }

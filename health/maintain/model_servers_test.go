@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -243,8 +244,13 @@ func (w *serverWorld) tools() Tools {
 	}
 	return Tools{
 		Doors: health.Doors{
-			Dial:   func(ctx context.Context, url string) (health.Client, error) { return open(ctx, url) },
-			Scrape: health.Scraper(http.DefaultClient, nil),
+			Dial:      func(ctx context.Context, url string) (health.Client, error) { return open(ctx, url) },
+			Scrape:    health.Scraper(http.DefaultClient, nil),
+			Handshake: health.Handshaker(nil, new(net.Dialer).DialContext),
+			Knock:     health.Knocker(nil, new(net.Dialer).DialContext),
+			AskPeer: func(ctx context.Context, url string) (etcd.Roster, error) {
+				return etcd.AskPeer(ctx, &http.Transport{DisableKeepAlives: true}, url)
+			},
 		},
 		Operate: func(ctx context.Context, url string) (Operator, error) {
 			client, err := open(context.WithoutCancel(ctx), url)
@@ -265,7 +271,7 @@ func (w *serverWorld) tools() Tools {
 
 func (w *serverWorld) check() {
 	ctx, seen := w.t.Context(), map[string]int{}
-	facts, err := health.Gather(ctx, w.tools().Doors, w.endpoints, health.Options{Reads: 1})
+	facts, err := health.Gather(ctx, w.tools().Doors, w.endpoints, health.Options{Reads: 1, Sample: time.Millisecond})
 	if err != nil {
 		w.t.Fatal(err)
 	}

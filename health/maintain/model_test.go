@@ -187,6 +187,11 @@ func (w *world) String() string {
 func (w *world) checkSight(seen map[string]int, facts health.Facts) {
 	report := health.Judge(facts, health.Options{})
 	seen[string(report.Verdict)]++
+	for _, p := range report.Problems { // no world has these faults
+		if p.Check == health.KindHash || strings.Contains(p.Evidence, "ANOTHER CLUSTER") || strings.Contains(p.Evidence, "since the start, because") {
+			w.hurt("false alarm: %+v", p)
+		}
+	}
 	cfg := w.config()
 	if facts.Cluster.CanLose > w.canLose() {
 		w.hurt("tolerates %d more failures, but really %d", facts.Cluster.CanLose, w.canLose())

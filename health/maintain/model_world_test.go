@@ -185,11 +185,12 @@ func (freeLock) Release(context.Context) error { return nil }
 
 var errNoConnection = errors.New("connection refused")
 
-// outOfService records harm if quorum needs the member that is blocked.
+// outOfService records harm if quorum needs the member that is blocked. While NOSPACE is armed, writes fail anyway.
 func (w *world) outOfService(id uint64) {
 	cfg := w.config()
 	healthy := !slices.ContainsFunc(w.members, func(s *fakeServer) bool { return !s.m.IsLearner && !s.connected() })
-	if !healthy && w.serves(cfg) && !w.serves(cfg, id) {
+	full := slices.ContainsFunc(w.members, func(s *fakeServer) bool { return slices.Contains(s.alarms, pb.AlarmType_NOSPACE) })
+	if !healthy && !full && w.serves(cfg) && !w.serves(cfg, id) {
 		w.hurt("%x was taken out of service, and the others have no quorum", id)
 	}
 }

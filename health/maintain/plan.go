@@ -39,6 +39,19 @@ type DefragOptions struct {
 	NoSpace         bool // continue although alarm NOSPACE is armed
 	Compact         bool // compact first, at the newest revision minus Keep
 	Keep            int64
+
+	recovers bool // the defragmentation is a step of Recover
+}
+
+// needsAll reports whether a voter is missing, and the quorum needs all the others.
+func needsAll(v health.Voting) bool { return v.Alive < v.Voters && v.CanLose() == 0 }
+
+// mayBlock reports whether a member may be taken out of service. While NOSPACE is armed, writes fail anyway,
+// and only a recovery ends that.
+func (o DefragOptions) mayBlock(facts health.Facts) bool {
+	voting := health.VotingOf(facts.Members)
+	endsOutage := o.recovers && voting.Serves() && len(facts.Alarmed(health.AlarmNoSpace)) > 0
+	return !needsAll(voting) || endsOutage || o.Force
 }
 
 // Members with this much unused space are defragmented by default.
@@ -132,7 +145,7 @@ func PlanDefrag(facts health.Facts, opts DefragOptions) ([]Action, error) {
 	if work == 0 && !voting.Serves() {
 		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s", health.ErrUnknown, voting), "find the cause:\n  etcdkit health"))
 	}
-	if work > 0 && voting.Alive < voting.Voters && voting.CanLose() == 0 && !opts.Force {
+	if work > 0 && !opts.mayBlock(facts) {
 		refusals = append(refusals, hint.With(fmt.Errorf("%w: %s: no member can be taken out of service", ErrRefused, voting),
 			"%s; --force overrides this check\nto find out why they are not alive:%s%s", aliveFirst(facts), hint.Command("etcdkit", "health"), removeDead(facts)))
 	}
@@ -146,6 +159,11 @@ func isDead(facts health.Facts, m health.Member) bool { return m.Listed && !heal
 // some of the others are alive, and it is unknown which.
 func hasDead(facts health.Facts) bool {
 	return health.Hidden(facts) == "" && slices.ContainsFunc(facts.Members, func(m health.Member) bool { return isDead(facts, m) })
+}
+
+// isDown reports whether a member is dead and does not answer at all.
+func isDown(facts health.Facts, m health.Member) bool {
+	return !m.Life().Seen && !m.Reachable && isDead(facts, m)
 }
 
 // aliveFirst returns the next step if too few voters are seen alive.

@@ -66,7 +66,7 @@ const (
 // write. It can be rerun after an interruption, because each step checks the current state first.
 // Alarm CORRUPT is never disarmed: it ends the recovery.
 func Recover(ctx context.Context, tools Tools, endpoints []string, opts RecoverOptions) (*Recovery, error) {
-	opts.Defrag.NoSpace, opts.Defrag.Keep = true, opts.Keep
+	opts.Defrag.NoSpace, opts.Defrag.recovers, opts.Defrag.Keep = true, true, opts.Keep
 	if opts.DisarmBelow == 0 {
 		opts.DisarmBelow = DefaultDisarmBelow
 	}
@@ -118,11 +118,25 @@ func (r *recovery) execute(ctx context.Context) error {
 		return err
 	}
 	r.reportOtherNodes(facts, "alarm", "recover")
+	r.reportDown(facts)
 	r.reportUncompacted(ctx, facts)
 	if r.dry {
 		return nil
 	}
 	return r.act(ctx, facts, armed)
+}
+
+// reportDown adds a problem for each member that keeps its large file, because it is down.
+func (r *recovery) reportDown(facts health.Facts) {
+	for _, m := range facts.Members {
+		if isDown(facts, m) && len(m.ClientURLs) > 0 {
+			r.out.Problems = append(r.out.Problems, health.Problem{
+				Severity: health.Warning, Member: m.Label(), Check: health.KindReach,
+				Evidence: "it is down, so it is not defragmented, and can arm NOSPACE when it returns",
+				Next:     "replace it; or start it, and then repeat this:" + hint.Command("etcdkit", "alarm", "recover"),
+			})
+		}
+	}
 }
 
 // reportUncompacted names the cause if nobody compacts, because the quota would fill again.
@@ -133,6 +147,7 @@ func (r *recovery) reportUncompacted(ctx context.Context, facts health.Facts) {
 		}
 		page := r.scrape(ctx, m.Endpoint)
 		if p, ok := health.Uncompacted(page, facts.Time); ok {
+			p.Next = facts.BeforeRestart(p.Next)
 			r.out.Problems = append(r.out.Problems, p)
 		}
 		if page != nil {
@@ -186,13 +201,11 @@ func (r *recovery) prepare(ctx context.Context, facts health.Facts, armed []uint
 func (r *recovery) checkClearable(facts health.Facts, armed []uint64) error {
 	for _, m := range facts.Members {
 		switch {
-		case !m.Listed || !slices.Contains(armed, m.ID) || r.room(m):
+		case !m.Listed || !slices.Contains(armed, m.ID) || r.room(m) || isDown(facts, m):
 		case m.Status == nil || m.Status.QuotaBytes == 0:
 			next := "run this command on a host that can reach the member"
 			if m.Status != nil {
 				next = "make its metrics readable with --metrics-urls (etcd 3.5 reports its quota there)"
-			} else if isDead(facts, m) {
-				next = "start the member\nif it cannot be recovered, remove it, then rerun this command:" + hint.Command("etcdkit", "member", "remove", m.IDHex)
 			}
 			return hint.With(fmt.Errorf("%w: alarm NOSPACE is armed on %s, whose size and quota are unknown, so the alarm could not be disarmed", health.ErrUnknown, m.Named()), "%s", next)
 		case m.Learner:
@@ -244,7 +257,7 @@ func (r *recovery) act(ctx context.Context, facts health.Facts, armed []uint64) 
 	if err != nil {
 		return err
 	}
-	next := makeRoomNext
+	next := makeRoomNext(facts)
 	if r.request.Keep > 0 {
 		next = dropNext
 	}
@@ -326,6 +339,9 @@ func (r *recovery) describe(facts health.Facts, armed []uint64) ([]Action, error
 	for i, a := range defrag {
 		if a.Action == actionDefrag {
 			defrag[i].ReclaimBytes = 0 // not known before the compaction
+			if needsAll(health.VotingOf(facts.Members)) {
+				defrag[i].Detail += "; the quorum needs this member, so all reads and deletes can stop meanwhile"
+			}
 		}
 	}
 	plan = append(plan, defrag...)

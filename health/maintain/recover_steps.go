@@ -53,25 +53,33 @@ func (r *recovery) survey(ctx context.Context, facts health.Facts, armed []uint6
 		limit = health.NearlyFull
 	}
 	for _, m := range facts.Members {
-		concerned := m.Listed && (len(armed) == 0 || slices.Contains(armed, m.ID))
+		concerned := m.Listed && (len(armed) == 0 || slices.ContainsFunc(armed, func(id uint64) bool { return decides(facts, m, id) }))
 		if s := m.Status; concerned && s != nil && s.QuotaBytes > 0 && float64(r.result.Content.LiveBytes) >= limit*float64(s.QuotaBytes) {
 			return hint.With(fmt.Errorf("%w: %w: live data alone uses %s of the quota of %s on %s; a compaction would only drop history",
-				ErrRefused, ErrNoRoom, output.Bytes(r.result.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", makeRoomNext)
+				ErrRefused, ErrNoRoom, output.Bytes(r.result.Content.LiveBytes), output.Bytes(s.QuotaBytes), m.Named()), "%s", makeRoomNext(facts))
 		}
 	}
 	return nil
 }
 
+// decides reports whether a member needs room before the alarm with this ID is disarmed. For a member that is
+// down, the voters that run decide: it arms its alarm again if it returns full. Nobody does for a removed member.
+func decides(facts health.Facts, m health.Member, alarm uint64) bool {
+	if slices.ContainsFunc(facts.Members, func(o health.Member) bool { return o.ID == alarm && isDown(facts, o) }) {
+		return m.Speaks() && m.Status != nil && m.Status.QuotaBytes != 0
+	}
+	return m.Listed && m.ID == alarm
+}
+
 // disarm disarms the member's NOSPACE alarm if enough space is free.
 func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (string, error) {
 	i := slices.IndexFunc(facts.Members, func(m health.Member) bool { return m.ID == id })
-	// The alarm of a removed member can always be disarmed.
-	if i >= 0 && facts.Members[i].Listed && !r.room(facts.Members[i]) {
-		s := facts.Members[i].Status
+	if full := slices.IndexFunc(facts.Members, func(m health.Member) bool { return decides(facts, m, id) && !r.room(m) }); full >= 0 {
+		s := facts.Members[full].Status
 		if s == nil || s.QuotaBytes == 0 {
 			return "", fmt.Errorf("%w: its size and quota are unknown", health.ErrUnknown)
 		}
-		return "", r.noRoom(*s)
+		return "", r.noRoom(facts, *s)
 	}
 	err := r.through(ctx, facts, func(ctx context.Context, client Operator) error {
 		// Without a type, etcd would disarm every alarm, even CORRUPT.
@@ -80,6 +88,9 @@ func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (s
 	})
 	if err != nil {
 		return "", err
+	}
+	if i >= 0 && isDown(facts, facts.Members[i]) {
+		return "the member is down, and the others have room", nil
 	}
 	if i < 0 || facts.Members[i].Status == nil {
 		return "the member was removed earlier, but its alarm was still armed", nil
@@ -90,23 +101,26 @@ func (r *recovery) disarm(ctx context.Context, facts health.Facts, id uint64) (s
 
 // noRoom returns ErrNoRoom with what still fills the quota: the kept revisions, or live keys
 // alone.
-func (r *recovery) noRoom(s health.Status) error {
+func (r *recovery) noRoom(facts health.Facts, s health.Status) error {
 	const what = "%w: %.0f%% of the quota is used (%s of %s), by live data%s"
 	full := func(more string) error {
 		return fmt.Errorf(what, ErrNoRoom, 100*s.QuotaUsed(), output.Bytes(s.SizeBytes), output.Bytes(s.QuotaBytes), more)
 	}
 	if r.request.Keep > 0 {
 		return hint.With(full(" and the history of the newest "+output.Count(int(r.request.Keep), "revision")),
-			"%s\nif that is not enough, delete keys that you do not need, or restart the members with a larger --quota-backend-bytes", dropNext)
+			"%s\nif that is not enough, %s", dropNext, makeRoomNext(facts))
 	}
-	return hint.With(full(" alone"), "%s", makeRoomNext)
+	return hint.With(full(" alone"), "%s", makeRoomNext(facts))
 }
 
 // dropNext is the next step if old revisions fill the quota.
 const dropNext = "delete all old revisions; the newest version of each key stays:\n  etcdkit alarm recover --keep 0"
 
-// makeRoomNext is the next step if live keys fill the quota.
-const makeRoomNext = "delete keys that you do not need (etcd still allows this), then rerun this command; or restart the members with a larger --quota-backend-bytes"
+// makeRoomNext returns the next step if live keys fill the quota.
+func makeRoomNext(facts health.Facts) string {
+	return "delete keys that you do not need (etcd still allows this), then rerun this command\nor raise the quota: " +
+		facts.BeforeRestart("restart the members with a larger --quota-backend-bytes, one at a time")
+}
 
 // prove writes a key and deletes it, to show that the cluster accepts writes again.
 func (r *recovery) prove(ctx context.Context, facts health.Facts) (string, error) {

@@ -4,14 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -158,16 +154,11 @@ func (m *Machine) askAt(ctx context.Context, peerURL string) (clusterID uint64, 
 	if err != nil {
 		return 0, nil, err
 	}
-	resp, err := get(ctx, strings.TrimSuffix(peerURL, "/")+"/members", cfg)
-	if err != nil {
-		return 0, nil, err
+	roster, err := etcd.AskPeer(ctx, direct(cfg), peerURL)
+	for _, member := range roster.Members {
+		members = append(members, Peer(member))
 	}
-	defer resp.Body.Close()
-	clusterID, err = strconv.ParseUint(resp.Header.Get("X-Etcd-Cluster-ID"), 16, 64)
-	if err != nil || json.NewDecoder(io.LimitReader(resp.Body, maxFileBytes)).Decode(&members) != nil {
-		return 0, nil, fmt.Errorf("%s does not answer like a member of etcd: %s", peerURL, resp.Status)
-	}
-	return clusterID, members, nil
+	return roster.Cluster, members, err
 }
 
 // askAll returns the peers that answer, and the others.
@@ -220,8 +211,12 @@ func get(ctx context.Context, target string, cfg *tls.Config) (*http.Response, e
 	if err != nil {
 		return nil, err
 	}
+	return direct(cfg).RoundTrip(req)
+}
+
+func direct(cfg *tls.Config) *http.Transport {
 	cfg.NextProtos = nil
-	return (&http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}).RoundTrip(req)
+	return &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}
 }
 
 // withClient calls use with a new client.

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/health"
 	"github.com/etcdkit/etcdkit/health/content"
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
@@ -134,6 +135,10 @@ func printDifferingKeys(w io.Writer, c content.Consistency) {
 	}
 	if c.Truncated {
 		fmt.Fprintln(w, "more keys differ: list them with --max-differences")
+	}
+	if len(c.Differences) > 0 && len(c.Suspects) == 0 {
+		fmt.Fprintln(w, "no majority of the voters has the same data")
+		output.Advice(w, "  next: ", "start any voter that is down, and compare again; otherwise, restore all members from one backup or data directory:"+hint.Topic("recovery"))
 	}
 	for _, s := range c.Suspects {
 		fmt.Fprintf(w, "%s disagrees with the majority in %d of %s\n", s.Member, s.Keys, output.Count(int(c.Keys), "key"))

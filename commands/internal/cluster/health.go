@@ -30,6 +30,7 @@ type healthOptions struct {
 	metricsFile string
 	require     []string
 	watch       time.Duration
+	wait        time.Duration
 	bandwidth   top.Bandwidth
 	minFree     string
 	upgrade     upgradeFlags
@@ -72,7 +73,7 @@ func NewHealthCmd(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Annotations: app.ChangesNothing().Lists().
 			CommonFlags("endpoints watch strict hash upgrade-to output").
-			FlagGroup("What to check", "only-endpoints hash require strict watch").
+			FlagGroup("What to check", "only-endpoints hash require strict wait watch").
 			FlagGroup("Before an upgrade", "upgrade-to snapshot repository trust").
 			FlagGroup("Limits for warnings", "max-latency max-fsync max-commit min-events max-lag max-fragmentation min-free quota-warning quota-critical cert-expiry"),
 		Use:   "health",
@@ -91,7 +92,7 @@ UNKNOWN. Other missing evidence is listed, and changes the verdict only with
 Exit codes: 0 healthy, or degraded without --strict; 2 wrong usage; 3 unhealthy,
 degraded with --strict, not ready with --upgrade-to, or the etcd found on this
 node is down; 4 required evidence is missing, or no endpoint answered.`,
-		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --watch\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
+		Example: "  etcdkit health\n  etcdkit health --hash --require metrics,certs --strict -o json\n  etcdkit health --wait 5m\n  etcdkit health --watch 30s\n  etcdkit health --upgrade-to 3.6 --snapshot now.db --repository @main",
 		Args:    watchInterval,
 	}
 	cmd.RunE = a.Run(func(ctx context.Context, _ []string) error { return runHealthOrTop(ctx, a, cmd, opts) })
@@ -106,6 +107,7 @@ node is down; 4 required evidence is missing, or no endpoint answered.`,
 	f.Int64Var(&opts.Quota, "quota-backend-bytes", 0, "quota in bytes of members that do not report one (etcd 3.5 without metrics)")
 	f.DurationVar(&opts.watch, "watch", 0, "repeat the check at this interval until Ctrl-C; without a value, every 5s; on a terminal, it opens top")
 	f.Lookup("watch").NoOptDefVal = "5s"
+	f.DurationVar(&opts.wait, "wait", 0, "wait up to this long for HEALTHY; then DEGRADED exits 3, too")
 	opts.bandwidth.Bind(f, "with --watch: ")
 	f.StringVar(&opts.metricsFile, "metrics-file", "", "write the verdict to this file, for the Prometheus textfile collector")
 	opts.bindLimits(f)
@@ -128,7 +130,7 @@ func (o *healthOptions) bindLimits(f *pflag.FlagSet) {
 	f.Var((*flagvalue.Duration)(&l.CertExpiry), "cert-expiry", "warn if a certificate expires within this time, such as 14d")
 	f.DurationVar(&l.Fsync, "max-fsync", l.Fsync, "warn if the 99th percentile of WAL fsyncs is longer than this")
 	f.DurationVar(&l.Commit, "max-commit", l.Commit, "warn if the 99th percentile of backend commits is longer than this")
-	f.Uint64Var(&l.SampleCount, "min-events", l.SampleCount, "minimum number of events for judging a 99th percentile")
+	f.Uint64Var(&l.SampleCount, "min-events", l.SampleCount, "minimum number of events for judging a percentile")
 }
 
 // watchInterval accepts the interval of --watch after a space. A flag whose value is optional leaves it
@@ -161,6 +163,12 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if opts.watch > 0 && opts.Hash { // computing a hash blocks writes on that member
 		return cli.Usagef("--hash cannot be used with --watch: each hash blocks writes on its member")
 	}
+	if opts.wait > 0 && opts.watch > 0 {
+		return cli.Usagef("--wait cannot be used with --watch")
+	}
+	if opts.wait > 0 && opts.Hash {
+		return cli.Usagef("--hash cannot be used with --wait: each hash blocks writes on its member")
+	}
 	opts.Timeout = a.Global.CommandTimeout
 	doors, endpoints, err := a.Doors(ctx, opts.metricsURLs)
 	if err != nil {
@@ -170,7 +178,7 @@ func runHealth(ctx context.Context, a *app.App, opts healthOptions) error {
 	if opts.watch > 0 {
 		return watchHealth(ctx, a, doors, endpoints, opts)
 	}
-	report, err := checkHealth(ctx, a, doors, endpoints, opts)
+	report, err := awaitHealth(ctx, a, doors, endpoints, opts)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -98,8 +98,8 @@ func (h healthWatch) repeat(ctx context.Context, show func(health.Report) error)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if judged := app.Judged(err); err != nil && !errors.Is(judged, cli.ErrVerdict) && !errors.Is(judged, cli.ErrCannotTell) {
-			return judged
+		if err != nil && !isVerdict(err) {
+			return app.Judged(err)
 		}
 		if err := show(report); err != nil {
 			return err

@@ -1,0 +1,69 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
+)
+
+// needsAll reports whether a voter is missing, and the quorum needs all the others.
+func (f Facts) needsAll() bool {
+	v := VotingOf(f.Members)
+	askedAll := !slices.ContainsFunc(f.Members, func(m Member) bool { return !m.Asked() })
+	return askedAll && v.Serves() && v.Alive < v.Voters && v.CanLose() == 0
+}
+
+// BeforeRestart returns a next step that restarts voters, after what must come first to keep the quorum.
+func (f Facts) BeforeRestart(next string) string {
+	if !f.needsAll() {
+		return next
+	}
+	return "a restart would lose the quorum now, so " + AliveFirst(f) + "\nonly then, " + next
+}
+
+// deferRestarts applies BeforeRestart to the warnings that are repaired by the restart of a voter that works.
+func (j *judge) deferRestarts() {
+	for i, p := range j.problems {
+		isDown := slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Label() == p.Member && !m.Life().Alive })
+		if p.Severity == Warning && !isDown && (p.Check == KindCerts || p.Check == KindVersion) {
+			j.problems[i].Next = j.facts.BeforeRestart(p.Next)
+		}
+	}
+}
+
+// spaceNext returns a next step that frees space, or else what must come first, because its command would refuse.
+func (j *judge) spaceNext(next string) string {
+	full := j.facts.Alarmed(AlarmNoSpace)
+	fullLearner := slices.IndexFunc(j.facts.Members, func(m Member) bool {
+		return m.Learner && slices.Contains(full, m.ID) && m.Status != nil && m.Status.QuotaUsed() >= NearlyFull
+	})
+	isCutOff := func(m Member) bool { return m.Listed && !m.Learner && m.Status != nil && m.Status.LeaderID == 0 }
+	switch {
+	case j.lost:
+		return "restore the quorum first, then check again"
+	case len(j.facts.Alarmed(AlarmCorrupt)) > 0:
+		return "repair the cause of alarm CORRUPT first, then check again"
+	case j.askedAll() && Hidden(j.facts) != "":
+		return ElsewhereNext
+	case slices.ContainsFunc(j.facts.Members, isCutOff), len(full) == 0 && j.facts.needsAll():
+		return AliveFirst(j.facts) + "; then check again"
+	case fullLearner >= 0:
+		return "etcd does not defragment a learner: restart it with a larger --quota-backend-bytes, or remove it; then check again:" + removeCommand(j.facts.Members[fullLearner])
+	case len(full) > 0:
+		return RecoverNext
+	}
+	return next
+}
+
+// replaceNext ends an instruction to replace a member.
+func (j *judge) replaceNext(m Member) string {
+	if node := j.facts.local.Node; node.ReplacesMembers() {
+		return "; " + node.ToReplace(m.Label()).String()
+	}
+	if slices.ContainsFunc(j.facts.Listed(), func(o Member) bool { return o.Learner && o.ID != m.ID }) {
+		return "; etcd accepts no second learner, so begin with its removal:" + removeCommand(m)
+	}
+	return ":" + ReplaceCommand(m)
+}
+
+func removeCommand(m Member) string { return hint.Command("etcdkit", "member", "remove", m.IDHex) }

@@ -1,0 +1,51 @@
+package distro
+
+import (
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/prometheus/procfs"
+)
+
+// maxCallers limits the hosts that are taken for peers. A cluster has fewer members.
+const maxCallers = 16
+
+// PossiblePeers returns the peer URLs at which other members may run, whatever the data of this node says: those in its
+// settings, and those of the hosts that connect to its peer port. The settings of a cluster's first node name only itself.
+func (n Node) PossiblePeers() (urls []string) {
+	for entry := range strings.SplitSeq(n.InitialCluster, ",") {
+		if _, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
+			urls = append(urls, peerURL)
+		}
+	}
+	for _, peerURL := range n.PeerURLs {
+		if own, err := url.Parse(peerURL); err == nil {
+			for _, host := range callersOf(own.Port()) {
+				urls = append(urls, own.Scheme+"://"+net.JoinHostPort(host, own.Port()))
+			}
+		}
+	}
+	slices.Sort(urls)
+	return slices.DeleteFunc(slices.Compact(urls), func(u string) bool { return slices.Contains(n.PeerURLs, u) })
+}
+
+// callersOf returns the hosts that have a connection to a port of this one, or had one a moment ago. Only Linux tells.
+func callersOf(port string) (hosts []string) {
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return nil
+	}
+	// Either protocol can be turned off.
+	v4, _ := proc.NetTCP()  //nolint:staticcheck // netlink is faster, but one reading is not worth another library
+	v6, _ := proc.NetTCP6() //nolint:staticcheck // as above
+	for _, socket := range slices.Concat(v4, v6) {
+		calls := strconv.FormatUint(socket.LocalPort, 10) == port && socket.RemPort != 0
+		if host := socket.RemAddr.String(); calls && len(hosts) < maxCallers && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
