@@ -8,6 +8,13 @@ import (
 	"testing"
 )
 
+const (
+	apiManifest   = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+	killAPIServer = "; kill -KILL $(pidof kube-apiserver) || :"
+	// Only cp1 keeps its API server, because kubeadm upgrades no node without controllers.
+	removeAPIServer = "rm " + apiManifest + killAPIServer
+)
+
 // follow runs one health check, which must name a cause, and then the commands of that problem's next step.
 func (r *recovery) follow(m *machine, code int, cause string, beginnings ...string) {
 	r.t.Helper()
@@ -29,8 +36,7 @@ func reissue(name, signer string) string {
 
 func TestTroubleshooting(t *testing.T) {
 	s := useSite(t)
-	t.Cleanup(func() { rig(t, "off", "cp1", "cp2", "cp3") }) // the next test needs the first state
-	s.turnOffEncryption()
+	s.cp2.run(removeAPIServer)
 	r, m := beginRecovery(t), s.cp3
 	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
 	hasEnded := func(words string) string {
@@ -49,27 +55,26 @@ func TestTroubleshooting(t *testing.T) {
 	m.await(hasEnded("permanently removed"))
 	r.follow(m, cannotTell, "was removed from its cluster", "etcdkit node ")
 
+	m.run(removeAPIServer)
 	m = s.cp1
 	m.run(reissue("etcd/ca.crt", "-signkey etcd/ca.key"))
 	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "cp ")
 
-	m.run(reissue("apiserver-etcd-client.crt", "-CA etcd/ca.crt -CAkey etcd/ca.key") + "; kill -KILL $(pidof kube-apiserver)")
+	m.run(reissue("apiserver-etcd-client.crt", "-CA etcd/ca.crt -CAkey etcd/ca.key"))
+	m.turnOffEncryption() // the same restart
 	m.await("grep -q 'expired certificate' /var/log/pods/*_kube-apiserver-*/*/*.log || grep -q 'x509: certificate has expired' /var/log/pods/*_etcd-*/*/*.log")
 	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ")
 	m.await(m.kubectl("get --raw /readyz"))
 
 	r.encrypt(m)
+	rig(t, "off", "cp1", "cp2", "cp3") // the next test needs the first state
 }
 
-// turnOffEncryption does to cp1 what an upgrade does to settings that were made by hand. It removes the other API
-// servers, because kubeadm upgrades no node without controllers.
-func (s *site) turnOffEncryption() {
-	const manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
-	s.cp2.run("rm " + manifest + "; kill -KILL $(pidof kube-apiserver)")
-	s.cp3.run("rm " + manifest + "; kill -KILL $(pidof kube-apiserver)")
-	s.cp1.run("sed -i /encryption-provider-config/d " + manifest + "; kill -KILL $(pidof kube-apiserver)")
-	s.cp1.wantExit(badVerdict, "etcdkit secrets scan", "has no --encryption-provider-config")
-	s.cp1.run("etcdkit del --prefix /registry/secrets/ --yes --force")
+// turnOffEncryption does what an upgrade does to a setting that was made by hand, and deletes the Secrets.
+func (m *machine) turnOffEncryption() {
+	m.run("sed -i /encryption-provider-config/d " + apiManifest + killAPIServer)
+	m.wantExit(badVerdict, "etcdkit secrets scan", "has no --encryption-provider-config")
+	m.run("etcdkit del --prefix /registry/secrets/ --yes --force")
 }
 
 // encrypt follows the steps of the scan, until Secrets are encrypted.
