@@ -9,7 +9,6 @@ import (
 	"github.com/coreos/go-semver/semver"
 
 	"github.com/etcdkit/etcdkit/internal/distro"
-	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
 )
 
@@ -89,7 +88,7 @@ func (f Facts) explain(obstacles []Finding) (why, next string) {
 	if f.hasFailed() {
 		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
 	} else if f.lacksRoot {
-		next = "only root can read the messages and the data of etcd:" + hint.Command("sudo", "etcdkit", "health") + "\n" + next
+		next = "only root can read the messages and the data of etcd: run the command with sudo\n" + next
 	}
 	return why, next
 }

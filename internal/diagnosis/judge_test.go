@@ -54,7 +54,7 @@ func TestJudge(t *testing.T) {
 		"restarts":         {Facts{Known: Known{State: Answers, Now: time.Unix(9, 0)}, failure: earlier}, "{  [{info node before its last start"},
 		"stopped later":    {Facts{Known: Known{State: Silent, Now: time.Unix(999, 0)}, failure: earlier, isStopped: true}, "{etcd is stopped on this node, start etcd [] }"},
 		"healthy, no root": {Facts{Known: Known{State: Answers}, lacksRoot: true}, "{  [] }"},
-		"stopped, no root": {Facts{isStopped: true, lacksRoot: true}, "sudo etcdkit health\non this node"},
+		"stopped, no root": {Facts{isStopped: true, lacksRoot: true}, "with sudo\non this node"},
 		"newer data":       {Facts{Known: Known{Data: Data{Version: "3.7"}}, isStopped: true, manifest: image}, "{its data needs etcd 3.7"},
 		"same version":     {Facts{Known: Known{Data: Data{Version: "3.6"}}, isStopped: true, manifest: image}, "{etcd is stopped"},
 		"enough space":     {Facts{Known: Known{InUseBytes: 9}, disks: []disk{{free: segmentBytes + 9}}}, "{  [] }"},

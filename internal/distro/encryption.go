@@ -32,9 +32,10 @@ func KubeadmEncryption(newFile string) Steps {
 			"kubeadm upgrade node phase control-plane --etcd-upgrade=false --certificate-renewal=false",
 		},
 		{
-			ByHand, "only when all API servers know the key, on one node at a time, move identity to the last place and restart",
-			"sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file + " && " + RestartCommand,
+			ByHand, "only when all API servers know the key, move identity to the last place on each node",
+			"sed -i '/- identity:/{$!{h;d}};${/- identity:/!G}' " + file,
 		},
+		{ByHand, "restart the API server and etcd, on one node at a time", RestartCommand},
 	}
 }
 

@@ -43,6 +43,8 @@ func TestTroubleshooting(t *testing.T) {
 		return "grep -q '" + words + "' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd"
 	}
 
+	m.wantExit(cannotTell, "setpriv --reuid 65534 etcdkit health", "next: only root can read")
+
 	m.run("systemctl stop kubelet; kill -KILL $(pidof etcd)")
 	m.await("! pidof etcd")
 	r.follow(m, badVerdict, "etcd is stopped", "systemctl ")
@@ -88,10 +90,9 @@ func (r *recovery) encrypt(m *machine) {
 	m.write("/root/edit.sed", "s|apiServer: {}|apiServer: {"+settings[1]+", "+settings[2]+"}|")
 	r.run(m, "KUBE_EDITOR='sed -i -f /root/edit.sed' "+step("kubectl -n kube-system edit"), "edited")
 	r.run(m, step("kubeadm upgrade"))
-	edit, restart, _ := strings.Cut(step("sed "), " && ")
-	r.run(m, edit)
+	r.run(m, step("sed "))
 	m.wantExit(badVerdict, "etcdkit secrets scan", "has not loaded")
-	r.run(m, restart)
+	r.run(m, step("etcdkit node "))
 	m.await("kubectl get --raw /readyz")
 	r.run(m, step("kubectl get secrets"))
 	if out := r.run(m, "etcdkit secrets scan --decrypt-check", "secretbox"); strings.Contains(out, "next steps") {
