@@ -113,7 +113,8 @@ func TestLongThePolicyOfTheGuideGrantsOnlyWhatIsNecessary(t *testing.T) {
 	for _, s := range readPolicy(t).Statement {
 		for _, action := range s.Action {
 			r.apply(t, readPolicy(t, action))
-			if out, err := r.run(t, "snapshot check-store s3://backups/etcd/"); err == nil || !strings.Contains(out, action+" ") {
+			isOptional := action == "s3:ListBucketMultipartUploads" || action == "s3:ListBucketVersions"
+			if out, err := r.run(t, "snapshot check-store s3://backups/etcd/"); (err == nil) != isOptional || !strings.Contains(out, action+" ") {
 				t.Errorf("without %s: %v\n%s", action, err, out)
 			}
 		}

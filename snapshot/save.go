@@ -184,6 +184,9 @@ func Save(ctx context.Context, src Source, repo store.Store, opts SaveOptions) (
 		k.logs, k.clusters = k.listing.Logs, k.listing.Clusters()
 	}
 	saved, err := src.capture(ctx, opts, k.run.ID, k.sink(ctx))
+	if errors.Is(err, store.ErrSendAgain) {
+		saved, err = src.capture(ctx, opts, k.run.ID, k.sink(ctx))
+	}
 	if saved == nil {
 		saved = &Saved{}
 	}

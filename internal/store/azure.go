@@ -99,6 +99,10 @@ func (s *Azure) call(ctx context.Context, req request, fn func(context.Context) 
 
 // Put implements Store: a small blob goes in one request, others in blocks that are committed only after the source has ended.
 func (s *Azure) Put(ctx context.Context, key string, src io.Reader, opts PutOptions) (int64, error) {
+	return putOrConfirm(ctx, s, key, src, func(src io.Reader) (int64, error) { return s.send(ctx, key, src, opts) })
+}
+
+func (s *Azure) send(ctx context.Context, key string, src io.Reader, opts PutOptions) (int64, error) {
 	opts = opts.plan()
 	first, ended, err := readPart(src, opts.PartSize)
 	if err != nil {

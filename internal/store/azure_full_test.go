@@ -27,6 +27,7 @@ func TestSuiteOnAzurite(t *testing.T) {
 	runSuite(t, func(t *testing.T) store.Store { return open(t, "azblob://"+server.Container(t)+"/repo/", opts) })
 	for name, test := range map[string]func(*testing.T, *azuretest.Server, string, store.Options){
 		"credentials": testAzureCredentials, "protected and archived blobs": testProtectedBlobs, "broken connections": testAzureRetries,
+		"an immutability policy": testImmutableBlobs,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.Container(t), opts) })
 	}
@@ -96,6 +97,14 @@ func testProtectedBlobs(t *testing.T, server *azuretest.Server, container string
 	if err != nil || !errors.Is(done[0].Err, store.ErrProtected) || !errors.Is(done[1].Err, store.ErrProtected) || !done[2].Begun {
 		t.Errorf("delete: %v, %v", done, err)
 	}
+}
+
+func testImmutableBlobs(t *testing.T, server *azuretest.Server, container string, opts store.Options) {
+	proxy := faultproxy.NewHTTP(t, strings.TrimSuffix(server.URL, "/"+azuretest.Account))
+	opts.AzureEndpoint = proxy.URL
+	testWriteOnce(t, open(t, "azblob://"+container+"/", opts), func() {
+		proxy.Add(faultproxy.Rule{Method: http.MethodPut, Status: 409, Code: "BlobImmutableDueToPolicy"})
+	})
 }
 
 func testAzureRetries(t *testing.T, server *azuretest.Server, container string, opts store.Options) {

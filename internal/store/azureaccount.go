@@ -24,6 +24,7 @@ import (
 
 const (
 	azureScope    = "https://storage.azure.com/.default"
+	azureIdentity = "the identity"
 	azureKeysHint = "set AZURE_STORAGE_ACCOUNT with AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN, or set AZURE_STORAGE_CONNECTION_STRING"
 )
 
@@ -37,7 +38,7 @@ type azureAccount struct {
 
 // readAzureAccount reads the variables. No error quotes a value: any of them may be a secret in the wrong place.
 func readAzureAccount(opts Options) (*azureAccount, error) {
-	a := &azureAccount{source: "the identity", getenv: opts.getenv}
+	a := &azureAccount{source: azureIdentity, getenv: opts.getenv}
 	if err := checkSizes(a.getenv("AZURE_FEDERATED_TOKEN_FILE")); err != nil {
 		return nil, err
 	}
@@ -120,16 +121,29 @@ func (a *azureAccount) connect(ctx context.Context, r *remote, opts *container.C
 	}
 	kind, identity, err := a.identity(r.transport)
 	if err == nil {
-		_, err = identity.GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{azureScope}, EnableCAE: true})
+		err = r.awaitCredentials(ctx, func(ctx context.Context) error { return firstToken(ctx, identity) })
 	}
-	if ctx.Err() != nil {
+	switch {
+	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
-	}
-	if err != nil {
+	case errors.Is(err, errTokenBusy):
+		return nil, err
+	case err != nil:
 		return nil, hint.With(fmt.Errorf("%w: no Azure key or SAS token is set, and the %s cannot be used: %s", ErrConfig, kind, whyNoToken(err)),
-			"%s; or check the identity, which AZURE_CLIENT_ID selects", azureKeysHint)
+			"%s; or check the identity, which AZURE_CLIENT_ID selects; the session of az login is not supported", azureKeysHint)
 	}
 	return container.NewClient(address, renewing{identity}, opts)
+}
+
+// firstToken asks for a token. The metadata service of a machine responds with 410 while it is updated.
+func firstToken(ctx context.Context, identity azcore.TokenCredential) error {
+	_, err := identity.GetToken(ctx, policy.TokenRequestOptions{Scopes: []string{azureScope}, EnableCAE: true})
+	if failed, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
+		if status := value(failed.RawResponse).StatusCode; isTransientStatus(status) || status == http.StatusGone {
+			return fmt.Errorf("%w: %s", errTokenBusy, whyNoToken(err))
+		}
+	}
+	return err
 }
 
 // identity returns the one identity that the variables describe. A failure never leads to another one.
@@ -151,6 +165,9 @@ func (a *azureAccount) identity(t *transport) (kind string, _ azcore.TokenCreden
 	if secret := a.getenv("AZURE_CLIENT_SECRET"); secret != "" {
 		identity, err := azidentity.NewClientSecretCredential(tenant, client, secret, &azidentity.ClientSecretCredentialOptions{ClientOptions: opts, DisableInstanceDiscovery: true})
 		return "service principal", identity, err
+	}
+	if a.getenv("AZURE_CLIENT_CERTIFICATE_PATH") != "" {
+		return "client certificate", nil, errors.New("AZURE_CLIENT_CERTIFICATE_PATH is not supported: set AZURE_CLIENT_SECRET, or unset it to use the managed identity")
 	}
 	managed := &azidentity.ManagedIdentityCredentialOptions{ClientOptions: opts}
 	if client != "" {

@@ -66,11 +66,11 @@ func (s *Azure) explainResponse(what string, req request, err error) error {
 	case "BlobImmutableDueToPolicy", "BlobImmutableDueToLegalHold", "LeaseIdMissing", "SnapshotsPresent":
 		return say(ErrProtected)
 	case "AuthenticationFailed", "InvalidAuthenticationInfo", "NoAuthenticationInformation":
-		return hint.With(say(ErrDenied), "check %s and the name of the account; a token may have expired, or the clock of this machine may be wrong", s.source)
+		return hint.With(say(ErrDenied), "check %s and the name of the account; a token may have expired, or the clock of this machine may be wrong%s", s.source, s.otherAccountHint())
 	case "KeyBasedAuthenticationNotPermitted":
 		return hint.With(say(ErrDenied), "the account accepts only identities: unset %s", s.source)
 	case "AuthorizationFailure", "AuthorizationSourceIPMismatch":
-		return hint.With(say(ErrDenied), "check %s, and that the network rules of the account allow this machine", s.source)
+		return hint.With(say(ErrDenied), "check %s, and that the network rules of the account allow this machine%s", s.source, s.otherAccountHint())
 	case "AccountIsDisabled":
 		return hint.With(say(ErrDenied), "check the account and its subscription")
 	case "AccountRequiresHttps", "AuthorizationProtocolMismatch":
@@ -87,4 +87,12 @@ func (s *Azure) explainResponse(what string, req request, err error) error {
 		return hint.With(plain, "check the name of the account and --azure-endpoint")
 	}
 	return plain
+}
+
+// otherAccountHint returns a line for a store that may be in another account than the key or the token.
+func (s *Azure) otherAccountHint() string {
+	if s.opts.AzureEndpoint == "" || s.source == azureIdentity {
+		return ""
+	}
+	return "\nall repositories of a command use this variable: to copy between two accounts, use an identity, or copy to a folder first"
 }

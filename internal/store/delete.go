@@ -17,8 +17,9 @@ type batchDeleter interface {
 
 // Deletion is what has happened to a group of objects.
 type Deletion struct {
-	Begun bool  // the first object is gone
-	Err   error // why an object remains; nil if all are gone, or if the group was not reached
+	Begun bool   // the first object is gone
+	Left  string // the first object that remains after that
+	Err   error  // why an object remains; nil if all are gone, or if the group was not reached
 }
 
 // DeleteAll deletes groups of objects, in batches if the store can do that. The first object of a group is deleted before
@@ -64,7 +65,9 @@ func (d *deleter) deleteGroups(ctx context.Context, groups [][]string, done []De
 	for i, group := range groups {
 		for _, key := range group[1:] {
 			if done[i].Begun && done[i].Err == nil {
-				done[i].Err = d.delete(ctx, key)
+				if err := d.delete(ctx, key); err != nil {
+					done[i].Left, done[i].Err = key, err
+				}
 			}
 		}
 	}

@@ -36,6 +36,7 @@ type Options struct {
 	Profile          string // of the AWS configuration files; "" means the whole chain
 	MetadataEndpoint string // of the machine's role credentials; "" means the well-known address
 	MetadataDisabled bool   // never ask for the role of the machine
+	AssumeUnlocked   bool   // an object whose lock cannot be read has none, even in a bucket with versions
 
 	// For Azure:
 	AzureEndpoint string // URL of the account; "" means what the variables say
@@ -161,6 +162,17 @@ func (s *remote) retry(ctx context.Context, req request, fn func(context.Context
 		}
 		_ = sleep.For(ctx, wait) // the next request sees the end of ctx
 	}
+}
+
+// awaitCredentials calls get again while it returns errTokenBusy. It returns any other error as it is.
+func (s *remote) awaitCredentials(ctx context.Context, get func(context.Context) error) (err error) {
+	busy := s.retry(ctx, request{verb: "get credentials for"}, func(ctx context.Context) error {
+		if err = get(ctx); errors.Is(err, errTokenBusy) {
+			return err
+		}
+		return nil
+	})
+	return cmp.Or(busy, err)
 }
 
 // request names what a call asks for, for messages.

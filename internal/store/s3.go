@@ -88,7 +88,7 @@ func newS3(ctx context.Context, bucket, prefix string, opts Options) (*S3, error
 		return nil, err
 	}
 	s.endpoint = s.core().EndpointURL()
-	return s, account.check(ctx)
+	return s, s.awaitCredentials(ctx, account.check)
 }
 
 // connect replaces the client by one for a region. It sends no request.

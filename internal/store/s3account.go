@@ -204,6 +204,8 @@ func (a *awsAccount) check(ctx context.Context) error {
 	switch {
 	case err == nil, ctx.Err() != nil:
 		return context.Cause(ctx)
+	case isBusyAWS(err):
+		return fmt.Errorf("%w: %s", errTokenBusy, whyNoCredentials(err))
 	case usesProfile && a.profileHasSource():
 		return hint.With(fmt.Errorf("%w: the AWS profile %q cannot be used: %s", ErrConfig, a.profile.Profile, whyNoCredentials(err)),
 			"check the profile in ~/.aws/config, for example with: aws sts get-caller-identity")
@@ -217,6 +219,15 @@ func (a *awsAccount) check(ctx context.Context) error {
 type awsRefusal interface {
 	error
 	HTTPStatusCode() int
+}
+
+// isBusyAWS reports whether a token service has responded with a transient failure. STS sends some of them with status 400.
+func isBusyAWS(err error) bool {
+	if api, ok := errors.AsType[smithy.APIError](err); ok && (strings.HasPrefix(api.ErrorCode(), "Throttling") || api.ErrorCode() == "IDPCommunicationError") {
+		return true
+	}
+	refusal, ok := errors.AsType[awsRefusal](err)
+	return ok && isTransientStatus(refusal.HTTPStatusCode())
 }
 
 // whyNoCredentials describes an error of the library without secrets: a URL may contain a token, and the error of a process quotes its output.

@@ -32,7 +32,7 @@ func isTransient(err error) bool {
 	if errors.Is(err, ErrForeign) {
 		return !errors.Is(err, errRefusedInItsPlace)
 	}
-	if errors.Is(err, errRenewal) {
+	if errors.Is(err, errRenewal) || errors.Is(err, errTokenBusy) {
 		return true
 	}
 	if azure, ok := errors.AsType[azureError](err); ok {
@@ -74,6 +74,9 @@ func isTransientStatus(status int) bool {
 
 // errRenewal means that credentials have expired, and that their source did not return new ones.
 var errRenewal = errors.New("cannot renew the credentials")
+
+// errTokenBusy means that the source of the first credentials has responded with a transient failure.
+var errTokenBusy = errors.New("the token service is busy")
 
 // plainAnswer is the error of Go's client if the server does not use TLS.
 const plainAnswer = "server gave HTTP response to HTTPS client"
@@ -163,6 +166,8 @@ func (s *S3) explainResponse(what string, req request, err error) error {
 		return hint.With(say(ErrDenied), "the clocks of this machine and the store differ: synchronize them")
 	case "InvalidObjectState": // a 403, and of this object alone
 		return hint.With(say(ErrArchived), "restore the object from the archive first, for example with: aws s3api restore-object")
+	case "ObjectLockedByBucketPolicy", "RetentionPolicyNotMet", "ObjectUnderActiveHold": // of R2 and Google
+		return say(ErrProtected)
 	case "QuotaExceeded":
 		return hint.With(fmt.Errorf("%s: %w", what, resp), "the store's quota is exhausted: raise it, or delete objects that you no longer need")
 	case minio.AccessDenied, "AllAccessDisabled", "Forbidden":
@@ -226,7 +231,7 @@ func (s *remote) explainNetwork(what string, err error) error {
 		err = u.Err // the URL repeats what is in what, and may be signed
 	}
 	wrapped := fmt.Errorf("%s: %w: %w", what, ErrUnreachable, err)
-	if errors.Is(err, errRenewal) {
+	if errors.Is(err, errRenewal) || errors.Is(err, errTokenBusy) {
 		return hint.With(wrapped, "check the source of the credentials")
 	}
 	otherName, unknownHost := "use that name in "+s.endpointFlag, "check the host in "+s.endpointFlag

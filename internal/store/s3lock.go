@@ -200,7 +200,26 @@ func (s *S3) Locked(ctx context.Context, key string) (Lock, error) {
 	if errors.Is(err, ErrNotExist) && !l.Until.IsZero() { // the object has a retention, so it exists
 		return Lock{}, fmt.Errorf("get lock of %s: the store reports a retention, but no object", s.URL()+key)
 	}
+	if resp := minio.ToErrorResponse(cause(err)); resp.Code == minio.AccessDenied || resp.Code == "InvalidArgument" { // the latter for an unknown parameter
+		return s.unreadLock(ctx, key, l, err)
+	}
 	return l, err
+}
+
+// unreadLock is Locked after the store has refused a question. known is the part that it has answered. In a bucket with versions,
+// deleting a locked object succeeds, and hides it.
+func (s *S3) unreadLock(ctx context.Context, key string, known Lock, refusal error) (Lock, error) {
+	if s.opts.AssumeUnlocked {
+		return known, nil
+	}
+	if _, err := s.Stat(ctx, key); err != nil { // its response shows a version
+		return known, err
+	}
+	if s.locks.get() == locksOn || s.transport.showsVersions.Load() || known != (Lock{}) {
+		return known, hint.Append(refusal, "the bucket may have locks; if you use none, add --"+s.opts.FlagPrefix+"s3-assume-unlocked, or set assumeUnlocked for the repository")
+	}
+	s.locks.set(locksOff)
+	return Lock{}, nil
 }
 
 // lacksObjectLock reports whether a response about one object says that its bucket has no object lock.

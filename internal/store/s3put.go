@@ -7,16 +7,24 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
+
+	"github.com/etcdkit/etcdkit/internal/hint"
 )
 
 // Put implements Store: small objects go in one request, others in parts that
 // are joined only after the source has ended.
 func (s *S3) Put(ctx context.Context, key string, src io.Reader, opts PutOptions) (int64, error) {
+	return putOrConfirm(ctx, s, key, src, func(src io.Reader) (int64, error) { return s.send(ctx, key, src, opts) })
+}
+
+func (s *S3) send(ctx context.Context, key string, src io.Reader, opts PutOptions) (int64, error) {
 	opts = opts.plan()
 	first, ended, err := readPart(src, opts.PartSize)
 	if err != nil {
@@ -151,9 +159,29 @@ func (u *upload) put(ctx context.Context, number int, body []byte) error {
 	})
 }
 
-// complete joins the parts. If the response to the first attempt was lost, the
-// upload no longer exists, but the object does.
+// complete joins the parts. Google checks the checksum of each part, but refuses a list of parts that repeats them.
 func (u *upload) complete(ctx context.Context, size int64) error {
+	err := u.join(ctx, size)
+	isRefused := refusesChecksum(err) || strings.HasPrefix(minio.ToErrorResponse(cause(err)).Code, "Malformed")
+	if !isRefused || u.check.algorithm() == "" {
+		return err
+	}
+	for i, part := range u.parts {
+		u.parts[i] = minio.CompletePart{PartNumber: part.PartNumber, ETag: part.ETag}
+	}
+	if again := u.join(ctx, size); minio.ToErrorResponse(cause(again)).StatusCode != http.StatusBadRequest {
+		return again
+	}
+	if next, ok := u.check.next(); ok {
+		u.checker.Store(int32(next))
+		err = fmt.Errorf("%w; %w", err, ErrSendAgain)
+	}
+	return hint.With(err, "try --%ss3-checksum md5", u.opts.FlagPrefix)
+}
+
+// join sends the list of parts. If the response to the first attempt was lost, the
+// upload no longer exists, but the object does.
+func (u *upload) join(ctx context.Context, size int64) error {
 	slices.SortStableFunc(u.parts, func(a, b minio.CompletePart) int { return a.PartNumber - b.PartNumber })
 	put := minio.PutObjectOptions{}
 	if u.sse != nil && u.sse.Type() == encrypt.SSEC {

@@ -10,6 +10,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/etcdkit/etcdkit/internal/store"
+	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/faultproxy"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
@@ -25,6 +26,16 @@ func TestSuiteOnOtherServers(t *testing.T) {
 			t.Run("few requests to delete", func(t *testing.T) { testFewRequestsToDelete(t, server) })
 		})
 	}
+}
+
+func TestSuiteOnMinIOWithTLS(t *testing.T) {
+	ca := certs.NewCA(t)
+	server := s3test.StartMinIO(t, ca)
+	server.Setenv(t)
+	t.Setenv("AWS_CA_BUNDLE", ca.File)
+	runSuite(t, func(t *testing.T) store.Store { return openS3(t, server, "repo/") })
+	t.Run("locks and versions", func(t *testing.T) { testLocksAndVersions(t, server) })
+	t.Run("uploads of other runs", func(t *testing.T) { testUploadsOfOtherRuns(t, server) })
 }
 
 func testLocksAndVersions(t *testing.T, server *s3test.Server) {

@@ -27,8 +27,10 @@ var (
 	ErrForeign = errors.New("the response does not come from the store")
 	// ErrArchived means that a bucket rule has moved the object to an archive.
 	ErrArchived = errors.New("the object is archived")
-	// ErrProtected means that the store refuses to delete an object for a reason that a Lock does not describe.
+	// ErrProtected means that the store refuses to delete or replace an object for a reason that a Lock does not describe.
 	ErrProtected = errors.New("the store protects the object")
+	// ErrSendAgain means that the store has refused the checksums of an upload only at its end. The next Put uses others.
+	ErrSendAgain = errors.New("the upload needs another checksum")
 	// ErrNoClock means that the store's responses have no Date header.
 	ErrNoClock = errors.New("the store did not report its time")
 )

@@ -43,6 +43,8 @@ type transport struct {
 	isMinIO atomic.Bool // as of the last response
 	// keepsVersions is true after a response has shown that the store keeps deleted objects.
 	keepsVersions atomic.Bool
+	// showsVersions is true after an object of a bucket was read that has a version. Object lock requires versions.
+	showsVersions atomic.Bool
 }
 
 func newTransport(opts Options) (*transport, error) {
@@ -162,6 +164,10 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	isMarked := req.Method == http.MethodDelete && resp.Header.Get("X-Amz-Delete-Marker") == "true"
 	if isMarked || resp.Header.Get("X-Ms-Version-Id") != "" {
 		t.keepsVersions.Store(true)
+	}
+	isRead := req.Method == http.MethodGet || req.Method == http.MethodHead
+	if version := resp.Header.Get("X-Amz-Version-Id"); isRead && version != "" && version != "null" {
+		t.showsVersions.Store(true)
 	}
 	if err := checkAnswer(req, resp); err != nil {
 		return nil, errors.Join(err, resp.Body.Close())

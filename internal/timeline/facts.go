@@ -35,6 +35,8 @@ type Backup struct {
 	Unread bool // something of it could not be read, so it may be better or worse than it looks
 	Intact bool // no damage is known
 	Quorum bool
+	// Offline means that its manifest is in an archive tier. That lasts, so the pruning of others does not wait for it.
+	Offline bool
 
 	// Lineage is shared by backups that are proven to have one history. The other fields are as in a manifest.
 	Lineage                   string
@@ -103,3 +105,6 @@ func (b *Backup) precedes(next *Backup) bool {
 	}
 	return began.Before(nextBegan) && !completed.After(nextBegan)
 }
+
+// causesDoubt reports whether pruning waits until the backup can be read.
+func (b *Backup) causesDoubt() bool { return b.Unread && !b.Offline }

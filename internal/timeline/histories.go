@@ -261,7 +261,7 @@ func (t *Timeline) joinLineages() {
 	unread := false
 	for _, b := range slices.Backward(t.Backups) {
 		if !b.Known {
-			unread = unread || b.Unread
+			unread = unread || b.causesDoubt()
 			continue
 		}
 		if l := b.lineage; l.last == b {

@@ -128,7 +128,7 @@ func (n *planner) keepDoubtful() {
 	unread := false
 	for _, b := range t.Backups {
 		if !b.Known {
-			unread = unread || b.Unread
+			unread = unread || b.causesDoubt()
 			continue
 		}
 		if b.lineage.doubtful || (unread && (before == nil || before.lineage != b.lineage)) {
@@ -185,6 +185,7 @@ func (n *planner) oldestKept(counts func(*Backup) bool) (revision int64) {
 	found := false
 	for _, b := range n.History.t.Backups {
 		switch {
+		case b.Offline:
 		case !found && (!b.Known || b.Unread):
 			return 0
 		case b.History() != n.History, n.plan.Doomed[b], !counts(b):
@@ -401,7 +402,7 @@ func (n *planner) mayHideRollback(last, next *Backup) bool {
 		return false
 	}
 	all := n.History.t.Backups
-	return slices.ContainsFunc(all[slices.Index(all, last)+1:slices.Index(all, next)], func(b *Backup) bool { return b.Unread })
+	return slices.ContainsFunc(all[slices.Index(all, last)+1:slices.Index(all, next)], (*Backup).causesDoubt)
 }
 
 // keepEvidence keeps the backups that tell histories apart, and those that say that one was replaced on purpose.

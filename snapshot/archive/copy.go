@@ -183,7 +183,7 @@ func (c *logCopier) finish(ctx context.Context) error {
 	}
 	copied := &Log{Repository: c.To, ClusterID: c.ClusterID}
 	damaged := &MergeError{}
-	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now, damaged); err != nil && !errors.Is(err, store.ErrDenied) {
+	if _, err := copied.removePacked(ctx, spansOf(c.ClusterID, there), c.Now, damaged); err != nil && !errors.Is(err, store.ErrDenied) && !errors.Is(err, store.ErrProtected) {
 		return err
 	}
 	return damaged.error

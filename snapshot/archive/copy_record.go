@@ -82,7 +82,7 @@ func (c *logCopier) isConsistent(ctx context.Context, r record) bool {
 	return err == nil && slices.EqualFunc(r.contents, again.contents, bytes.Equal)
 }
 
-// store stores the signature, and then the object.
+// store stores the signature, and then the object. A store that replaces nothing keeps its first record.
 func (r record) store(ctx context.Context, repo store.Store) error {
 	const maxAttached = 1000 // a store refuses an object with more than 2 KB of metadata
 	for i, key := range slices.Backward(r.keys) {
@@ -90,7 +90,10 @@ func (r record) store(ctx context.Context, repo store.Store) error {
 		if i == 0 && len(r.keys) == 2 && len(r.contents[1]) <= maxAttached {
 			opts = AttachSignature(opts, r.contents[1])
 		}
-		if _, err := repo.Put(ctx, key, bytes.NewReader(r.contents[i]), opts); err != nil {
+		switch _, err := repo.Put(ctx, key, bytes.NewReader(r.contents[i]), opts); {
+		case errors.Is(err, store.ErrProtected):
+			return nil
+		case err != nil:
 			return err
 		}
 	}

@@ -120,6 +120,7 @@ type archiver struct {
 	missingBase    atomic.Pointer[repository.Manifest] // the last base that has set checkDue
 	missingSegment atomic.Pointer[archive.Manifest]    // the last segment that has set checkDue
 	indexFailed    bool                                // the last time; only used by updateIndex
+	idleRefused    atomic.Bool                         // the store has refused to replace the Idle
 
 	isStopped func() bool // reports whether the context of Run is done
 	lockOwner string      // random; the value of each lock of this run begins with it

@@ -286,7 +286,7 @@ func (a *archiver) merge(ctx context.Context) {
 	log := repository.TrustedLog(a.Repository, end.ClusterID, end.Lineage)
 	log.CanLock = a.Protect != nil && !a.Protect().Until.IsZero()
 	removed, err := log.Merge(ctx, a.Save.Now(), newRun())
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, store.ErrProtected) { // a later merge continues when the store allows deleting
 		a.warn("merge the change log: %v", err)
 	}
 	base := a.state().base

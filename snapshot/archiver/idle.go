@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
@@ -21,7 +22,13 @@ func (a *archiver) storeIdle(ctx context.Context) error {
 		a.idleBase, a.earlierIdles = base, archive.EarlierIdles(ctx, a.Repository, idle.ClusterID, base.AsBase())
 	}
 	idle.Earlier = a.earlierIdles
-	return idle.Store(ctx, a.Repository)
+	if err := idle.Store(ctx, a.Repository); !errors.Is(err, store.ErrProtected) {
+		return err
+	}
+	if !a.idleRefused.Swap(true) {
+		a.note("the store does not replace objects, so the archive is only as new as the last change of the cluster")
+	}
+	return nil
 }
 
 // keepIdle calls storeIdle once an interval until ctx is done. It reports each error once.

@@ -2,6 +2,7 @@ package repository
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,17 +36,29 @@ func CheckStore(ctx context.Context, repo store.Store, now func() time.Time) ([]
 		_, err := repo.Locked(ctx, c.key)
 		return err
 	})
+	if store.ShowsVersions(repo) {
+		c.step("list versions", func() error {
+			_, _, err := store.ListHidden(ctx, repo, c.key)
+			return tolerate(err, err != nil, "backups that delete markers hide are not noticed")
+		})
+	}
+	c.step("replace", func() error {
+		err := c.put(c.key, bytes.NewReader(small[1:]))
+		return tolerate(err, errors.Is(err, store.ErrProtected) || errors.Is(err, store.ErrDenied),
+			"backups and the change log work, but the archive cannot record quiet times or that it was pruned")
+	})
 	c.step("multipart", func() error { return c.put(c.key+"-large", bytes.NewReader(large)) })
 	c.step("multipart get", func() error { return c.get(c.key+"-large", large) })
 	c.step("abort", c.abort)
 	if store.TraitsOf(repo).Uploads {
 		c.step("list uploads", func() error {
 			_, err := repo.Uploads(ctx, ProbePrefix)
-			return err
+			return tolerate(err, errors.Is(err, store.ErrDenied), "the parts of killed uploads stay until a lifecycle rule removes them")
 		})
 	}
 	c.step("delete", func() error {
-		return errors.Join(repo.Delete(ctx, c.key), repo.Delete(ctx, c.key+"-large"))
+		err := cmp.Or(repo.Delete(ctx, c.key), repo.Delete(ctx, c.key+"-large"))
+		return tolerate(err, errors.Is(err, store.ErrProtected), "pruning keeps each backup, and the objects of this check, until the store allows deleting them")
 	})
 	if c.err != nil {
 		return c.checks, c.err
@@ -58,6 +71,19 @@ func CheckStore(ctx context.Context, repo store.Store, now func() time.Time) ([]
 		return c.checks, ErrStoreLacks
 	}
 	return c.checks, nil
+}
+
+// tolerated is the failure of a step that backups do not need.
+type tolerated struct{ error }
+
+func (t tolerated) Unwrap() error { return t.error }
+
+// tolerate adds the consequence to a harmless error. It returns any other one as it is.
+func tolerate(err error, isHarmless bool, consequence string) error {
+	if !isHarmless {
+		return err
+	}
+	return tolerated{fmt.Errorf("%s: %w", consequence, err)}
 }
 
 // longestCheck is the age from which objects of a check count as left behind by a killed
@@ -107,8 +133,10 @@ func (c *storeCheck) step(name string, do func() error) {
 		return
 	}
 	if err != nil {
-		c.bad = true
-		check.Result, check.Detail = ResultBad, err.Error()
+		check.Result, check.Detail = ResultSkipped, err.Error()
+		if _, isTolerated := errors.AsType[tolerated](err); !isTolerated {
+			check.Result, c.bad = ResultBad, true
+		}
 		if next := hint.Of(err); next != "" {
 			check.Detail += "; " + next
 		}

@@ -237,5 +237,8 @@ func (x *indexed) save(ctx context.Context, cluster, newest string) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*indexRequestTime)
 	defer cancel()
 	_, err = x.Put(ctx, indexKey(cluster), bytes.NewReader(raw), store.PutOptions{Size: int64(len(raw))})
+	if errors.Is(err, store.ErrProtected) { // readers ask for what the old index lacks
+		return nil
+	}
 	return err
 }

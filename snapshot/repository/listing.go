@@ -358,6 +358,10 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 	if err != nil {
 		b.Manifest = Manifest{Name: o.Base, ClusterID: o.Cluster, CreatedAt: o.At, Writer: Writer{Run: o.Run}}
 		b.Problem = err.Error()
+		if b.Archived() {
+			named := l.Assume(o, "")
+			b.Data, b.StoredBytes, b.listedFiles = cmp.Or(named.Data, o.Base+DataSuffix), named.StoredBytes, named.listedFiles
+		}
 		return b, nil
 	}
 	b.Manifest, b.keys = *m, m.Fingerprint.keys()

@@ -180,6 +180,7 @@ func (b *Backup) Facts() *timeline.Backup {
 		Oldest: b.oldestRevision(), Earliest: b.EarliestRevision(), Latest: b.LatestRevision(), Keys: b.keys, UndisputedSince: b.UndisputedSince,
 		Host: b.Writer.Host, Created: b.CreatedAt, Completed: b.CompletedAt(), Order: b.Order(), Arrived: b.arrived,
 	}
+	f.Offline = !f.Known && b.Archived()
 	if !b.OpenEnded() {
 		f.Reached = max(b.Revision, b.RevisionAfter)
 	}

@@ -97,7 +97,7 @@ func (c *cleaner) time(ctx context.Context) storageClock {
 // find collects the leftovers.
 func (c *cleaner) find(ctx context.Context) error {
 	uploads, err := c.Repo.Uploads(ctx, "")
-	if err != nil {
+	if err != nil && !errors.Is(err, store.ErrDenied) { // few policies allow it; CheckStore says what that means
 		return fmt.Errorf("look for leftovers: %w", err)
 	}
 	for _, u := range uploads {

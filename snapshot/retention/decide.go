@@ -108,6 +108,8 @@ func (d *decider) split() {
 		}
 		switch {
 		case b == nil: // it was deleted after the listing
+		case b.Archived():
+			keep(b, "archived, so its protection cannot be read; if you do not need it, use snapshot delete --force")
 		case b.Schema == 0 || b.Unread() != "":
 			keep(b, "unreadable: "+cmp.Or(b.Unread(), b.Problem))
 		case !b.Assumed && d.view.Facts(b).History() != h:

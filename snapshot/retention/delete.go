@@ -52,9 +52,14 @@ func Delete(ctx context.Context, repo store.Store, opts DeleteOptions) (*Pruned,
 	if err := p.refuseKept(); err != nil {
 		return nil, err
 	}
-	p.Notes, err = losses(ctx, l, all, p.Backups())
+	p.Notes, err = losses(ctx, l, all, slices.DeleteFunc(p.Backups(), (*repository.Backup).Archived))
 	if err != nil {
 		return nil, err
+	}
+	for _, b := range p.Backups() {
+		if b.Archived() {
+			p.Notes = append(p.Notes, repository.ShortID(b.Name)+" is archived, so its protection cannot be read")
+		}
 	}
 	switch {
 	case len(p.Notes) > 0 && !opts.Force:
@@ -78,7 +83,7 @@ func (p *Pruned) refuseKept() error {
 	return nil
 }
 
-// selectNamed adds a decision for each named backup. It keeps unreadable backups, whose objects are unknown.
+// selectNamed adds a decision for each named backup. It keeps unreadable backups, unless they are only archived.
 func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 	for _, name := range names {
 		b, err := repository.Find(all, name, false)
@@ -89,7 +94,7 @@ func (p *Pruned) selectNamed(all []*repository.Backup, names []string) error {
 			continue
 		}
 		d := &Decision{Backup: b}
-		if b.Schema == 0 || b.Unread() != "" {
+		if !b.Archived() && (b.Schema == 0 || b.Unread() != "") {
 			d.keep("unreadable: " + cmp.Or(b.Unread(), b.Problem))
 		} else {
 			d.drop("as requested")

@@ -92,6 +92,8 @@ func (p *Pruned) delete(ctx context.Context, repo store.Store, runs repository.R
 	for i, d := range doomed {
 		d.Deleted = done[i].Begun // without its manifest, the rest is a leftover
 		switch cause := done[i].Err; {
+		case d.Deleted && errors.Is(cause, store.ErrProtected) && done[i].Left != d.Backup.Key(d.Backup.Data):
+			// The protection of a later record ends later. Clean then removes it.
 		case d.Deleted && cause != nil:
 			cause = fmt.Errorf("backup %s was deleted, but some of its files remain: %w", repository.ShortID(d.Backup.Name), cause)
 			if errors.Is(cause, store.ErrProtected) {

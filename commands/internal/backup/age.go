@@ -98,6 +98,7 @@ func runSnapshotAge(ctx context.Context, a *app.App, f *ageFlags, args []string)
 		return f.unknown(err)
 	}
 	err = judgeAge(judgeSetback(err, repo))
+	sources.WarnOfHidden(ctx, a, repo.Store, f.cluster, age.Newest == "")
 	for _, note := range age.Notes {
 		a.Warn("%s", note)
 	}

@@ -57,6 +57,16 @@ func TestAzureWorksWhereS3Does(t *testing.T) {
 	do(0, "snapshot copy S3/ AZ/copy/ --to-azure-endpoint AZURITE", "")
 	do(0, "snapshot verify AZ/copy/ --all", "OK.*OK.*OK")
 
+	oldest := "copy/" + strings.TrimSuffix(strings.TrimPrefix(first[1], "main/"), ".db")
+	for _, name := range []string{oldest + ".db", oldest + ".json"} {
+		if _, err := azure.Client.ServiceClient().NewContainerClient(container).NewBlobClient(name).SetTier(t.Context(), "Archive", nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	do(0, "snapshot list AZ/copy/", " archived +never")
+	do(0, "snapshot prune AZ/copy/ --keep-last 1", "archived.*deleted")
+	do(0, "snapshot delete AZ/copy/ --force --yes "+first[2], "deleted")
+
 	holder, err := lease.NewBlobClient(azure.Client.ServiceClient().NewContainerClient(container).NewBlobClient(first[1]), nil)
 	if err == nil {
 		_, err = holder.AcquireLease(t.Context(), -1, nil)

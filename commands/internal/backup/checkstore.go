@@ -25,11 +25,12 @@ func newSnapshotCheckStoreCmd(a *app.App) *cobra.Command {
 		Short:       "Check that a repository supports everything that backups need",
 		Long: `Writes, reads, lists and deletes small test objects in REPO, uploads one in
 parts and aborts another upload. For each step that fails, the output names the
-missing permission or feature. Existing objects are not changed.
+missing permission or feature. If backups work without it, the step is skipped,
+and the output says what that means. Existing objects are not changed.
 
 ` + sources.DefaultRepositoryHelp + `
 
-Exit codes: 0 all steps passed; 2 wrong usage or configuration; 3 a permission
+Exit codes: 0 no step failed; 2 wrong usage or configuration; 3 a permission
 or feature is missing; 4 REPO is unreachable.`,
 		Example: "  etcdkit snapshot check-store s3://backups/prod/ \\\n      --s3-endpoint https://s3.example.com",
 		Args:    cobra.MaximumNArgs(1),
@@ -68,9 +69,9 @@ or feature is missing; 4 REPO is unreachable.`,
 }
 
 func checkStoreResult(url string, checks []repository.Check) output.Result {
-	ok := true
+	ok, width := true, 5
 	for _, c := range checks {
-		ok = ok && c.Result == repository.ResultOK
+		ok, width = ok && c.Result != repository.ResultBad, max(width, len(c.Result))
 	}
 	return output.Result{
 		JSON: struct {
@@ -81,7 +82,7 @@ func checkStoreResult(url string, checks []repository.Check) output.Result {
 		Routine: ok,
 		Simple: func(w io.Writer) {
 			for _, c := range checks {
-				output.State(w, fmt.Sprintf("%-5s ", c.Result))
+				output.State(w, fmt.Sprintf("%-*s ", width, c.Result))
 				fmt.Fprint(w, c.Name)
 				if c.Detail != "" {
 					fmt.Fprintf(w, ": %s", c.Detail)

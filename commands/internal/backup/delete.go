@@ -32,8 +32,8 @@ snapshot list shows, or the name of a backup. To delete by age, use prune.
 
 Locked and unreadable backups are never deleted. These backups require --force:
 the newest good one and all after it, the newest verified one, those saved with
---keep, and those from which a change log starts. If any deletion is refused,
-nothing is deleted.
+--keep, those from which a change log starts, and those whose manifest is in an
+archive tier. If any deletion is refused, nothing is deleted.
 
 ` + sources.DefaultRepositoryHelp + `
 

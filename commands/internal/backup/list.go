@@ -63,6 +63,7 @@ usage or configuration.`,
 			if len(found.Backups) == 0 && len(foreign) == 0 && len(datedBackups(found)) == 0 {
 				a.Note("no backups in %s", location)
 			}
+			sources.WarnOfHidden(ctx, a, repo.Store, cluster, len(found.Backups) == 0)
 			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
 				a.Warn("%s", lost)
 			}
@@ -263,6 +264,8 @@ func backupAge(b *repository.Backup, now time.Time) string {
 // revisions returns the revision of a backup, or the range it lies in.
 func revisions(m *repository.Manifest) string {
 	switch {
+	case m.Schema == 0 && m.LatestRevision() == 0:
+		return "unknown"
 	case m.Revision > 0:
 		return fmt.Sprint(m.Revision)
 	case m.OpenEnded():
@@ -283,6 +286,8 @@ func revisionOf(m *repository.Manifest) string {
 
 func backupState(b *repository.Backup) string {
 	switch {
+	case b.Archived() && b.Schema == 0:
+		return "archived"
 	case b.Problem != "":
 		return b.Problem
 	case !b.Quorum:

@@ -290,6 +290,9 @@ func (f *verifyFlags) choose(ctx context.Context, a *app.App, repo store.Store, 
 	if err != nil {
 		return nil, err
 	}
+	if len(f.listing.Manifests) == 0 {
+		sources.WarnOfHidden(ctx, a, repo, f.cluster, true)
+	}
 	f.listing.Brief = f.all
 	if f.all {
 		all, err := f.listing.Backups(ctx)

@@ -62,6 +62,9 @@ func (f *RepoFlags) openBackup(ctx context.Context, a *app.App, s *Source, opts 
 	o, err := repository.OpenBackup(ctx, s.Store, s.Cluster, name, opts)
 	ambiguous, ok := errors.AsType[*repository.AmbiguousError](err)
 	if !ok {
+		if isMissing := errors.Is(err, repository.ErrNoBackup) || errors.Is(err, repository.ErrBase) || errors.Is(err, repository.ErrMoment); isMissing || err == nil {
+			WarnOfHidden(ctx, a, s.Store, s.Cluster, isMissing)
+		}
 		return o, err
 	}
 	cluster, askErr := f.selectedCluster(ctx, a, ambiguous, opts.Moment.Time)

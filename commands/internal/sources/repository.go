@@ -64,9 +64,10 @@ func (f *RepoFlags) BindS3(cmd *cobra.Command, prefix string) {
 	fs.StringVar(&o.Profile, prefix+"s3-profile", "", "AWS profile to read credentials from, instead of any other source")
 	fs.StringVar(&o.Proxy, prefix+"s3-proxy", "", "proxy URL, or none; use env:NAME or file:PATH if the URL has a password (default from the environment)")
 	fs.DurationVar(&o.RetryFor, prefix+"s3-retry-for", store.DefaultRetryFor, "how long to retry a request after a transient failure")
+	fs.BoolVar(&o.AssumeUnlocked, prefix+"s3-assume-unlocked", false, "delete backups whose locks cannot be read, even in a bucket with versions")
 	fs.StringVar(&o.AzureEndpoint, prefix+"azure-endpoint", "", "URL of the Azure storage account, for another cloud or an emulator (default from AZURE_STORAGE_ACCOUNT)")
 	config.Env(fs, prefix+"azure-endpoint")
-	for _, name := range []string{"endpoint", "region", "addressing", "ca-file", "insecure-skip-verify", "checksum", "sse", "profile", "proxy", "retry-for"} {
+	for _, name := range []string{"endpoint", "region", "addressing", "ca-file", "insecure-skip-verify", "checksum", "sse", "profile", "proxy", "retry-for", "assume-unlocked"} {
 		config.Env(fs, prefix+"s3-"+name)
 	}
 	config.Filled(fs, prefix+"s3-endpoint", prefix+"s3-ca-file", prefix+"s3-sse", prefix+"s3-profile", prefix+"azure-endpoint")

@@ -2,6 +2,7 @@ package s3test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/etcdkit/etcdkit/internal/testing/certs"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
 	"github.com/etcdkit/etcdkit/internal/testing/process"
 )
@@ -86,9 +88,20 @@ func (l *launch) await() *Server {
 	return l.Server
 }
 
-func startMinIO(t testing.TB) *Server {
+func startMinIO(t testing.TB) *Server { return StartMinIO(t, nil) }
+
+// StartMinIO starts MinIO, with TLS if ca is set.
+func StartMinIO(t testing.TB, ca *certs.CA) *Server {
 	t.Helper()
 	l := newLaunch(t)
+	if ca != nil {
+		pair, dir := ca.Server(t), filepath.Join(l.dir, "certs")
+		l.URL, l.tls = "https://"+l.addr, ca.ClientConfig(t)
+		err := errors.Join(os.Mkdir(dir, 0o700), os.Symlink(pair.CertFile, filepath.Join(dir, "public.crt")), os.Symlink(pair.KeyFile, filepath.Join(dir, "private.key")))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	l.env = append(l.env, "MINIO_ROOT_USER="+l.AccessKey, "MINIO_ROOT_PASSWORD="+l.SecretKey, "MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off")
 	l.start("minio", "server", "--quiet", "--address", l.addr, "--certs-dir", filepath.Join(l.dir, "certs"), filepath.Join(l.dir, "data"))
 	return l.await()
