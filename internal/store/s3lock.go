@@ -216,7 +216,7 @@ func (s *S3) unreadLock(ctx context.Context, key string, known Lock, refusal err
 		return known, err
 	}
 	if s.locks.get() == locksOn || s.transport.showsVersions.Load() || known != (Lock{}) {
-		return known, hint.Append(refusal, "the bucket may have locks; if you use none, add --"+s.opts.FlagPrefix+"s3-assume-unlocked, or set assumeUnlocked for the repository")
+		return known, hint.Append(refusal, "the bucket may have locks; if you do not lock backups, add --"+s.opts.FlagPrefix+"s3-assume-unlocked, or set assumeUnlocked for the repository")
 	}
 	s.locks.set(locksOff)
 	return Lock{}, nil

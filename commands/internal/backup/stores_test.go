@@ -152,8 +152,10 @@ func testHiddenBackups(t *testing.T, server *s3test.Server, lock string, follow 
 	do(0, "snapshot save DIR/p/ --keep-last 1 "+lock, "")
 	name := strings.TrimSpace(do(0, "snapshot list DIR/p/ -o name", `^\S+\n$`)) // a pruned backup causes no warning
 	for o := range client.ListObjectsIter(t.Context(), bucket, minio.ListObjectsOptions{Recursive: true}) {
-		if err := client.RemoveObject(t.Context(), bucket, o.Key, minio.RemoveObjectOptions{}); err != nil {
-			t.Fatal(err)
+		for range 2 { // each deletion can add a marker
+			if err := client.RemoveObject(t.Context(), bucket, o.Key, minio.RemoveObjectOptions{}); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	const warning = "delete markers hide 2 backups.*still locked.*mc undo"
@@ -167,6 +169,9 @@ func testHiddenBackups(t *testing.T, server *s3test.Server, lock string, follow 
 		return
 	}
 	follow(advice)
+	if again := do(0, "snapshot list DIR/p/", ""); strings.Contains(again, "mc undo") {
+		follow(again)
+	}
 	do(0, "snapshot list DIR/p/ -o name", `^(\S+\n){3}$`)
 	do(0, "snapshot verify DIR/p/ --all", "")
 	do(0, "db get DIR/p/"+name+" a", "locked")
