@@ -277,3 +277,8 @@ func (h *host) addOthers(n *Node, files []string) {
 		}
 	}
 }
+
+// IsOnlyAProcess reports whether no file describes the etcd of the node.
+func (n Node) IsOnlyAProcess() bool {
+	return n.Name == running && n.Etcd.Manager == Unmanaged && n.APIServer.Manager == Unmanaged
+}

@@ -24,7 +24,8 @@ func (s *setup) planConnection() error {
 	isGiven := func(flag string) bool { return g.Typed(flag) || g.Variable(flag) != "" }
 	hasEndpoints := isGiven("endpoints") || isGiven("discovery-srv") || (g.Typed("discover") && g.Discover != "none")
 	usesContext := g.Typed("context") || (selected != "" && !hasEndpoints)
-	if !usesContext && !hasEndpoints && !slices.ContainsFunc([]string{"cacert", "cert", "user", "auth-jwt-token"}, isGiven) {
+	isHidden := g.Node().IsOnlyAProcess() && len(s.variables.Values) == 0 // the service cannot see the processes of others
+	if !usesContext && !hasEndpoints && !isHidden && !slices.ContainsFunc([]string{"cacert", "cert", "user", "auth-jwt-token"}, isGiven) {
 		return nil
 	}
 	given, err := g.Changes(!usesContext)
@@ -39,7 +40,7 @@ func (s *setup) planConnection() error {
 		s.context = selected
 		maps.Copy(s.connection, g.File.Contexts[selected])
 		delete(s.connection, config.RepositorySetting) // it may be one of another file
-	case selected == "" && s.isOfThisNode(given):
+	case selected == "" && !isHidden && s.isOfThisNode(given):
 		s.context = ""
 		return nil
 	}

@@ -226,7 +226,8 @@ func (s *setup) edit(e *config.Edit) error {
 	if err := e.SetRepository(backupjob.Repository, s.repository); err != nil || s.context == "" {
 		return err
 	}
-	hasCluster := len(e.File.Contexts) > 0 || s.a.Global.Node().Name != ""
+	node := s.a.Global.Node()
+	hasCluster := len(e.File.Contexts) > 0 || (node.Name != "" && !node.IsOnlyAProcess())
 	if err := e.Set(s.context, s.connection); err != nil || hasCluster {
 		return err
 	}

@@ -112,7 +112,7 @@ func (s *setup) moveKey() string {
 }
 
 func (s *setup) writeChecks(w io.Writer, lines []string) {
-	text := "Check the backups on the machine with the key"
+	text := "Check the backups on the machine that has the key"
 	if !store.IsRemote(s.repository.URL) {
 		text += ", which must mount their folder"
 	}
