@@ -30,7 +30,7 @@ func asUser(t *testing.T, environ ...string) (home string, run func(commands str
 		cmd := exec.CommandContext(clitest.Bounded(t), "/bin/sh", "-ec", commands)
 		cmd.Dir, cmd.SysProcAttr = home, attr
 		cmd.Env = append([]string{
-			"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "AWS_EC2_METADATA_DISABLED=true",
+			"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "AWS_EC2_METADATA_DISABLED=true", "ETCDKIT_DISCOVER=none",
 			"ETCDKIT_ENDPOINTS=" + endpoint, "ETCDKIT_COMMAND_TIMEOUT=" + clitest.Patience,
 		}, environ...)
 		out, err := cmd.CombinedOutput()
