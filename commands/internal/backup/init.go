@@ -37,7 +37,7 @@ recipient, no key is created, and the drill runs only with its identity.
 
 Exit codes: 0 set up; 1 a step failed; 2 wrong usage or configuration; 3 the
 store lacks a permission, or the backup is damaged; 4 no quorum, or the drill
-could not tell; 5 another setting, key or job exists.`
+has no result; 5 another setting, key or job exists.`
 
 // mainRepository is the repository that snapshot init sets up.
 const mainRepository = "@" + backupjob.Repository
@@ -97,7 +97,15 @@ func (s *setup) apply(ctx context.Context) error {
 	if err != nil {
 		return sources.StoreKind(err)
 	}
-	s.a.Note("the store has passed %s", output.Count(len(checks), "check"))
+	passed := 0
+	for _, c := range checks {
+		if c.Result == repository.ResultOK {
+			passed++
+		} else {
+			s.a.Note("%s: %s", c.Name, c.Detail)
+		}
+	}
+	s.a.Note("the store has passed %s", output.Count(passed, "check"))
 	if err := s.write(ctx); err != nil {
 		return err
 	}
