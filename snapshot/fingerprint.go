@@ -4,7 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/etcdkit/etcdkit/internal/kube"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -26,6 +29,11 @@ func fingerprintOf(cluster string, found mvccdb.Origins, state *mvccdb.State) *r
 			p.UID = mark(cluster, "uuid ", o.UID)[:16]
 		}
 		f.Keys = append(f.Keys, p.String())
+		isBelow := func(prefix string) bool { return strings.HasPrefix(string(o.Key), prefix+"/") }
+		if slices.Contains(found.Transient, p.Created) || isBelow("etcdkit") || string(o.Key) == "compact_rev_key" {
+			f.Transient = append(f.Transient, p.Created)
+		}
+		f.Kubernetes = f.Kubernetes || slices.ContainsFunc(kube.UsualPrefixes(), isBelow)
 	}
 	return f
 }

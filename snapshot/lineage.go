@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
+	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -62,19 +64,40 @@ func (s *Saved) setLineage(e earlier) error {
 	}
 	s.addOtherHistories(heads(all), e.answers)
 	s.setSupersedes(s.candidates(all), e.history)
+	s.noteVanishedKeys(all)
 	if s.Manifest.Unproven != "" && s.Manifest.Quorum {
 		s.setUndisputed(all)
 	}
 	return nil
 }
 
-// setUndisputed records how far back the backups are known not to contradict each other. all are the newest ones, without a gap.
-func (s *Saved) setUndisputed(all []*repository.Backup) {
+// timelineAfter returns the timeline of the newest backups and the new one, which is own.
+func (s *Saved) timelineAfter(all []*repository.Backup) (t *timeline.Timeline, own *timeline.Backup) {
 	var facts timeline.Facts
 	for _, b := range append(slices.Clone(all), &repository.Backup{Manifest: *s.Manifest}) {
 		facts.Backups, facts.Listed = append(facts.Backups, b.Facts()), append(facts.Listed, b.Name)
 	}
-	s.Manifest.UndisputedSince = cmp.Or(timeline.New(facts).UndisputedSince(), s.Manifest.Name)
+	return timeline.New(facts), facts.Backups[len(all)]
+}
+
+// setUndisputed records how far back the backups are known not to contradict each other. all are the newest ones, without a gap.
+func (s *Saved) setUndisputed(all []*repository.Backup) {
+	t, _ := s.timelineAfter(all)
+	s.Manifest.UndisputedSince = cmp.Or(t.UndisputedSince(), s.Manifest.Name)
+}
+
+// noteVanishedKeys records and says that the oldest keys of the previous backup are all gone.
+func (s *Saved) noteVanishedKeys(all []*repository.Backup) {
+	_, own := s.timelineAfter(all)
+	last, isUsual := own.KeysBefore()
+	if last == nil {
+		return
+	}
+	s.Manifest.Fingerprint.VanishedAfter = last.Name
+	if id := repository.ShortID(last.Name); !isUsual {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("the oldest keys have all vanished after backup %s, which stays for %s; if that was a mistake, restore it:%s",
+			id, output.Duration(timeline.Grace), hint.Command("etcdkit", "snapshot", "restore", store.WithSlash(s.target)+id, "--plan")))
+	}
 }
 
 // candidates returns the backups whose lineage the new one may continue.

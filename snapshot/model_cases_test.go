@@ -90,3 +90,23 @@ func TestLatestIsFoundUnderAnOldName(t *testing.T) {
 		}
 	})
 }
+
+func TestOneWriteDoesNotAgeTheVerifiedBackup(t *testing.T) {
+	simulate(t, func(s *simulation) {
+		s.policy = retention.Policy{Last: 1}
+		for range 20 {
+			time.Sleep(day)
+			s.saveUnlessUnchanged()
+			s.verify(repository.ResultOK)
+		}
+		for days := range 10 {
+			s.write()
+			s.saveUnlessUnchanged()
+			s.prune()
+			if _, err := repository.Age(s.Context(), s.repo, "", time.Hour, 8*day, time.Now()); (err == nil) != (days < 8) {
+				s.fail("%d days after the first write, age says: %v", days, err)
+			}
+			time.Sleep(day)
+		}
+	})
+}

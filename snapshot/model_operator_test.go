@@ -65,7 +65,6 @@ func (s *simulation) deleteKeys() {
 	time.Sleep(20 * time.Second)
 	s.add(s.now.next())
 	s.now.born = 0
-	s.deletions++
 	s.note("deleted all keys at revision %d", s.now.revision)
 }
 
@@ -116,7 +115,7 @@ func (s *simulation) saveUnlessUnchanged() {
 func (s *simulation) skip() bool {
 	id, err := strconv.ParseUint(s.cluster, 16, 64)
 	s.must(err)
-	k := &keeper{repo: s.repo, opts: SaveOptions{Codec: Codec{Recipients: modelRecipients()}, Now: time.Now}, run: &repository.Run{ID: s.newRun()}}
+	k := &keeper{repo: s.repo, opts: SaveOptions{Codec: Codec{Recipients: modelRecipients()}, Host: s.host, Now: time.Now}, run: &repository.Run{ID: s.newRun()}}
 	status := &clientv3.StatusResponse{Header: &pb.ResponseHeader{ClusterId: id, MemberId: 1}, RaftAppliedIndex: s.now.raftIndex()}
 	m := k.unchanged(s.Context(), &candidate{status: status, quorum: true, revision: s.now.revision})
 	if m == nil {

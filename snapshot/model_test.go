@@ -43,11 +43,13 @@ func TestModel(t *testing.T) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSimulation(t, uint64(seed))
+				s.months = s.ordinary && seed%2 == 1
 				for range 4 + s.IntN(20) {
 					s.step()
 				}
 				s.checkReaders()
 				s.prune()
+				s.followPruneAdvice()
 			})
 		})
 	}
@@ -339,12 +341,16 @@ func (s *simulation) checkIndex(before report) {
 	}
 }
 
-// checkQuiet checks that an ordinary cluster causes no warning.
+// checkQuiet checks that an ordinary cluster causes no warning, except about deleted keys and missing files.
 func (s *simulation) checkQuiet(r report, latest restored) {
-	said := slices.Concat(s.warnings, r.LostBases(), r.SetbackWarnings(""), r.age.Notes)
-	if len(r.Backups) > 0 && (len(said) > 0 || r.ageErr != nil || latest.err != nil || latest.said != "") {
+	if len(r.Backups) == 0 {
+		return
+	}
+	said := slices.Concat(s.warnings, r.LostBases(), r.SetbackWarnings(""), s.checkFilesAreNamed(r))
+	if len(said) > 0 || r.ageErr != nil || latest.err != nil {
 		s.fail("an ordinary cluster causes %q, %v and %v", said, r.ageErr, latest)
 	}
+	s.checkDeletionsAreNamed(r, latest)
 }
 
 // promise is a moment that the rules keep.
@@ -379,7 +385,7 @@ func (s *simulation) promises() (all []promise) {
 			all = append(all, promise{s.cluster, "latest", opts, got.state})
 		}
 	}
-	for _, p := range s.retries { // no simulation lasts for 30 days
+	for _, p := range s.retries { // no simulation with a restore lasts for 30 days
 		p.state = s.redeem(p).state
 		if p.state != nil && !s.hurt && !s.skewed { // else the claim may be lost or void
 			all = append(all, p)
@@ -424,9 +430,11 @@ func (s *simulation) prune() {
 	}
 	after := s.report()
 	s.checkKept(before, after)
+	s.checkNeededStay(before, after)
 	s.repo.unreadable = unreadable
 	if s.ordinary {
-		s.checkBounded(after)
+		s.checkBounded(before, after)
+		s.checkNoNewGap(before, after)
 	}
 }
 
@@ -446,18 +454,19 @@ func (s *simulation) checkKept(before, after report) {
 	}
 }
 
-// checkBounded checks that nothing old remains of an ordinary cluster, except what the rules keep and a few bases.
-func (s *simulation) checkBounded(r report) {
+// checkBounded checks that nothing old remains of an ordinary cluster, except what the rules keep, what a restore needs, and a few bases.
+func (s *simulation) checkBounded(before, r report) {
+	needed := slices.Concat(slices.Concat(neededForFiles(before.Backups, month+day)), slices.Concat(s.beforeDeletions(before.Backups)))
 	var old []string
 	oldest := s.now.revision
 	for _, b := range r.Backups {
-		if time.Since(b.CreatedAt) > max(s.policy.Within, s.policy.Log) {
+		if time.Since(b.CreatedAt) > max(s.policy.Within, s.policy.Log) && !slices.Contains(needed, b.Name) {
 			old = append(old, repository.ShortID(b.Name))
 		}
 		oldest = min(oldest, b.Revision)
 	}
-	const verified, bases, aroundDeletion = 1, 3, 3
-	if len(old) > max(1, s.policy.Last)+s.policy.Daily+verified+bases+aroundDeletion*s.deletions {
+	const verified, bases = 1, 3
+	if len(old) > max(1, s.policy.Last)+s.policy.Daily+verified+bases {
 		s.fail("too many old backups remain: %q", old)
 	}
 	for _, key := range s.repo.keys {
@@ -467,7 +476,7 @@ func (s *simulation) checkBounded(r report) {
 	}
 	l, err := repository.ReadListing(s.Context(), s.repo, s.cluster)
 	s.must(err)
-	if len(l.Seen) > 2 {
+	if len(l.Seen) > 2+min(verified, len(l.Records)) {
 		s.fail("%d records say that nothing has changed", len(l.Seen))
 	}
 	for name, records := range l.Records {

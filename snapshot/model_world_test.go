@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/fstest"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -182,13 +181,15 @@ type simulation struct {
 	ordinary   bool
 	kubernetes bool // its objects have UIDs
 	encrypted  bool // a save cannot compare the content of backups
+	months     bool // it is ordinary, and has three hosts, long pauses, and deployments that replace all keys
 	policy     retention.Policy
 
-	cluster   string // its present ID
-	claims    []timeline.Claim
-	retries   []promise         // the sources of the restores that gave a new ID
-	files     map[string]string // the content of the included file, by backup
-	deletions int               // of all keys
+	cluster    string // its present ID
+	host       string // that runs the present step
+	claims     []timeline.Claim
+	retries    []promise         // the sources of the restores that gave a new ID
+	files      map[string]string // the content of the included file, by backup
+	savedAfter map[string]string // the backup before each one, if its writer has seen it
 
 	now      *state
 	states   []*state
@@ -212,6 +213,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 	s.repo = newBucket([]string{"s3://bucket/", "memory/", "memory/", "memory/"}[s.IntN(4)])
 	s.policy = []retention.Policy{{Last: 1}, {Last: 2}, {Last: 1, Daily: 2}, {Within: 12 * time.Hour}}[s.IntN(4)]
 	s.policy.Log = []time.Duration{0, 0, 6 * time.Hour, 48 * time.Hour}[s.IntN(4)]
+	s.savedAfter = map[string]string{}
 	s.install()
 	s.write()
 	s.note("ordinary %t, Kubernetes %t, encrypted %t, %s, %+v", s.ordinary, s.kubernetes, s.encrypted, s.repo.url, s.policy)
@@ -221,7 +223,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 func (s *simulation) oneIn(n int) bool { return s.IntN(n) == 0 }
 
 func (s *simulation) note(format string, args ...any) {
-	s.steps = append(s.steps, time.Now().UTC().Format("02 15:04:05 ")+fmt.Sprintf(format, args...))
+	s.steps = append(s.steps, time.Now().UTC().Format("01-02 15:04:05 ")+fmt.Sprintf(format, args...))
 }
 
 // fail ends the seed, and shows how its repository came about.
@@ -269,11 +271,19 @@ func (s *simulation) rollBack() {
 
 // fingerprint describes the keys. The first one is an object of Kubernetes, or else it is written by every revision.
 func (s *simulation) fingerprint() *repository.Fingerprint {
-	f := &repository.Fingerprint{Below: s.now.revision + 1}
+	f := &repository.Fingerprint{Below: s.now.revision + 1, Kubernetes: s.kubernetes}
 	switch born := s.now.born; {
 	case born == 0:
+		if before := s.now.parent; before != nil && before.born > 0 && s.months { // deleted, but not yet compacted
+			f.Keys, f.Transient = []string{fmt.Sprintf("%d %[1]d 1 - -", before.born)}, []int64{before.born}
+		}
 	case s.kubernetes:
 		f.Keys = []string{fmt.Sprintf("%d %d 1 a %016x", born, born, s.now.back(born).id)}
+	case s.months: // three keys that get a new UUID in turn
+		for created := born; created <= min(born+2, s.now.revision); created++ {
+			changes := (s.now.revision - created) / 3
+			f.Keys = append(f.Keys, fmt.Sprintf("%d %d %d a %016[2]x", created, created+3*changes, changes+1))
+		}
 	default:
 		f.Keys = []string{fmt.Sprintf("%d %d %d a -", born, s.now.revision, s.now.revision-born+1)}
 	}
@@ -303,10 +313,8 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 	time.Sleep(2 * time.Second)
 	ctx, skew, run := s.Context(), s.skew, s.newRun()
 	opts.Now = func() time.Time { return time.Now().Add(skew) }
-	opts.Recipients = modelRecipients()
-	if s.oneIn(10) {
-		opts.Include = Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {Data: []byte(run)}}}
-	}
+	opts.Recipients, opts.Host = modelRecipients(), s.host
+	s.chooseFiles(&opts, run)
 	k := &keeper{repo: repo, opts: opts}
 	s.must(k.clean(ctx))
 	if k.listing != nil {
@@ -317,7 +325,7 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 		Schema: repository.Schema, Name: repository.BaseName(opts.Now(), 1, run), CreatedAt: opts.Now().UTC(), ClusterID: s.cluster, Quorum: quorum,
 		Examined: true, Revision: revision, RevisionBefore: revision, RevisionAfter: revision, CompactRevision: &revision,
 		AppliedIndex: s.now.raftIndex(), Fingerprint: s.fingerprint(), Continues: s.claims, Recipients: opts.RecipientNames(), // keeps askMember from reading the data
-		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Run: run, Base: opts.Base, Required: opts.Required},
+		SnapshotBytes: 8, StoredBytes: 8, SnapshotSHA256: sum, StoredSHA256: sum, Writer: repository.Writer{Host: opts.Host, Run: run, Base: opts.Base, Required: opts.Required},
 	}
 	m.Data = m.Name + repository.DataSuffix
 	_, err := repo.Put(ctx, s.cluster+"/"+m.Data, strings.NewReader(run), store.PutOptions{})
@@ -329,13 +337,16 @@ func (s *simulation) save(repo store.Store, opts SaveOptions, quorum bool) *repo
 		saved.after.index = m.AppliedIndex
 	}
 	s.must(k.finish(ctx, saved))
-	s.must(errors.Join(saved.Omitted...))
+	if len(opts.Include.Paths) < 2 {
+		s.must(errors.Join(saved.Omitted...))
+	}
 	if opts.Include.IsSet() {
 		s.files[m.Name] = run
 	}
 	s.backups[m.Name], s.skew = s.now, 0
-	s.warnings = slices.Concat(s.warnings, k.warnings, saved.Warnings)
-	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s", run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew)
+	s.warnings = slices.Concat(s.warnings, k.warnings, s.checkSaveOfDeletion(saved, k.earlier.backups))
+	s.note("backup %s: revision %d, state %d, lineage %.4s, joined %.4s, apart %.4s, role %q, quorum %t, clock %s, files %s%s",
+		run, revision, s.now.id, m.Lineage, m.Joined, m.Apart, opts.Base, quorum, skew, opts.Host, opts.Include.Paths)
 	time.Sleep(2 * time.Second)
 	return m
 }
@@ -464,7 +475,13 @@ func (s *simulation) step() {
 		save, save, save, writeOnly, writeOnly, writeOnly, s.archive, s.archive, s.archive, s.archive, s.prune, s.prune, s.merge, s.saveUnlessUnchanged, s.saveUnlessUnchanged,
 		func() { s.verify(repository.ResultOK) },
 	}
-	if s.oneIn(20) {
+	if s.months {
+		s.host = []string{"cp1", "cp2", "cp3"}[s.IntN(3)]
+	}
+	if s.months && s.oneIn(4) {
+		time.Sleep(12 * day)
+	}
+	if s.oneIn(20) || (s.months && s.oneIn(4)) {
 		s.deleteKeys()
 	}
 	if s.oneIn(40) {

@@ -261,7 +261,12 @@ func TestOtherObjectsUnderTheSameNames(t *testing.T) {
 			}
 			after = append(after, fmt.Sprintf("%d 150 4 a %016d", 10+i, uid))
 		}
-		if got, _ := sameKeys(fingerprinted(100, 101, before...), fingerprinted(200, tc.below, after...), false); got != tc.want {
+		earlier, later := fingerprinted(100, 101, before...), fingerprinted(200, tc.below, after...)
+		if got, why := sameKeys(earlier, later, false); got == another {
+			t.Errorf("%s, without Kubernetes: %s", name, why)
+		}
+		later.Keys.Kubernetes = true
+		if got, _ := sameKeys(earlier, later, false); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/fstest"
 	"testing/synctest"
 	"time"
 
@@ -97,5 +98,36 @@ func TestAPruneOfUnprovenBackupsKeepsAnEarlierHistory(t *testing.T) {
 				t.Errorf("the writer can read: %t; deleted %q", canRead, deleted)
 			}
 		})
+	}
+}
+
+// One host is gone, two save with their files, and all keys were deleted once.
+func TestKeptFilesAndKeysNeedNoMoreRequests(t *testing.T) {
+	t.Parallel()
+	reads := func(n int) (count int64) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimulation(t, 0)
+			s.kubernetes = true
+			opts := SaveOptions{Host: "gone", Include: Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {}}}}
+			var names []string
+			for i := range n {
+				s.write()
+				names = append(names, s.save(s.repo, opts, true).Name)
+				opts.Host = []string{"cp1", "cp2"}[i%2]
+				if i == 1 {
+					s.deleteKeys()
+				}
+				time.Sleep(time.Until(time.Now().Add(time.Hour).Truncate(time.Hour)))
+			}
+			repo := &countedBucket{Store: s.repo}
+			if deleted := s.pruneHours(repo, n-4); !slices.Equal(deleted, names[2:4]) {
+				t.Errorf("deleted %q, want %q", deleted, names[2:4])
+			}
+			count = repo.reads.Load()
+		})
+		return count
+	}
+	if few, many := reads(50), reads(500); many > few {
+		t.Errorf("prune reads %d objects instead of %d", many, few)
 	}
 }

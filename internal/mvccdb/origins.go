@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
+	"hash/fnv"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -15,6 +17,7 @@ const (
 	OldestKeys     = 64             // maximum length of Origins.Oldest
 	originRecords  = 4096           // maximum number of stored records; half of them remain after shrink
 	originPages    = 256            // maximum number of records with the same create revision
+	anyDeletions   = 1 << 15        // number of deleted keys after which only those of stored records are remembered
 	searchedForUID = 4096           // number of bytes at the beginning of a value that are searched for a UUID
 	inUse          = math.MaxUint64 // page number of records that are certainly in use
 )
@@ -37,6 +40,8 @@ type Origins struct {
 	// stored key that was created before this revision. 0 means that keys may
 	// be missing anywhere.
 	Below int64
+	// Transient are the create revisions in Oldest whose keys all have a lease, or are deleted but not yet compacted.
+	Transient []int64
 }
 
 // originTable finds the oldest keys among records in any order, with limited
@@ -45,16 +50,41 @@ type originTable struct {
 	mu      sync.Mutex
 	cut     atomic.Int64 // ignore keys created at this revision or later; 0 ignores none
 	records []originRecord
+	deleted map[uint64]int64 // the revision of the last deletion, by hash of the key; each stored record has an entry
 }
 
 type originRecord struct {
 	Origin
-	page uint64
+	page   uint64
+	leased bool
+}
+
+func hashOfKey(key []byte) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write(key) // never fails
+	return h.Sum64()
+}
+
+// noteDeletion remembers when a key was deleted. With revision 0, it only reserves room for that.
+func (t *originTable) noteDeletion(key []byte, revision int64) {
+	if t.deleted == nil {
+		t.deleted = make(map[uint64]int64)
+	}
+	hash := hashOfKey(key)
+	if last, known := t.deleted[hash]; known || revision == 0 || len(t.deleted) < anyDeletions {
+		t.deleted[hash] = max(last, revision)
+	}
+}
+
+// isTransient reports whether a key has a lease, or is deleted at a revision. A free page of a stream can have a later deletion.
+func (t *originTable) isTransient(r originRecord, revision int64) bool {
+	deleted := t.deleted[hashOfKey(r.Key)]
+	return r.leased || (r.ModRevision < deleted && deleted <= revision)
 }
 
 func (t *originTable) wants(rec *Record) bool {
 	cut := t.cut.Load()
-	return !rec.Tombstone && len(rec.Key) > 0 && (cut == 0 || rec.CreateRevision < cut)
+	return len(rec.Key) > 0 && (rec.Tombstone || cut == 0 || rec.CreateRevision < cut)
 }
 
 // add adds a record. Several goroutines may call it at the same time.
@@ -64,18 +94,23 @@ func (t *originTable) add(rec *Record, page uint64) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if rec.Tombstone {
+		t.noteDeletion(rec.Key, rec.Rev.Main)
+		return
+	}
 	o := Origin{CreateRevision: rec.CreateRevision, ModRevision: rec.ModRevision, Version: rec.Version}
 	for i := len(t.records) - 1; i >= 0 && t.records[i].page == page && page != inUse; i-- {
 		if before := &t.records[i]; before.CreateRevision == o.CreateRevision && bytes.Equal(before.Key, rec.Key) {
 			if before.Version < o.Version { // store only the newest version in each page
 				o.Key, o.UID = before.Key, randomUUID(rec.Value)
-				before.Origin = o
+				before.Origin, before.leased = o, rec.Lease != 0
 			}
 			return
 		}
 	}
 	o.Key, o.UID = bytes.Clone(rec.Key), randomUUID(rec.Value)
-	t.records = append(t.records, originRecord{o, page})
+	t.records = append(t.records, originRecord{o, page, rec.Lease != 0})
+	t.noteDeletion(rec.Key, 0)
 	if len(t.records) >= originRecords {
 		t.shrink()
 	}
@@ -108,6 +143,10 @@ func (t *originTable) shrink() {
 	}
 	clear(t.records[len(kept):])
 	t.records = kept
+	maps.DeleteFunc(t.deleted, func(_ uint64, revision int64) bool { return revision == 0 })
+	for _, r := range kept {
+		t.noteDeletion(r.Key, 0)
+	}
 }
 
 // oldest returns the oldest keys in the pages for which used returns true. If
@@ -133,12 +172,16 @@ func (t *originTable) oldest(revision int64, used func(page uint64) bool) Origin
 		case known:
 			if !bytes.Equal(found.Oldest[last].Key, r.Key) {
 				found.Oldest[last].Shared = true
+				found.Transient = slices.DeleteFunc(found.Transient, func(created int64) bool { return created == r.CreateRevision && !t.isTransient(r, revision) })
 			}
 		case len(found.Oldest) == OldestKeys:
 			found.Below = min(found.Below, r.CreateRevision)
 			return found.withCompleteness(used != nil)
 		default:
 			found.Oldest = append(found.Oldest, r.Origin)
+			if t.isTransient(r, revision) {
+				found.Transient = append(found.Transient, r.CreateRevision)
+			}
 		}
 	}
 	return found.withCompleteness(used != nil)

@@ -3,6 +3,7 @@ package mvccdb_test
 import (
 	"bytes"
 	"cmp"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -30,9 +31,14 @@ func TestTheOldestKeysAreFoundInAStreamAndInAFile(t *testing.T) {
 		}
 		var scan mvccdb.OriginScan
 		newest := map[int64]mvccdb.Origin{}
+		live := map[string]int64{} // the create revisions of keys without a lease
 		report, err := db.Check(t.Context(), mvccdb.CheckOptions{SkipTrailer: true, Workers: 1, Watch: func(batch *mvccdb.Batch) {
 			scan.Watch(batch)
 			for _, r := range batch.Records {
+				delete(live, string(r.Key))
+				if !r.Tombstone && r.Lease == 0 {
+					live[string(r.Key)] = r.CreateRevision
+				}
 				if r.Tombstone || len(r.Key) == 0 || newest[r.CreateRevision].Version > r.Version {
 					continue
 				}
@@ -57,6 +63,9 @@ func TestTheOldestKeysAreFoundInAStreamAndInAFile(t *testing.T) {
 				continue
 			}
 			for i, o := range got.Oldest {
+				if lasts := slices.Contains(slices.Collect(maps.Values(live)), o.CreateRevision); lasts == slices.Contains(got.Transient, o.CreateRevision) {
+					t.Errorf("%s, %s: key %d lasts: %t, but the transient ones are %d", name, how, o.CreateRevision, lasts, got.Transient)
+				}
 				if w := want[i]; o.CreateRevision != w.CreateRevision || (!o.Shared && (o.ModRevision != w.ModRevision || o.Version != w.Version || !bytes.Equal(o.Key, w.Key))) {
 					t.Errorf("%s, %s: key %d is %+v, want %+v", name, how, i, o, w)
 				}

@@ -6,6 +6,8 @@
 //	where the log ends                   [History.End]
 //	what can be restored, and the gaps   [Timeline.Windows]
 //	the route to a moment                [Timeline.Resolve], then [Timeline.Route]
+//	which keys have vanished             [History.Vanishings]
+//	which backup has the files           [Backup.BetterFiles]
 //	what pruning must keep               [Pruning.Plan]
 //	what a deletion would lose           [Timeline.Losses]
 //
@@ -17,10 +19,11 @@ import "time"
 
 // Facts is what is known about one cluster ID.
 type Facts struct {
-	Backups []*Backup // that were read, in any order
-	Listed  []string  // names of all backups, oldest first
-	Logs    []*Log
-	Records *Records // nil until they have been read
+	Backups   []*Backup // that were read, in any order
+	Listed    []string  // names of all backups, oldest first
+	WithFiles []string  // those of them that have an object with files
+	Logs      []*Log
+	Records   *Records // nil until they have been read
 	// LastLogged is the highest revision in the name of any object of a log, even one without a manifest.
 	LastLogged int64
 	Relisted   bool // the logs were listed again after the Records were read
@@ -53,6 +56,9 @@ type Backup struct {
 	Oldest                    int64  // the first revision that can be restored from it, 0 if that is unknown
 	RaftIndex                 uint64 // 0 if it is unknown, or if the revision is not exact
 	Keys                      *Keys  // nil without a fingerprint
+
+	Files  Files
+	OfNode bool // its files include those of a distribution
 
 	Host               string    // whose clock has given the times
 	Created, Completed time.Time // by that clock

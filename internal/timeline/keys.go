@@ -17,6 +17,10 @@ type Key struct {
 
 // Keys is the fingerprint of a backup. Most keys are the same in many backups, so each is in memory once.
 type Keys struct {
+	Kubernetes    bool    // the keys are its objects
+	Transient     []int64 // create revisions of keys that are deleted already, or that nobody would miss
+	VanishedAfter string  // the name of the previous backup, if the writer has found none of its keys
+
 	below  int64 // the revision up to which oldest is complete, 0 if that is unknown
 	oldest []unique.Handle[Key]
 }
@@ -40,16 +44,18 @@ func (k *Keys) find(created int64) (Key, bool) {
 	return k.oldest[i].Value(), true
 }
 
-// sharedWith returns the keys that another fingerprint has, too.
-func (k *Keys) sharedWith(other *Keys) *Keys {
-	shared := &Keys{}
-	for _, h := range k.oldest {
+func (k *Keys) isLasting(key Key) bool { return !slices.Contains(k.Transient, key.Created) }
+
+func (k *Keys) hasLasting() bool { return k.lastsIn(k) }
+
+// lastsIn reports whether a later fingerprint still has any key that is not transient.
+func (k *Keys) lastsIn(later *Keys) bool {
+	return slices.ContainsFunc(k.oldest, func(h unique.Handle[Key]) bool {
 		key := h.Value()
-		if there, found := other.find(key.Created); found && there.Name == key.Name {
-			shared.oldest = append(shared.oldest, h)
-		}
-	}
-	return shared
+		there, found := later.find(key.Created)
+		isSame := there.Name == key.Name || key.Name == NoMark || there.Name == NoMark
+		return found && isSame && k.isLasting(key) && later.isLasting(there)
+	})
 }
 
 // mayBeLocks reports whether each known key was written once, and in a transaction of its own. k can be nil.
@@ -84,8 +90,8 @@ const (
 	enoughNames   = 6
 )
 
-// CompareKeys compares the fingerprints of two backups. If a log leads from one to the other, changed UIDs do not count:
-// only Kubernetes keeps them when it updates a key.
+// CompareKeys compares the fingerprints of two backups. Only Kubernetes keeps the UID when it updates a key, so changed
+// UIDs do not count in other clusters, or if a log leads from one backup to the other.
 func CompareKeys(before, after *Backup, logged bool) Comparison {
 	if after.Earliest < before.Earliest {
 		before, after = after, before
@@ -130,7 +136,7 @@ func CompareKeys(before, after *Backup, logged bool) Comparison {
 		}
 	}
 	allUIDsChanged := sameUIDs == 0 && otherUIDs >= enoughChanged
-	if allUIDsChanged && certain && !logged {
+	if allUIDsChanged && certain && !logged && (old.Kubernetes || current.Kubernetes) {
 		return Comparison{Difference: OtherUIDs}
 	}
 	return Comparison{Same: sameUIDs > 0 || (changed >= enoughChanged && names >= enoughNames)}

@@ -38,12 +38,16 @@ type Reason int
 
 // The reasons.
 const (
-	NeededByLog  Reason = iota // within KeepLog
-	LastBase                   // no later backup can be continued with the log
-	HasKeysOfLog               // no later backup has the keys of the log
-	Evidence                   // without it, two histories would look like one, or a replaced one would look lost
-	KeysVanished               // the cluster may have been reinstalled, see ReinstallGrace
-	InDoubt                    // something that cannot be read may show that it has another history
+	NeededByLog    Reason = iota // within KeepLog
+	LastBase                     // no later backup can be continued with the log
+	HasKeysOfLog                 // no later backup has the keys of the log
+	Evidence                     // without it, two histories would look like one, or a replaced one would look lost
+	KeysVanished                 // see Vanishing
+	DatesVanishing               // the Grace of a Vanishing begins with it
+	NewestFiles                  // no later backup replaces its files
+	FilesOfHost                  // no later backup of its host does
+	LastOfHost                   // the Grace of FilesOfHost begins with it
+	InDoubt                      // something that cannot be read may show that it has another history
 )
 
 // Plan says what a prune does.
@@ -59,12 +63,8 @@ type Cut struct {
 	Before  int64
 }
 
-const (
-	// ReinstallGrace is how long the last backup stays after the keys that it had for a while have all vanished.
-	ReinstallGrace = 30 * 24 * time.Hour
-	// abandonedAfter is the time without a new object after which a log is no longer expected to continue.
-	abandonedAfter = 48 * time.Hour
-)
+// abandonedAfter is the time without a new object after which a log is no longer expected to continue.
+const abandonedAfter = 48 * time.Hour
 
 type planner struct {
 	Pruning
@@ -93,7 +93,8 @@ func (p Pruning) Plan() *Plan {
 		}
 	}
 	// These backups come last, so that they keep no log.
-	n.keepAroundVanishedKeys()
+	n.keepBeforeVanishedKeys()
+	n.keepFiles()
 	n.keepBeforeRollback()
 	n.keepEvidence()
 	return n.plan
@@ -361,21 +362,6 @@ func (w *windowBases) hasSubstitute(kept []*Backup, b *Backup) bool {
 		}
 	}
 	return false
-}
-
-// keepAroundVanishedKeys keeps the last backup before one that has none of the oldest keys that its two predecessors share. A
-// reinstalled cluster can look like this without a contradiction. The other two backups stay so that the next prune sees it, too.
-func (n *planner) keepAroundVanishedKeys() {
-	all := slices.DeleteFunc(slices.Clone(n.History.Backups), func(b *Backup) bool { return !b.isGood() || b.Keys == nil })
-	for i := 2; i < len(all); i++ {
-		first, last, b := all[i-2], all[i-1], all[i]
-		if last.lineage == b.lineage || n.Now.Sub(b.Order) > ReinstallGrace {
-			continue
-		}
-		if lasting := last.Keys.sharedWith(first.Keys); len(lasting.oldest) > 0 && len(lasting.sharedWith(b.Keys).oldest) == 0 {
-			n.spare(KeysVanished, first, last, b)
-		}
-	}
 }
 
 // keepBeforeRollback keeps the last backup before a rollback that the log has not seen. The lineage then continues from the end

@@ -278,3 +278,10 @@ func (t *Timeline) IsLostBase(b *Backup, all Windows) bool {
 		return slices.ContainsFunc(log.Lost, isOutside) || slices.ContainsFunc(log.Parts, func(p Part) bool { return isOutside(p.Span) })
 	})
 }
+
+// FollowsPruning reports whether the log before the window that begins with a revision was pruned. That is no gap.
+func (t *Timeline) FollowsPruning(lineage string, first int64) bool {
+	return slices.ContainsFunc(t.Windows(lineage), func(w *Window) bool {
+		return w.First == first && t.facts.Records.Pruned[lineage] >= cmp.Or(w.Begins, w.First)
+	})
+}

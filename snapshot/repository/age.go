@@ -46,7 +46,7 @@ type Freshness struct {
 	LogEnd      time.Time     `json:"logEnd,omitzero"`
 	LogMark     *archive.Mark `json:"-"` // LogEnd with the revision that it selects
 	Problems    []string      `json:"problems,omitempty"`
-	Notes       []string      `json:"notes,omitempty"` // wrong clocks and unreadable backups
+	Notes       []string      `json:"notes,omitempty"` // wrong clocks, unreadable backups and missing files
 
 	broken bool // the log continues after LogRevision, but cannot be restored
 }
@@ -90,6 +90,7 @@ func Age(ctx context.Context, repo store.Store, cluster string, limit, verifiedL
 			return nil, err
 		}
 		good, unread = append(good, logEnd...), append(unread, unreadRecords(v.all)...)
+		f.Notes = append(f.Notes, v.FilesWarnings(ctx)...)
 	}
 	f.Notes = append(f.Notes, clockNotes...)
 	f.noteUnusable(newer)
@@ -120,7 +121,13 @@ func (v *View) stampsOf(ctx context.Context, newest *Backup, verifiedLimit time.
 	if len(proven) == 0 {
 		_, proven = datedBackups(v.all, seen)
 	}
-	if len(proven) == 0 && verifiedLimit > 0 {
+	for _, o := range v.listing.seenOfVerified() { // the verified backup was current until then
+		last, _ := v.listing.lastSeenAmong(ctx, []Object{o}, now) // without it, the backup only looks older
+		if last != nil && slices.ContainsFunc(proven, func(d dated) bool { return d.name == last.Backup }) {
+			proven = append(proven, dated{last.Backup, last.At})
+		}
+	}
+	if len(proven) == 0 && (verifiedLimit > 0 || len(newest.Continues) > 0) {
 		proven = provenOfReplaced(ctx, v.listing.Repo, newest.ClusterID, now.Add(-verifiedLimit))
 	}
 	return good, proven, nil
@@ -364,7 +371,11 @@ func (f *Freshness) judge(good, proven judged) (err error) {
 // lastSeen reads the newest record of a run that found the cluster unchanged. Records with
 // a time in the future are ignored, because they would hide all later ones.
 func (l *Listing) lastSeen(ctx context.Context, now time.Time) (*Seen, error) {
-	for _, newest := range slices.Backward(l.Seen) {
+	return l.lastSeenAmong(ctx, l.Seen, now)
+}
+
+func (l *Listing) lastSeenAmong(ctx context.Context, among []Object, now time.Time) (*Seen, error) {
+	for _, newest := range slices.Backward(among) {
 		if InFuture(newest.At, now) {
 			continue
 		}

@@ -41,6 +41,7 @@ type Backup struct {
 	signatures  []string  // keys of the signatures of its manifest and its records
 	listedFiles bool      // the listing has its included files; only set if it is Assumed
 	lacksData   bool
+	lacksFiles  bool           // the listing does not have the files of its manifest
 	keys        *timeline.Keys // its fingerprint
 	cause       error          // why it could not be read
 	// unreadRecord is the error of a verification record that could not be read and may

@@ -21,6 +21,12 @@ type Fingerprint struct {
 	// revision, the version, the mark of the name (- if one transaction created several
 	// keys) and the mark of the UUID (- if there is none).
 	Keys []string `json:"keys"`
+	// Transient are the create revisions of those keys that are deleted already, have a lease, or only serve a tool.
+	Transient []int64 `json:"transient,omitempty"`
+	// Kubernetes means that objects of Kubernetes are among the keys.
+	Kubernetes bool `json:"kubernetes,omitempty"`
+	// VanishedAfter is the name of the previous backup if none of its oldest keys is left.
+	VanishedAfter string `json:"vanishedAfter,omitempty"`
 }
 
 // KeyPrint is one entry of a fingerprint. Its marks can only be compared within one cluster.
@@ -75,5 +81,7 @@ func (f *Fingerprint) keys() *timeline.Keys {
 			oldest = append(oldest, timeline.Key(p))
 		}
 	}
-	return timeline.NewKeys(f.Below, oldest)
+	keys := timeline.NewKeys(f.Below, oldest)
+	keys.Transient, keys.Kubernetes, keys.VanishedAfter = f.Transient, f.Kubernetes, f.VanishedAfter
+	return keys
 }

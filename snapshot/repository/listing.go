@@ -365,6 +365,7 @@ func (l *Listing) backup(ctx context.Context, o Object) (*Backup, error) {
 		return b, nil
 	}
 	b.Manifest, b.keys = *m, m.Fingerprint.keys()
+	b.lacksFiles = m.Files != nil && l.Files[m.FilesKey()].Size != m.Files.StoredBytes
 	if l.Brief {
 		b.Fingerprint = nil
 	}

@@ -28,7 +28,7 @@ type Opened struct {
 	Size     int64  // of the snapshot in bytes, 0 if unknown; without a manifest, it is an estimate
 	Manifest *Manifest
 	Notes    []string // for the user
-	Warning  string   // set if an earlier history is ahead of this newest state
+	Warning  string   // set if an earlier history is ahead of this newest state, or if its oldest keys have vanished
 
 	// Revision is the one that OpenOptions.Moment selects, 0 if that is the newest one.
 	Revision int64
@@ -140,12 +140,13 @@ func OpenBackup(ctx context.Context, repo store.Store, cluster, name string, opt
 			o, err = other, otherErr
 		}
 	}
-	if err != nil || !isLatest(name) {
+	if isPast := opts.IsSet() && opts.Revision != archive.End; err != nil || !isLatest(name) || isPast {
 		return o, err
 	}
 	if err := o.checkSetback(ctx, opts); err != nil {
 		return nil, errors.Join(err, o.Close())
 	}
+	o.warnOfVanishedKeys(ctx, opts.typedLocation(repo))
 	return o, nil
 }
 

@@ -28,8 +28,10 @@ func (l *Listing) OutdatedRecords(ctx context.Context, now time.Time, deleted ma
 		}
 	}
 	var current []string
+	ofVerified := l.seenOfVerified()
 	for _, o := range l.Seen {
 		switch key := o.Cluster + "/" + o.Base + SeenSuffix; {
+		case slices.Contains(ofVerified, o):
 		case o.At.Before(newest):
 			add(key)
 		case !InFuture(o.At, now):
@@ -38,6 +40,32 @@ func (l *Listing) OutdatedRecords(ctx context.Context, now time.Time, deleted ma
 	}
 	add(l.replaced(ctx, current)...)
 	return outdated
+}
+
+// seenOfVerified returns the last "unchanged" record of the newest verified backup, if a later backup exists. It says how long
+// the verified one was current. Names have a precision of one second, so there can be several candidates.
+func (l *Listing) seenOfVerified() (last []Object) {
+	isProof := func(key string) bool {
+		v := outlineOf(key)
+		return v != nil && v.Result == ResultOK && v.Level.depth() >= LevelDecoded.depth()
+	}
+	var next time.Time
+	for _, b := range slices.Backward(l.Manifests) {
+		if !slices.ContainsFunc(l.Records[b.Base], isProof) {
+			next = b.At
+			continue
+		}
+		for _, o := range l.Seen {
+			switch {
+			case o.At.Equal(next):
+				last = append(last, o)
+			case o.At.Before(next) && !o.At.Before(b.At):
+				last = []Object{o}
+			}
+		}
+		break
+	}
+	return last
 }
 
 // outdatedVerifications returns the records of a backup that later ones with the same result and level have replaced.

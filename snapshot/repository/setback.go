@@ -10,7 +10,6 @@ import (
 	"github.com/etcdkit/etcdkit/internal/output"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/internal/timeline"
-	"github.com/etcdkit/etcdkit/snapshot/archive"
 )
 
 // ErrEmptied means that the newest state is an empty database, although an earlier history has data.
@@ -86,9 +85,6 @@ func (s *SetbackError) restoreAdvice(location string) string {
 
 // checkSetback sets o.Warning if o is the newest state after a setback. It refuses an empty state.
 func (o *Opened) checkSetback(ctx context.Context, opts OpenOptions) error {
-	if opts.IsSet() && opts.Revision != archive.End {
-		return nil
-	}
 	err, location := o.view.checkSetback(ctx, o.backup), opts.typedLocation(o.view.listing.Repo)
 	switch s, found := errors.AsType[*SetbackError](err); {
 	case !found:

@@ -50,6 +50,11 @@ func (v *View) interpret() {
 	}
 	facts := v.logs.Facts()
 	facts.Listed = v.listed
+	for _, name := range v.listed {
+		if _, found := v.listing.Files[v.cluster+"/"+name+FilesSuffix]; found {
+			facts.WithFiles = append(facts.WithFiles, name)
+		}
+	}
 	for i, b := range v.all {
 		if v.facts[b] == nil {
 			v.facts[b] = b.Facts()
@@ -186,6 +191,12 @@ func (b *Backup) Facts() *timeline.Backup {
 	}
 	if b.Revision > 0 {
 		f.RaftIndex = b.AppliedIndex
+	}
+	if b.Files != nil {
+		f.Files, f.OfNode = timeline.AllFiles, b.Files.Distribution != ""
+		if b.Files.Omitted > 0 || b.lacksFiles { // one listing does not prove that it has none
+			f.Files = timeline.SomeFiles
+		}
 	}
 	if f.Keys == nil {
 		f.Keys = b.Fingerprint.keys()

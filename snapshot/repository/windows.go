@@ -65,6 +65,9 @@ func (c *Contents) view(cluster string) *View {
 	return new(Listing).View(cluster, c.Backups)
 }
 
+// Timeline returns what the backups and the logs of a cluster mean.
+func (c *Contents) Timeline(cluster string) *timeline.Timeline { return c.view(cluster).Timeline }
+
 // OtherHistory returns "" if a lineage belongs to the current history of its cluster, or is unknown. Otherwise it returns the
 // lineage that stands for its history.
 func (c *Contents) OtherHistory(cluster, lineage string) string {

@@ -113,7 +113,7 @@ func (d *decider) split() {
 		case b.Schema == 0 || b.Unread() != "":
 			keep(b, "unreadable: "+cmp.Or(b.Unread(), b.Problem))
 		case !b.Assumed && d.view.Facts(b).History() != h:
-			keep(b, otherHistory(d.view.Facts(b).History()))
+			keep(b, d.otherHistory(d.view.Facts(b).History()))
 		case !b.Assumed && only != "" && b.Lineage != only:
 			keep(b, "--lineage selects other backups")
 		case b.Keep:
@@ -129,7 +129,10 @@ func (d *decider) split() {
 }
 
 // otherHistory returns the reason for keeping the backups of a history that is not being pruned.
-func otherHistory(h *timeline.History) string {
+func (d *decider) otherHistory(h *timeline.History) string {
+	if h == d.view.Timeline.Current() {
+		return "it belongs to the current history"
+	}
 	if lineage := h.Last().Lineage; lineage != "" {
 		return "it belongs to another history; to prune that, use --lineage " + lineage
 	}
@@ -163,6 +166,9 @@ func (d *decider) need() timeline.Need {
 	if need.IsEmpty() && hasLog {
 		need.Backups = d.oldestKept()
 	}
+	if need.IsEmpty() {
+		return d.history().NeedToKeep(d.doomed(), d.now)
+	}
 	return need
 }
 
@@ -179,6 +185,17 @@ func (d *decider) oldestKept() []string {
 		}
 	}
 	return nil
+}
+
+// doomed returns the backups that nothing keeps so far. They must have been read.
+func (d *decider) doomed() map[*timeline.Backup]bool {
+	doomed := make(map[*timeline.Backup]bool)
+	for _, decision := range d.decisions {
+		if !decision.Keep {
+			doomed[d.view.Facts(decision.Backup)] = true
+		}
+	}
+	return doomed
 }
 
 func doomedNames(decisions []*Decision) (names []string) {
@@ -207,12 +224,7 @@ func (d *decider) readWindows(ctx context.Context) error {
 // plan keeps the doomed backups that something needs, finds the cuts of the log, and checks the result.
 func (d *decider) plan(ctx context.Context) error {
 	p := timeline.Pruning{
-		History: d.history(), Only: d.only(), Doomed: map[*timeline.Backup]bool{}, Now: d.now, KeepLog: d.Log, Windows: d.windows, Prober: newProber(ctx, d),
-	}
-	for _, decision := range d.decisions {
-		if !decision.Keep {
-			p.Doomed[d.view.Facts(decision.Backup)] = true
-		}
+		History: d.history(), Only: d.only(), Doomed: d.doomed(), Now: d.now, KeepLog: d.Log, Windows: d.windows, Prober: newProber(ctx, d),
 	}
 	plan := p.Plan()
 	if loss := p.Check(plan); loss != nil {
@@ -220,7 +232,7 @@ func (d *decider) plan(ctx context.Context) error {
 	}
 	for _, decision := range d.decisions {
 		for _, why := range plan.Kept[d.view.Facts(decision.Backup)] {
-			decision.spare(d.describe(why))
+			decision.spare(d.describe(why, decision.Backup))
 		}
 	}
 	d.cuts = plan.Cuts
@@ -228,14 +240,19 @@ func (d *decider) plan(ctx context.Context) error {
 }
 
 // describe words the reason for keeping a backup.
-func (d *decider) describe(why timeline.Reason) string {
+func (d *decider) describe(why timeline.Reason, b *repository.Backup) string {
+	host := output.Printable(cmp.Or(b.Writer.Host, "its host"))
 	return map[timeline.Reason]string{
-		timeline.NeededByLog:  "needed by the change log of the last " + output.Duration(d.Log),
-		timeline.LastBase:     "the last base of the change log",
-		timeline.HasKeysOfLog: "the last base with the keys of the change log",
-		timeline.Evidence:     "needed to distinguish the histories of the cluster",
-		timeline.KeysVanished: "kept for " + output.Duration(timeline.ReinstallGrace) + ", because all old keys have vanished, as after a reinstallation",
-		timeline.InDoubt:      "cannot check whether it has another history, because a backup or the change log is unreadable",
+		timeline.NeededByLog:    "needed by the change log of the last " + output.Duration(d.Log),
+		timeline.LastBase:       "the last base of the change log",
+		timeline.HasKeysOfLog:   "the last base with the keys of the change log",
+		timeline.Evidence:       "needed to distinguish the histories of the cluster",
+		timeline.KeysVanished:   "last before the oldest keys vanished",
+		timeline.DatesVanishing: "shows when the oldest keys vanished",
+		timeline.NewestFiles:    "newest backup with these files",
+		timeline.FilesOfHost:    "newest files of " + host,
+		timeline.LastOfHost:     "shows when " + host + " last saved",
+		timeline.InDoubt:        "cannot check whether it has another history, because a backup or the change log is unreadable",
 	}[why]
 }
 

@@ -101,7 +101,7 @@ func TestTheLastBackupBeforeAllKeysVanishStaysForAMonth(t *testing.T) {
 		for days := range int64(31) {
 			j.save(60+days, reinstalled)
 			if days == 28 {
-				j.want(11, 12, 60, 87, 88)
+				j.want(12, 87, 88)
 			}
 			time.Sleep(day)
 		}
@@ -109,12 +109,12 @@ func TestTheLastBackupBeforeAllKeysVanishStaysForAMonth(t *testing.T) {
 	})
 }
 
-func TestKeysThatNeverLastKeepNothing(t *testing.T) {
+func TestKeysThatNeverLastKeepOnlyTheFirstAndTheNewestBackup(t *testing.T) {
 	runJob(t, retention.Policy{Last: 2}, func(_ *testing.T, j job) {
 		for revision := int64(10); revision < 15; revision++ {
 			j.save(revision, fmt.Sprintf("%d %[1]d 1 a -", revision))
 		}
-		j.want(13, 14)
+		j.want(10, 13, 14)
 	})
 }
 
@@ -190,4 +190,21 @@ func TestOnlyWhatADeletionDependsOnIsRead(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAHostWithANewNameInEachRunKeepsFewBackups(t *testing.T) {
+	runJob(t, retention.Policy{Last: 1}, func(t *testing.T, j job) {
+		for revision := int64(1); revision <= 20; revision++ {
+			time.Sleep(time.Hour)
+			j.Add(t, 0, func(m *repository.Manifest) {
+				m.Revision, m.Writer.Host, m.Files = revision, m.Name, &repository.Files{StoredBytes: 1}
+				j.Objects[m.FilesKey()] = []byte{0}
+				if revision == 2 { // --include alone does not replace --node-files
+					m.Files.Distribution = "kubeadm"
+				}
+			})
+			j.prune()
+		}
+		j.want(2, 12, 13, 14, 15, 16, 17, 18, 19, 20)
+	})
 }

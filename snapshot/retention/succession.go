@@ -149,6 +149,12 @@ func (d *decider) isOutlived() bool {
 			return false
 		}
 	}
+	for _, b := range d.inside {
+		replaces := func(later *repository.Backup) bool { return later.Facts().ReplacesFilesOf(b.Facts()) }
+		if b.Good() && b.Files != nil && !slices.ContainsFunc(d.later, replaces) {
+			return false
+		}
+	}
 	return !slices.ContainsFunc(d.joint[:len(d.inside)], func(own *Decision) bool { return own.Keep || own.Backup.Assumed })
 }
 

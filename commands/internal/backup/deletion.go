@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/output"
@@ -24,6 +25,23 @@ func limitDeletion(ctx context.Context, a *app.App, repo store.Store, source str
 // limitPruning is limitDeletion, but a variable or the configuration file also selects one of several clusters.
 func limitPruning(ctx context.Context, a *app.App, repo store.Store, source string, cluster *string) error {
 	return limitToSelected(ctx, a, repo, source, cluster, a.Global.ClusterNamed() || a.Global.ClusterSelected())
+}
+
+// limitToPinned sets cluster, unless it is set, to the one of several that ETCDKIT_CLUSTER_ID selects.
+func limitToPinned(ctx context.Context, a *app.App, repo store.Store, cluster *string) error {
+	pinned := sources.PinnedCluster(a)
+	if *cluster != "" || pinned == "" {
+		return nil
+	}
+	l, err := repository.ReadListing(ctx, repo, "")
+	if err != nil {
+		return err
+	}
+	if stored := l.Clusters(); len(stored) > 1 && slices.Contains(stored, pinned) {
+		a.Note("the repository has several clusters; using %s, from ETCDKIT_CLUSTER_ID", pinned)
+		*cluster = pinned
+	}
+	return nil
 }
 
 // limitToSelected sets cluster to the selected one. amongSeveral says whether the selection applies to a repository of several clusters.

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -64,7 +65,7 @@ usage or configuration.`,
 				a.Note("no backups in %s", location)
 			}
 			sources.WarnOfHidden(ctx, a, repo.Store, cluster, len(found.Backups) == 0)
-			for _, lost := range append(found.LostBases(), found.SetbackWarnings(location)...) {
+			for _, lost := range slices.Concat(found.LostBases(), found.SetbackWarnings(location), found.VanishedWarnings(location, a.Now())) {
 				a.Warn("%s", lost)
 			}
 			return errors.Join(a.Print(listResult(found, foreign, repo.Folder(), a.Now())), unreadBackups(found.Backups), sources.StoreKind(err))
@@ -96,10 +97,14 @@ type listedBackup struct {
 	*repository.Backup
 	ID   string `json:"id"`
 	Good bool   `json:"good"`
+	// EarlierHistory means that the cluster was rolled back or reinstalled after this backup. Only list sets it.
+	EarlierHistory bool `json:"earlierHistory,omitempty"`
+	// Paths are the files that were saved with it. Only show sets them, with an identity.
+	Paths []string `json:"paths,omitempty"`
 }
 
 func listed(b *repository.Backup) listedBackup {
-	return listedBackup{b, repository.ShortID(b.Name), b.Good()}
+	return listedBackup{Backup: b, ID: repository.ShortID(b.Name), Good: b.Good()}
 }
 
 func listResult(found *repository.Contents, foreign []repository.Foreign, location string, now time.Time) output.Result {
@@ -107,6 +112,7 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 	list := make([]listedBackup, len(all))
 	for i, b := range all {
 		list[i] = listed(b)
+		list[i].EarlierHistory = found.OtherHistory(b.ClusterID, b.Lineage) != ""
 	}
 	dated := datedBackups(found)
 	after := func(w io.Writer) {
@@ -130,9 +136,9 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 				return
 			}
 			if output.IsScreen(w) {
-				writeBackupsByCluster(w, all, now)
+				writeBackupsByCluster(w, found, now)
 			} else { // a pipe has room for the name
-				header, rows := listTable(all, now)
+				header, rows := listTable(found, now)
 				output.Columns(w, header, rows, optionalInList()...)
 			}
 			after(w)
@@ -145,14 +151,15 @@ func listResult(found *repository.Contents, foreign []repository.Foreign, locati
 			if len(all) == 0 && len(dated) > 0 {
 				return datedTable(dated)
 			}
-			return withShortIDs(listTable(all, now))
+			return withShortIDs(listTable(found, now))
 		},
 	}
 }
 
 // writeBackupsByCluster writes a table for each cluster. All tables have the same columns.
-func writeBackupsByCluster(w io.Writer, all []*repository.Backup, now time.Time) {
-	header, rows := withShortIDs(listTable(all, now))
+func writeBackupsByCluster(w io.Writer, found *repository.Contents, now time.Time) {
+	all := found.Backups
+	header, rows := withShortIDs(listTable(found, now))
 	header, rows = withLabels(header, rows, all)
 	column := slices.Index(header, "cluster")
 	for i, row := range rows {
@@ -242,15 +249,33 @@ func isEncryptedBackup(m *repository.Manifest) bool {
 	return strings.HasSuffix(m.Data, codec.AgeSuffix) || len(m.Recipients) > 0
 }
 
-func listTable(all []*repository.Backup, now time.Time) ([]string, [][]string) {
+func listTable(found *repository.Contents, now time.Time) ([]string, [][]string) {
+	all := found.Backups
 	rows := make([][]string, len(all))
 	for i, b := range all {
+		state := backupState(b)
+		if found.OtherHistory(b.ClusterID, b.Lineage) != "" {
+			state += ", earlier history"
+		}
 		rows[i] = []string{
 			b.Name, b.ClusterID, output.Time(b.CreatedAt), backupAge(b, now), revisions(&b.Manifest),
-			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), fmt.Sprint(isEncryptedBackup(&b.Manifest)), backupState(b), verifiedAgo(b, now),
+			output.Bytes(b.SnapshotBytes), output.Bytes(b.StoredBytes), fmt.Sprint(isEncryptedBackup(&b.Manifest)), state, verifiedAgo(b, now),
 		}
 	}
-	return []string{"name", "cluster", "created", "age", "revision", "size", "stored", "encrypted", "state", "verified"}, rows
+	return withFiles([]string{"name", "cluster", "created", "age", "revision", "size", "stored", "encrypted", "state", "verified"}, rows, all)
+}
+
+// withFiles adds a column for the host whose files a backup has, if any backup has files.
+func withFiles(header []string, rows [][]string, all []*repository.Backup) ([]string, [][]string) {
+	if !slices.ContainsFunc(all, func(b *repository.Backup) bool { return b.Files != nil }) {
+		return header, rows
+	}
+	for i, b := range all {
+		host, _, _ := strings.Cut(output.Printable(cmp.Or(b.Writer.Host, "yes")), ".")
+		cells := map[timeline.Files]string{timeline.NoFiles: "-", timeline.SomeFiles: host + ", incomplete", timeline.AllFiles: host}
+		rows[i] = append(rows[i], cells[b.Facts().Files])
+	}
+	return append(header, "files"), rows
 }
 
 // backupAge returns the age of a backup. One from a wrong clock must not look new.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/timeline"
 	"github.com/etcdkit/etcdkit/snapshot/archive"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -44,7 +45,7 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 		}
 		fmt.Fprintln(w)
 		output.Text(w, 2, title)
-		writeHistory(w, own, now)
+		writeHistory(w, found.Timeline(own[0].ClusterID), own, now)
 	}
 	at := sources.Ref{Location: location}.Folder() + "@"
 	if newest := found.NewestMoment(windows[len(windows)-1].ClusterID); newest != "" {
@@ -54,13 +55,17 @@ func writeWindows(w io.Writer, found *repository.Contents, location string, now 
 }
 
 // writeHistory writes the windows of one history, the gaps between them, and their totals.
-func writeHistory(w io.Writer, windows []archive.Window, now time.Time) {
+func writeHistory(w io.Writer, line *timeline.Timeline, windows []archive.Window, now time.Time) {
 	zone, offset := now.Local().Zone()
 	t := periodTable{zone: time.FixedZone(zone, offset)}
 	bases, stored := 0, int64(0)
 	for i, window := range windows {
 		switch {
 		case i > 0 && window.First <= windows[i-1].Last: // a new log has begun without a gap
+		case line.FollowsPruning(window.Lineage, window.First):
+			if i > 0 {
+				t.add(windows[i-1].To, window.FirstSecond(), revisionSpan(windows[i-1].Last+1, window.First-1), "pruned")
+			}
 		case i > 0:
 			t.addGap(windows[i-1].To, windows[i-1].Last, window)
 		case window.GapSeconds > 0: // after the log of another history

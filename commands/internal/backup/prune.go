@@ -36,14 +36,14 @@ func newSnapshotPruneCmd(a *app.App) *cobra.Command {
 		Short: "Delete the backups that no --keep-* rule keeps",
 		Long: `Deletes the backups of REPO that no --keep-* rule keeps, and shows the reason
 for each backup. The rules count only good backups, and the newest good backup
-is always kept. Locked and unreadable backups are kept, too. So are those of
-an earlier history, from before the cluster was rolled back or reinstalled; the
-reason shows the flag that prunes them. The change log is pruned up to the
-oldest kept backup, or to the age that --keep-log sets. Of several clusters in
-REPO, only the one that --cluster-id, the context or the endpoints select is
-pruned. Without such a setting, all clusters are pruned. If a cluster continues
-another one, the restored backup and all after it stay for 30 days; then the
-rules count the backups of both together.
+is always kept. So are locked and unreadable ones, the newest files of each
+node, the last backup before the oldest keys vanished, and an earlier history,
+from before the cluster was rolled back or reinstalled. The change log is pruned
+up to the oldest kept backup, or to the age that --keep-log sets. Of several
+clusters in REPO, all are pruned, unless --cluster-id, ETCDKIT_CLUSTER_ID, the
+context or the endpoints select one. If a cluster continues another one, the
+restored backup and all after it stay for 30 days; then the rules count the
+backups of both together.
 
 Ages are measured by the clock of the folder's file system or of the bucket. If
 that clock differs from the local clock by more than 5 minutes, or if the newest
@@ -92,6 +92,9 @@ func runSnapshotPrune(ctx context.Context, a *app.App, f *sources.RepoFlags, arg
 		return cli.Usage(hint.With(err, "add rules, for example --keep-hourly 48 --keep-daily 14; to delete one backup, use snapshot delete"))
 	}
 	repo := source.Store
+	if err := limitToPinned(ctx, a, repo, &opts.Cluster); err != nil {
+		return err
+	}
 	opts.Continued = opts.Cluster == "" // an ID selects exactly its cluster
 	if err := limitPruning(ctx, a, repo, target, &opts.Cluster); err != nil {
 		return err

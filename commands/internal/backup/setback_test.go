@@ -86,3 +86,29 @@ func TestAClusterThatLostItsDataDoesNotHideItsBackups(t *testing.T) {
 	do(0, "snapshot save DIR/twice/", "ANOTHER HISTORY")
 	do(3, "snapshot age DIR/twice/", strings.Replace(advice, "/r/", "/twice/", 1))
 }
+
+func TestListMarksAnEarlierHistoryAndCallsNoPrunedLogAGap(t *testing.T) {
+	t.Parallel()
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	do := lineChecker(t, t.TempDir(), servers.Endpoints()[0])
+	archive := func() {
+		for range 3 {
+			do(0, "put a 1", "")
+			do(0, "snapshot archive DIR/r/ --once", "")
+		}
+	}
+	archive()
+	servers.Members[0].Kill()
+	if err := os.RemoveAll(servers.Members[0].DataDir); err != nil {
+		t.Fatal(err)
+	}
+	servers.Start()
+	archive()
+	do(0, "snapshot save DIR/r/", "")
+	archive()
+	do(0, "snapshot prune DIR/r/ --keep-last 1", "deleted +log of")
+	do(0, "snapshot list DIR/r/ -w json", `"earlierHistory": ?true`)
+	if out := do(0, "snapshot list DIR/r/", ""); strings.Contains(out, "GAP") || strings.Count(out, "good, earlier history") != 1 {
+		t.Errorf("list says:\n%s", out)
+	}
+}

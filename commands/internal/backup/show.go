@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/etcdkit/etcdkit/commands/app"
 	"github.com/etcdkit/etcdkit/commands/internal/sources"
 	"github.com/etcdkit/etcdkit/internal/output"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
 
@@ -22,7 +24,8 @@ func newSnapshotShowCmd(a *app.App) *cobra.Command {
 		Use:         "show [REPO] [NAME]",
 		Short:       "Show the manifest and the newest verification of a backup",
 		Long: `Shows the manifest of a backup of REPO and its newest verification. NAME is the
-name of the backup, or latest (the default).
+name of the backup, or latest (the default). With --identity, it also lists the
+files that were saved with the backup.
 
 ` + sources.DefaultRepositoryHelp + `
 
@@ -34,6 +37,7 @@ wrong usage or configuration.`,
 	}
 	f.BindS3(cmd, "")
 	f.BindTrust()
+	f.BindIdentity()
 	bindCluster(cmd.Flags(), &cluster, "consider only backups of this cluster")
 	return cmd
 }
@@ -57,8 +61,36 @@ func runSnapshotShow(ctx context.Context, a *app.App, f *sources.RepoFlags, clus
 			return sources.StoreKind(err)
 		}
 		noteHistories(a, all, b)
-		return a.Print(showResult(b))
+		paths, err := includedPaths(ctx, a, f, source.Store, b)
+		if err != nil && a.Global.Typed("identity") {
+			return sources.StoreKind(err)
+		}
+		if err != nil { // a configured key need not be on this machine
+			a.Note("the files are not listed: %v", err)
+		}
+		return a.Print(showResult(b, paths...))
 	})
+}
+
+// includedPaths returns the paths of the files of a backup.
+func includedPaths(ctx context.Context, a *app.App, f *sources.RepoFlags, repo store.Store, b *repository.Backup) (paths []string, _ error) {
+	if b.Files == nil {
+		return nil, nil
+	}
+	identities, err := f.ReadIdentities(a)
+	if err != nil {
+		return nil, err
+	}
+	if len(identities) == 0 {
+		return nil, errors.New("their names are encrypted; add --identity FILE")
+	}
+	files, err := b.ReadFiles(ctx, repo, identities)
+	for _, file := range files {
+		if !file.Mode.IsDir() {
+			paths = append(paths, "/"+file.Name)
+		}
+	}
+	return paths, err
 }
 
 // noteHistories prints a note if latest had several histories to choose from.
@@ -68,12 +100,18 @@ func noteHistories(a *app.App, all []*repository.Backup, latest *repository.Back
 	}
 }
 
-func showResult(b *repository.Backup) output.Result {
+func showResult(b *repository.Backup, paths ...string) output.Result {
+	shown := listed(b)
+	shown.Paths = paths
 	table := func() ([]string, [][]string) {
 		header, rows := manifestTable(&b.Manifest)
-		return header, append(rows, []string{"state", backupState(b)}, []string{"verified", verified(b)})
+		rows = append(rows, []string{"state", backupState(b)}, []string{"verified", verified(b)})
+		for _, path := range paths {
+			rows = append(rows, []string{"file", output.Printable(path)})
+		}
+		return header, rows
 	}
-	return output.Result{JSON: listed(b), Table: table, Simple: func(w io.Writer) {
+	return output.Result{JSON: shown, Table: table, Simple: func(w io.Writer) {
 		_, rows := table()
 		for _, row := range rows {
 			output.Lead(w, 4, output.Neutral, "", fmt.Sprintf("%-16s %s", row[0]+":", row[1])) // a checksum fits 80 columns

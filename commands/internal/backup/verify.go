@@ -150,7 +150,7 @@ func runSnapshotVerify(ctx context.Context, a *app.App, f *verifyFlags, text str
 		verdict = f.adviseFallback(ctx, source, chosen[0], len(names) == 0, verdict)
 	}
 	if err == nil && verdict == nil && (len(names) == 0 || names[0] == sources.Latest) {
-		verdict = f.checkSetback(ctx, source, chosen)
+		verdict = f.checkLatest(ctx, a, source, chosen)
 	}
 	return errors.Join(err, verdict)
 }
@@ -163,10 +163,13 @@ func verifySingle(ctx context.Context, file *sources.Source, opts verify.Options
 	return verify.File(ctx, file.Path, opts)
 }
 
-// checkSetback returns a verdict if the latest backup is intact, but lacks the data of an earlier history. It skips
+// checkLatest returns a verdict if the latest backup lacks the data of an earlier history, and warns if it lacks files. It skips
 // backups of several clusters, because a restore leaves the emptied cluster behind under its old ID.
-func (f *verifyFlags) checkSetback(ctx context.Context, source *sources.Source, chosen []*repository.Backup) error {
+func (f *verifyFlags) checkLatest(ctx context.Context, a *app.App, source *sources.Source, chosen []*repository.Backup) error {
 	if latest, _ := repository.NewestGood(chosen, false); latest != nil {
+		for _, warning := range f.listing.View(latest.ClusterID, chosen).FilesWarnings(ctx) {
+			a.Warn("%s", warning)
+		}
 		return judgeSetback(f.listing.CheckSetback(ctx, latest), source)
 	}
 	return nil

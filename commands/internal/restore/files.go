@@ -61,7 +61,7 @@ func (s *source) extractFiles(ctx context.Context, a *app.App, o restoreOptions)
 		return nil, err
 	}
 	if files.Omitted > 0 {
-		a.Warn("the files are incomplete: the save could not read %s; an earlier backup may have all of them", output.Count(files.Omitted, "path"))
+		a.Warn("the files are incomplete: the save could not read %s", output.Count(files.Omitted, "path"))
 	}
 	if !files.Owned {
 		a.Warn("some files belong to you instead of their old owners; to keep the owners, run the command as root")
@@ -121,7 +121,7 @@ func (s *source) addSnapshot(ctx context.Context, a *app.App, o restoreOptions, 
 
 // restoreOnlyFiles writes the files of the source, and perhaps a plain snapshot.
 func restoreOnlyFiles(ctx context.Context, a *app.App, o restoreOptions, opts restore.Options, src *source) error {
-	src.printNotes(a)
+	src.printNotes(ctx, a)
 	withSnapshot, r := o.wantsSnapshot(a, src), &restore.Restored{}
 	files, err := src.extractFiles(ctx, a, o)
 	if err == nil && withSnapshot {

@@ -47,7 +47,7 @@ func (f *Flags) Pin(ctx context.Context, a *app.App, text string) (p *Pinned, er
 		return nil, repository.AdviseCluster(err, from.Text)
 	}
 	defer func() { err = errors.Join(err, src.close()) }()
-	src.printNotes(a)
+	src.printNotes(ctx, a)
 	src.later.warnBefore(a)
 	p = &Pinned{Source: src.pinned.Text, Revision: src.opened.Revision, Taken: from.Taken(src.opened)}
 	if from.Location == from.Path && !store.IsRemote(from.Path) { // @NAME stays, because it has the settings

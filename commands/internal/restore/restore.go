@@ -201,7 +201,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	}
 	opts.Accept = src.accept
 	defer func() { warnAll(a, src.warnings) }()
-	src.printNotes(a)
+	src.printNotes(ctx, a)
 	if !o.plan || a.Format != output.Simple { // the text of a plan has these steps
 		warnOwnRestore(a, a.Global.NodeAt(opts.DataDir))
 	}

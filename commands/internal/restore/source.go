@@ -222,7 +222,10 @@ func (s *source) isPinned() bool { return s.pinned.Text == s.from.Text }
 // location returns the snapshot as other machines can open it: without the name of a configured repository.
 func (s *source) location() string { return s.pinned.Located().String() }
 
-func (s *source) printNotes(a *app.App) {
+func (s *source) printNotes(ctx context.Context, a *app.App) {
+	if elsewhere := s.opened.FilesElsewhere(ctx); elsewhere != "" {
+		a.Warn("%s; if you need the files, restore that one with --files-to FOLDER", elsewhere)
+	}
 	for _, note := range s.opened.Notes {
 		a.Note("%s", note)
 	}

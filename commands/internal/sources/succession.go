@@ -14,7 +14,7 @@ import (
 // selectedCluster returns the cluster that the user has selected, else the one that continues all others, else "".
 // If at is set, the cluster that had its place at that time counts, unless the user has named an ID.
 func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repository.AmbiguousError, at time.Time) (string, error) {
-	pinned := pinnedCluster(a)
+	pinned := PinnedCluster(a)
 	if slices.Contains(among.Clusters, pinned) {
 		a.Note("the repository has several clusters; using %s, from ETCDKIT_CLUSTER_ID", pinned)
 		return pinned, nil
@@ -34,8 +34,8 @@ func (f *RepoFlags) selectedCluster(ctx context.Context, a *app.App, among *repo
 	return currentCluster(a, among), nil
 }
 
-// pinnedCluster returns ETCDKIT_CLUSTER_ID, unless the command line selects a cluster.
-func pinnedCluster(a *app.App) string {
+// PinnedCluster returns ETCDKIT_CLUSTER_ID, unless the command line selects a cluster.
+func PinnedCluster(a *app.App) string {
 	if a.Global.ClusterTyped() {
 		return ""
 	}
