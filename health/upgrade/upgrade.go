@@ -152,6 +152,7 @@ func (u *judge) versions() {
 			u.block(m.Label(), "choose a newer version to upgrade to", "it runs %s, which is newer", v)
 		case v.Major != patch.Major || v.Minor != patch.Minor:
 			u.block(m.Label(), next+": one minor version at a time", "it runs %s; an upgrade to %s must start from %s", v, u.to, u.step.from)
+			continue // no upgrade to that version has begun, so none is incomplete
 		case plain.LessThan(*patch) || v.PreRelease != "":
 			u.block(m.Label(), next, "it runs %s: %s", v, u.step.why)
 		}
