@@ -35,7 +35,7 @@ func TestUnitsRunValidCommands(t *testing.T) {
 			continue
 		}
 		commandstest.CheckLine(t, strings.Fields(os.Expand(line[1], func(name string) string {
-			return regexp.MustCompile(`(?m)^Environment=` + name + `=(.+)$`).FindStringSubmatch(read(t, path))[1]
+			return regexp.MustCompile(`(?m)^Environment=` + name + `=(.*)$`).FindStringSubmatch(read(t, path))[1]
 		})))
 		if strings.Contains(read(t, path), "\n[Install]\n") { // runs all the time
 			continue

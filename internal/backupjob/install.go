@@ -133,7 +133,7 @@ func (m Machine) serviceDropIn(j Job) (lines string) {
 		lines += "ReadWritePaths=" + unitWord("-"+j.Folder) + "\n"
 	}
 	if j.Program != m.Root+"/usr/local/bin/etcdkit" && j.Program != m.Root+"/usr/bin/etcdkit" {
-		lines += "ExecStart=\nExecStart=" + unitWord(j.Program) + " " + saveLine + " --metrics-file /var/lib/etcdkit/backup.prom\n"
+		lines += "ExecStart=\nExecStart=" + unitWord(j.Program) + " " + saveCluster + " $" + FlagsVariable + " --metrics-file /var/lib/etcdkit/backup.prom\n"
 	}
 	if lines == "" {
 		return ""

@@ -19,6 +19,10 @@ const (
 	Repository    = "main"
 	// MaxAgeVariable is the limit of etcdkit-age.service.
 	MaxAgeVariable = "BACKUP_MAX_AGE"
+	// FlagsVariable has more flags for etcdkit-backup.service.
+	FlagsVariable = "BACKUP_FLAGS"
+	// NoCreate makes a job fail if the repository is gone, as with an unmounted disk.
+	NoCreate = "--no-create"
 )
 
 // Schedule says how often the job runs. The values are also those of OnCalendar in systemd.
@@ -49,7 +53,8 @@ type Job struct {
 
 const (
 	saveCommand = "snapshot save @" + Repository
-	saveLine    = saveCommand + " --cluster --require-quorum --no-create"
+	saveCluster = saveCommand + " --cluster --require-quorum"
+	saveLine    = saveCluster + " " + NoCreate
 	cronPath    = "PATH=/usr/local/bin:/usr/bin:/bin"
 )
 

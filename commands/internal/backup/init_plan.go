@@ -179,6 +179,9 @@ func (s *setup) planVariables() error {
 		return cli.Guard(hint.With(fmt.Errorf("refusing to overwrite %s in %s", strings.Join(other, ", "), s.variables.Path),
 			"that job has another schedule, context or configuration file; to change it, delete the line first"))
 	}
+	if s.flags.schedule != "" {
+		s.variables.Add(map[string]string{backupjob.FlagsVariable: backupjob.NoCreate}) // flags of the operator stay
+	}
 	access := backupjob.StoreVariables(s.a.Environ, s.repository.URL)
 	for _, settings := range []config.Context{s.connection, s.repository.Settings} {
 		for flag, setting := range settings {
