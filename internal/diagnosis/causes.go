@@ -94,19 +94,27 @@ func causeOf(message string) (Cause, bool) {
 
 func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
 
-// start returns the step that starts etcd. The kubelet waits up to five minutes after a crash, but a new one does not.
-func (f Facts) start(lead string) distro.Step {
-	if f.manifest != "" && f.hasUnit {
-		return distro.Step{Why: lead + "make the kubelet start etcd now", Command: "systemctl restart kubelet"}
+// start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
+func (f Facts) start(lead string) distro.Steps {
+	switch {
+	case f.manifest == "":
+		return distro.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
+	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data
+		return distro.Steps{{Why: lead + "make the kubelet start etcd", Command: "systemctl restart kubelet"}}
+	case f.isKubeletStopped:
+		return distro.Steps{
+			{Why: lead + "start the kubelet, which does not run", Command: "systemctl start kubelet"},
+			{Why: "then restart etcd and the API server", Command: distro.RestartCommand},
+		}
 	}
-	return distro.Step{Why: lead + "start etcd", Command: f.Node.Advice.Start}
+	return distro.Steps{{Why: lead + "restart etcd and the API server", Command: distro.RestartCommand}}
 }
 
 // repair returns a step, and then the start of an etcd that needs it.
 func (f Facts) repair(why, command string) distro.Steps {
 	steps := distro.Steps{{Why: why, Command: command}}
 	if f.isDown() {
-		steps = append(steps, f.start("then "))
+		steps = append(steps, f.start("then ")...)
 	}
 	return steps
 }
@@ -146,14 +154,18 @@ func (f Facts) changeOwner(next string) distro.Steps {
 // dropFlag has a command only for a flag that etcd has given up. Another one may be misspelled, and needed.
 func (f Facts) dropFlag(next string) distro.Steps {
 	name := submatch(unknownFlag+`: -+([\w-]+)`, f.failure.text)
-	old, ok := removedFlags()[name]
-	switch {
-	case !ok:
-		return f.edit(next)
-	case old.successor == "" && strings.Contains(f.manifest, " - --"+name+"="):
-		return f.repair(old.advice(name, f.Node.EtcdFlags), hint.ShellLine("sed", "-i", "/ - --"+name+"=/d", f.Node.Etcd.Manifest()))
+	if old, ok := removedFlags()[name]; ok {
+		return f.dropRemoved(name, old)
 	}
-	return f.edit(old.advice(name, f.Node.EtcdFlags))
+	return f.edit(next)
+}
+
+func (f Facts) dropRemoved(name string, old removedFlag) distro.Steps {
+	advice := old.advice(name, f.Node.EtcdFlags)
+	if old.successor == "" && strings.Contains(f.manifest, " - --"+name+"=") {
+		return f.repair(advice, hint.ShellLine("sed", "-i", "/ - --"+name+"=/d", f.Node.Etcd.Manifest()))
+	}
+	return f.edit(advice)
 }
 
 func (f Facts) replace(next string) distro.Steps {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -53,13 +54,13 @@ type Data struct {
 // Facts is the evidence on a node.
 type Facts struct {
 	Known
-	lacksRoot bool
-	isStopped bool   // nothing listens at the member's client URL
-	manifest  string // the text of etcd's manifest, if the kubelet sees one
-	hasUnit   bool   // systemd runs the kubelet
-	failure   failure
-	disks     []disk
-	denied    []string // files that etcd's user cannot open
+	lacksRoot        bool
+	isStopped        bool   // nothing listens at the member's client URL
+	manifest         string // the text of etcd's manifest, if the kubelet sees one
+	isKubeletStopped bool
+	failure          failure
+	disks            []disk
+	denied           []string // files that etcd's user cannot open
 
 	certificates []certificateFile
 	apiFault     string // why etcd cannot accept the certificate of the API server
@@ -82,9 +83,21 @@ func Gather(ctx context.Context, root fs.FS, known Known) Facts {
 	f.isStopped = refuses(ctx, etcd.HostPort(n.LocalURL)) && len(n.PIDs(root, n.Etcd)) == 0
 	if n.Etcd.Manager == distro.Kubelet {
 		text, _ := readEnd(root, n.Etcd.Manifest()) // it is elsewhere after a stop
-		f.manifest, f.hasUnit = string(text), distro.KubeletOf(root).Manager == distro.Systemd
+		f.manifest, f.isKubeletStopped = string(text), isInactive(ctx, distro.KubeletOf(root))
 	}
 	return f
+}
+
+// isInactive reports whether systemd says that a service does not run.
+func isInactive(ctx context.Context, s distro.Service) bool {
+	const inactive = 3
+	if s.Manager != distro.Systemd {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	exit, ok := errors.AsType[*exec.ExitError](exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", s.Unit()).Run())
+	return ok && exit.ExitCode() == inactive
 }
 
 // imageVersion returns the minor version of etcd in its manifest, or "".

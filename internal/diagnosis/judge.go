@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ type Result struct {
 
 // Judge returns what the facts mean.
 func Judge(f Facts) (r Result) {
-	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version())
+	obstacles := slices.Concat(f.damage(), f.noSpace(), f.access(), f.version(), f.oldFlags())
 	if f.isDown() {
 		r.Why, r.Next = f.explain(obstacles)
 		obstacles = obstacles[min(1, len(obstacles)):]
@@ -77,13 +78,13 @@ func (f Facts) explain(obstacles []Finding) (why, next string) {
 	case f.hasFailed() && isKnown:
 		why, next = cause.What, cause.nextOn(f)
 	case f.hasFailed():
-		next = distro.Steps{readMessages(f.Node), f.start("when the cause is repaired, ")}.String()
+		next = append(distro.Steps{readMessages(f.Node)}, f.start("when the cause is repaired, ")...).String()
 	case f.Data.IsEmpty:
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
 		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
-			f.start("only for a new member or cluster, ")).String()
+			f.start("only for a new member or cluster, ")...).String()
 	default:
-		why, next = "etcd is stopped", distro.Steps{f.start("on this node, ")}.String()
+		why, next = "etcd is stopped", f.start("on this node, ").String()
 	}
 	if f.hasFailed() {
 		why = strings.TrimPrefix(why+"; "+f.failure.String(), "; ")
@@ -142,6 +143,17 @@ func (f Facts) version() []Finding {
 		return nil
 	}
 	return find(Warning, newerData().nextOn(f), "its data needs etcd %s, but %s has the image of %s", f.Data.Version, f.Node.Etcd.Manifest(), image)
+}
+
+// oldFlags needs no message: after a change of the manifest, the kubelet can take minutes to try it.
+func (f Facts) oldFlags() (all []Finding) {
+	image, gone := f.imageVersion(), removedFlags()
+	for _, name := range slices.Sorted(maps.Keys(gone)) {
+		if image != "" && !isOlder(image, gone[name].in) && f.Node.EtcdFlags.IsFlag(name) {
+			all = append(all, find(Warning, f.dropRemoved(name, gone[name]).String(), "etcd %s does not start with --%s", image, name)...)
+		}
+	}
+	return all
 }
 
 // isOlder reports whether both minor versions are known, and a is before b.

@@ -28,9 +28,11 @@ func askNode(ctx context.Context, a *app.App, report *health.Report, opts health
 	answers := slices.ContainsFunc(report.Members, func(m health.Member) bool { return m.Reachable })
 	for i := range report.Problems {
 		p := &report.Problems[i]
+		hasShownCerts := func(m health.Member) bool { return m.Label() == p.Member && len(m.Certs) > 0 }
+		isAboutCerts := p.Check == health.KindCerts || (!answers && slices.ContainsFunc(report.Members, hasShownCerts))
 		switch {
-		case p.Check == health.KindCerts:
-			p.Next = cmp.Or(result.RenewCA, p.Next)
+		case isAboutCerts && result.RenewCA != "":
+			p.Next = report.BeforeRestart(result.RenewCA)
 		case p.Check == health.KindReach && !answers && a.DefaultEndpoint() != "": // discovery may have failed
 			p.Next = cmp.Or(a.Global.ReachNext(), p.Next)
 		}
@@ -88,6 +90,9 @@ func explainSilence(report *health.Report, own string, result diagnosis.Result) 
 func addFindings(report *health.Report, own string, findings []diagnosis.Finding, answers bool) {
 	for i, f := range findings {
 		p := health.Problem{Severity: health.Severity(f.Severity), Member: own, Check: health.Kind(f.Check), Evidence: f.Evidence, Next: f.Next}
+		if p.Check == health.KindCerts && p.Severity == health.Warning {
+			p.Next = report.BeforeRestart(p.Next)
+		}
 		report.Problems = slices.Insert(report.Problems, i, p)
 		switch {
 		case p.Severity == health.Critical && answers:

@@ -48,7 +48,7 @@ func TestHealthChecksWhatTheAPIServerNeeds(t *testing.T) {
 		n.write(ca, n.read("/old.crt")+n.read("/ca.crt"))
 		n.await(0, lenient+" --strict", "!the CA")
 		n.write(ca, n.read("/old.crt"))
-		n.want(4, lenient+" --cert-expiry 400d", "the CA "+ca, "does not help", "!kubeadm certs renew")
+		n.want(4, lenient+" --cert-expiry 400d", "the CA "+ca, "does not help", "!kubeadm certs renew", "!set --cacert", "!renew it")
 	})
 }
 

@@ -29,40 +29,34 @@ func (r *recovery) follow(m *machine, code int, cause string, beginnings ...stri
 	m.await("etcdkit health --sample 0 --max-latency 1m --strict")
 }
 
-// reissue returns commands that make a certificate expire.
-func reissue(name, signer string) string {
-	return "cd /etc/kubernetes/pki; openssl x509 -in " + name + " " + signer + " -days -1 -out new; mv new " + name
-}
-
 func TestTroubleshooting(t *testing.T) {
 	s := useSite(t)
 	s.cp2.run(removeAPIServer)
 	r, m := beginRecovery(t), s.cp3
 	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
-	hasEnded := func(words string) string {
-		return "grep -q '" + words + "' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd"
-	}
 
 	m.wantExit(cannotTell, "setpriv --reuid 65534 etcdkit health", "next: only root can read")
 
 	m.run("systemctl stop kubelet; kill -KILL $(pidof etcd)")
 	m.await("! pidof etcd")
-	r.follow(m, badVerdict, "etcd is stopped", "systemctl ")
+	r.follow(m, badVerdict, "etcd is stopped", "systemctl ", "etcdkit node ")
 
+	m.await(m.kubectl("get --raw /readyz"))
 	m.run(`sed -i 's/^    - etcd$/&\n    - --enable-v2=true/' ` + manifest)
-	m.await(hasEnded("not defined"))
-	r.follow(m, badVerdict, "does not know a flag", "sed ", "systemctl ")
+	m.await("! pidof etcd")
+	r.follow(m, badVerdict, "does not start with --enable-v2", "sed ", "etcdkit node ")
 
 	s.cp1.await("etcdkit member remove cp3 --yes --force")
-	m.await(hasEnded("permanently removed"))
+	m.await("grep -q 'permanently removed' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd")
 	r.follow(m, cannotTell, "was removed from its cluster", "etcdkit node ")
 
 	m.run(removeAPIServer)
 	m = s.cp1
-	m.run(reissue("etcd/ca.crt", "-signkey etcd/ca.key"))
+	m.run("cd /etc/kubernetes/pki/etcd; openssl x509 -in ca.crt -signkey ca.key -days -1 -out new; mv new ca.crt")
 	r.follow(m, cannotTell, `the CA \S+ \S+ expired`, "cp ")
 
-	m.run(reissue("apiserver-etcd-client.crt", "-CA etcd/ca.crt -CAkey etcd/ca.key"))
+	m.run(`cd /etc/kubernetes/pki; openssl req -new -config /dev/null -key apiserver-etcd-client.key -subj /CN=kube-apiserver-etcd-client |
+		openssl x509 -req -CA etcd/ca.crt -CAkey etcd/ca.key -days -1 -extfile <(echo extendedKeyUsage=clientAuth) -out apiserver-etcd-client.crt`)
 	m.turnOffEncryption() // the same restart
 	m.await("grep -q 'expired certificate' /var/log/pods/*_kube-apiserver-*/*/*.log || grep -q 'x509: certificate has expired' /var/log/pods/*_etcd-*/*/*.log")
 	r.follow(m, badVerdict, "the API server's client certificate", "kubeadm ")
