@@ -148,7 +148,7 @@ func (f Facts) changeOwner(next string) distro.Steps {
 	if len(f.denied) == 0 {
 		return f.thenStart(next + "; also check the folders above it, and SELinux")
 	}
-	return f.repair("make "+f.Node.Etcd.User+" the owner", hint.ShellLine(append([]string{"chown", "-RH", f.Node.Etcd.User + ":"}, f.denied...)...))
+	return f.repair("make "+f.Node.Etcd.User+" the owner", hint.ShellLine(append([]string{"chown", "-R", f.Node.Etcd.User + ":"}, f.denied...)...))
 }
 
 // dropFlag has a command only for a flag that etcd has given up. Another one may be misspelled, and needed.

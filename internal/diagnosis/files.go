@@ -48,8 +48,9 @@ func deniedFiles(n distro.Node) (denied []string) {
 	const read, readWrite = 4, 6
 	check := func(setting string, need fs.FileMode, parts ...string) {
 		lacks := func(path string) bool { return isDenied(path, account.Uid, need) }
-		if !slices.Contains(denied, setting) && slices.ContainsFunc(parts, lacks) {
-			denied = append(denied, setting)
+		target, err := filepath.EvalSymlinks(setting) // chown -R follows no link
+		if err == nil && !slices.Contains(denied, target) && slices.ContainsFunc(parts, lacks) {
+			denied = append(denied, target)
 		}
 	}
 	if dir := datadir.At(n.DataDir); filepath.IsAbs(n.DataDir) {

@@ -85,7 +85,7 @@ func TestHealthSaysWhyEtcdIsDown(t *testing.T) {
 		_ = server.Wait()
 		n.want(4, lenient, "etcd is stopped", "etcdkit node start", "!--endpoints")
 		n.write("/etc/passwd", "etcd:x:99:99::/:\n")
-		n.want(4, lenient, "chown -RH etcd: /data")
+		n.want(4, lenient, "chown -R etcd: /data")
 		n.must(os.Remove("/etc/passwd"))
 		n.write(segment, early)
 		n.want(4, lenient, "ahead of the WAL", "!etcdkit node start")
