@@ -23,7 +23,7 @@ type Fingerprint struct {
 	Keys []string `json:"keys"`
 	// Transient are the create revisions of those keys that are deleted already, have a lease, or only serve a tool.
 	Transient []int64 `json:"transient,omitempty"`
-	// Kubernetes means that objects of Kubernetes are among the keys.
+	// Kubernetes means that Kubernetes objects are among the keys.
 	Kubernetes bool `json:"kubernetes,omitempty"`
 	// VanishedAfter is the name of the previous backup if none of its oldest keys is left.
 	VanishedAfter string `json:"vanishedAfter,omitempty"`
