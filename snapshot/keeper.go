@@ -204,7 +204,7 @@ func (k *keeper) finish(ctx context.Context, saved *Saved) error {
 		saved.apart = k.contradictingLogs(ctx, m)
 		saved.setOrder(k.earlier.backups, k.opts.Now())
 		if !k.confirmed {
-			saved.warnOfClearText(k.earlier.backups)
+			saved.compareKeys(k.earlier.backups)
 		}
 		err = saved.setLineage(k.earlier)
 	}

@@ -36,10 +36,15 @@ const (
 	another           // different histories
 )
 
-// warnOfClearText warns if the new backup is not encrypted, but the previous one of its cluster is.
-func (s *Saved) warnOfClearText(all []*repository.Backup) {
-	if last := heads(all); len(last) > 0 && len(last[0].Recipients) > 0 && len(s.Manifest.Recipients) == 0 {
+// compareKeys says if the previous backup of the cluster is encrypted, and the new one is not, or only for other keys.
+func (s *Saved) compareKeys(all []*repository.Backup) {
+	last := heads(all)
+	switch {
+	case len(last) == 0 || !last[0].Encrypted():
+	case !s.Manifest.Encrypted():
 		s.Warnings = append(s.Warnings, "this backup is NOT ENCRYPTED, but the previous one is; to encrypt backups, add --encrypt-to")
+	case !slices.ContainsFunc(s.Manifest.Recipients, func(key string) bool { return slices.Contains(last[0].Recipients, key) }):
+		s.Notes = append(s.Notes, "the key of the previous backup does NOT open this one; keep both keys, or correct --encrypt-to")
 	}
 }
 

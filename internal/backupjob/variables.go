@@ -118,3 +118,8 @@ func StoreVariables(environ []string, location string) map[string]string {
 	}
 	return values
 }
+
+// LoadCommand returns the line of a hint that loads the variables into a shell.
+func (v *Variables) LoadCommand() string {
+	return "\n" + hint.Indent + "set -a; . " + hint.ShellLine(v.Path) + "; set +a"
+}

@@ -192,6 +192,9 @@ func (a *awsAccount) profileHasSource() bool {
 		cmp.Or(p.CredentialSource, p.CredentialProcess, p.WebIdentityTokenFile, p.SSOSessionName, p.SSOStartURL, p.LoginSession) != ""
 }
 
+// ErrNoS3Credentials accompanies ErrConfig if no source has credentials.
+var ErrNoS3Credentials = errors.New("no S3 credentials found")
+
 // check returns an error with the reason if there are no credentials.
 func (a *awsAccount) check(ctx context.Context) error {
 	usesProfile := a.named != "" || (!a.hasVariables() && a.env.WebIdentityTokenFilePath == "")
@@ -210,8 +213,8 @@ func (a *awsAccount) check(ctx context.Context) error {
 		return hint.With(fmt.Errorf("%w: the AWS profile %q cannot be used: %s", ErrConfig, a.profile.Profile, whyNoCredentials(err)),
 			"check the profile in ~/.aws/config, for example with: aws sts get-caller-identity")
 	}
-	return hint.With(fmt.Errorf("%w: no S3 credentials found: AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set%s; role of this machine or pod: %s",
-		ErrConfig, a.unread, whyNoCredentials(err)),
+	return hint.With(fmt.Errorf("%w: %w: AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY is not set%s; role of this machine or pod: %s",
+		ErrConfig, ErrNoS3Credentials, a.unread, whyNoCredentials(err)),
 		"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --%ss3-profile, or fix the source that should have credentials", a.opts.FlagPrefix)
 }
 

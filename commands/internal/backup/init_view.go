@@ -92,7 +92,7 @@ func (s *setup) writeReport(w io.Writer, r setupReport) {
 		return
 	}
 	fmt.Fprintln(w)
-	output.Advice(w, "", "To use "+mainRepository+" in a shell, load the variables of the job:\n"+hint.Indent+"set -a; . "+hint.ShellLine(s.variables.Path)+"; set +a")
+	output.Advice(w, "", "To use "+mainRepository+" in a shell, load the variables of the job:"+s.variables.LoadCommand())
 	if r.Key != "" {
 		fmt.Fprintln(w)
 		output.Advice(w, "next: ", s.moveKey())
@@ -114,7 +114,7 @@ func (s *setup) moveKey() string {
 func (s *setup) writeChecks(w io.Writer, lines []string) {
 	text := "Check the backups on the machine that has the key"
 	if !store.IsRemote(s.repository.URL) {
-		text += ", which must mount their folder"
+		text = "Mount the folder on the machine that has the key, and check the backups there"
 	}
 	if s.folder == s.machine.Root+backupjob.SystemFolder && store.IsRemote(s.repository.URL) { // the services cannot write to every folder
 		text += ":" + hint.Command("systemctl", "enable", "--now", "etcdkit-verify.timer", "etcdkit-age.timer") + "\nor"

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
+	"github.com/etcdkit/etcdkit/internal/backupjob"
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/codec"
 	"github.com/etcdkit/etcdkit/internal/config"
@@ -215,10 +216,25 @@ func (f *RepoFlags) OpenStore(ctx context.Context, a *app.App, location string) 
 		return nil, err
 	}
 	s, err := store.Open(ctx, location, opts)
+	if errors.Is(err, store.ErrNoS3Credentials) {
+		err = withJobVariables(a, err)
+	}
 	if err != nil {
 		return nil, StoreKind(err)
 	}
 	return signing.Repository(s), nil
+}
+
+// withJobVariables names the variables that snapshot init has stored beside the configuration file, if they have a key.
+func withJobVariables(a *app.App, err error) error {
+	if a.Global.File == nil || a.Global.File.Path == "" {
+		return err
+	}
+	job, readErr := backupjob.ReadVariables(filepath.Join(filepath.Dir(a.Global.File.Path), backupjob.VariablesFile))
+	if readErr != nil || job.Values["AWS_ACCESS_KEY_ID"] == "" {
+		return err
+	}
+	return hint.Replace(err, "load the credentials of the backup job:%s", job.LoadCommand())
 }
 
 // StoreKind marks configuration errors of backups and stores as usage errors.
