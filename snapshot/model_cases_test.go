@@ -3,6 +3,7 @@ package snapshot
 import (
 	"errors"
 	"testing"
+	"testing/fstest"
 	"testing/synctest"
 	"time"
 
@@ -108,5 +109,33 @@ func TestOneWriteDoesNotAgeTheVerifiedBackup(t *testing.T) {
 			}
 			time.Sleep(day)
 		}
+	})
+}
+
+func TestTheNewestFilesOutliveTheirHost(t *testing.T) {
+	simulate(t, func(s *simulation) {
+		s.ordinary, s.kubernetes, s.encrypted, s.policy = true, false, true, retention.Policy{Last: 1}
+		s.host = "cp1"
+		first := s.save(s.repo, SaveOptions{Include: Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {}}}}, true)
+		s.host = "cp2"
+		time.Sleep(2 * month)
+		s.save(s.repo, SaveOptions{}, true)
+		s.prune()
+		if !s.report().has(first.Name) {
+			s.fail("the only files are gone")
+		}
+	})
+}
+
+func TestNewUUIDsWithoutKubernetesAreNoOtherHistory(t *testing.T) {
+	simulate(t, func(s *simulation) {
+		s.ordinary, s.months, s.kubernetes, s.encrypted = true, true, false, true
+		for range 3 {
+			for range 3 {
+				s.write()
+			}
+			s.save(s.repo, SaveOptions{}, true)
+		}
+		s.checkReaders()
 	})
 }

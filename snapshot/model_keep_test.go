@@ -170,7 +170,7 @@ func (s *simulation) checkNoNewGap(before, after report) {
 		for _, was := range before.Windows {
 			overlaps := func(first, last int64) bool { return max(first, was.First) <= min(last, was.Last) }
 			isMissing := overlaps(w.First-w.MissingBefore, w.First-1) || overlaps(w.Last+1, w.Last+w.MissingAfter)
-			if isMissing && was.MissingBefore == 0 {
+			if isMissing && was.MissingBefore == 0 && was.GapSeconds == 0 {
 				s.fail("a part of %+v was pruned, and now list shows a gap: %+v", was, w)
 			}
 		}
