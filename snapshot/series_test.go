@@ -107,13 +107,13 @@ func TestKeptFilesAndKeysNeedNoMoreRequests(t *testing.T) {
 	reads := func(n int) (count int64) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSimulation(t, 0)
-			s.kubernetes = true
-			opts := SaveOptions{Host: "gone", Include: Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {}}}}
+			s.kubernetes, s.host = true, "gone"
+			opts := SaveOptions{Include: Include{Paths: []string{"/ca.key"}, Root: fstest.MapFS{"ca.key": {}}}}
 			var names []string
 			for i := range n {
 				s.write()
 				names = append(names, s.save(s.repo, opts, true).Name)
-				opts.Host = []string{"cp1", "cp2"}[i%2]
+				s.host = []string{"cp1", "cp2"}[i%2]
 				if i == 1 {
 					s.deleteKeys()
 				}
