@@ -39,6 +39,7 @@ func FuzzPage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, page uint8, content []byte) {
 		b := bytes.Clone(good)
 		copy(b[int(page)%75*pageSize:], content)
+		stream(t, b, len(b))
 		for range mvccdb.Salvage(content) {
 			continue
 		}

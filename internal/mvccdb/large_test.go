@@ -2,6 +2,7 @@ package mvccdb
 
 import (
 	"bytes"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
@@ -23,7 +24,7 @@ func TestTheOldestKeysOfAVeryLargeDatabase(t *testing.T) {
 	}
 	const first = 16 << 10
 	large.write(b[:first])
-	large.countMemory(streamMemory + 1)
+	large.summaries.size += streamMemory
 	large.write(b[first:])
 	got, err := large.finish(t.Context())
 	if err != nil || got.Unexamined == "" || got.Origins.Below != 0 {
@@ -39,5 +40,26 @@ func TestTheOldestKeysOfAVeryLargeDatabase(t *testing.T) {
 	}
 	if same < 32 {
 		t.Errorf("found %d of %d objects, want at least 32", same, len(want.Origins.Oldest))
+	}
+}
+
+// Stored returns the size in bytes of what the examination stores of a database.
+func Stored(b []byte) int64 {
+	var s pageStream
+	s.write(b)
+	return s.summaries.size
+}
+
+// A summary returns every revision as it was, also the highest one.
+func TestASpanIsStoredWithoutLoss(t *testing.T) {
+	t.Parallel()
+	marks := []mark{{}, {Revision{1, 0}, true}, {Revision{1 << 40, 300}, false}, {Revision{math.MaxInt64, math.MaxInt64}, true}}
+	for i, first := range marks {
+		for _, last := range marks[i:] {
+			want := span{first: first, last: last, count: math.MaxUint16, tombstones: 2, overflow: streamOverflow}
+			if got := appendSpan(nil, &want).span(); got != want {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		}
 	}
 }

@@ -3,13 +3,15 @@ package mvccdb
 import (
 	"context"
 	"io"
+	"slices"
 )
 
 // Limits of the examination of a stream.
 const (
 	// streamMemory is the maximum number of bytes that are stored of a
-	// database. It is enough for a database of about 1 GiB.
-	streamMemory = 36 << 20
+	// database. One of 16 GiB needs about 70 MiB. The rest is for leases, and
+	// for old branch pages among its free pages.
+	streamMemory = 512 << 20
 	streamPiece  = 256 << 10 // bytes
 	streamPieces = 4
 	// streamOverflow is the maximum number of overflow pages of a leaf. etcd's
@@ -35,9 +37,8 @@ type Streamed struct {
 }
 
 // Examiner checks a database while etcd sends it, page by page: the structure of
-// all pages in use, every revision in them, and the small buckets. It stores the
-// branch pages and a summary of each leaf, because the pages in use are known
-// only at the end.
+// all pages in use, every revision in them, and the small buckets. It stores a
+// summary of each page, because the pages in use are known only at the end.
 //
 // It reports no warnings, and does not check what requires the revisions in order: the hashes, the number
 // of live keys, and the sequence of the versions of a key.
@@ -108,22 +109,14 @@ type pageStream struct {
 	part []byte // beginning of the next page
 	next uint64 // number of the next page
 
-	raw   map[uint64][]byte // branch pages, and leaves that have no span, by page number
-	spans spanTable         // summaries of leaves of the key bucket
-	wrong map[uint64]fault  // faults, by page number
-	open  []*openPage
-	kept  int64 // size of the stored data in bytes
+	roots     [2]uint64 // the root of the file, as each meta page names it
+	open      []byte    // a page whose overflow pages have not all arrived
+	summaries summaryTable
+	buf       []byte // room for the next summary
 
 	unexamined string
 	tooLarge   bool // the database is too large; only the search for the oldest keys continues
 	origins    originTable
-}
-
-// openPage is a page whose overflow pages have not arrived yet.
-type openPage struct {
-	id   uint64
-	data []byte
-	want int // size of the complete page in bytes
 }
 
 // write adds the next bytes of the stream.
@@ -160,7 +153,7 @@ func (s *pageStream) begin() {
 		return
 	}
 	s.page = int(m.pageSize)
-	s.raw, s.wrong = map[uint64][]byte{}, map[uint64]fault{}
+	s.buf = make([]byte, 0, 1+s.page)
 }
 
 // addPage processes the next page. The page may be free and contain old data,
@@ -173,90 +166,86 @@ func (s *pageStream) addPage(b []byte) {
 		return
 	}
 	if id < 2 {
+		m, _ := parseMeta(b, int(id)) // finish reports its damage
+		s.roots[id] = m.root
 		s.keep(id, b)
 		return
 	}
-	s.open = deleteDone(s.open, func(o *openPage) bool {
-		o.data = append(o.data, b...)
-		if len(o.data) < o.want {
-			return false
-		}
-		s.summarize(o.id, o.data)
-		s.kept -= int64(o.want)
-		return true
-	})
 	h := parseHeader(b)
+	begins := h.beginsTreePage(id)
+	if len(s.open) > 0 {
+		s.addOverflow(b, begins)
+	}
 	switch {
-	case h.id != id || (h.flags != flagLeaf && h.flags != flagBranch):
-		return
+	case !begins:
 	case h.overflow == 0:
-		s.summarize(id, b)
+		s.summarize(b, len(b))
 	case h.overflow <= streamOverflow:
-		o := &openPage{id: id, want: (int(h.overflow) + 1) * s.page}
-		o.data = append(make([]byte, 0, o.want), b...)
-		s.open = append(s.open, o)
-		s.countMemory(int64(o.want))
+		s.open = append(s.open, b...)
 	default:
-		s.fault(id, *faultf(12, "%d overflow pages, more than an etcd database can have", h.overflow))
+		s.summaries.add(id, appendFault(s.buf, faultf(12, "%d overflow pages, more than an etcd database can have", h.overflow)))
 	}
-}
-
-// deleteDone removes the pages for which done returns true.
-func deleteDone(list []*openPage, done func(*openPage) bool) []*openPage {
-	rest := list[:0]
-	for _, o := range list {
-		if !done(o) {
-			rest = append(rest, o)
-		}
-	}
-	return rest
-}
-
-// countMemory adds n bytes to the stored data. If this exceeds the limit, it
-// ends the examination.
-func (s *pageStream) countMemory(n int64) {
-	s.kept += n
-	if s.kept > streamMemory {
+	if s.summaries.size > streamMemory {
 		s.unexamined, s.tooLarge = "the database is too large to check while it is streamed", true
-		s.raw, s.spans, s.wrong, s.open = nil, spanTable{}, nil, nil
+		s.summaries, s.open = summaryTable{}, nil
 	}
 }
 
+// addOverflow adds b to the open page. isOther means that another page begins with b, as is usual after a free page.
+// The open page then needs no more bytes: either its content has ended, or b is its fault.
+func (s *pageStream) addOverflow(b []byte, isOther bool) {
+	size := (int(parseHeader(s.open).overflow) + 1) * s.page
+	s.open = append(s.open, b...)
+	own := len(s.open)
+	if isOther {
+		own -= len(b)
+		s.open = append(s.open, make([]byte, size-len(s.open))...)
+	}
+	if len(s.open) == size {
+		s.summarize(s.open, own)
+		s.open = s.open[:0]
+	}
+}
+
+// keep stores the bytes of consecutive pages.
 func (s *pageStream) keep(id uint64, b []byte) {
-	s.raw[id] = append([]byte(nil), b...)
-	s.countMemory(int64(len(b)))
-}
-
-func (s *pageStream) fault(id uint64, f fault) {
-	s.wrong[id] = f
-	s.countMemory(spanBytes)
-}
-
-// summarize checks a page with its overflow pages, and stores its summary, its
-// fault or the complete page.
-func (s *pageStream) summarize(id uint64, b []byte) {
-	if s.unexamined != "" {
-		return
+	for one := range slices.Chunk(b, s.page) {
+		s.summaries.add(id, appendBytes(s.buf, one))
+		id++
 	}
-	p := &page{header: parseHeader(b), offset: int64(id) * int64(s.page), data: b}
+}
+
+// summarize checks a page with its overflow pages, and stores the result. Only the first own bytes belong to no other page.
+func (s *pageStream) summarize(b []byte, own int) {
+	p := &page{header: parseHeader(b), data: b}
+	if short, ok := s.shorten(p); ok {
+		s.summaries.add(p.id, short)
+	} else {
+		s.keep(p.id, b[:own])
+	}
+}
+
+// shorten returns the summary of a page. ok is false if finish needs its bytes.
+func (s *pageStream) shorten(p *page) (short summary, ok bool) {
 	switch f := p.verify(s.page, nil, nil); {
 	case f.isFatal():
-		s.fault(id, *f)
-	case f != nil || p.flags == flagBranch || p.count == 0 || !isRevision(p.element(0).key):
-		s.keep(id, b)
-	default:
-		if sp, ok := s.spanOf(p); ok {
-			s.spans.add(id, sp)
-			s.countMemory(spanBytes)
-		} else {
-			s.keep(id, b) // finish reports its damage
-		}
+		return appendFault(s.buf, f), true
+	case p.flags == flagBranch && f == nil && p.overflow == 0:
+		return appendBranch(s.buf, p)
+	case p.flags == flagBranch || p.count == 0:
+		return nil, false
+	case s.isOldRoot(p):
+		return append(s.buf, byte(kindOldRoot)), true
 	}
+	return s.spanOf(p)
 }
 
-func isRevision(key []byte) bool {
-	_, _, err := ParseRevision(key)
-	return err == nil
+// isOldRoot reports whether a leaf lists etcd's buckets from the first to the last, but is not the root of the file.
+// Every commit frees such a page.
+func (s *pageStream) isOldRoot(p *page) bool {
+	first := p.element(0)
+	return first.bucket && string(first.key) == AlarmBucket && string(p.element(int(p.count)-1).key) >= MetaBucket &&
+		!slices.Contains(s.roots[:], p.id)
 }
 
 // addOldest adds the oldest keys in a page of a database that is too large to
@@ -283,40 +272,36 @@ func (s *pageStream) addOldest(id uint64, b []byte) {
 }
 
 // spanOf returns the summary of a leaf of the key bucket. ok is false if the
-// leaf is damaged.
-func (s *pageStream) spanOf(p *page) (sum span, ok bool) {
-	sum.overflow = p.overflow
+// leaf is damaged, or belongs to another bucket.
+func (s *pageStream) spanOf(p *page) (short summary, ok bool) {
+	sum := span{overflow: uint64(p.overflow)}
 	for i := range int(p.count) {
 		e := p.element(i)
 		if e.bucket {
-			return sum, false
+			return nil, false
 		}
 		rec, err := DecodeRecord(Element{RawKey: e.key, RawValue: e.value})
 		if err != nil {
-			return sum, false
+			return nil, false
 		}
-		sum.add(rec.Rev, rec.Tombstone)
+		sum.add(&rec)
 		s.origins.add(&rec, p.id)
 	}
-	return sum, true
+	return appendSpan(s.buf, &sum), true
 }
 
-// ReadAt reads the stored pages. Other pages contain only zeros, which is
-// damage if a tree contains them.
-func (s *pageStream) ReadAt(b []byte, at int64) (int, error) {
-	clear(b)
-	ps := int64(s.page)
-	for n := 0; n < len(b); {
-		if at+int64(n) >= s.size {
+// ReadAt reads the pages whose content is stored. Other pages contain only zeros,
+// which is damage if a tree contains them.
+func (s *pageStream) ReadAt(b []byte, at int64) (n int, err error) {
+	one, ps := make([]byte, s.page), int64(s.page)
+	for n < len(b) {
+		from := at + int64(n)
+		if from >= s.size {
 			return n, io.EOF
 		}
-		id, in := uint64((at+int64(n))/ps), int((at+int64(n))%ps)
-		raw := s.raw[id]
-		if len(raw) > in {
-			n += copy(b[n:], raw[in:])
-			continue
-		}
-		n += min(len(b)-n, int(ps)-in)
+		id := uint64(from / ps)
+		s.summaries.of(id).expand(id, one)
+		n += copy(b[n:], one[from%ps:])
 	}
-	return len(b), nil
+	return n, nil
 }

@@ -2,7 +2,6 @@ package mvccdb
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 )
@@ -40,6 +39,7 @@ type streamWalk struct {
 	reader  reader
 	compact int64
 	last    Revision
+	keys    [2][tombstoneSize]byte // room for the first and the last key of a span
 }
 
 // damage records err if it is damage, and returns any other error.
@@ -51,10 +51,15 @@ func (w *streamWalk) damage(err error) error {
 	if !ok {
 		return err
 	}
-	if d.Page < w.next {
-		if f, known := w.wrong[d.Page]; known { // the page was not stored, so use its fault
-			d = &Damage{Page: d.Page, Offset: int64(d.Page)*int64(w.page) + int64(f.at), Bucket: d.Bucket, What: f.what}
-		}
+	at := int64(d.Page) * int64(w.page)
+	switch s := w.summaries.of(d.Page); { // these pages were read as zeros
+	case s.kind() == kindFault:
+		f := s.fault()
+		d = &Damage{Page: d.Page, Offset: at + int64(f.at), Bucket: d.Bucket, What: f.what}
+	case s.kind() == kindOldRoot && d.Bucket != "":
+		d = &Damage{Page: d.Page, Offset: at + pageHeaderSize, Bucket: d.Bucket, What: nestedBucket}
+	case s.kind() == kindOldRoot: // it is one of several leaves of the root after all
+		w.report.Unexamined = "the database has buckets that etcd does not create"
 	}
 	w.report.DamageCount++
 	if w.report.DamageCount <= defaultMaxDamage {
@@ -119,8 +124,8 @@ func (w *streamWalk) walk(ctx context.Context, c child, depth int) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if s := w.spans.of(c.id); s != nil && w.reader.bucket == KeyBucket {
-		return w.damage(w.span(c, s))
+	if s := w.summaries.of(c.id); s.kind() == kindSpan && w.reader.bucket == KeyBucket {
+		return w.damage(w.span(c, s.span()))
 	}
 	p, err := w.reader.enterPage(c, depth)
 	if err != nil {
@@ -145,7 +150,7 @@ func (w *streamWalk) leaf(p *page) error {
 		at := &Damage{Page: el.Page, Offset: el.Offset, Bucket: w.reader.bucket}
 		switch {
 		case e.bucket:
-			at.What = "a nested bucket, which etcd never creates"
+			at.What = nestedBucket
 			_ = w.damage(at)
 		case w.reader.bucket == KeyBucket:
 			rec, err := DecodeRecord(el)
@@ -158,7 +163,7 @@ func (w *streamWalk) leaf(p *page) error {
 			}
 			w.origins.add(&rec, inUse)
 			var one span
-			one.add(rec.Rev, rec.Tombstone)
+			one.add(&rec)
 			w.add(&one)
 		}
 	}
@@ -166,26 +171,29 @@ func (w *streamWalk) leaf(p *page) error {
 }
 
 // span checks the summary of a leaf.
-func (w *streamWalk) span(c child, s *span) error {
+func (w *streamWalk) span(c child, s span) error {
 	if err := w.reader.enter(c); err != nil {
 		return err
 	}
 	wrong := func(what string, args ...any) error {
 		return &Damage{Page: c.id, Offset: int64(c.id) * int64(w.page), Bucket: KeyBucket, What: fmt.Sprintf(what, args...)}
 	}
-	for i := uint64(1); i <= uint64(s.overflow); i++ {
+	if s.overflow >= w.reader.db.present()-c.id {
+		return wrong("%d overflow pages extend past the end of the file", s.overflow)
+	}
+	for i := uint64(1); i <= s.overflow; i++ {
 		if !w.reader.reached.add(c.id + i) {
 			return wrong("overflows into page %d, which is already in use", c.id+i)
 		}
 	}
-	first, last := revisionKey(s.first, s.firstDeleted), revisionKey(s.last, s.lastDeleted)
+	first, last := s.first.appendKey(w.keys[0][:0]), s.last.appendKey(w.keys[1][:0])
 	switch {
 	case string(first) < string(c.lower):
 		return wrong("the first key %s does not match the key %s in the parent page", show(first), show(c.lower))
 	case c.upper != nil && string(last) >= string(c.upper):
 		return wrong("the last key %s is not less than the first key of the next page, %s", show(last), show(c.upper))
 	}
-	w.add(s)
+	w.add(&s)
 	return nil
 }
 
@@ -193,16 +201,5 @@ func (w *streamWalk) span(c child, s *span) error {
 func (w *streamWalk) add(s *span) {
 	w.report.Revisions += int(s.count)
 	w.report.Tombstones += int(s.tombstones)
-	w.last = s.last
-}
-
-// revisionKey returns the key of a revision in the key bucket. It is the
-// inverse of ParseRevision.
-func revisionKey(rev Revision, tombstone bool) []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, tombstoneSize), uint64(rev.Main))
-	b = binary.BigEndian.AppendUint64(append(b, '_'), uint64(rev.Sub))
-	if tombstone {
-		b = append(b, 't')
-	}
-	return b
+	w.last = s.last.Revision
 }

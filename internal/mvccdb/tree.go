@@ -56,21 +56,20 @@ func (r *reader) damage(p *page, f *fault) *Damage {
 // does not exist or was reached before, so a cycle cannot cause an endless
 // loop.
 func (r *reader) enter(c child) error {
-	ps := int64(r.db.meta.pageSize)
-	at := &Damage{Page: uint64(c.from / ps), Offset: c.from, Bucket: r.bucket}
+	var what string
 	switch {
 	case c.id < 2:
-		at.What = fmt.Sprintf("points to meta page %d instead of a data page", c.id)
+		what = fmt.Sprintf("points to meta page %d instead of a data page", c.id)
 	case c.id >= r.db.meta.pages:
-		at.What = fmt.Sprintf("points to page %d, past the last one in use, %d", c.id, r.db.meta.pages-1)
+		what = fmt.Sprintf("points to page %d, past the last one in use, %d", c.id, r.db.meta.pages-1)
 	case c.id >= r.db.present():
-		at.What = fmt.Sprintf("points to page %d, past the end of the file", c.id)
+		what = fmt.Sprintf("points to page %d, past the end of the file", c.id)
 	case !r.reached.add(c.id):
-		at.What = fmt.Sprintf("points to page %d, which is already in use: a cycle, or a page with two parents", c.id)
+		what = fmt.Sprintf("points to page %d, which is already in use: a cycle, or a page with two parents", c.id)
 	default:
 		return nil
 	}
-	return c.locate(at)
+	return c.locate(&Damage{Page: uint64(c.from) / uint64(r.db.meta.pageSize), Offset: c.from, Bucket: r.bucket, What: what})
 }
 
 // locate sets Damage.First if err is damage of the page of c.

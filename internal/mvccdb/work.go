@@ -155,6 +155,8 @@ func (w *worker) fault(err error) error {
 	return nil
 }
 
+const nestedBucket = "a nested bucket, which etcd never creates"
+
 // add adds the elements of a leaf page to the batch.
 func (w *worker) add(p *page) {
 	w.batch.Pages += int(p.overflow) + 1
@@ -162,7 +164,7 @@ func (w *worker) add(p *page) {
 		e := p.element(i)
 		el := Element{RawKey: e.key, RawValue: e.value, Page: p.id, Offset: p.offset + int64(e.at)}
 		if e.bucket {
-			w.note(el, "a nested bucket, which etcd never creates")
+			w.note(el, nestedBucket)
 			continue
 		}
 		w.batch.Elements = append(w.batch.Elements, el)
