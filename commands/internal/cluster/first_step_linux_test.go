@@ -25,9 +25,9 @@ type patient struct {
 
 const patientQuota = 4 << 20
 
-func newPatient(t *testing.T, members int) *patient {
+func newPatient(t *testing.T) *patient {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: members, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
 	return &patient{servers, t, etcdtest.Client(t, servers.Members[0].Endpoint), t.TempDir()}
 }
 
@@ -91,7 +91,7 @@ func (p *patient) add(how func(context.Context, []string) (*clientv3.MemberAddRe
 
 func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	const fragmented = "--min-free 1 --max-fragmentation 0.0001"
-	p := newPatient(t, 3)
+	p := newPatient(t)
 	third := p.status(2).Header.MemberId
 	p.fill(0.1)
 	p.run(0, p.firstStep(fragmented, "is unused"), "dry run")
@@ -115,7 +115,7 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForMembers(t *testing.T) {
-	p := newPatient(t, 3)
+	p := newPatient(t)
 	p.add(p.client.MemberAdd, "http://"+etcdtest.ReservePort(t))
 	p.run(0, p.firstStep("", "never started", "!ANOTHER")+" --yes", "emoved")
 
@@ -133,7 +133,7 @@ func TestLongTheFirstStepWorksForMembers(t *testing.T) {
 }
 
 func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
-	p := newPatient(t, 3)
+	p := newPatient(t)
 	p.arm(0xabc, pb.AlarmType_CORRUPT)
 	p.run(0, p.firstStep("", "for a removed member"), "EQUAL")
 	p.run(0, "etcdkit put after disarm && etcdkit downgrade enable 3.6 --yes")
@@ -147,7 +147,7 @@ func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
 
 // The restores also give the members different compact revisions, so no hashes can be compared.
 func TestLongMembersFromDifferentSnapshots(t *testing.T) {
-	p := newPatient(t, 3)
+	p := newPatient(t)
 	p.run(0, "etcdkit put a 1 && etcdkit snapshot save old.db && etcdkit put b 1 && etcdkit snapshot save new.db")
 	for _, m := range p.Members {
 		m.Kill()
