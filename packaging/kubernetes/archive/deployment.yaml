@@ -52,7 +52,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           resources:
-            requests: {cpu: 100m, memory: 128Mi}
+            requests: {cpu: 100m, memory: 256Mi} # it also saves snapshots
           volumeMounts:
             - {name: config, mountPath: /etc/etcdkit, readOnly: true}
             - {name: state, mountPath: /var/lib/etcdkit}

@@ -47,7 +47,7 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               resources:
-                requests: {cpu: 100m, memory: 128Mi}
+                requests: {cpu: 100m, memory: 256Mi} # enough for a database of 8 GiB
               volumeMounts:
                 - {name: config, mountPath: /etc/etcdkit, readOnly: true}
                 - {name: state, mountPath: /var/lib/etcdkit}

@@ -48,7 +48,7 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               resources:
-                requests: {cpu: 100m, memory: 128Mi}
+                requests: {cpu: 100m, memory: 256Mi} # raise it to 1.5 times the size of the database
               volumeMounts:
                 - {name: config, mountPath: /etc/etcdkit, readOnly: true}
                 - {name: key, mountPath: /etc/etcdkit-key, readOnly: true}
