@@ -31,6 +31,7 @@ var (
 
 const (
 	zstdWindow  = 2 << 20 // limits memory on both sides; a larger window hardly compresses a database better
+	zstdCores   = 2       // one finds matches and one encodes them; the other cores of a node are for etcd
 	zstdDefault = 3
 	zstdMax     = 22
 	bufferSize  = 256 << 10
@@ -137,7 +138,7 @@ func (e *encoding) Close() error {
 
 // copy encodes src into w. It returns nil only if src ended with io.EOF.
 func (c Codec) copy(w io.Writer, src io.Reader) error {
-	out, err := c.NewWriter(w)
+	out, err := c.newWriter(w, zstdCores)
 	if err != nil {
 		return err
 	}
@@ -149,7 +150,10 @@ func (c Codec) copy(w io.Writer, src io.Reader) error {
 
 // NewWriter returns a writer that compresses and encrypts into w. The data in w is
 // complete after Close, which does not close w.
-func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) {
+func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) { return c.newWriter(w, 1) }
+
+// newWriter is NewWriter with a number of cores for the compression. With more than one, w is written in the background.
+func (c Codec) newWriter(w io.Writer, cores int) (io.WriteCloser, error) {
 	level, err := ParseCompression(c.Compression)
 	if err != nil {
 		return nil, err
@@ -164,8 +168,9 @@ func (c Codec) NewWriter(w io.Writer) (io.WriteCloser, error) {
 		e.add(encrypted)
 	}
 	if level > 0 {
+		// WithLowerEncoderMem would move the whole window after each block, which takes a quarter of the time.
 		compressed, err := zstd.NewWriter(e.Writer, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
-			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
+			zstd.WithWindowSize(zstdWindow), zstd.WithEncoderConcurrency(cores))
 		if err != nil {
 			return nil, fmt.Errorf("compress: %w", err)
 		}

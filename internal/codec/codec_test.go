@@ -1,9 +1,13 @@
 package codec_test
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
+	"testing/synctest"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
@@ -34,4 +38,22 @@ func TestALongLineIsNotReadToItsEnd(t *testing.T) {
 			t.Errorf("%s: read %d bytes, %v; want an error after less than 1 MiB", name, read, err)
 		}
 	}
+}
+
+// The compressor works in the background, so a failure on either side finds it with unfinished blocks.
+func TestAnInterruptedEncodingEndsItsGoroutines(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cut := errors.New("cut")
+		for limit, want := range map[int64]error{1 << 20: nil, 1 << 30: cut} {
+			encoded, err := codec.Codec{Compression: "zstd"}.Encode(io.MultiReader(bytes.NewReader(letters()), iotest.ErrReader(cut)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.Copy(io.Discard, io.LimitReader(encoded, limit)); !errors.Is(err, want) {
+				t.Errorf("reading up to %d bytes: %v, want %v", limit, err, want)
+			}
+			encoded.Close()
+		}
+	})
 }

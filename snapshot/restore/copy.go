@@ -134,7 +134,7 @@ func copyAlongside(ctx context.Context, out destination, file *os.File, info os.
 // check runs later, with the search for survivors. A write-ahead log is only applied to a checked database.
 func (c *Copied) checkSource(ctx context.Context, r io.ReaderAt, size int64, src Source, opts Options) error {
 	if opts.ToRevision == 0 || src.Log != nil {
-		return c.check(ctx, r, size, mvccdb.CheckOptions{})
+		return c.check(ctx, r, size, mvccdb.CheckOptions{GrowFast: true})
 	}
 	_, err := mvccdb.Open(r, size)
 	return err

@@ -31,7 +31,7 @@ func newExamination(ctx context.Context, of *stream.Copy, report progress.Func) 
 			return examined{}, err
 		}
 		found := examined{db: db, sealed: &sealedSecrets{byKey: map[string]sealedSecret{}}}
-		found.report, err = db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, Progress: report, Collect: found.sealed.collect})
+		found.report, err = db.Check(ctx, mvccdb.CheckOptions{SkipTrailer: true, GrowFast: true, Progress: report, Collect: found.sealed.collect})
 		return found, err
 	})}
 }

@@ -287,6 +287,11 @@ func (s subject) decode(stored *storedData, opts Options, to *stream.Copy, exam 
 	}
 	defer decoded.Close()
 	bound, size := s.manifest.Bound(decoded, encoded)
+	if encoded {
+		ahead := codec.ReadAhead(bound)
+		defer ahead.Close()
+		bound = ahead
+	}
 	plain := stream.NewChecked(bound)
 	if m := s.manifest; m == nil {
 		stored.Hash = nil // there is nothing to compare it with
