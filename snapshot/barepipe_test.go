@@ -21,7 +21,7 @@ import (
 )
 
 // barePipe is the baseline for the benchmark of a save: it streams from etcd's client to
-// the client of S3 or Azure or to a pipe, with parts of the same size and the same compression,
+// the client of S3 or Azure, with parts of the same size and the same compression,
 // and without any checks.
 const barePipe = "bare pipe"
 
@@ -58,10 +58,6 @@ func pipe(ctx context.Context) error {
 		}
 		return err
 	}
-	if os.Getenv(envS3) == "" {
-		_, err = io.Copy(os.Stdout, src)
-		return err
-	}
 	s3, err := minio.New(strings.TrimPrefix(os.Getenv(envS3), "http://"), &minio.Options{Creds: credentials.NewEnvAWS(), Region: "us-east-1"})
 	if err != nil {
 		return err
@@ -78,7 +74,7 @@ func compressed(src io.Reader) io.Reader {
 	go func() {
 		buffered := bufio.NewWriterSize(w, 256<<10)
 		z, err := zstd.NewWriter(buffered, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(3)),
-			zstd.WithWindowSize(2<<20), zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
+			zstd.WithWindowSize(2<<20), zstd.WithEncoderConcurrency(2))
 		if err == nil {
 			_, err = io.Copy(z, src)
 		}

@@ -1,208 +1,198 @@
-//go:build bench && unix
+//go:build bench && linux
 
 package snapshot_test
 
 import (
-	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"syscall"
+	"sync"
 	"testing"
-	"text/tabwriter"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdkit/etcdkit/internal/testing/azuretest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/gendb"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 	"github.com/etcdkit/etcdkit/internal/testing/s3test"
 )
 
+// Parts of the measured commands.
 const (
-	benchRounds = 5
-	benchValue  = 10_000
-	benchBatch  = 10_000 // keys written at a time
-	// benchMB is the size of the database, unless BACKUP_BENCH_MB sets another. A save
-	// examines all of it.
-	benchMB      = 900
-	azureBenchMB = 1335 // 1.4 GB
+	benchSave   = `"$KIT" --endpoints "$ETCD" snapshot save --quiet `
+	benchEncode = ` --compress zstd --encrypt-to "$RECIPIENT"`
+	benchDecode = `age -d -i "$KEY" "$BACKUP"/*/*.db.zst.age | zstd -d`
+	// benchBare copies etcd's stream to a store without any check.
+	benchBare = envVictim + "='" + barePipe + "' " + envEtcd + `="$ETCD" ` + envURL + `="$BUCKET" "$SELF"`
 )
 
-// contender is one way to take a backup, run as a process of its own.
-type contender struct {
-	name  string
-	bare  *contender         // the same without any check; nil if there is nothing to compare with
-	steps func() []*exec.Cmd // one after the other
-	took  []time.Duration
-	peak  int64         // bytes resident
-	cpu   time.Duration // of all rounds but the first
+// BenchmarkJobs times the jobs of an operator, each beside upstream's program or a pipe that checks nothing.
+// docs/performance.md has its variables and results.
+func BenchmarkJobs(b *testing.B) {
+	r := newRig(b)
+	b.Run("save", r.save)
+	b.Run("save-plain", r.savePlain)
+	b.Run("save-S3", r.saveToS3)
+	b.Run("save-Azure", r.saveToAzure)
+	b.Run("writes", r.writes)
+	r.run(b, `test -d "$BACKUP" || `+benchSave+`"$BACKUP/"`+benchEncode)
+	r.etcd.Kill()
+	r.run(b, `rm -r "$DATA"`)
+
+	for _, job := range []struct {
+		name, ours string
+		theirs     *contender
+	}{
+		{"verify", `snapshot verify "$BACKUP/" --identity "$KEY"`, newContender("age, zstd, openssl", nil, benchDecode+" | openssl dgst -sha256")},
+		{
+			"restore", `snapshot restore "$BACKUP/" --identity "$KEY" --data-dir "$OUT/data"`,
+			newContender("age, zstd, etcdutl", nil, benchDecode+` >"$OUT/db"`, `"$UTL" snapshot restore "$OUT/db" --data-dir "$OUT/data"`),
+		},
+		{"verify-plain", `snapshot verify "$DB"`, newContender("openssl", nil, `openssl dgst -sha256 "$DB"`)},
+		{"restore-plain", `snapshot restore "$DB" --data-dir "$OUT/data"`, newContender("etcdutl", nil, `"$UTL" snapshot restore "$DB" --data-dir "$OUT/data"`)},
+		{"status", `snapshot status "$DB"`, newContender("etcdutl", nil, `"$UTL" snapshot status "$DB"`)},
+		// Upstream's hashkv changes the file.
+		{"hashkv", `hashkv "$DB"`, &contender{name: "etcdutl", prepare: `cat "$DB" >"$OUT/db" && sync`, steps: []string{`"$UTL" hashkv "$OUT/db"`}}},
+	} {
+		b.Run(job.name, func(b *testing.B) {
+			if strings.Contains(job.ours, "$DB") {
+				r.run(b, `cat "$DB"`) // fills the page cache
+			}
+			r.compare(b, append(withEarlier(job.name, job.theirs, `"$KIT" `+job.ours), job.theirs)...)
+		})
+	}
 }
 
-func (c *contender) run(b *testing.B, round int) {
+// withEarlier returns a command of etcdkit, and the same for the program that BENCH_BEFORE names.
+func withEarlier(name string, beside *contender, line string) []*contender {
+	all := []*contender{newContender(name, beside, line)}
+	if os.Getenv("BENCH_BEFORE") != "" {
+		all = append(all, newContender(name+", before", beside, strings.Replace(line, "$KIT", "$BENCH_BEFORE", 1)))
+	}
+	return all
+}
+
+// rig is an etcd with a large database, and a shell whose variables name the programs and files.
+type rig struct {
+	shell
+	etcd   *etcdtest.Server
+	client *clientv3.Client
+}
+
+func newRig(b *testing.B) *rig {
 	b.Helper()
-	start := time.Now()
-	for _, cmd := range c.steps() {
-		var complaint bytes.Buffer
-		cmd.Stderr = &complaint
-		if err := cmd.Run(); err != nil {
-			b.Fatalf("%s: %v\n%s", c.name, err, &complaint)
-		}
-		if usage, ok := cmd.ProcessState.SysUsage().(*syscall.Rusage); ok {
-			c.peak = max(c.peak, usage.Maxrss<<10) // kibibytes on Linux
-		}
-		if round > 0 {
-			c.cpu += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
+	for _, peer := range []string{"age", "zstd", "openssl"} {
+		if _, err := exec.LookPath(peer); err != nil {
+			fmt.Printf("\nSKIPPED the jobs, because %s is not installed: apt-get install age zstd openssl\n", peer)
+			b.SkipNow()
 		}
 	}
-	if round > 0 { // the first warms up
-		c.took = append(c.took, time.Since(start))
-	}
-}
-
-func (c *contender) median() time.Duration {
-	slices.Sort(c.took)
-	return c.took[len(c.took)/2]
-}
-
-// BenchmarkSave takes backups of a large database in turn: by etcdkit to S3 and
-// into a pipe, plain and compressed, each beside a bare pipe that checks nothing;
-// and by upstream's etcdctl to a file, also with rclone to S3. It needs bin/etcdkit,
-// which make bench builds.
-func BenchmarkSave(b *testing.B) {
-	size := benchSize(b, benchMB)
-	r := newRig(b, size)
-	r.s3 = s3test.Start(b, s3test.Options{})
-	r.bucket, r.environ = r.s3.Bucket(b), append(r.s3.Environ(), "AZURE_STORAGE_CONNECTION_STRING=")
-	compare(b, slices.Concat(r.pair("s3://", ""), r.pair("s3://", "zstd"), r.pair("-", ""), r.pair("-", "zstd"), r.upstream()), size)
-	if _, err := exec.LookPath("rclone"); err != nil {
-		fmt.Println("\nNOT MEASURED: etcdctl snapshot save, then rclone copyto: rclone is not installed (apt-get install rclone)")
-	}
-}
-
-// BenchmarkSaveToAzure saves to Azurite, beside a bare pipe into the same emulator.
-func BenchmarkSaveToAzure(b *testing.B) {
-	azure, size := azuretest.Start(b), benchSize(b, azureBenchMB)
-	r := newRig(b, size)
-	r.bucket = azure.Container(b)
-	r.environ = []string{"AZURE_STORAGE_CONNECTION_STRING=AccountName=" + azuretest.Account + ";AccountKey=" + azure.Key + ";BlobEndpoint=" + azure.URL, envURL + "=" + r.bucket}
-	compare(b, r.pair("azblob://"+r.bucket+"/", ""), size)
-}
-
-// newRig starts etcd with a database of size MB.
-func newRig(b *testing.B, size int) *rig {
-	b.Helper()
-	program, err := filepath.Abs("../bin/etcdkit")
+	dir := b.TempDir()
+	servers := etcdtest.NewServers(b, etcdtest.ServerOptions{Fsync: true, Flags: []string{"--quota-backend-bytes=20000000000"}})
+	r := &rig{etcd: servers.Members[0]}
+	r.set("KIT=../bin/etcdkit", "CTL="+reference.Path(b, reference.Etcdctl), "UTL="+reference.Path(b, reference.Etcdutl), "SELF="+os.Args[0],
+		"DB="+benchSnapshot(b), "ETCD="+r.etcd.Endpoint, "DATA="+r.etcd.DataDir, "OUT="+b.TempDir(), "BACKUP="+dir+"/backup",
+		"KEY="+dir+"/key", "XDG_STATE_HOME="+dir, "AZURE_STORAGE_CONNECTION_STRING=")
+	r.run(b, `age-keygen -o "$KEY"`)
+	recipient, err := exec.CommandContext(b.Context(), "age-keygen", "-y", dir+"/key").Output()
 	if err != nil {
 		b.Fatal(err)
 	}
-	if _, err := os.Stat(program); err != nil {
-		b.Fatal("run it by: make bench PKG=./snapshot")
-	}
-	etcd := etcdtest.StartServers(b, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=8000000000"}}).Members[0]
-	client := etcdtest.Client(b, etcd.Endpoint)
-	for i := 0; i*benchBatch*benchValue < size<<20; i++ {
-		etcdtest.Fill(b, client, fmt.Sprintf("/registry/bench/%d/", i), benchBatch, benchValue)
-	}
-	return &rig{b: b, program: program, etcd: etcd.Endpoint, dir: b.TempDir()}
+	r.set("RECIPIENT=" + strings.TrimSpace(string(recipient)))
+	r.run(b, `"$KIT" snapshot restore "$DB" --data-dir "$DATA" --bump-revision none --name `+r.etcd.Name+
+		" --initial-cluster "+servers.InitialCluster()+" --initial-advertise-peer-urls "+r.etcd.PeerURL)
+	servers.Start()
+	r.client = etcdtest.Client(b, r.etcd.Endpoint)
+	return r
 }
 
-func compare(b *testing.B, all []*contender, size int) {
+// benchSnapshot returns the file that BENCH_SNAPSHOT names, or writes one. A million keys take 1.4 GB.
+func benchSnapshot(b *testing.B) string {
 	b.Helper()
-	for round := range benchRounds + 1 {
-		for i := range all { // nobody always comes first
-			all[(i+round)%len(all)].run(b, round)
-		}
+	if given := os.Getenv("BENCH_SNAPSHOT"); given != "" {
+		return given
 	}
-	report(all, size)
+	file := filepath.Join(b.TempDir(), "large.db")
+	if err := gendb.Write(b.Context(), file, gendb.Options{Keys: benchNumber(b, "BENCH_KEYS", "1000000"), ValueBytes: 1024, SecretEvery: 10, Text: true}); err != nil {
+		b.Fatal(err)
+	}
+	return file
+}
+
+// save takes the backup of the guide. The goals are 1.2 times as long as the stream alone, and no more processor time than
+// the stream, zstd and age together.
+func (r *rig) save(b *testing.B) {
+	alone := newContender("save -", nil, benchSave+"-")
+	all := withEarlier("save", alone, benchSave+`"$BACKUP/"`+benchEncode)
 	for _, c := range all {
-		if c.bare != nil {
-			b.ReportMetric(c.ratio(), strings.ReplaceAll(c.name, " ", "-")+"/bare")
+		c.prepare = `rm -rf "$BACKUP"`
+	}
+	r.compare(b, append(all, alone, newContender("zstd, age", nil, `zstd -T2 <"$DB" | age -r "$RECIPIENT"`))...)
+}
+
+func (r *rig) savePlain(b *testing.B) {
+	theirs := newContender("etcdctl", nil, `"$CTL" --endpoints "$ETCD" snapshot save "$OUT/db"`)
+	r.compare(b, newContender("save", theirs, benchSave+`"$OUT/"`), theirs)
+}
+
+func (r *rig) saveToS3(b *testing.B) {
+	s3 := s3test.Start(b, s3test.Options{})
+	r.set(append(s3.Environ(), "BUCKET="+s3.Bucket(b))...)
+	bare := newContender("compressed upload", nil, envCompress+"=zstd "+envS3+"="+s3.URL+" "+benchBare)
+	r.compare(b, newContender("save", bare, benchSave+`"s3://$BUCKET/etcd/" --keep-last 1 --s3-endpoint `+s3.URL+benchEncode), bare)
+}
+
+func (r *rig) saveToAzure(b *testing.B) {
+	azure := azuretest.Start(b)
+	r.set("BUCKET="+azure.Container(b), "AZURE_STORAGE_CONNECTION_STRING=AccountName="+azuretest.Account+";AccountKey="+azure.Key+";BlobEndpoint="+azure.URL)
+	bare := newContender("upload", nil, benchBare)
+	r.compare(b, newContender("save", bare, benchSave+`"azblob://$BUCKET/"`), bare)
+}
+
+// writes shows how long the writes of a client take during a save. The shipped units run with a niceness of 10.
+func (r *rig) writes(b *testing.B) {
+	save := benchSave + `"$OUT/"` + benchEncode
+	all := append(withEarlier("save", nil, save), newContender("nice save", nil, "nice -n 10 "+save), newContender("nothing", nil, "sleep 2"),
+		newContender("etcdctl", nil, `"$CTL" --endpoints "$ETCD" snapshot save "$OUT/db"`))
+	took := map[*contender][]time.Duration{}
+	for range benchRounds(b) {
+		for _, c := range all {
+			r.clean(b)
+			took[c] = append(took[c], r.putsDuring(b, c)...)
 		}
 	}
+	fmt.Println()
+	for _, c := range all {
+		fmt.Printf("%-12s %6.2f s, %5d writes: p50 %.1f ms, p99 %.1f ms, longest %.0f ms\n", c.name, percentile(c.wall, 50).Seconds(), len(took[c]),
+			1e3*percentile(took[c], 50).Seconds(), 1e3*percentile(took[c], 99).Seconds(), 1e3*slices.Max(took[c]).Seconds())
+	}
+	b.ReportMetric(0, "ns/op")
 }
 
-// rig is what the contenders work with.
-type rig struct {
-	b                          *testing.B
-	program, etcd, bucket, dir string
-	s3                         *s3test.Server
-	environ                    []string // the account of the store
-}
-
-func (r *rig) command(env []string, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(r.b.Context(), name, args...)
-	cmd.Env = slices.Concat(os.Environ(), r.environ, env)
-	return cmd
-}
-
-// pair returns a save by etcdkit to a store or to a pipe, and the same without any check.
-func (r *rig) pair(target, compress string) []*contender {
-	args := []string{"--endpoints", r.etcd, "snapshot", "save", target, "--quiet"}
-	bareEnv := []string{envVictim + "=" + barePipe, envEtcd + "=" + r.etcd, envCompress + "=" + compress}
-	if target == "s3://" {
-		args[4] += r.bucket + "/bench" + compress + "/"
-		args = append(args, "--s3-endpoint", r.s3.URL, "--keep-last", "1")
-		bareEnv = append(bareEnv, envS3+"="+r.s3.URL, envURL+"="+r.bucket)
-	}
-	name := "save " + strings.TrimSuffix(target, r.bucket+"/")
-	if compress != "" {
-		args, name = append(args, "--compress", compress), name+" --compress "+compress
-	}
-	bare := &contender{name: "  the same without checks", steps: func() []*exec.Cmd { return []*exec.Cmd{r.command(bareEnv, os.Args[0])} }}
-	return []*contender{{name: name, bare: bare, steps: func() []*exec.Cmd {
-		return []*exec.Cmd{r.command([]string{"XDG_STATE_HOME=" + r.dir}, r.program, args...)}
-	}}, bare}
-}
-
-// upstream returns a save by etcdctl to a file, and the same with an upload by rclone.
-func (r *rig) upstream() []*contender {
-	file := filepath.Join(r.dir, "upstream.db")
-	save := func() []*exec.Cmd {
-		return []*exec.Cmd{r.command(nil, reference.Path(r.b, reference.Etcdctl), "--endpoints", r.etcd, "snapshot", "save", file)}
-	}
-	all := []*contender{{name: "etcdctl snapshot save FILE", steps: save}}
-	rclone, err := exec.LookPath("rclone")
-	if err != nil {
-		return all
-	}
-	env := []string{
-		"AWS_CA_BUNDLE=", "RCLONE_CONFIG=" + os.DevNull, "RCLONE_CONFIG_BENCH_TYPE=s3", "RCLONE_CONFIG_BENCH_PROVIDER=Other", "RCLONE_CONFIG_BENCH_ENV_AUTH=true",
-		"RCLONE_CONFIG_BENCH_ENDPOINT=" + r.s3.URL, "RCLONE_CONFIG_BENCH_REGION=" + s3test.Region, "RCLONE_CONFIG_BENCH_FORCE_PATH_STYLE=true",
-	}
-	return append(all, &contender{name: "the same, then rclone copyto --s3-chunk-size 64Mi", steps: func() []*exec.Cmd {
-		return append(save(), r.command(env, rclone, "copyto", "--s3-chunk-size", "64Mi", "--s3-no-check-bucket", file, "bench:"+r.bucket+"/rclone.db"))
-	}})
-}
-
-func benchSize(b *testing.B, size int) int {
+// putsDuring writes 1 KiB up to a hundred times a second while c runs, and returns the time of each write.
+func (r *rig) putsDuring(b *testing.B, c *contender) (took []time.Duration) {
 	b.Helper()
-	if s := os.Getenv("BACKUP_BENCH_MB"); s != "" {
-		n, err := strconv.Atoi(s)
-		if err != nil {
-			b.Fatal(err)
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	running, stop := context.WithCancel(b.Context())
+	defer stop()
+	writing.Go(func() {
+		for tick := time.Tick(10 * time.Millisecond); running.Err() == nil; <-tick {
+			start := time.Now()
+			if _, err := r.client.Put(b.Context(), "/registry/leases/bench", strings.Repeat("v", 1024)); err != nil {
+				b.Errorf("put: %v", err)
+			}
+			took = append(took, time.Since(start))
 		}
-		size = n
-	}
-	return size
-}
-
-// ratio is the time that a save takes, measured by that of the bare pipe.
-func (c *contender) ratio() float64 { return float64(c.median()) / float64(c.bare.median()) }
-
-func report(all []*contender, size int) {
-	fmt.Printf("\nsaving a database of %d MB, medians of %d rounds taken in turn\n\n", size, benchRounds)
-	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(w, "\tmedian\trelative time\tCPU time\tpeak memory\t")
-	for _, c := range all {
-		ratio := ""
-		if c.bare != nil {
-			ratio = fmt.Sprintf("%.2f", c.ratio())
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d MiB\t\n", c.name, c.median().Round(10*time.Millisecond), ratio, (c.cpu / benchRounds).Round(10*time.Millisecond), c.peak>>20)
-	}
-	_ = w.Flush()
+	})
+	r.measure(b, c)
+	stop()
+	writing.Wait()
+	return took
 }

@@ -219,7 +219,7 @@ func BenchmarkHealth(b *testing.B) {
 		var theirs, ours []time.Duration
 		for range pairs {
 			theirs = append(theirs, took(reference.Path(b, reference.Etcdctl), "endpoint", "status", "--cluster"))
-			ours = append(ours, took("../bin/etcdkit", "health", "--sample", "0"))
+			ours = append(ours, took("../../bin/etcdkit", "health", "--sample", "0"))
 		}
 		slices.Sort(theirs)
 		slices.Sort(ours)

@@ -11,6 +11,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"strings"
 
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/pkg/v3/traceutil"
@@ -28,6 +29,7 @@ type Options struct {
 	Rewrites    int    // how often each key is written anew: history
 	SecretEvery int    // every so many keys one is a Secret, one in three of them in clear; 0 means none
 	Seed        uint64 // other seeds make other values
+	Text        bool   // values other than Secrets compress like objects, and the file about 6 to 1
 	NoTrailer   bool   // leave the SHA-256 out, as in a database file
 	Compacted   bool   // compact at the last revision, as an API server does every few minutes
 	// Object, if set, returns the i-th key and its value instead.
@@ -89,6 +91,9 @@ func fill(ctx context.Context, be backend.Backend, o Options) error {
 			}
 			_, _ = random.Read(value) // never fails
 			key, head := object(i, o.SecretEvery)
+			if o.Text && !strings.HasPrefix(key, "/registry/secrets/") {
+				describe(value, rand.New(random), i)
+			}
 			copy(value, head)
 			store.Put([]byte(key), value, lease.NoLease)
 		}
@@ -116,6 +121,16 @@ func object(i, secretEvery int) (key, head string) {
 	}
 	kinds := [...]string{"pods", "events", "configmaps", "leases", "replicasets", "deployments", "endpointslices"}
 	return fmt.Sprintf("/registry/%s/ns-%d/o-%d", kinds[i%len(kinds)], i%namespaces, i), "k8s\x00\n\x0c\n\x02v1\x12\x03Pod\x12"
+}
+
+// describe fills the i-th value with fields that repeat between objects, and a few that do not.
+func describe(value []byte, random *rand.Rand, i int) {
+	app := i % 400
+	text := fmt.Appendf(value[:0], `{"name":"app-%d-%x","uid":"%016x%016x","created":%d`, app, random.Int32(), random.Uint64(), random.Uint64(), 1790000000+random.IntN(1e7))
+	for field := 0; len(text) < len(value); field++ {
+		text = fmt.Appendf(text, `,"f:spec/containers/%d/setting":{"manager":"controller-%d","value":%d}`, field, (app+field)%23, random.IntN(40))
+	}
+	copy(value, text)
 }
 
 // addTrailer appends the SHA-256 that ends a snapshot.
