@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/etcdkit/etcdkit/commands/app"
-	"github.com/etcdkit/etcdkit/commands/ctl"
 	"github.com/etcdkit/etcdkit/commands/internal/nextstep"
 	"github.com/etcdkit/etcdkit/internal/config"
 )
@@ -26,8 +25,7 @@ func setHelp(a *app.App, root *cobra.Command) {
 	usage = strings.ReplaceAll(usage, ".NamePadding }} ", ".NamePadding }}  ")       // two spaces end a name
 	root.SetUsageTemplate(strings.ReplaceAll(usage, "gt (len .Aliases) 0", "false")) // see app.KeepAbbreviations
 	root.SetHelpCommand(nextstep.Declare(nextstep.Local, newHelpCmd(a)))
-	groups := ctl.Groups()
-	root.SetHelpCommandGroupID(groups[len(groups)-1].ID) // the utility commands
+	root.SetHelpCommandGroupID(ownTask)
 	root.SetHelpFunc(func(cmd *cobra.Command, line []string) {
 		if unknownHelpTopic(cmd) != nil {
 			return // Main reports it
@@ -124,7 +122,10 @@ func pageFlags(cmd *cobra.Command) *pflag.FlagSet {
 
 // mainCommandsFirst moves the commands that people come for to the top of their groups.
 func mainCommandsFirst(page string) string {
-	first := []string{"health", "top", "snapshot", "playground", "get", "put", "del", "watch", "member", "endpoint"}
+	var first []string
+	for _, t := range tasks() {
+		first = append(first, t.commands...)
+	}
 	rank := func(line string) int {
 		if i := slices.IndexFunc(first, func(name string) bool { return strings.HasPrefix(line, "  "+name+"  ") }); i >= 0 {
 			return i

@@ -69,7 +69,7 @@ func programFor(argv0 string, env *cli.Env, line []string) program {
 	switch strings.TrimSuffix(filepath.Base(argv0), ".exe") {
 	case "etcdctl":
 		root, report := ctl.New(env, line)
-		return program{root, ignoreCommandName(report), true}
+		return program{root, ignoreCommandName(utl.ExtendEtcdctl(root, report, env, line)), true}
 	case "etcdutl":
 		root, report := utl.New(env)
 		return program{root, ignoreCommandName(report), false}
@@ -127,12 +127,10 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	root.SetIn(a.In)
-	root.AddGroup(nativeGroups()...)
-	root.AddGroup(ctl.Groups()...)
 	root.CompletionOptions.DisableDefaultCmd = true // it has its own
 	native := branches(a)
 	added := ctl.Additions{Alarm: cluster.NewAlarmRecoverCmd, Check: cluster.NewCheckConsistencyCmd, Member: cluster.NewMemberReplaceCmd}
-	app.Grow(root, append(ctl.Native(a, added), native...), line)
+	app.Grow(root, groupByTask(root, append(ctl.Native(a, added), native...)), line)
 	var names []string
 	for _, b := range native {
 		if b.Name != "snapshot" { // upstream has one, too
@@ -163,25 +161,25 @@ func newRoot(a *app.App, line []string) *cobra.Command {
 func branches(a *app.App) []app.Branch {
 	var all []app.Branch
 	for _, c := range []struct {
-		name, group string
-		reach       nextstep.Reach
-		build       func(*app.App) *cobra.Command
+		name  string
+		reach nextstep.Reach
+		build func(*app.App) *cobra.Command
 	}{
-		{"hashkv", groupBackup, nextstep.Local, utl.NativeHashKV},
-		{"migrate", groupBackup, nextstep.Local, utl.NativeMigrate},
-		{"db", groupBackup, nextstep.Local, db.NewCmd},
-		{"snapshot", groupBackup, nextstep.Local, backup.NewCmd},
-		{"health", groupCluster, nextstep.Cluster, cluster.NewHealthCmd},
-		{"node", groupCluster, nextstep.Local, node.NewCmd},
-		{"top", groupCluster, nextstep.Cluster, top.NewCmd},
-		{"defrag-all", groupCluster, nextstep.Cluster, cluster.NewDefragAllCmd},
-		{"disk", groupProof, nextstep.Local, disk.NewCmd},
-		{"secrets", groupProof, nextstep.Local, secrets.NewCmd},
-		{"kube", groupKube, nextstep.Cluster, kube.NewCmd},
-		{"playground", groupSelf, nextstep.Local, playground.NewCmd},
-		{"config", groupSelf, nextstep.Configuration, config.NewCmd},
+		{"hashkv", nextstep.Local, utl.NativeHashKV},
+		{"migrate", nextstep.Local, utl.NativeMigrate},
+		{"db", nextstep.Local, db.NewCmd},
+		{"snapshot", nextstep.Local, backup.NewCmd},
+		{"health", nextstep.Cluster, cluster.NewHealthCmd},
+		{"node", nextstep.Local, node.NewCmd},
+		{"top", nextstep.Cluster, top.NewCmd},
+		{"defrag-all", nextstep.Cluster, cluster.NewDefragAllCmd},
+		{"disk", nextstep.Local, disk.NewCmd},
+		{"secrets", nextstep.Local, secrets.NewCmd},
+		{"kube", nextstep.Cluster, kube.NewCmd},
+		{"playground", nextstep.Local, playground.NewCmd},
+		{"config", nextstep.Configuration, config.NewCmd},
 	} {
-		all = append(all, app.Branch{Name: c.name, Group: c.group, Build: func() *cobra.Command { return nextstep.Declare(c.reach, c.build(a)) }})
+		all = append(all, app.Branch{Name: c.name, Build: func() *cobra.Command { return nextstep.Declare(c.reach, c.build(a)) }})
 	}
 	return all
 }

@@ -1,7 +1,11 @@
 package commands
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
+
+	"github.com/etcdkit/etcdkit/commands/app"
 )
 
 // welcome is the output of etcdkit without arguments.
@@ -21,21 +25,36 @@ called by its name.
   etcdkit playground    start a throwaway cluster for experiments
 `
 
-// The groups of the native commands on the help page, before etcdctl's.
-const (
-	groupCluster = "cluster"
-	groupBackup  = "backup"
-	groupProof   = "proof"
-	groupKube    = "kube"
-	groupSelf    = "self"
-)
+// A task is a group of commands on the root's help page.
+type task struct {
+	title    string
+	commands []string // those that people come for first
+}
 
-func nativeGroups() []*cobra.Group {
-	return []*cobra.Group{
-		{ID: groupCluster, Title: "Cluster health and repair"},
-		{ID: groupBackup, Title: "Backup, restore and database files"},
-		{ID: groupProof, Title: "Disk and encryption checks"},
-		{ID: groupKube, Title: "Kubernetes objects"},
-		{ID: groupSelf, Title: "Test cluster and configuration"},
+// ownTask is the title of the group with the help command.
+const ownTask = "Setup and help"
+
+func tasks() []task {
+	return []task{
+		{"Cluster health and repair", []string{"health", "top", "alarm", "member", "check", "node", "endpoint"}},
+		{"Maintenance", []string{"defrag-all", "defrag", "compaction", "disk", "move-leader", "downgrade", "migrate"}},
+		{"Backup, restore and database files", []string{"snapshot", "db", "hashkv", "make-mirror"}},
+		{"Kubernetes objects", []string{"kube", "secrets"}},
+		{"Keys, leases and locks", []string{"get", "put", "del", "watch", "txn", "lease", "lock", "elect"}},
+		{"Users and permissions", []string{"auth", "user", "role"}},
+		{ownTask, []string{"playground", "config", "completion", "options", "version", "help"}},
 	}
+}
+
+// groupByTask adds a group for each task to root, and moves the branches into them.
+func groupByTask(root *cobra.Command, all []app.Branch) []app.Branch {
+	for _, t := range tasks() {
+		root.AddGroup(&cobra.Group{ID: t.title, Title: t.title})
+		for i, b := range all {
+			if slices.Contains(t.commands, b.Name) {
+				all[i].Group = t.title
+			}
+		}
+	}
+	return all
 }

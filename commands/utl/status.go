@@ -91,6 +91,9 @@ func upstreamStatus(ctx context.Context, t *tree, f *dbfile.File) error {
 			return fmt.Errorf("snapshot file integrity check failed. %d errors found.\n%w", r.DamageCount, err)
 		}
 	}
+	if t.etcdctl35 {
+		return printStatus35(t, r)
+	}
 	return t.print(dbStatus(r).result())
 }
 
@@ -105,38 +108,51 @@ func beyondMeta(d *mvccdb.Damage) error {
 
 // upstreamState is a status as upstream encodes it.
 type upstreamState struct {
+	totals
+	Version string `json:"version"`
+}
+
+// totals are the fields that a status has in all versions of upstream.
+type totals struct {
 	Hash      uint32 `json:"hash"`
 	Revision  int64  `json:"revision"`
 	TotalKey  int    `json:"totalKey"`
 	TotalSize int64  `json:"totalSize"`
-	Version   string `json:"version"`
 }
 
 func dbStatus(r *mvccdb.Report) upstreamState {
-	return upstreamState{Hash: r.Hash, Revision: r.Last.Main, TotalKey: r.LiveRecords, TotalSize: r.Size, Version: r.State.StorageVersion}
+	return upstreamState{totals: totals{Hash: r.Hash, Revision: r.Last.Main, TotalKey: r.LiveRecords, TotalSize: r.Size}, Version: r.State.StorageVersion}
+}
+
+func (totals) header() []string { return []string{"hash", "revision", "total keys", "total size"} }
+
+func (s totals) row() []string {
+	return []string{
+		strconv.FormatUint(uint64(s.Hash), 16), strconv.FormatInt(s.Revision, 10), strconv.Itoa(s.TotalKey),
+		humanize.Bytes(uint64(s.TotalSize)),
+	}
 }
 
 func (s upstreamState) result() output.Result {
-	row := []string{
-		strconv.FormatUint(uint64(s.Hash), 16), strconv.FormatInt(s.Revision, 10), strconv.Itoa(s.TotalKey),
-		humanize.Bytes(uint64(s.TotalSize)), s.Version,
-	}
+	row := append(s.row(), s.Version)
 	return output.Result{
 		JSON:   s,
 		Simple: func(w io.Writer) { fmt.Fprintln(w, strings.Join(row, ", ")) },
-		Fields: s.fields,
+		Fields: func(w io.Writer) {
+			s.fields(w)
+			fmt.Fprintln(w, `"Version" :`, s.Version)
+		},
 		Table: func() ([]string, [][]string) {
-			return []string{"hash", "revision", "total keys", "total size", "version"}, [][]string{row}
+			return append(s.header(), "version"), [][]string{row}
 		},
 	}
 }
 
-func (s upstreamState) fields(w io.Writer) {
+func (s totals) fields(w io.Writer) {
 	fmt.Fprintln(w, `"Hash" :`, s.Hash)
 	fmt.Fprintln(w, `"Revision" :`, s.Revision)
 	fmt.Fprintln(w, `"Keys" :`, s.TotalKey)
 	fmt.Fprintln(w, `"Size" :`, s.TotalSize)
-	fmt.Fprintln(w, `"Version" :`, s.Version)
 }
 
 // nativeState is a status as etcdkit encodes it: upstream's fields, and more.

@@ -26,6 +26,8 @@ type tree struct {
 	lockWait time.Duration
 	source   sources.Flags  // see bindSource
 	cmd      *cobra.Command // the one that runs, nil before
+
+	etcdctl35 bool // see ExtendEtcdctl
 }
 
 func (t *tree) upstream() bool { return t.Dialect == cli.Upstream }

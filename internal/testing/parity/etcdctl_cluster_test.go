@@ -29,7 +29,7 @@ func TestEtcdctlOneMember(t *testing.T) {
 			"etcdctl member update {m1} --peer-urls=junk", "etcdctl member promote", "etcdctl member promote zz", "etcdctl member promote 1234", "etcdctl move-leader", "etcdctl move-leader zz", "etcdctl move-leader 1234", "etcdctl move-leader 1 2",
 			"etcdctl downgrade validate", "etcdctl downgrade validate 3.5", "etcdctl downgrade validate x", "etcdctl downgrade validate ''", "etcdctl downgrade validate 3.6 3.5", "etcdctl downgrade enable", "etcdctl downgrade enable 9.9", "etcdctl downgrade enable 3.6 x", "etcdctl downgrade cancel x"),
 		parity.Lines("etcdctl snapshot save", "etcdctl snapshot save a b", "etcdctl snapshot save snap.db", "etcdctl snapshot save snap.db -w json", "etcdctl snapshot save /no/such/folder/snap.db", "etcdctl snapshot save '' ", "etcdctl snapshot save snap.db --endpoints={ep1},{dead}",
-			"etcdctl snapshot save late.db --command-timeout=1ns", "etcdctl snapshot status snap.db", "etcdctl snapshot restore snap.db", "etcdctl snapshot", "etcdctl snapshot save snap2.db --hex -w bogus"),
+			"etcdctl snapshot save late.db --command-timeout=1ns", "etcdctl snapshot s snap.db", "etcdctl snapshot s --help", "etcdctl snapshot", "etcdctl snapshot save snap2.db --hex -w bogus"),
 	)
 	parity.Scenario{Members: 1, Lines: lines}.Run(t, programs(t), wanted())
 }

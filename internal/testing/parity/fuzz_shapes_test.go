@@ -24,7 +24,7 @@ func shapes() map[string][]string {
 			"etcdctl member list [{format}] [--consistency=<l|s|x>]", "etcdctl endpoint <health|status|hashkv> [--cluster] [{format}]", "etcdctl endpoint hashkv --rev={revision} [{format}]",
 			"etcdctl endpoint <health|status|hashkv> --endpoints={endpoints} --command-timeout=300ms [{format}]", "etcdctl alarm <list|disarm> [{format}]", "etcdctl move-leader [<{m1}|1234|{word}>] [{format}]",
 			"etcdctl member <promote|remove|update> [<{word}|1234>] [{format}]", "etcdctl member add [{word}] [--peer-urls=<junk|''|{peer1}>] [{format}]", "etcdctl downgrade <validate|cancel> [<3.6|3.5|{word}>] [{format}]",
-			"etcdctl defrag [--cluster] [{format}]", "etcdctl snapshot save {file} [{global}] [{format}]", "etcdctl snapshot <status|restore> {file}", "etcdctl version [{format}]", "etcdctl options", "etcdctl completion <bash|zsh|fish|{word}>",
+			"etcdctl defrag [--cluster] [{format}]", "etcdctl snapshot save {file} [{global}] [{format}]", "etcdctl snapshot <verify|list> {file}", "etcdctl version [{format}]", "etcdctl options", "etcdctl completion <bash|zsh|fish|{word}>",
 		},
 		"users": {
 			"etcdctl user add {user}:pw [{format}]", "etcdctl user add {user} --no-password [{format}]", "etcdctl user <list|get|delete> [{user}] [{format}]", "etcdctl user get {user} --detail [{format}]",

@@ -39,6 +39,10 @@ const (
 	Etcdutl   Program = "etcdutl-3.7.3"
 	Versitygw Program = "versitygw-1.8.0"
 
+	// Etcdctl35 still has the commands for files. Its module file pins the same
+	// versions as that of Etcd35, so the two share their compiled packages.
+	Etcdctl35 Program = "etcdctl-3.5.35"
+
 	// Etcd3515 leaves members behind that come back in 3.6 (etcd-io/etcd#19557).
 	// It is not among All: the full tests build it when they need it.
 	Etcd3515 Program = "etcd-3.5.15"
@@ -65,7 +69,7 @@ const (
 var mods embed.FS
 
 // All returns every program.
-func All() []Program { return append(OlderServers(), Newest()...) }
+func All() []Program { return append(append(OlderServers(), Etcdctl35), Newest()...) }
 
 // Newest returns the programs that the first tier of tests needs.
 func Newest() []Program { return []Program{Etcd37, Etcdctl, Etcdutl, Versitygw} }
