@@ -139,7 +139,7 @@ A SOURCE is one of
   REPO/@end       the newest state in the change log
   latest, ID      a backup in the default repository; snapshot list shows IDs
   @MOMENT         a revision, a time or end, in the default repository
-  live            the live cluster, in db diff and kube diff
+  live            the live cluster, in kube diff and db diff, history, put-back
 
 A REPO is one of
   FOLDER                      a folder with backups

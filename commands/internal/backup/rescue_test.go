@@ -18,6 +18,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/mvccdb/repack"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/snapshottest"
 )
 
@@ -248,7 +249,10 @@ func TestRescue(t *testing.T) {
 		here := strings.NewReplacer("/var/lib/etcd", dir, "rescued.db", out+"/rescued.db", "etcdkit ", "")
 		for _, command := range clitest.GuideCommands(t, "../../../docs/rescue.md") {
 			if line, _, _ := strings.Cut(command.Line, "|"); command.NotRun == "" {
-				kit(t, map[bool]int{true: 3}[strings.Contains(line, "db info")], here.Replace(line))
+				got := kit(t, map[bool]int{true: 3}[strings.Contains(line, "db info")], here.Replace(line))
+				if len(command.Output) > 0 {
+					guide.Read(t, "../../../docs/rescue.md").Shows(line, strings.ReplaceAll(got, dir, "/var/lib/etcd"))
+				}
 			}
 		}
 		kit(t, 0, "snapshot status "+out+"/rescued.db")

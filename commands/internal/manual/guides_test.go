@@ -14,6 +14,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/kube/sample"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
@@ -68,6 +69,8 @@ func TestTheCommandsOfTheSecretsGuideWork(t *testing.T) {
 	sh := newGuideShell(t, cluster)
 	sh.Write(t, "encryption.yaml", string(objects.EncryptionConfig()))
 	sh.Run(t, "../../../docs/secrets.md")
+	_, out := sh.Sh(t, "etcdkit secrets scan")
+	guide.Read(t, docs+"secrets.md").Shows("RESOURCE", out)
 }
 
 func TestTheCommandsOfTheKubernetesGuideWork(t *testing.T) {

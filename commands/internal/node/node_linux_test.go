@@ -12,8 +12,11 @@ import (
 	"github.com/etcdkit/etcdkit/internal/files/dirfd"
 	"github.com/etcdkit/etcdkit/internal/owner"
 	"github.com/etcdkit/etcdkit/internal/scratch"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
+
+const docs = "../../../docs/"
 
 const (
 	save    = "snapshot save /var/lib/backups/"
@@ -77,7 +80,8 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	cp1.refuses(restore, "an API server answers on cp3")
 	cp3.want(0, stop)
 
-	cp1.want(0, restore, "on cp2, cp3, join this cluster: etcdkit node rejoin", "member.old-")
+	done := cp1.want(0, restore, "on cp2, cp3, join this cluster: etcdkit node rejoin", "member.old-")
+	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: restore", done)
 	cp1.want(0, "get --prefix etcdkit/continues/", "clusterID")
 	cp2.refuses(start+" --force", "cp1 answers for cluster", "etcdkit node rejoin")
 	cp2.refuses(rejoin+" --expect-cluster-id 0000000000000001", "the peers answer for cluster")
@@ -127,7 +131,8 @@ func TestADamagedFirstNodeRejoins(t *testing.T) {
 	cp1.want(0, stop)
 	const db = "/var/lib/etcd/member/snap/db"
 	cp1.write(db, strings.Repeat("\x00", 8192)+cp1.read(db)[8192:])
-	cp1.want(0, rejoin+" --dry-run", "!not compared")
+	plan := cp1.want(0, rejoin+" --dry-run", "!not compared")
+	guide.Read(t, docs+"disaster-recovery.md").Shows("Plan: rejoin", plan)
 	cp1.write(db, "destroyed")
 	for _, part := range []string{"snap", "wal"} { // each names the peers
 		path := cp1.root + "/var/lib/etcd/member/" + part

@@ -11,10 +11,11 @@ import (
 
 // Page contains the fenced code blocks of a page, except those that are marked as not run.
 type Page struct {
-	t      testing.TB
-	path   string
-	blocks []string
-	used   map[string]bool
+	t       testing.TB
+	path    string
+	blocks  []string // with commands
+	samples []string // with output
+	used    map[string]bool
 }
 
 // Read reads a page.
@@ -25,9 +26,16 @@ func Read(t testing.TB, path string) *Page {
 		t.Fatal(err)
 	}
 	p := &Page{t: t, path: path, used: map[string]bool{}}
-	for _, block := range regexp.MustCompile("(?ms)^ *(<!-- not run[^\n]*\n)? *```[a-z]*\n(.*?)^ *```$").FindAllStringSubmatch(string(text), -1) {
-		if block[1] == "" {
-			p.blocks = append(p.blocks, block[2])
+	for _, block := range regexp.MustCompile("(?ms)^ *(<!-- not run[^\n]*\n)? *```([a-z]*)\n(.*?)^ *```$").FindAllStringSubmatch(string(text), -1) {
+		notRun, console, content := block[1] != "", block[2] == "console", block[3]
+		if notRun {
+			continue
+		}
+		if console {
+			p.samples = append(p.samples, content)
+		}
+		if !console || strings.HasPrefix(strings.TrimSpace(content), "$ ") {
+			p.blocks = append(p.blocks, content)
 		}
 	}
 	return p

@@ -1,0 +1,33 @@
+package manual_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdkit/etcdkit/internal/testing/clitest"
+	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
+)
+
+func TestTheSampleOfARecoveryFromNospaceIsCurrent(t *testing.T) {
+	t.Parallel()
+	cluster := etcdtest.StartServers(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=16777216", "--backend-batch-limit=1"}})
+	client := etcdtest.Client(t, cluster.Endpoints()...)
+	var err error
+	for err == nil {
+		_, err = client.Put(t.Context(), "/app/state", strings.Repeat("x", 256<<10))
+	}
+	if !errors.Is(err, rpctypes.ErrNoSpace) {
+		t.Fatal(err)
+	}
+	for _, flag := range []string{"--dry-run", "--yes"} {
+		code, stdout, stderr := clitest.Kit(t, "alarm", "recover", flag, "--endpoints", cluster.Endpoints()[0], "--command-timeout", "1m")
+		if code != 0 {
+			t.Fatalf("%s: exit code %d\n%s%s", flag, code, stdout, stderr)
+		}
+		guide.Read(t, docs+"maintenance.md").Shows("alarm recover "+flag, stderr+stdout)
+	}
+}
