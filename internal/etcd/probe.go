@@ -68,7 +68,7 @@ func (c Config) probe(ctx context.Context, endpoint string) error {
 func (c Config) withConn(ctx context.Context, addr string, talk func(net.Conn) error) error {
 	conn, err := c.DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return explainDial(err)
+		return explainDial(addr, err)
 	}
 	defer conn.Close()
 	if deadline, ok := ctx.Deadline(); ok {
@@ -86,14 +86,22 @@ func plainServer() error {
 // ErrConnectionRefused means that the host answers, but nothing listens on the port.
 var ErrConnectionRefused = errors.New("connection refused")
 
+// listenNext is for an etcd that listens only on loopback, which is its default. The address of its
+// container then refuses connections, and a published port closes them.
+const listenNext = "if etcd runs in a container, its --listen-client-urls must not be only loopback"
+
 // explainDial explains a failed TCP connection.
-func explainDial(err error) error {
+func explainDial(addr string, err error) error {
 	var dns *net.DNSError
 	switch {
 	case hint.Of(err) != "": // of the proxy
 		return err
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return hint.With(ErrConnectionRefused, "nothing listens on this port: check that etcd is running and that --endpoints is correct")
+		next := "nothing listens on this port: check that etcd is running and that --endpoints is correct"
+		if host, _, _ := net.SplitHostPort(addr); !IsLoopback(host) {
+			next += "; " + listenNext
+		}
+		return hint.With(ErrConnectionRefused, "%s", next)
 	case errors.As(err, &dns):
 		return hint.With(fmt.Errorf("host %s not found", dns.Name), "check the host name in --endpoints")
 	case errors.Is(err, context.DeadlineExceeded), os.IsTimeout(err):
@@ -163,6 +171,8 @@ func (c Config) explainTLS(err error) error {
 				"set --cert and --key to a client certificate of the same CA, such as that of the API server")
 		}
 		return hint.With(fmt.Errorf("the server rejected the client certificate: %w", err), "check that the certificate in --cert has not expired and is signed by the server's --trusted-ca-file")
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		return hint.With(fmt.Errorf("tls handshake: %w", err), "%s", listenNext)
 	}
 	return fmt.Errorf("tls handshake: %w", err)
 }
@@ -218,7 +228,7 @@ func probePlain(conn net.Conn) error {
 		if os.IsTimeout(err) {
 			return hungServer()
 		}
-		return hint.With(errClosed, "if the server requires TLS, use https:// in --endpoints and set --cacert")
+		return hint.With(errClosed, "if the server requires TLS, use https:// in --endpoints and set --cacert; %s", listenNext)
 	}
 	const alert = 0x15
 	if answer[0] == alert || strings.Contains(string(answer[:n]), "HTTPS") {

@@ -110,6 +110,10 @@ func runMemberReplace(ctx context.Context, a *app.App, opts maintain.ReplaceOpti
 	report.follow(&tools)
 	opts.Added = func(command string) {
 		report.clear()
+		if pod := distro.PodOf(opts.PeerURLs, a.Getenv); pod != nil {
+			fmt.Fprintf(a.Err, "\n%s\n\n", pod.ToJoin())
+			return
+		}
 		if node.Name != "" {
 			fmt.Fprintf(a.Err, "\n%s\n\n", node.ToJoin())
 			return

@@ -233,6 +233,7 @@ func restoreFrom(ctx context.Context, a *app.App, o restoreOptions, opts restore
 	v.start = withClientURLs(startHere(opts), opts, &r.Report.State)
 	v.members, v.withLog = len(restore.Members(opts)), r.Rewound != nil && r.Rewound.Applied > 0
 	v.node = a.Global.NodeAt(opts.DataDir)
+	v.pod = distro.PodOf(v.start.PeerURLs, a.Getenv)
 	v.alone = o.isAloneByDefault(&r.Report.State)
 	v.Start, v.Files = v.start.Line(), files
 	v.backup, v.check = src.nextBackup(a, o), src.nextCheck(a, o, r)

@@ -62,6 +62,7 @@ type restoredView struct {
 
 	replayed      *restore.Replayed
 	node          distro.Node // if the data directory is that of its etcd
+	pod           *distro.Pod // if the member runs in a StatefulSet
 	start         etcd.Start
 	members       int      // of the new cluster
 	backup, check []string // see nextBackup and nextCheck
@@ -184,6 +185,9 @@ func (v restoredView) nextSteps(w io.Writer) {
 		step(start + ":")
 		output.Script(w, hint.Indent+v.node.Advice.Start)
 		endpoints, tls = nil, ""
+	case v.pod != nil:
+		step(start + ":")
+		output.Script(w, hint.Indent+hint.ShellLine(v.pod.Kubectl("scale", "statefulset", v.pod.StatefulSet, fmt.Sprint("--replicas=", v.members))...))
 	case output.IsScreen(w):
 		step(start + v.start.Advice() + ":")
 		output.Script(w, hint.Indent+v.start.Line())
