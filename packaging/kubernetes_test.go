@@ -101,8 +101,8 @@ func TestJobsHaveNoMoreRightsThanTheyNeed(t *testing.T) {
 			checked += checkJob(t, path, m)
 		}
 	}
-	if checked != 6 {
-		t.Errorf("checked %d jobs, want 6", checked)
+	if checked != 9 {
+		t.Errorf("checked %d jobs, want 9", checked)
 	}
 }
 

@@ -41,10 +41,7 @@ func TestBackupJobs(t *testing.T) {
 
 func TestCronJobs(t *testing.T) {
 	s := useSite(t)
-	buildImage(t, inRig("local", "image"))
-	for _, n := range s.nodes {
-		n.run("tar -C /usr/local/image -c . | ctr -n k8s.io images import --base-name ghcr.io/etcdkit/etcdkit -")
-	}
+	s.loadImage()
 	s.vault.run("rm -rf /srv/buckets/backups/pods")
 	s.cp1.run("rm -rf packaging; kubectl delete namespace etcdkit --ignore-not-found")
 	must(t, os.CopyFS(s.cp1.path("/root/packaging/kubernetes"), os.DirFS(project+"packaging/kubernetes")))
@@ -61,6 +58,14 @@ func TestCronJobs(t *testing.T) {
 		s.cp1.run("kubectl -n etcdkit wait --for=condition=Complete --timeout=2m job/" + job.name)
 	}
 	s.cp1.run("kubectl delete namespace etcdkit --wait=false")
+}
+
+// loadImage gives each node the image of the program, with the tag "test".
+func (s *site) loadImage() {
+	buildImage(s.t, inRig("local", "image"))
+	for _, n := range s.nodes {
+		n.run("tar -C /usr/local/image -c . | ctr -n k8s.io images import --base-name ghcr.io/etcdkit/etcdkit -")
+	}
 }
 
 // buildImage packs the program as make image does, but with empty notices, which take minutes to collect.

@@ -1,0 +1,14 @@
+# Configuration of etcdkit. Change the repository to yours. Its credentials are in the
+# Secret etcdkit-s3.
+repositories:
+  main:
+    url: s3://backups/statefulset/
+    endpoint: https://s3.example.com
+    region: us-east-1
+    compress: zstd
+    # To encrypt the backups, add the public key, and the Secret etcdkit-key.
+    # encryptTo: age1...
+    # identity: /etc/etcdkit-key/backup.key
+    keepHourly: 48
+    keepDaily: 14
+    keepWeekly: 8
