@@ -41,7 +41,7 @@ func BenchmarkJobs(b *testing.B) {
 	b.Run("save-S3", r.saveToS3)
 	b.Run("save-Azure", r.saveToAzure)
 	b.Run("writes", r.writes)
-	r.run(b, `test -d "$BACKUP" || `+benchSave+`"$BACKUP/"`+benchEncode)
+	r.run(b, benchSave+`"$BACKUP/"`+benchEncode)
 	r.etcd.Kill()
 	r.run(b, `rm -r "$DATA"`)
 
@@ -107,7 +107,8 @@ func newRig(b *testing.B) *rig {
 	r.set("RECIPIENT=" + strings.TrimSpace(string(recipient)))
 	r.run(b, `"$KIT" snapshot restore "$DB" --data-dir "$DATA" --bump-revision none --name `+r.etcd.Name+
 		" --initial-cluster "+servers.InitialCluster()+" --initial-advertise-peer-urls "+r.etcd.PeerURL)
-	servers.Start()
+	r.etcd.Launch()
+	r.run(b, `until "$CTL" --endpoints "$ETCD" endpoint health; do ((SECONDS < 600)) || exit 1; done`) // 8 GB take minutes
 	r.client = etcdtest.Client(b, r.etcd.Endpoint)
 	return r
 }
@@ -129,10 +130,7 @@ func benchSnapshot(b *testing.B) string {
 // the stream, zstd and age together.
 func (r *rig) save(b *testing.B) {
 	alone := newContender("save -", nil, benchSave+"-")
-	all := withEarlier("save", alone, benchSave+`"$BACKUP/"`+benchEncode)
-	for _, c := range all {
-		c.prepare = `rm -rf "$BACKUP"`
-	}
+	all := withEarlier("save", alone, benchSave+`"$OUT/"`+benchEncode)
 	r.compare(b, append(all, alone, newContender("zstd, age", nil, `zstd -T2 <"$DB" | age -r "$RECIPIENT"`))...)
 }
 
