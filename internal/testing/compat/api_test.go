@@ -22,7 +22,7 @@ const newestRelease = "5b22b0c4"
 
 func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
 	t.Parallel()
-	reasons := map[string]string{}
+	reasons, isNew := map[string]string{}, map[string]bool{}
 	for _, line := range readLines(t, "testdata/additions.txt") {
 		name, reason, _ := strings.Cut(line, ": ")
 		reasons[name] = strings.TrimSpace(reason)
@@ -36,10 +36,12 @@ func TestTheGoAPIGrowsOnlyWithAReason(t *testing.T) {
 		if reasons[name] == "" {
 			t.Errorf("%s is new: move it below internal/, or give the reason in testdata/additions.txt", name)
 		}
-		delete(reasons, name)
+		isNew[name] = true // a method can be listed several times
 	}
 	for name := range reasons {
-		t.Errorf("%s is not new: remove it from testdata/additions.txt", name)
+		if !isNew[name] {
+			t.Errorf("%s is not new: remove it from testdata/additions.txt", name)
+		}
 	}
 }
 
