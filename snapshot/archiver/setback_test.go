@@ -152,6 +152,7 @@ func TestLongALargeBacklogDoesNotHideARollback(t *testing.T) {
 func TestLongAClockThatIsAheadIsNoSetback(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1)
+	r.attach("lasting", 0) // the random writes can delete all others, which causes a warning of its own
 	start(t, r.Options)
 	r.awaitLog()
 	r.Save.Now = func() time.Time { return time.Now().Add(50 * time.Second) }
