@@ -46,6 +46,8 @@ func TestClosingReadAheadWaitsForAPendingRead(t *testing.T) {
 			t.Error("Close returned while the source was being read")
 		}
 		w.Close()
-		<-closed
+		if err := <-closed; err != nil {
+			t.Error(err)
+		}
 	})
 }
