@@ -59,6 +59,7 @@ func resultTitles() map[string][]string {
 		"internal/secrets/scan.go":              {"secrets scan", undocumented},
 		"internal/top/top.go":                   {"top"},
 		"utl/defrag.go":                         {"defrag --data-dir"},
+		"utl/etcdctl35.go":                      {undocumented},
 		"utl/hashkv.go":                         {"hashkv"},
 		"utl/migrate.go":                        {"migrate"},
 		"internal/restore/restore.go":           {"snapshot restore"},
