@@ -23,13 +23,12 @@ import (
 // those of 3.7. The result replaces report, and also reports their errors.
 func ExtendEtcdctl(root *cobra.Command, report func(error) int, env *cli.Env, line []string) func(error) int {
 	t := &tree{App: app.New("etcdctl", cli.Upstream, env), etcdctl35: true}
-	for _, cmd := range root.Commands() {
-		switch cmd.Name() {
-		case "snapshot":
-			extendSnapshot(t, cmd, line)
-		case "defrag":
-			extendDefrag(t, cmd)
-		}
+	// root.Commands would sort them, which changes the order of suggestions.
+	if cmd, _, err := root.Find([]string{"snapshot"}); err == nil && cmd != root {
+		extendSnapshot(t, cmd, line)
+	}
+	if cmd, _, err := root.Find([]string{"defrag"}); err == nil && cmd != root {
+		extendDefrag(t, cmd)
 	}
 	return func(err error) int {
 		if t.cmd == nil {
