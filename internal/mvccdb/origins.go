@@ -15,7 +15,7 @@ import (
 // Limits of the search for the oldest keys.
 const (
 	OldestKeys     = 64             // maximum length of Origins.Oldest
-	originRecords  = 4096           // maximum number of stored records; half of them remain after shrink
+	originRecords  = 4096           // number of records at which shrink begins; half of them remain, or those of OldestKeys keys
 	originPages    = 256            // maximum number of records with the same create revision
 	anyDeletions   = 1 << 15        // number of deleted keys after which only those of stored records are remembered
 	searchedForUID = 4096           // number of bytes at the beginning of a value that are searched for a UUID
@@ -50,6 +50,7 @@ type originTable struct {
 	mu      sync.Mutex
 	cut     atomic.Int64 // ignore keys created at this revision or later; 0 ignores none
 	records []originRecord
+	kept    int              // number of records after the last shrink
 	deleted map[uint64]int64 // the revision of the last deletion, by hash of the key; each stored record has an entry
 }
 
@@ -111,14 +112,17 @@ func (t *originTable) add(rec *Record, page uint64) {
 	o.Key, o.UID = bytes.Clone(rec.Key), randomUUID(rec.Value)
 	t.records = append(t.records, originRecord{o, page, rec.Lease != 0})
 	t.noteDeletion(rec.Key, 0)
-	if len(t.records) >= originRecords {
+	if len(t.records) >= max(originRecords, 2*t.kept) {
 		t.shrink()
 	}
 }
 
 func (t *originTable) sort() {
 	slices.SortStableFunc(t.records, func(a, b originRecord) int {
-		return cmp.Or(cmp.Compare(a.CreateRevision, b.CreateRevision), bytes.Compare(a.Key, b.Key), cmp.Compare(b.ModRevision, a.ModRevision), cmp.Compare(b.Version, a.Version), cmp.Compare(a.page, b.page))
+		if a.CreateRevision != b.CreateRevision {
+			return cmp.Compare(a.CreateRevision, b.CreateRevision)
+		}
+		return cmp.Or(bytes.Compare(a.Key, b.Key), cmp.Compare(b.ModRevision, a.ModRevision), cmp.Compare(b.Version, a.Version), cmp.Compare(a.page, b.page))
 	})
 }
 
@@ -127,14 +131,14 @@ func (t *originTable) sort() {
 func (t *originTable) shrink() {
 	t.sort()
 	kept := t.records[:0]
-	same, last := 0, int64(0)
+	keys, same, last := 0, 0, int64(0)
 	for _, r := range t.records {
 		if r.CreateRevision != last {
-			if len(kept) >= originRecords/2 {
+			if len(kept) >= originRecords/2 && keys >= OldestKeys {
 				t.cut.Store(r.CreateRevision)
 				break
 			}
-			same, last = 0, r.CreateRevision
+			keys, same, last = keys+1, 0, r.CreateRevision
 		}
 		same++
 		if same <= originPages {
@@ -142,7 +146,7 @@ func (t *originTable) shrink() {
 		}
 	}
 	clear(t.records[len(kept):])
-	t.records = kept
+	t.records, t.kept = kept, len(kept)
 	maps.DeleteFunc(t.deleted, func(_ uint64, revision int64) bool { return revision == 0 })
 	for _, r := range kept {
 		t.noteDeletion(r.Key, 0)

@@ -73,3 +73,18 @@ func TestTheOldestKeysAreFoundInAStreamAndInAFile(t *testing.T) {
 		}
 	}
 }
+
+func TestKeysThatChangeOftenDoNotDisplaceOtherOldKeys(t *testing.T) {
+	const keys, versions = 100, 1000
+	var scan mvccdb.OriginScan
+	for i := range int64(keys * versions) {
+		var r mvccdb.Record
+		r.Key, r.CreateRevision, r.ModRevision, r.Version = []byte{byte(i % keys)}, 2+i%keys, 2+i, 1+i/keys
+		scan.Watch(&mvccdb.Batch{Records: []mvccdb.Record{r}})
+	}
+	got := scan.Oldest(keys*versions + 1)
+	isOutdated := func(o mvccdb.Origin) bool { return o.Version != versions }
+	if len(got.Oldest) != mvccdb.OldestKeys || got.Below != 2+mvccdb.OldestKeys || slices.ContainsFunc(got.Oldest, isOutdated) {
+		t.Errorf("%d keys below revision %d: %v", len(got.Oldest), got.Below, got.Oldest)
+	}
+}
