@@ -18,18 +18,33 @@ const (
 	metricStart       = "process_start_time_seconds"
 )
 
+// history returns the number of revisions since the last compaction, and whether they far outnumber the live keys.
+func (s Samples) history() (kept float64, isMost, known bool) {
+	kept = s.Value(metricRevision) - max(0, s.Value(metricCompactedAt))
+	return kept, kept > 2*s.Value(metricKeys), s[metricCompactedAt] != nil && s[metricKeys] != nil
+}
+
+// mayBeFullOfLiveKeys reports whether the pages in use nearly fill the quota, although the member has few old revisions.
+// Only a read of all keys could tell for certain.
+func (m Member) mayBeFullOfLiveKeys() bool {
+	if m.Status == nil || m.Status.QuotaBytes == 0 || m.Metrics == nil {
+		return false
+	}
+	_, isMost, known := m.Metrics.Last.history()
+	return known && !isMost && float64(m.Status.InUseBytes) >= NearlyFull*float64(m.Status.QuotaBytes)
+}
+
 // Uncompacted returns a problem if the metrics of a member show that most of its revisions are
 // history, and that nobody compacts it. Kubernetes compacts every 5 minutes; etcd itself does not by default.
 func Uncompacted(page Samples, now time.Time) (Problem, bool) {
-	compactedAt := max(0, page.Value(metricCompactedAt))
-	kept := page.Value(metricRevision) - compactedAt
+	kept, isMost, known := page.history()
 	since := max(page.Value(metricCompacted), page.Value(metricStart))
 	idle := now.Sub(time.Unix(int64(since), 0))
 	var when string
 	switch {
-	case page[metricCompactedAt] == nil || page[metricKeys] == nil || kept <= 2*page.Value(metricKeys):
+	case !known || !isMost:
 		return Problem{}, false
-	case compactedAt == 0:
+	case page.Value(metricCompactedAt) <= 0:
 		when = "has never been compacted"
 	case page[metricCompacted] != nil && page[metricStart] != nil && idle > day:
 		when = "has not been compacted for " + output.Count(int(idle/day), "day")

@@ -61,7 +61,7 @@ func (j *judge) reach() {
 		case len(m.OtherAnswers) > 0:
 			o, next := m.OtherAnswers[0], "give the member its own client URL (--advertise-client-urls); until then, pass its address with --endpoints"
 			if o.ClusterIDHex != "" && o.ClusterIDHex != j.facts.Cluster.IDHex {
-				next = "clients of this URL use ANOTHER CLUSTER: if the member was started with an empty disk, stop it and replace it; otherwise, " + next
+				next = "clients of this URL use ANOTHER CLUSTER: if the member was started with an empty disk, " + j.secondClusterNext(m) + "\notherwise, " + next
 			}
 			j.find(Critical, m.Label(), KindReach, next,
 				"not seen: at %s, which this member advertises, another member answers: %s", o.URL, j.who(o))

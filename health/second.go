@@ -156,6 +156,11 @@ func findFormerPeers(ctx context.Context, doors Doors, list *clientv3.MemberList
 
 // secondCluster reports another cluster at the address of a member.
 func (j *judge) secondCluster(m Member) {
+	j.find(Critical, m.Label(), KindMembers, j.secondClusterNext(m),
+		"ANOTHER CLUSTER answers at %s, the address of this member: %s", m.second.url, m.second.describe(j.facts.Cluster.ID))
+}
+
+func (j *judge) secondClusterNext(m Member) string {
 	next := "stop the etcd there, because what its clients write does not reach this cluster, and keep a copy of its data\n"
 	switch node := j.facts.local.Node; {
 	case j.mayLackQuorum():
@@ -169,7 +174,7 @@ func (j *judge) secondCluster(m Member) {
 	default:
 		next += "then replace the member" + j.replaceNext(m)
 	}
-	j.find(Critical, m.Label(), KindMembers, next, "ANOTHER CLUSTER answers at %s, the address of this member: %s", m.second.url, m.second.describe(j.facts.Cluster.ID))
+	return next
 }
 
 // formerPeers reports a cluster that the member of this node has left without its knowledge.

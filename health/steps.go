@@ -50,7 +50,11 @@ func (j *judge) spaceNext(next string) string {
 	case fullLearner >= 0:
 		return "etcd does not defragment a learner: restart it with a larger --quota-backend-bytes, or remove it; then check again:" + removeCommand(j.facts.Members[fullLearner])
 	case len(full) > 0:
-		return RecoverNext
+		next = RecoverNext
+	}
+	if slices.ContainsFunc(j.facts.Members, Member.mayBeFullOfLiveKeys) {
+		return "live keys may fill the quota, and no compaction frees them; show their sizes:" + hint.Command("etcdkit", "db", "du") +
+			"\nif they do, delete what you do not need; then " + next
 	}
 	return next
 }

@@ -228,8 +228,9 @@ func choose(members []health.Member, opts DefragOptions) (chosen, error) {
 // judgeWorth returns the action for one member, and whether it is a defragmentation.
 func judgeWorth(m health.Member, leads bool, opts DefragOptions, choice chosen) (Action, bool) {
 	a := Action{Action: actionSkip, Member: m.Label(), MemberIDHex: m.IDHex, id: m.ID, endpoint: m.Endpoint}
+	isUnseen := opts.recovers && m.Status == nil // a recovery selects the members by their status
 	switch {
-	case choice.members != nil && !choice.members[m.ID]:
+	case choice.members != nil && !choice.members[m.ID] && !isUnseen:
 		a.Detail = "not selected"
 	case m.LoopbackOnly:
 		a.Detail = "on another node"

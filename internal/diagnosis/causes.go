@@ -97,9 +97,11 @@ func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
 // start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
 func (f Facts) start(lead string) distro.Steps {
 	switch {
+	case f.manifest == "" && f.Node.Operable() && f.Data.IsEmpty: // "node start" needs data
+		return distro.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
 	case f.manifest == "":
 		return distro.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
-	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data
+	case !f.Node.Operable() || f.Data.IsEmpty:
 		return distro.Steps{{Why: lead + "make the kubelet start etcd", Command: "systemctl restart kubelet"}}
 	case f.isKubeletStopped:
 		return distro.Steps{

@@ -106,7 +106,7 @@ func (n Node) ToRestore(source ...string) Steps {
 	case n.Operable():
 		return Steps{
 			{ByHand, "on every other node, stop etcd", n.Advice.Stop},
-			{ByHand, "on the node with the source, restore", hint.ShellLine(append([]string{"etcdkit", "node", "restore"}, source...)...)},
+			{ByHand, "on the node with the source, restore; name each node that is off with --lost NAME", hint.ShellLine(append([]string{"etcdkit", "node", "restore"}, source...)...)},
 			{ByHand, "on every other node, join the restored cluster", RejoinCommand},
 		}
 	case n.Advice.Restore != nil:

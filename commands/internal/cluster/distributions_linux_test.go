@@ -314,7 +314,8 @@ func TestLongHealthNamesAnOutdatedPeerURL(t *testing.T) {
 		n.kill(third)
 		n.issue("/good.crt", "/good.key", func(c *x509.Certificate) { c.IPAddresses = append(c.IPAddresses, net.IP{10, 0, 0, 4}) })
 		n.etcd(strings.ReplaceAll(member(3, "/good"), "10.0.0.3", "10.0.0.4"))
-		n.await(0, atFirst, "DEGRADED", "its peer URL https://10.0.0.3:2380 does not answer", "member update", "--peer-urls https://10.0.0.4:2380")
+		n.want(0, n.firstStep(0, atFirst, "DEGRADED", "its peer URL https://10.0.0.3:2380 does not answer", "member update", "--peer-urls https://10.0.0.4:2380"))
+		n.await(0, atFirst, "HEALTHY: ", "3 of 3", "!member update")
 	})
 }
 

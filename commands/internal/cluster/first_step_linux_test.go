@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,9 +11,12 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
 
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
+	"github.com/etcdkit/etcdkit/internal/testing/pty"
+	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
 
 // patient is a cluster that gets one fault after the other. Its first member always runs.
@@ -27,7 +31,12 @@ const patientQuota = 4 << 20
 
 func newPatient(t *testing.T) *patient {
 	t.Parallel()
-	servers := etcdtest.StartServers(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+	return patientOf(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
+}
+
+func patientOf(t *testing.T, opts etcdtest.ServerOptions) *patient {
+	t.Helper()
+	servers := etcdtest.StartServers(t, opts)
 	return &patient{servers, t, etcdtest.Client(t, servers.Members[0].Endpoint), t.TempDir()}
 }
 
@@ -105,13 +114,94 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	p.fill(2)
 	p.arm(third, pb.AlarmType_NOSPACE)
 	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "a restart would lose the quorum")
-	p.run(0, step, "reads and deletes can stop", "m3: it is down", "a restart would lose the quorum")
+	p.run(0, step, "reads and deletes can stop", "m3: it is down", "!not selected", "a restart would lose the quorum")
 	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1), "the member is down, and the others have room")
 	p.run(0, "etcdkit put after recovery")
 
 	p.Members[2].Launch()
 	p.firstStep("", "3 of 3 voters alive", "m3: ", "alarm recover")
 	p.run(0, "etcdkit alarm recover --yes && etcdkit "+healthLine+" --wait 1m", "HEALTHY: ")
+}
+
+// No compaction frees live keys, so "alarm recover" refuses until some are deleted.
+func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=33554432", "--backend-batch-limit=1"}})
+	for i := 0; !strings.Contains(strings.Join(p.status(0).Errors, ""), "NOSPACE"); i++ {
+		_, _ = p.client.Put(clitest.Bounded(t), fmt.Sprint("/logs/", i), strings.Repeat("x", 32_000))
+	}
+	p.run(5, "etcdkit alarm recover --dry-run", "live data alone")
+	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
+	p.run(0, "etcdkit del --prefix /logs/ --yes")
+	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "!live keys may fill")
+	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
+}
+
+func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{Members: 2})
+	third := p.Join(t)
+	p.run(0, strings.NewReplacer("NAME", third.Name, "URL", third.PeerURL).Replace(p.firstStep("", "2 voters tolerate 0 failures")))
+	third.Start()
+	p.run(0, p.firstStep("", "a third member is being added", "has no vote"))
+	p.run(0, "etcdkit "+healthLine+" --wait 1m", "3 of 3 voters alive")
+}
+
+func TestLongTheFirstStepWorksForVersions(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{Members: 3, Program: reference.Etcd36})
+	upgrade := func(m *etcdtest.Server) {
+		m.Use(reference.Etcd37)
+		m.Start()
+	}
+	p.Members[1].Stop()
+	upgrade(p.Members[1])
+	p.Members[2].Stop()
+	p.run(0, p.firstStep("", "different minor versions", "a restart would lose the quorum", "only then, finish the upgrade")+" --dry-run")
+	upgrade(p.Members[2])
+	p.Members[0].Stop()
+	upgrade(p.Members[0])
+	p.run(0, "etcdkit "+healthLine+" --wait 1m", "HEALTHY: ", "!minor versions")
+}
+
+func TestLongTheFirstStepWorksForSlowReads(t *testing.T) {
+	p := newPatient(t)
+	step := p.firstStep("--max-latency 1ns", "linearizable reads take", "FSYNC P99, and ROUND TRIPS P99 in panel 2")
+	term := pty.Start(t, 160, clitest.Program(t, "etcdkit", p.Members[0].Endpoint, strings.TrimPrefix(step, "etcdkit ")))
+	clitest.Shows(t, term, "FSYNC P99")
+	term.Type("2")
+	clitest.Shows(t, term, "ROUND TRIPS P99")
+}
+
+// firstStep waits until a check has the texts, and returns its first command, without the name of the program.
+func (n *node) firstStep(code int, line string, texts ...string) string {
+	n.t.Helper()
+	var out string
+	defer func() { n.t.Log(out) }()
+	etcdtest.Until(n.t, strings.Join(texts, ", "), func(context.Context) bool {
+		got, stdout, stderr := clitest.Run(n.t, strings.Fields("etcdkit "+line)...)
+		out = stdout + stderr
+		return got == code && hasAll(strings.Join(strings.Fields(out), " "), append(texts, "etcdkit "))
+	})
+	return strings.TrimPrefix(commandsIn(out)[0], "etcdkit ")
+}
+
+func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
+	var temp unix.Statfs_t
+	if unix.Statfs(os.TempDir(), &temp) != nil || temp.Type == unix.TMPFS_MAGIC {
+		t.Skip("SKIPPED: TMPDIR is not on a disk")
+	}
+	onNode(t, reference.Etcd37, func(n *node) {
+		const flags = "--name=a --data-dir=/disk/data --listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379"
+		n.write("/etc/systemd/system/etcd.service", "ExecStart=/bin/etcd "+flags)
+		n.etcd(flags, "ETCD_UNSAFE_NO_FSYNC=false")
+		n.await(0, "put key value")
+		step := n.firstStep(0, lenient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsync")
+		// The verdict depends on the disk of the test.
+		if code, out := n.run(step + " --duration 1s --rounds 1"); !hasAll(out, []string{"/disk/data", "p99"}) || code == 5 {
+			t.Errorf("%s: exit %d: %s", step, code, out)
+		}
+	})
 }
 
 func TestLongTheFirstStepWorksForMembers(t *testing.T) {

@@ -66,11 +66,13 @@ func TestHealthSaysWhyEtcdIsDown(t *testing.T) {
 		n.must(syscall.Mount("none", "/data", "tmpfs", 0, "size=1g,mode=700"))
 		_ = n.etcd(flags+" --initial-cluster-state=existing --initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:9", synced).Wait()
 		n.read("/data/member/snap/db")
-		n.want(4, lenient, "has stored nothing", "!damaged")
+		n.want(4, lenient, "has stored nothing", "etcdkit node start --force", "!damaged")
 
 		server := n.etcd(flags, synced)
 		n.await(0, lenient+" --strict")
 		n.want(3, lenient+" --upgrade-to 3.7", "NOT READY", "with --memory-mlock", "!cannot be seen")
+		n.want(3, lenient+" --upgrade-to v3.7.1", "with --memory-mlock")
+		n.want(2, lenient+" --upgrade-to 3.70", "invalid --upgrade-to")
 		if _, out := n.run(lenient + " --upgrade-to 3.7 --endpoints 127.0.0.1:2379"); !strings.Contains(out, "flags cannot be seen") {
 			t.Error(out)
 		}

@@ -40,6 +40,11 @@ func (u *upgradeFlags) bind(cmd *cobra.Command) {
 }
 
 func (u *upgradeFlags) check(watching bool) error {
+	for _, minor := range upgrade.Targets() { // people paste the name of a release, such as v3.6.5
+		if strings.HasPrefix(strings.TrimPrefix(u.to, "v")+".", minor+".") {
+			u.to = minor
+		}
+	}
 	switch {
 	case u.to == "" && (u.snapshot != "" || u.repository != ""):
 		return cli.Usagef("--snapshot and --repository require --upgrade-to")

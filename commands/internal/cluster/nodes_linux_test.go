@@ -66,6 +66,8 @@ func enterNode(t *testing.T, root, server string) *node {
 		n.write(root+inside, "")
 		n.must(syscall.Mount(outside, root+inside, "", syscall.MS_BIND, ""))
 	}
+	n.must(os.Mkdir(root+"/disk", 0o755)) // the rest is in memory
+	n.must(syscall.Mount(os.TempDir(), root+"/disk", "", syscall.MS_BIND, ""))
 	n.must(os.Mkdir(root+"/proc", 0o755))
 	n.must(syscall.Mount("proc", root+"/proc", "proc", 0, ""))
 	n.must(syscall.Chroot(root))

@@ -72,7 +72,7 @@ func restoreThreeNodes(t *testing.T, server reference.Program) {
 	if got := cp2.events(); got != "-api -etcd" {
 		t.Fatalf("a stop and a reboot: %s", got)
 	}
-	cp3.want(0, stop, "no quorum")
+	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: stop", cp3.want(0, stop, "no quorum"))
 	cp2.refuses(rejoin+" --command-timeout 3s", "no quorum")
 
 	cp3.write(manifests+"kube-apiserver.yaml", pod("kube-apiserver", "bind-address="+cp3.address))
@@ -104,7 +104,7 @@ func TestLostQuorum(t *testing.T) {
 		m.link("del")
 	}
 	const own = "node restore /var/lib/etcd --yes"
-	cp1.want(3, "health --sample 1ms --command-timeout 5s", "etcdkit node restore /var/lib/etcd")
+	cp1.want(3, "health --sample 1ms --command-timeout 5s", "--lost NAME: etcdkit node restore /var/lib/etcd")
 	cp1.refuses(own, "--lost cp2,cp3")
 	cp1.refuses(own+" --lost cp2 --dry-run", "--lost cp3", "db rank", "only after the stop")
 	cp1.want(0, own+" --lost cp2,cp3", "if cp2 or cp3 comes back")
