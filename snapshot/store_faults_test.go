@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdkit/etcdkit/snapshot"
 
+	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/mvccdb"
 	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
@@ -256,8 +257,13 @@ func TestADamagedSnapshotDoesNotReplaceTheOldFile(t *testing.T) {
 		sum := sha256.Sum256(db)
 		return [][]byte{db, sum[:]}
 	})
-	if _, err := snapshot.SaveFile(t.Context(), damaged, file, snapshot.SaveOptions{}); !errors.Is(err, mvccdb.ErrDamaged) {
-		t.Fatalf("save: %v, want that it is damaged", err)
+	for _, compression := range []string{"", "zstd"} { // the check of the file, and that of the stream
+		var opts snapshot.SaveOptions
+		opts.Compression = compression
+		_, err := snapshot.SaveFile(t.Context(), damaged, file, opts)
+		if !errors.Is(err, mvccdb.ErrDamaged) || !strings.Contains(hint.Of(err), "save from another member") {
+			t.Fatalf("save: %v (next: %q), want that it is damaged, and a next step", err, hint.Of(err))
+		}
 	}
 	v, err := verify.File(t.Context(), file, verify.Options{Now: time.Now})
 	if err != nil || !v.OK {
