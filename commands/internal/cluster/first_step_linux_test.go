@@ -126,10 +126,12 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 // No compaction frees live keys, so "alarm recover" refuses until some are deleted.
 func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 	t.Parallel()
-	p := patientOf(t, etcdtest.ServerOptions{Flags: []string{"--quota-backend-bytes=33554432", "--backend-batch-limit=1"}})
-	for i := 0; !strings.Contains(strings.Join(p.status(0).Errors, ""), "NOSPACE"); i++ {
-		_, _ = p.client.Put(clitest.Bounded(t), fmt.Sprint("/logs/", i), strings.Repeat("x", 32_000))
-	}
+	p := patientOf(t, etcdtest.ServerOptions{})
+	etcdtest.Fill(t, p.client, "/logs/", patientQuota/4096, 4096)
+	p.Members[0].Stop() // with the quota from the start, free pages would take a varying share of it
+	p.Members[0].AddFlags(fmt.Sprint("--quota-backend-bytes=", patientQuota))
+	p.Start()
+	p.run(1, "etcdkit put one more", "database space exceeded")
 	p.run(5, "etcdkit alarm recover --dry-run", "live data alone")
 	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
