@@ -97,11 +97,9 @@ func (c Cause) nextOn(f Facts) string { return c.steps(f, c.Next).String() }
 // start returns the steps that start etcd. The kubelet waits for minutes after a crash, and beside an API server without etcd.
 func (f Facts) start(lead string) distro.Steps {
 	switch {
-	case f.manifest == "" && f.Node.Operable() && f.Data.IsEmpty: // "node start" needs data
-		return distro.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
 	case f.manifest == "":
 		return distro.Steps{{Why: lead + "start etcd", Command: f.Node.Advice.Start}}
-	case !f.Node.Operable() || f.Data.IsEmpty:
+	case !f.Node.Operable() || f.Data.IsEmpty: // "node start" needs data
 		return distro.Steps{{Why: lead + "make the kubelet start etcd", Command: "systemctl restart kubelet"}}
 	case f.isKubeletStopped:
 		return distro.Steps{
@@ -110,6 +108,15 @@ func (f Facts) start(lead string) distro.Steps {
 		}
 	}
 	return distro.Steps{{Why: lead + "restart etcd and the API server", Command: distro.RestartCommand}}
+}
+
+// startWithoutData overrides the guard against a second cluster, so it must never be printed without its condition.
+func (f Facts) startWithoutData() distro.Steps {
+	const lead = "only for a new member or cluster, "
+	if f.manifest == "" && f.Node.Operable() {
+		return distro.Steps{{Why: lead + "start etcd without data", Command: f.Node.Advice.Start + " --force"}}
+	}
+	return f.start(lead)
 }
 
 // repair returns a step, and then the start of an etcd that needs it.

@@ -82,7 +82,7 @@ func (f Facts) explain(obstacles []Finding) (why, next string) {
 	case f.Data.IsEmpty:
 		why = "etcd is stopped, and has stored nothing in " + f.Node.DataDir
 		next = append(f.replace("if it had data, check that its disk is mounted; if the data is lost and its cluster runs, replace the member"),
-			f.start("only for a new member or cluster, ")...).String()
+			f.startWithoutData()...).String()
 	default:
 		why, next = "etcd is stopped", f.start("on this node, ").String()
 	}

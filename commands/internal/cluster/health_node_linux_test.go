@@ -67,6 +67,9 @@ func TestHealthSaysWhyEtcdIsDown(t *testing.T) {
 		_ = n.etcd(flags+" --initial-cluster-state=existing --initial-cluster=a=http://localhost:2380,b=http://127.0.0.1:9", synced).Wait()
 		n.read("/data/member/snap/db")
 		n.want(4, lenient, "has stored nothing", "etcdkit node start --force", "!damaged")
+		n.write("/etc/passwd", "etcd:x:99:99::/:\n")
+		n.want(4, lenient, "chown -R etcd: /data", "!--force") // the member may have lost its data
+		n.must(os.Remove("/etc/passwd"))
 
 		server := n.etcd(flags, synced)
 		n.await(0, lenient+" --strict")
