@@ -92,7 +92,7 @@ func checkContent(m *repository.Manifest, revision int64, damage []*mvccdb.Damag
 	switch {
 	case len(damage) > 0:
 		return hint.With(fmt.Errorf("%w: the database of member %s is damaged: %w", stream.ErrIncomplete, m.Endpoint, damage[0]),
-			"save from another member, and then replace this one; if there is no other, rescue its data directory; see:%s", hint.Topic("recovery"))
+			"save from another member, then replace the damaged member; if it is the only member, rescue its data directory; see:%s", hint.Topic("recovery"))
 	case m.Quorum && revision < m.RevisionBefore:
 		return fmt.Errorf("%w: it has revision %d, but %s had served revision %d before", stream.ErrIncomplete, revision, m.Endpoint, m.RevisionBefore)
 	case m.ForeignMember(state) != "":
