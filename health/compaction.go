@@ -18,31 +18,37 @@ const (
 	metricStart       = "process_start_time_seconds"
 )
 
-// history returns the number of revisions since the last compaction, and whether they far outnumber the live keys.
-func (s Samples) history() (kept float64, isMost, known bool) {
-	kept = s.Value(metricRevision) - max(0, s.Value(metricCompactedAt))
-	return kept, kept > 2*s.Value(metricKeys), s[metricCompactedAt] != nil && s[metricKeys] != nil
+// mayBeFullOfLiveKeys reports whether the pages in use nearly fill the quota, and no uncompacted history is known to
+// explain that. Only a read of all keys could tell for certain.
+func (f Facts) mayBeFullOfLiveKeys() bool {
+	_, isExplained := f.uncompacted()
+	return !isExplained && slices.ContainsFunc(f.Members, func(m Member) bool {
+		return m.Status != nil && m.Status.QuotaBytes > 0 && float64(m.Status.InUseBytes) >= NearlyFull*float64(m.Status.QuotaBytes)
+	})
 }
 
-// mayBeFullOfLiveKeys reports whether the pages in use nearly fill the quota, although the member has few old revisions.
-// Only a read of all keys could tell for certain.
-func (m Member) mayBeFullOfLiveKeys() bool {
-	if m.Status == nil || m.Status.QuotaBytes == 0 || m.Metrics == nil {
-		return false
+// uncompacted asks the metrics of every member: all have the same history, but a full one may hide its metrics.
+func (f Facts) uncompacted() (Problem, bool) {
+	for _, m := range f.Members {
+		if m.Metrics == nil {
+			continue
+		}
+		if p, ok := Uncompacted(m.Metrics.Last, f.Time); ok {
+			return p, true
+		}
 	}
-	_, isMost, known := m.Metrics.Last.history()
-	return known && !isMost && float64(m.Status.InUseBytes) >= NearlyFull*float64(m.Status.QuotaBytes)
+	return Problem{}, false
 }
 
 // Uncompacted returns a problem if the metrics of a member show that most of its revisions are
 // history, and that nobody compacts it. Kubernetes compacts every 5 minutes; etcd itself does not by default.
 func Uncompacted(page Samples, now time.Time) (Problem, bool) {
-	kept, isMost, known := page.history()
+	kept := page.Value(metricRevision) - max(0, page.Value(metricCompactedAt))
 	since := max(page.Value(metricCompacted), page.Value(metricStart))
 	idle := now.Sub(time.Unix(int64(since), 0))
 	var when string
 	switch {
-	case !known || !isMost:
+	case page[metricCompactedAt] == nil, page[metricKeys] == nil, kept <= 2*page.Value(metricKeys):
 		return Problem{}, false
 	case page.Value(metricCompactedAt) <= 0:
 		when = "has never been compacted"
@@ -64,14 +70,8 @@ func (j *judge) compaction() {
 	if j.opts.NoSpace || !slices.ContainsFunc(j.facts.Members, isFull) {
 		return
 	}
-	for _, m := range j.facts.Members { // all have the same history, but the full one may hide its metrics
-		if m.Metrics == nil {
-			continue
-		}
-		if p, ok := Uncompacted(m.Metrics.Last, j.facts.Time); ok {
-			p.Next = j.facts.BeforeRestart(p.Next)
-			j.problems = append(j.problems, p)
-			return
-		}
+	if p, ok := j.facts.uncompacted(); ok {
+		p.Next = j.facts.BeforeRestart(p.Next)
+		j.problems = append(j.problems, p)
 	}
 }

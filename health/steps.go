@@ -52,7 +52,7 @@ func (j *judge) spaceNext(next string) string {
 	case len(full) > 0:
 		next = RecoverNext
 	}
-	if slices.ContainsFunc(j.facts.Members, Member.mayBeFullOfLiveKeys) {
+	if j.facts.mayBeFullOfLiveKeys() {
 		return "live keys may fill the quota, and no compaction frees them; show their sizes:" + hint.Command("etcdkit", "db", "du") +
 			"\nif they do, delete what you do not need; then " + next
 	}
