@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/cli"
 	"github.com/etcdkit/etcdkit/internal/hint"
 	"github.com/etcdkit/etcdkit/internal/progress"
+	"github.com/etcdkit/etcdkit/internal/store"
 	"github.com/etcdkit/etcdkit/snapshot/dbfile"
 	"github.com/etcdkit/etcdkit/snapshot/repository"
 )
@@ -131,6 +132,9 @@ func (u *upgradeFlags) newestBackup(ctx context.Context, a *app.App, cluster str
 	if err != nil {
 		b.Error = err.Error()
 		return b
+	}
+	if !strings.HasPrefix(b.Where, "@") {
+		b.Where = store.WithSlash(b.Where) // without it, the advised save would name a file
 	}
 	age, err := repository.Age(ctx, repo.Store, cluster, 0, 0, a.Now())
 	switch {
