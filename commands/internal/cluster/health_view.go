@@ -108,7 +108,7 @@ func contextClause(name string) string {
 func healthWords(w io.Writer, r health.Report, contextName string) {
 	writeProblems(w, r.Problems)
 	if h := r.Cluster.Hash; h != nil {
-		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h))
+		fmt.Fprintf(w, "\nhashes: %s\n", hashWords(*h, r.Members))
 	}
 	// If no member answers, the problems already explain why nothing was checked.
 	if len(r.Problems) == 0 || len(r.Members) == 0 || slices.ContainsFunc(r.Members, func(m health.Member) bool { return m.Reachable }) {
@@ -171,11 +171,21 @@ func seenAsPeers(r health.Report) string {
 	return fmt.Sprintf(" (%d seen only through %s)", n, via)
 }
 
-func hashWords(h health.Hashes) string {
+func hashWords(h health.Hashes, members []health.Member) string {
 	if h.Result == health.HashesSingle {
 		return "single member, nothing to compare"
 	}
-	return fmt.Sprintf("%s at revision %d", h.Result, h.Revision)
+	var without []string
+	for _, m := range members {
+		if m.Listed && !slices.ContainsFunc(h.Members, func(o health.MemberHash) bool { return o.Member == m.Label() && o.Error == "" }) {
+			without = append(without, m.Label())
+		}
+	}
+	words := fmt.Sprintf("%s at revision %d", h.Result, h.Revision)
+	if len(without) > 0 {
+		words += "; not compared: " + strings.Join(without, ", ")
+	}
+	return words
 }
 
 func worstOf(r health.Report, m health.Member) string {
