@@ -59,12 +59,12 @@ func TestWhatAProblemSays(t *testing.T) {
 		"a silent member that is being replaced": {func(f *Facts) {
 			silent(func(*Member) {})(f)
 			f.Cluster.Replacing = []Replacement{{OldID: "2", Name: "d"}}
-		}, "b", "no answer at http://b:2379", "no action is needed: d is replacing this member"},
+		}, "b", "no answer at http://b:2379", "d is replacing this member: no action is needed while `member replace` runs. If it was interrupted, resume it:\n  etcdkit member replace 2"},
 		"a learner beside two voters": {func(f *Facts) { f.Members[2].Learner = true }, "", "2 voters tolerate 0 failures", "give it a vote when it has caught up:\n  etcdkit member promote 0000000000000003 --wait"},
 		"a replacement beside two voters": {func(f *Facts) {
 			f.Members[2].Learner, f.Members[2].PeerURLs = true, []string{"http://c:2380"}
 			f.Cluster.Replacing = []Replacement{{OldID: "1", OldName: "a", Name: "c", PeerURLs: []string{"http://c:2380"}}}
-		}, "", "2 voters tolerate 0 failures", "no action is needed before c has replaced a"},
+		}, "", "2 voters tolerate 0 failures", "resume it:\n  etcdkit member replace 1 --name c"},
 		"an endpoint of no member": {silent(func(m *Member) { m.Listed = false }), "b", "belongs to no known member: connection refused", "check --endpoints"},
 		"an endpoint, no member is known": {func(f *Facts) {
 			f.Members = f.Members[:1]

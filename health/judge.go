@@ -266,10 +266,7 @@ func (j *judge) tolerance() {
 		m := j.facts.Members[i]
 		next = "a third member is being added; give it a vote when it has caught up:" + hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait")
 		if r := j.facts.Cluster.replacement(m); r != nil {
-			next = "no action is needed: " + oneLine(r.Name) + " is being added"
-			if slices.ContainsFunc(j.facts.Members, func(m Member) bool { return m.Listed && j.facts.Cluster.replacedBy(m) == r.Name }) {
-				next = "no action is needed before " + oneLine(r.Name) + " has replaced " + oneLine(r.OldName)
-			}
+			next = r.next()
 		}
 	}
 	j.find(Info, "", KindQuorum, next, "2 voters tolerate 0 failures: a quorum of 2 needs both")

@@ -41,6 +41,8 @@ func (j *judge) reads(m Member) {
 	case m.Reads.Error != "" && m.Balancer:
 		j.find(Critical, m.Label(), KindReads, behindBalancerNext, "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.Error != "" && !j.lost && m.Status != nil && m.Status.LeaderID == 0: // reported with its cause
+	case m.Reads.Error != "" && m.Status != nil && m.Status.unapplied() >= j.limits.Lag: // the read waits for those entries
+		j.find(Critical, m.Label(), KindReads, j.backlogNext(), "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.Error != "":
 		j.find(Critical, m.Label(), KindReads, cutOffNext, "a linearizable read failed: %s", m.Reads.Error)
 	case m.Reads.MedianSeconds > j.limits.Latency.Seconds():
@@ -55,6 +57,7 @@ const (
 	cutOffNext = "check the network between this member and the others (peer URLs), and its etcd log"
 	slowNext   = "find out whether a disk or the network is slow (FSYNC P99, and ROUND TRIPS P99 in panel 2):\n  etcdkit top"
 	diskNext   = "on the host of the member, check the disk of the data directory:\n  etcdkit disk check --gentle"
+	busyNext   = `look for expensive requests in its etcd log ("apply request took too long"), and stop their client` + "\notherwise, "
 )
 
 // slowNext returns the next step for a slow member.
@@ -64,6 +67,11 @@ func (j *judge) slowNext() string {
 	}
 	return slowNext
 }
+
+// backlogNext returns the next step for a member that has received entries, but is slow to apply them.
+func (j *judge) backlogNext() string { return busyNext + j.slowNext() }
+
+func (s *Status) unapplied() uint64 { return s.Index - min(s.Index, s.Applied) }
 
 // lag judges how many committed entries the member has not applied, and how far it is behind
 // the other members.
@@ -75,14 +83,14 @@ func (j *judge) lag(m Member) {
 		}
 	}
 	s := m.Status
-	behind := s.Index - min(s.Index, s.Applied)
+	behind := s.unapplied()
 	far := highest - min(highest, s.Applied)
 	switch {
 	case behind >= criticalLag:
-		j.find(Critical, m.Label(), KindLag, j.slowNext(), "%d committed entries are not applied: etcd refuses writes at %d or more",
+		j.find(Critical, m.Label(), KindLag, j.backlogNext(), "%d committed entries are not applied: etcd refuses writes at %d or more",
 			behind, criticalLag)
 	case behind >= j.limits.Lag:
-		j.find(Warning, m.Label(), KindLag, j.slowNext(), "%d committed entries are not applied", behind)
+		j.find(Warning, m.Label(), KindLag, j.backlogNext(), "%d committed entries are not applied", behind)
 	case far >= criticalLag:
 		j.find(Warning, m.Label(), KindLag, j.slowNext(), "%d entries behind the other members", far)
 	}
@@ -161,7 +169,7 @@ func (j *judge) metrics(m Member) {
 			"%s failed within %s", output.Count(int(n), "proposal"), output.Seconds(m.Metrics.SampleSeconds))
 	}
 	if n := m.Metrics.SlowApplies.Sample; n > 0 && n*slowApply.Seconds() >= slowShare*m.Metrics.SampleSeconds {
-		j.find(Info, m.Label(), KindMetrics, diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
+		j.find(Info, m.Label(), KindMetrics, busyNext+diskNext, "%.0f requests took longer than %s each to apply, within %s", n, output.Duration(slowApply), output.Seconds(m.Metrics.SampleSeconds))
 	}
 }
 
@@ -211,7 +219,7 @@ func (j *judge) membership(m Member) {
 		j.find(Warning, m.Label(), KindLag, "check its etcd log and the network between it and the leader (peer URLs)", "the learner is not alive: %s", m.Life().Evidence)
 	case m.Listed && m.Learner && j.facts.Cluster.replacement(m) != nil:
 		r := j.facts.Cluster.replacement(m)
-		j.find(Info, m.Label(), KindMembers, "no action is needed while `member replace` runs. If it was interrupted, resume it:"+r.ResumeCommand(), "the member is a learner that replaces %s", r.OldName)
+		j.find(Info, m.Label(), KindMembers, r.next(), "the member is a learner that replaces %s", r.OldName)
 	case m.Listed && m.Learner:
 		j.find(Info, m.Label(), KindMembers, "give it a vote when it has caught up:"+hint.Command("etcdkit", "member", "promote", m.IDHex, "--wait"), "the member is a learner and has no vote")
 	}

@@ -71,8 +71,9 @@ func (j *judge) reach() {
 			j.find(Warning, m.Label(), KindReach, balancerNext, "not seen: %s", m.Error)
 		case m.Listed && j.facts.HasBalancer():
 			j.find(Warning, m.Label(), KindReach, balancerNext, "%s", noAnswer(m))
-		case m.Listed && j.facts.Cluster.replacedBy(m) != "":
-			j.find(Warning, m.Label(), KindReach, "no action is needed: "+j.facts.Cluster.replacedBy(m)+" is replacing this member", "%s", noAnswer(m))
+		case m.Listed && j.facts.Cluster.replacedBy(m) != nil:
+			r := j.facts.Cluster.replacedBy(m)
+			j.find(Warning, m.Label(), KindReach, oneLine(r.Name)+" is replacing this member: "+r.next(), "%s", noAnswer(m))
 		case m.Listed && m.FromList && ReadsServed(j.facts) && (!m.refused() || MayLive(j.facts, m)):
 			j.find(Warning, m.Label(), KindReach, m.advice()+"\nif only this host cannot reach the advertised URL, use another host or other --endpoints",
 				"%s", noAnswer(m))

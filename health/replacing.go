@@ -28,6 +28,11 @@ func (r Replacement) ResumeCommand() string {
 	return hint.Command("etcdkit", "member", "replace", r.OldID, "--name", r.Name, "--peer-urls", strings.Join(r.PeerURLs, ","))
 }
 
+// next returns the next step. The note in the cluster does not tell whether the command still runs.
+func (r Replacement) next() string {
+	return "no action is needed while `member replace` runs. If it was interrupted, resume it:" + r.ResumeCommand()
+}
+
 // replacing returns the replacements in progress. It reads them only if the cluster has a learner, because each
 // replacement begins with one. Without permission to read them, none are known.
 func replacing(ctx context.Context, probes []*probe, opts Options) (all []Replacement) {
@@ -59,14 +64,13 @@ func (c Cluster) replacement(m Member) *Replacement {
 	return &c.Replacing[i]
 }
 
-// replacedBy returns the name of the member that is replacing this one, or "".
-func (c Cluster) replacedBy(m Member) string {
-	for _, r := range c.Replacing {
-		if strings.TrimLeft(r.OldID, "0") == strings.TrimLeft(m.IDHex, "0") {
-			return r.Name
-		}
+// replacedBy returns the replacement in progress of which the member is the old one, or nil.
+func (c Cluster) replacedBy(m Member) *Replacement {
+	i := slices.IndexFunc(c.Replacing, func(r Replacement) bool { return strings.TrimLeft(r.OldID, "0") == strings.TrimLeft(m.IDHex, "0") })
+	if i < 0 {
+		return nil
 	}
-	return ""
+	return &c.Replacing[i]
 }
 
 // neverStarted reports a member that has been added but not started.
