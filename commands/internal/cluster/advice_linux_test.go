@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdkit/etcdkit/internal/etcd/embedded"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
@@ -32,7 +33,7 @@ func commandsIn(text string) []string {
 func paste(t *testing.T, endpoints, dir, line string) (string, error) {
 	t.Helper()
 	shell := exec.CommandContext(clitest.Bounded(t), "sh", "-c", line)
-	shell.Dir = dir
+	shell.Dir, shell.WaitDelay = dir, time.Minute // a child of a killed shell keeps its output open
 	shell.Env = append(clitest.Program(t, "etcdkit", endpoints, "").Env, "PATH="+filepath.Dir(clitest.Installed(t, t.TempDir()))+":/usr/bin:/bin")
 	out, err := shell.CombinedOutput()
 	return string(out), err

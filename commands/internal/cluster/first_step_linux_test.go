@@ -1,102 +1,15 @@
 package cluster_test
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sys/unix"
 
-	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/etcdtest"
-	"github.com/etcdkit/etcdkit/internal/testing/pty"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
 )
-
-// patient is a cluster that gets one fault after the other. Its first member always runs.
-type patient struct {
-	*etcdtest.Servers
-	t      *testing.T
-	client *clientv3.Client
-	dir    string
-}
-
-const patientQuota = 4 << 20
-
-func newPatient(t *testing.T) *patient {
-	t.Parallel()
-	return patientOf(t, etcdtest.ServerOptions{Members: 3, Flags: []string{"--quota-backend-bytes=4194304", "--backend-batch-limit=1"}})
-}
-
-func patientOf(t *testing.T, opts etcdtest.ServerOptions) *patient {
-	t.Helper()
-	servers := etcdtest.StartServers(t, opts)
-	return &patient{servers, t, etcdtest.Client(t, servers.Members[0].Endpoint), t.TempDir()}
-}
-
-// run pastes a line, whose output must contain the texts, except those that begin with "!".
-func (p *patient) run(code int, line string, texts ...string) {
-	p.t.Helper()
-	out, err := paste(p.t, p.Members[0].Endpoint, p.dir, line)
-	got := 0
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		got = exit.ExitCode()
-	}
-	if got != code || !hasAll(strings.Join(strings.Fields(out), " "), texts) {
-		p.t.Fatalf("%s: %v, want exit code %d and %q:\n%s", line, err, code, texts, out)
-	}
-}
-
-// firstStep waits until health prints the texts, and returns its first command.
-func (p *patient) firstStep(flags string, texts ...string) string {
-	p.t.Helper()
-	var out []byte
-	defer func() { p.t.Logf("%s", out) }()
-	etcdtest.Until(p.t, strings.Join(texts, ", "), func(context.Context) bool {
-		out, _ = clitest.Program(p.t, "etcdkit", p.Members[0].Endpoint, healthLine+" "+flags).Output()
-		words := strings.Join(strings.Fields(string(out)), " ")
-		return hasAll(words, append(texts, "etcdkit ", "!no leader", "!read failed"))
-	})
-	return commandsIn(string(out))[0]
-}
-
-func (p *patient) status(i int) *clientv3.StatusResponse {
-	p.t.Helper()
-	status, err := p.client.Status(clitest.Bounded(p.t), p.Members[i].Endpoint)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return status
-}
-
-// fill writes history until the file has a share of the quota, or an alarm is armed.
-func (p *patient) fill(share float64) {
-	etcdtest.Until(p.t, "a large file", func(ctx context.Context) bool {
-		_, _ = p.client.Put(ctx, "big", strings.Repeat("x", 100_000))
-		status := p.status(0)
-		return float64(status.DbSize) >= share*patientQuota || strings.Contains(strings.Join(status.Errors, ""), "NOSPACE")
-	})
-}
-
-func (p *patient) arm(id uint64, kind pb.AlarmType) {
-	etcdtest.Until(p.t, "an alarm", func(ctx context.Context) bool {
-		_, err := pb.NewMaintenanceClient(p.client.ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: id, Alarm: kind})
-		return err == nil
-	})
-}
-
-func (p *patient) add(how func(context.Context, []string) (*clientv3.MemberAddResponse, error), peerURL string) {
-	etcdtest.Until(p.t, "a new member", func(ctx context.Context) bool {
-		_, err := how(ctx, []string{peerURL})
-		return err == nil
-	})
-}
 
 func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	const fragmented = "--min-free 1 --max-fragmentation 0.0001"
@@ -105,7 +18,7 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	p.fill(0.1)
 	p.run(0, p.firstStep(fragmented, "is unused"), "dry run")
 	p.fill(0.81)
-	p.run(0, p.firstStep("", "of the quota is used", "!NOSPACE"), "live key", "dry run")
+	p.run(0, p.firstStep("--sample 1ms", "of the quota is used", "never been compacted", "!NOSPACE"), "live key", "dry run")
 
 	p.Members[2].Stop()
 	p.run(0, p.firstStep(fragmented, "m3: no answer", "of the quota is used", "!alarm recover", "!defrag-all")+" --dry-run")
@@ -128,15 +41,33 @@ func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
 	t.Parallel()
 	p := patientOf(t, etcdtest.ServerOptions{})
 	etcdtest.Fill(t, p.client, "/logs/", patientQuota/4096, 4096)
-	p.Members[0].Stop() // with the quota from the start, free pages would take a varying share of it
+	if _, err := p.client.Compact(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	p.write(3 * patientQuota / 4096) // most revisions are old, but small
+	p.Members[0].Stop()              // with the quota from the start, free pages would take a varying share of it
 	p.Members[0].AddFlags(fmt.Sprint("--quota-backend-bytes=", patientQuota))
 	p.Start()
 	p.run(1, "etcdkit put one more", "database space exceeded")
 	p.run(5, "etcdkit alarm recover --dry-run", "live data alone")
-	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
+	p.run(0, p.firstStep("", "NOSPACE is armed"), "/logs/") // without metrics
+	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"))
+	p.run(0, steps[0], "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
-	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "!live keys may fill")
+	step := steps[1]
 	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
+}
+
+func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{})
+	learner := p.Join(t)
+	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
+	learner.AddFlags(fmt.Sprint("--quota-backend-bytes=", patientQuota))
+	learner.Start()
+	p.fill(100)
+	p.run(0, p.firstStep("", "NOSPACE is armed", "does not defragment a learner")+" --yes", "emoved")
+	p.run(0, strings.Replace(p.firstStep("", "NOSPACE is armed"), "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
 }
 
 func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
@@ -146,7 +77,7 @@ func TestLongTheFirstStepWorksForTwoVoters(t *testing.T) {
 	p.run(0, strings.NewReplacer("NAME", third.Name, "URL", third.PeerURL).Replace(p.firstStep("", "2 voters tolerate 0 failures")))
 	third.Start()
 	p.run(0, p.firstStep("", "a third member is being added", "has no vote"))
-	p.run(0, "etcdkit "+healthLine+" --wait 1m", "3 of 3 voters alive")
+	p.recovers("3 of 3 voters alive")
 }
 
 func TestLongTheFirstStepWorksForVersions(t *testing.T) {
@@ -163,47 +94,7 @@ func TestLongTheFirstStepWorksForVersions(t *testing.T) {
 	upgrade(p.Members[2])
 	p.Members[0].Stop()
 	upgrade(p.Members[0])
-	p.run(0, "etcdkit "+healthLine+" --wait 1m", "HEALTHY: ", "!minor versions")
-}
-
-func TestLongTheFirstStepWorksForSlowReads(t *testing.T) {
-	p := newPatient(t)
-	step := p.firstStep("--max-latency 1ns", "linearizable reads take", "FSYNC P99, and ROUND TRIPS P99 in panel 2")
-	term := pty.Start(t, 160, clitest.Program(t, "etcdkit", p.Members[0].Endpoint, strings.TrimPrefix(step, "etcdkit ")))
-	clitest.Shows(t, term, "FSYNC P99")
-	term.Type("2")
-	clitest.Shows(t, term, "ROUND TRIPS P99")
-}
-
-// firstStep waits until a check has the texts, and returns its first command, without the name of the program.
-func (n *node) firstStep(code int, line string, texts ...string) string {
-	n.t.Helper()
-	var out string
-	defer func() { n.t.Log(out) }()
-	etcdtest.Until(n.t, strings.Join(texts, ", "), func(context.Context) bool {
-		got, stdout, stderr := clitest.Run(n.t, strings.Fields("etcdkit "+line)...)
-		out = stdout + stderr
-		return got == code && hasAll(strings.Join(strings.Fields(out), " "), append(texts, "etcdkit "))
-	})
-	return strings.TrimPrefix(commandsIn(out)[0], "etcdkit ")
-}
-
-func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
-	var temp unix.Statfs_t
-	if unix.Statfs(os.TempDir(), &temp) != nil || temp.Type == unix.TMPFS_MAGIC {
-		t.Skip("SKIPPED: TMPDIR is not on a disk")
-	}
-	onNode(t, reference.Etcd37, func(n *node) {
-		const flags = "--name=a --data-dir=/disk/data --listen-client-urls=http://127.0.0.1:2379 --advertise-client-urls=http://127.0.0.1:2379"
-		n.write("/etc/systemd/system/etcd.service", "ExecStart=/bin/etcd "+flags)
-		n.etcd(flags, "ETCD_UNSAFE_NO_FSYNC=false")
-		n.await(0, "put key value")
-		step := n.firstStep(0, lenient+" --sample 1ms --max-fsync 1ns --min-events 2", "DEGRADED", "WAL fsync")
-		// The verdict depends on the disk of the test.
-		if code, out := n.run(step + " --duration 1s --rounds 1"); !hasAll(out, []string{"/disk/data", "p99"}) || code == 5 {
-			t.Errorf("%s: exit %d: %s", step, code, out)
-		}
-	})
+	p.recovers("!minor versions")
 }
 
 func TestLongTheFirstStepWorksForMembers(t *testing.T) {
@@ -221,7 +112,7 @@ func TestLongTheFirstStepWorksForMembers(t *testing.T) {
 	p.Members[2].Stop()
 	p.run(0, p.firstStep("", "m3: no answer")+" --yes", "emoved")
 	p.run(0, promote)
-	p.run(0, "etcdkit "+healthLine+" --wait 1m", "3 of 3 voters alive")
+	p.recovers("3 of 3 voters alive")
 }
 
 func TestLongTheFirstStepWorksForAlarmsAndDowngrades(t *testing.T) {
@@ -242,13 +133,10 @@ func TestLongMembersFromDifferentSnapshots(t *testing.T) {
 	p := newPatient(t)
 	p.run(0, "etcdkit put a 1 && etcdkit snapshot save old.db && etcdkit put b 1 && etcdkit snapshot save new.db")
 	for _, m := range p.Members {
-		m.Kill()
+		p.wipe(m)
 	}
 	for i, file := range []string{"new.db", "old.db", "new.db"} {
 		m := p.Members[i]
-		if err := os.RemoveAll(m.DataDir); err != nil {
-			t.Fatal(err)
-		}
 		p.run(0, "etcdkit snapshot restore "+file+" --bump-revision 1000 --mark-compacted --initial-cluster-token same --data-dir "+m.DataDir+
 			" --name "+m.Name+" --initial-cluster "+p.InitialCluster())
 	}
@@ -256,4 +144,54 @@ func TestLongMembersFromDifferentSnapshots(t *testing.T) {
 	p.run(3, p.firstStep("", "UNHEALTHY: m2: its data differs", "3 of 3"), `"b"`, "m2 disagrees", "!m1 disagrees")
 	p.Members[2].Stop()
 	p.run(3, p.firstStep("", "UNHEALTHY: the members' data differs"), `"b"`, "no majority", "!disagrees")
+}
+
+// The members have the same revision, so only their hashes differ.
+func TestLongTheFirstStepWorksForAChangedValue(t *testing.T) {
+	p := newPatient(t)
+	p.run(0, "etcdkit put key stored-value")
+	p.recovers()
+	m := p.Members[2]
+	m.Stop()
+	p.run(0, "LC_ALL=C sed -i s/stored-value/broken-value/g "+m.DataDir+"/member/snap/db")
+	p.run(0, p.firstStep("--hash", "m3: no answer", "equal at revision 2; not compared: m3")+" --dry-run")
+	p.Members[1].Stop()
+	p.finds("--hash --command-timeout 2s", "could not be compared", "!equal")
+	p.Members[1].Start()
+	m.Start()
+	p.run(3, p.firstStep("--hash", "differs at revision", "3 of 3"), `"key"`, "m3 disagrees")
+}
+
+func TestLongTheFirstStepWorksForAnInterruptedReplacement(t *testing.T) {
+	p := newPatient(t)
+	fourth := p.Join(t)
+	p.run(1, "etcdkit member replace m3 --yes --deadline 8s --name m4 --peer-urls "+fourth.PeerURL)
+	resume := p.firstStep("", "m4 is being added", "to replace m3")
+	fourth.Start()
+	if again := p.firstStep("", "a learner that replaces m3"); again != resume {
+		t.Errorf("%q before its start, and %q after it", resume, again)
+	}
+	p.Members[2].Stop()
+	p.run(0, p.firstStep("", "m4 is replacing this member")+" --yes")
+	p.recovers("3 of 3 voters alive", "m4", "!m3")
+}
+
+func TestLongTheFirstStepWorksBeforeAnUpgrade(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{Program: reference.Etcd36})
+	const check = "--upgrade-to 3.7"
+	other := etcdtest.StartServers(t, etcdtest.ServerOptions{})
+	p.run(0, "mkdir backups && etcdkit snapshot save other.db --endpoints "+other.Members[0].Endpoint)
+	p.run(0, p.firstStep(check+" --snapshot "+p.dir+"/other.db", "contains no member of this cluster"))
+	all := check + " --snapshot " + p.dir + "/now.db --repository " + p.dir + "/backups"
+	p.run(0, p.firstStep(all, "there is no good backup"))
+	p.finds(all, "READY", "!NOT READY")
+
+	learner := p.Join(t)
+	p.add(p.client.MemberAddAsLearner, learner.PeerURL)
+	learner.Start()
+	p.run(0, p.firstStep(check, "it is still a learner"))
+	p.run(0, "etcdkit downgrade enable 3.5 --yes")
+	p.run(0, p.firstStep(check, "NOT READY", "a downgrade to 3.5"))
+	p.finds(check, "READY", "!NOT READY")
 }

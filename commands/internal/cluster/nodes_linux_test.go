@@ -17,6 +17,7 @@ import (
 	"github.com/etcdkit/etcdkit/internal/etcd/issuer"
 	"github.com/etcdkit/etcdkit/internal/testing/clitest"
 	"github.com/etcdkit/etcdkit/internal/testing/reference"
+	"github.com/etcdkit/etcdkit/internal/testing/tempdir"
 )
 
 // node is a machine of its own: an empty root folder with /proc and upstream's etcd, and a network
@@ -45,7 +46,7 @@ func onNode(t *testing.T, server reference.Program, test func(*node)) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), self, "-test.run", "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^")+"$")
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), variable + "=" + t.TempDir(), variable + "_ETCD=" + reference.Path(t, server)}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + tempdir.New(t), variable + "=" + t.TempDir(), variable + "_ETCD=" + reference.Path(t, server)}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
