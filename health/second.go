@@ -167,7 +167,7 @@ func (j *judge) secondClusterNext(m Member) string {
 		next += "then restore the quorum, and check again"
 	case node.ReplacesMembers():
 		voter, _ := j.facts.Speaker(0)
-		next += j.rejoinNext("that node", voter.ClientURLs)
+		next += "only if this cluster has the right data: " + j.rejoinNext("that node", voter.ClientURLs)
 	case len(m.ClientURLs) == 0:
 		next += "then start it with an empty data directory, --initial-cluster-state=existing, and all these members in --initial-cluster:" +
 			hint.Command("etcdkit", "member", "list")
@@ -192,19 +192,20 @@ func (j *judge) formerPeers() {
 		rejoin = j.rejoinNext("this node", through)
 	}
 	next := "if you have restored the cluster on this node, stop etcd on the other nodes, and let them join this one\n" +
-		"if this etcd has started without its data: " + rejoin
+		"only if this etcd has started without its data: " + rejoin
 	for _, s := range j.facts.former {
 		j.find(Critical, "", KindMembers, next, "this etcd is alone, but ANOTHER CLUSTER at %s still lists this node: %s", s.url, s.describe(j.facts.Cluster.ID))
 	}
 }
 
 // rejoinNext returns the distribution's steps for a node that runs a cluster of its own. Its data names no other
-// member, so it needs one of their client URLs.
+// member, so it needs one of their client URLs. Its API server has written other keys, so it needs --force: never
+// print the steps without the condition that the other side has the right data.
 func (j *judge) rejoinNext(where string, clientURLs []string) string {
-	steps := j.facts.local.Node.ToReplace(where).String()
-	at := slices.IndexFunc(clientURLs, func(u string) bool { return !isLocalURL(u) })
-	if at < 0 {
-		return steps
+	through := "URL"
+	if at := slices.IndexFunc(clientURLs, func(u string) bool { return !isLocalURL(u) }); at >= 0 {
+		through = oneLine(clientURLs[at])
 	}
-	return strings.Replace(steps, distro.RejoinCommand, distro.RejoinCommand+" "+hint.ShellLine("--endpoints", oneLine(clientURLs[at])), 1)
+	steps := j.facts.local.Node.ToReplace(where).String()
+	return strings.Replace(steps, distro.RejoinCommand, distro.RejoinCommand+" "+hint.ShellLine("--force", "--endpoints", through), 1)
 }

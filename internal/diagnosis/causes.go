@@ -178,12 +178,22 @@ func (f Facts) dropRemoved(name string, old removedFlag) distro.Steps {
 }
 
 func (f Facts) replace(next string) distro.Steps {
-	return append(distro.Steps{{Why: next}}, f.Node.ToReplace("this node")...)
+	return append(distro.Steps{{Why: next}}, f.rejoin()...)
+}
+
+// rejoin needs an address from the operator if a cluster's first node has lost its data, which alone named the other members.
+func (f Facts) rejoin() distro.Steps {
+	steps := f.Node.ToReplace("this node")
+	if f.Node.Operable() && !f.HasPeers && len(f.Node.ConfiguredPeers()) == 0 {
+		steps[0].Why += ", through the client URL of another member"
+		steps[0].Command += " --endpoints URL"
+	}
+	return steps
 }
 
 func (f Facts) join(next string) distro.Steps {
 	if f.Node.ReplacesMembers() {
-		return f.Node.ToReplace("this node")
+		return f.rejoin()
 	}
 	return f.edit(next)
 }

@@ -39,6 +39,7 @@ type Known struct {
 	State      State
 	InUseBytes int64 // of the member's database
 	Data       Data
+	HasPeers   bool // the check has found other members
 
 	CAFile    string        // with which the caller checks the servers
 	Presented []Certificate // by the servers and the caller; they are judged already

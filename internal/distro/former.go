@@ -13,14 +13,20 @@ import (
 // maxCallers limits the hosts that are taken for peers. A cluster has fewer members.
 const maxCallers = 16
 
-// PossiblePeers returns the peer URLs at which other members may run, whatever the data of this node says: those in its
-// settings, and those of the hosts that connect to its peer port. The settings of a cluster's first node name only itself.
-func (n Node) PossiblePeers() (urls []string) {
+// ConfiguredPeers returns the peer URLs of the other members in the settings. Those of a cluster's first node name only itself.
+func (n Node) ConfiguredPeers() (urls []string) {
 	for entry := range strings.SplitSeq(n.InitialCluster, ",") {
-		if _, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "="); ok {
+		if _, peerURL, ok := strings.Cut(strings.TrimSpace(entry), "="); ok && !slices.Contains(n.PeerURLs, peerURL) {
 			urls = append(urls, peerURL)
 		}
 	}
+	return urls
+}
+
+// PossiblePeers returns the peer URLs at which other members may run, whatever the data of this node says: those in its
+// settings, and those of the hosts that connect to its peer port.
+func (n Node) PossiblePeers() []string {
+	urls := n.ConfiguredPeers()
 	for _, peerURL := range n.PeerURLs {
 		if own, err := url.Parse(peerURL); err == nil {
 			for _, host := range callersOf(own.Port()) {

@@ -147,7 +147,7 @@ func (j *joining) findVoters(ctx context.Context, answered []answer) (cluster an
 			return cluster, needsRoot(a.err)
 		case a.err != nil:
 			err = errors.Join(err, fmt.Errorf("%s: %w", endpoints[i], a.err))
-		case a.clusterID == answered[0].clusterID && a.ID != j.own(a.members).ID:
+		case a.clusterID == answered[0].clusterID && a.ID != j.own(a.members).ID && !slices.Contains(serving, endpoints[i]):
 			cluster, serving = a, append(serving, endpoints[i])
 		}
 	}

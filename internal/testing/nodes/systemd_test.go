@@ -51,7 +51,28 @@ func TestRestoreUnderSystemd(t *testing.T) {
 		}
 	}
 
-	m3.run("systemctl stop etcd; chown -R root: /var/lib/etcd/default; systemctl start etcd || journalctl --sync")
-	beginRecovery(t).follow(m3, badVerdict, `(?s)files of another user.*permission denied`, "chown ", "etcdkit node ")
+	beginRecovery(t).failedStarts(m3)
 	rig(t, "wipe", "m1", "m2", "m3")
+}
+
+// failedStarts keeps the service from starting in several ways, and follows the advice of health each time.
+func (r *recovery) failedStarts(m *machine) {
+	accident := func(script string) {
+		m.run("systemctl stop etcd; systemctl reset-failed; " + script + "; systemctl start etcd || journalctl --sync")
+	}
+	accident("chown -R root: /var/lib/etcd/default")
+	r.follow(m, badVerdict, `(?s)files of another user.*permission denied`, "chown ", "etcdkit node ")
+
+	accident("systemd-run --unit other systemd-socket-activate -l 0.0.0.0:2380 sleep infinity; until ss -ltn | grep :2380; do sleep .1; done")
+	r.search(m, search{"another program uses etcd's port", "ss ", "pid=", "systemctl stop other"})
+
+	accident("echo ETCD_AUTH_TOKEN=other >>/etc/default/etcd")
+	r.search(m, search{unknownFailure, "journalctl ", unknownFailure, "sed -i /AUTH_TOKEN/d /etc/default/etcd"})
+
+	accident("LC_ALL=C sed -i s/again/wrong/ /var/lib/etcd/default/member/wal/*.wal")
+	r.follow(m, badVerdict, "damaged", "etcdkit ")
+
+	accident(`cd /var/lib; mv etcd old; mkdir etcd; mount -t tmpfs -o size=400m none etcd; cp -a old/. etcd
+		cat /dev/zero >etcd/forgotten.tar || :`)
+	r.search(m, search{"is full", "du ", "forgotten.tar", "rm /var/lib/etcd/forgotten.tar"})
 }

@@ -9,31 +9,55 @@ import (
 )
 
 const (
+	manifest      = "/etc/kubernetes/manifests/etcd.yaml"
 	apiManifest   = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 	killAPIServer = "; kill -KILL $(pidof kube-apiserver) || :"
 	// Only cp1 keeps its API server, because kubeadm upgrades no node without controllers.
 	removeAPIServer = "rm " + apiManifest + killAPIServer
+	// unknownFailure is a last message of etcd that is not in the table of causes.
+	unknownFailure = "invalid auth options"
 )
 
-// follow runs one health check, which must name a cause, and then the commands of that problem's next step.
-func (r *recovery) follow(m *machine, code int, cause string, beginnings ...string) {
+// diagnose runs one health check, which must name a cause, and returns its output from there on.
+func (r *recovery) diagnose(m *machine, code int, cause string) string {
 	r.t.Helper()
 	out := r.wantExit(code, m, "etcdkit health")
 	at := regexp.MustCompile(strings.ReplaceAll(cause, " ", `\s+`)).FindStringIndex(out)
 	if at == nil {
 		r.t.Fatalf("health does not say %q", cause)
 	}
+	return out[at[0]:]
+}
+
+// repair runs commands of a next step, after which the cluster must become healthy.
+func (r *recovery) repair(m *machine, out string, beginnings ...string) {
+	r.t.Helper()
 	for _, beginning := range beginnings {
-		r.run(m, advised(r.t, out[at[0]:], beginning))
+		r.run(m, advised(r.t, out, beginning))
 	}
 	m.await("etcdkit health --sample 0 --max-latency 1m --strict")
+}
+
+func (r *recovery) follow(m *machine, code int, cause string, beginnings ...string) {
+	r.t.Helper()
+	r.repair(m, r.diagnose(m, code, cause), beginnings...)
+}
+
+// search is a fault whose first step only shows the culprit, which the operator then removes.
+type search struct{ cause, step, culprit, removal string }
+
+func (r *recovery) search(m *machine, s search) {
+	r.t.Helper()
+	out := r.diagnose(m, badVerdict, s.cause)
+	r.run(m, advised(r.t, out, s.step), s.culprit)
+	m.run(s.removal)
+	r.repair(m, out, "etcdkit node ")
 }
 
 func TestTroubleshooting(t *testing.T) {
 	s := useSite(t)
 	s.cp2.run(removeAPIServer)
 	r, m := beginRecovery(t), s.cp3
-	const manifest = "/etc/kubernetes/manifests/etcd.yaml"
 
 	m.wantExit(cannotTell, "setpriv --reuid 65534 etcdkit health", "next: only root can read")
 
@@ -45,6 +69,10 @@ func TestTroubleshooting(t *testing.T) {
 	m.run(`sed -i 's/^    - etcd$/&\n    - --enable-v2=true/' ` + manifest)
 	m.await("! pidof etcd")
 	r.follow(m, badVerdict, "does not start with --enable-v2", "sed ", "etcdkit node ")
+
+	m.run(`sed -i 's/^    - etcd$/&\n    - --auth-token=other/' ` + manifest + "; systemctl restart kubelet")
+	m.await("grep -q 'fatal.*" + unknownFailure + "' /var/log/pods/*_etcd-*/etcd/*.log; ! pidof etcd")
+	r.search(m, search{unknownFailure, "tail ", unknownFailure, "sed -i /auth-token/d " + manifest})
 
 	s.cp1.await("etcdkit member remove cp3 --yes --force")
 	m.await("grep -q 'permanently removed' $(ls -t /var/log/pods/*_etcd-*/etcd/*.log | head -1); ! pidof etcd")
@@ -64,6 +92,28 @@ func TestTroubleshooting(t *testing.T) {
 
 	r.encrypt(m)
 	rig(t, "off", "cp1", "cp2", "cp3") // the next test needs the first state
+}
+
+// With its first manifest and no data, the first node starts a cluster of its own, with its first member ID.
+func TestFirstNodeLosesItsData(t *testing.T) {
+	s := useSite(t)
+	r, m, mark := beginRecovery(t), s.cp1, s.mark()
+	m.run("grep -x '.*--initial-cluster=[^,]*' " + manifest + "; cp " + manifest + " /root/first.yaml; etcdkit move-leader cp2")
+	const startEmpty = `etcdkit node stop --yes; rm -r /var/lib/etcd/member
+		cd /etc/kubernetes; cp /root/first.yaml stopped-manifests/etcd.yaml; mv stopped-manifests/* manifests`
+	firstStep := func(on *machine, finding string) string {
+		return advised(t, on.await("out=$(etcdkit health || :); grep -A9 '"+finding+"' <<<$out"), "etcdkit ")
+	}
+
+	m.run(startEmpty) // the leader still knows that ID, and its first message ends etcd
+	r.run(m, strings.Replace(firstStep(m, "has lost entries"), "URL", "https://10.99.0.12:2379", 1))
+	m.wantMark(mark)
+
+	m.run(startEmpty) // now it keeps running, and the API server fills it
+	m.await(`[ "$(etcdkit get /registry/namespaces/kube-system --keys-only)" ]`)
+	m.run(firstStep(s.cp2, "ANOTHER CLUSTER") + " --dry-run")
+	r.run(m, firstStep(m, "this etcd is alone"), "lacks the oldest keys")
+	s.wantOneCluster(mark)
 }
 
 // turnOffEncryption does what an upgrade does to a setting that was made by hand, and deletes the Secrets.
