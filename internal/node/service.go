@@ -121,7 +121,10 @@ func (m *Machine) startEtcd(ctx context.Context, clusterID uint64) error {
 			return hint.With(refuse("etcd has started in cluster %s instead of %s", output.ID(own.clusterID), output.ID(clusterID)),
 				"stop it at once, and check its settings:\n%s", hint.Indent+AbandonCommand)
 		}
-		return withLogs(m.Etcd, own.err)
+		if own.err == nil {
+			return nil
+		}
+		return hint.Append(withLogs(m.Etcd, own.err), "if etcd ends at each start, find the cause:"+hint.Command("etcdkit", "health"))
 	})
 }
 
