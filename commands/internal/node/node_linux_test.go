@@ -207,7 +207,7 @@ func TestStopAndStartOfAllNodes(t *testing.T) {
 	cp1.refuses(start, "another node command")
 	must(t, lock.Close())
 
-	cp1.want(0, start, "no quorum yet; on cp2")
+	guide.Read(t, docs+"kubeadm-restore.md").Shows("Done: start", cp1.want(0, start, "no quorum yet; on cp2"))
 	cp2.interrupt(start, 2)
 	cp2.want(0, start, "!no quorum")
 	wantVoters(t, "first", all...)

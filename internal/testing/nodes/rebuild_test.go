@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdkit/etcdkit/internal/testing/guide"
 )
 
 func TestRebuildWithHandMadeEncryption(t *testing.T) {
@@ -27,7 +29,7 @@ func TestRebuildWithHandMadeEncryption(t *testing.T) {
 	cp4.wantExit(refused, confirmed(rebuild), "answers on cp1")
 	rig(t, "wipe", "cp1", "cp2", "cp3")
 	r.interrupt(cp4, rebuild, "INT", "(: </dev/tcp/127.0.0.1/6443) 2>/dev/null") // while kubeadm init runs
-	r.run(cp4, rebuild, "--encryption-provider-config", "kubeadm upgrade")
+	guide.Read(t, project+"docs/"+restoreGuide).Shows("Done: rebuild", r.run(cp4, rebuild, "--encryption-provider-config", "kubeadm upgrade"))
 	r.finish(cp4)
 
 	cp4.wantMark(mark)
