@@ -28,7 +28,7 @@ type Backup struct {
 	Manifest
 	// Problem says why the backup cannot be used. It is "" if no problem is known.
 	Problem string `json:"problem,omitempty"`
-	// Verified is the verification that counts, see standing.
+	// Verified is the verification that counts: a bad one until one of at least its depth succeeds, otherwise the deepest good one.
 	Verified *Verification `json:"verified,omitempty"`
 
 	// Unreadable is true if the manifest or the data could not be read, so the backup may be good.

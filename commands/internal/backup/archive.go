@@ -49,7 +49,7 @@ func newSnapshotArchiveCmd(a *app.App) *cobra.Command {
 			FlagGroup("If the repository fails", "spool spool-size"),
 		Use:   "archive [REPO]",
 		Short: "Store every change of the cluster, until stopped",
-		Long: `Archives a cluster in REPO: a folder ending in /, s3://BUCKET/PREFIX/, or @NAME
+		Long: `Archives a cluster in REPO: a folder ending in /, an s3:// or azblob:// URL, or @NAME
 of a configured repository. The archive consists of backups, called bases, and a
 log of all changes after them. The command runs until it is stopped, and
 continues where the last run ended. If several runs archive one cluster,

@@ -28,7 +28,7 @@ func newSnapshotCopyCmd(a *app.App) *cobra.Command {
 		Use:   "copy FROM TO [NAME...]",
 		Short: "Copy backups from one repository to another",
 		Long: `Copies all backups, or only those named, from FROM to TO. Each of the two is a
-folder, s3://BUCKET/PREFIX/ or @NAME; latest names the newest backup. Backups
+folder, an s3:// or azblob:// URL, or @NAME; latest names the newest backup. Backups
 that TO already has are skipped. Between buckets of one account, the S3 service
 copies the data itself; otherwise the data is checked against the manifest on
 the way. The --s3-* and --azure-* flags apply to FROM, those with --to- to TO.
