@@ -317,7 +317,12 @@ func TestPruneAbortsOnlyItsOwnStaleUploads(t *testing.T) {
 	if left := prune(time.Hour); len(left) != 2 {
 		t.Errorf("recent uploads: %v remain, want both", left)
 	}
-	if left := prune(time.Nanosecond); !slices.Equal(left, []string{foreign}) {
+	var left []string
+	etcdtest.Until(t, "an aborted upload", func(context.Context) bool { // the store tells its time only in whole seconds
+		left = prune(time.Nanosecond)
+		return len(left) < 2
+	})
+	if !slices.Equal(left, []string{foreign}) {
 		t.Errorf("stale uploads: %v remain, want only the one of another program", left)
 	}
 }
