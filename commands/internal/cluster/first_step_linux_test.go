@@ -18,6 +18,8 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	p.fill(0.1)
 	p.run(0, p.firstStep(fragmented, "is unused"), "dry run")
 	p.fill(0.81)
+	withoutMetrics := commandsIn(p.finds("", "of the quota is used", "!NOSPACE", "!no leader", "!read failed")) // db du can come first
+	p.run(0, strings.Join(withoutMetrics, " && "), "live key", "dry run")
 	p.run(0, p.firstStep("--sample 1ms", "of the quota is used", "never been compacted", "!NOSPACE"), "live key", "dry run")
 
 	p.Members[2].Stop()
@@ -36,26 +38,40 @@ func TestLongTheFirstStepWorksForSpace(t *testing.T) {
 	p.run(0, "etcdkit alarm recover --yes && etcdkit "+healthLine+" --wait 1m", "HEALTHY: ")
 }
 
-// No compaction frees live keys, so "alarm recover" refuses until some are deleted.
-func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
-	t.Parallel()
-	p := patientOf(t, etcdtest.ServerOptions{})
-	etcdtest.Fill(t, p.client, "/logs/", patientQuota/4096, 4096)
-	if _, err := p.client.Compact(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	p.write(3 * patientQuota / 4096) // most revisions are old, but small
-	p.Members[0].Stop()              // with the quota from the start, free pages would take a varying share of it
+// fillWithLiveKeys arms NOSPACE. No compaction frees live keys, so "alarm recover" refuses until some are deleted.
+func (p *patient) fillWithLiveKeys() {
+	p.t.Helper()
+	etcdtest.Fill(p.t, p.client, "/logs/", patientQuota/4096, 4096)
+	p.Members[0].Stop() // with the quota from the start, free pages would take a varying share of it
 	p.Members[0].AddFlags(fmt.Sprint("--quota-backend-bytes=", patientQuota))
 	p.Start()
 	p.run(1, "etcdkit put one more", "database space exceeded")
 	p.run(5, "etcdkit alarm recover --dry-run", "live data alone")
+}
+
+func TestLongTheFirstStepWorksForLiveKeysThatFillTheQuota(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{})
+	p.fillWithLiveKeys()
+	p.run(0, p.firstStep("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"), "/logs/")
+	p.run(0, "etcdkit del --prefix /logs/ --yes")
+	step := p.firstStep("--sample 1ms", "NOSPACE is armed", "!live keys may fill")
+	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
+}
+
+func TestLongTheFirstStepWorksForLiveKeysBesideManySmallRevisions(t *testing.T) {
+	t.Parallel()
+	p := patientOf(t, etcdtest.ServerOptions{})
+	p.write(3 * patientQuota / 4096)
+	if _, err := p.client.Compact(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	p.fillWithLiveKeys()
 	p.run(0, p.firstStep("", "NOSPACE is armed"), "/logs/") // without metrics
 	steps := commandsIn(p.finds("--sample 1ms", "NOSPACE is armed", "live keys may fill", "alarm recover"))
 	p.run(0, steps[0], "/logs/")
 	p.run(0, "etcdkit del --prefix /logs/ --yes")
-	step := steps[1]
-	p.run(0, strings.Replace(step, "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
+	p.run(0, strings.Replace(steps[1], "--dry-run", "--yes", 1)+" && etcdkit put after recovery")
 }
 
 func TestLongTheFirstStepWorksForAFullLearner(t *testing.T) {

@@ -64,6 +64,7 @@ func TestLongTheFirstStepWorksForSharedNamesAndURLs(t *testing.T) {
 		m.Start()
 	}
 	restart("m2", p.Members[1].Endpoint)
+	p.finds("", "DEGRADED", "advertises only loopback", "1 seen only through")
 	p.finds("--endpoints "+m.Endpoint, "DEGRADED", "3 of 3", `2 members have the name "m2"`, "as their only client URL")
 	restart("m3", m.Endpoint)
 	p.recovers("3 of 3")

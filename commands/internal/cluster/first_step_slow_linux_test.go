@@ -100,6 +100,9 @@ func TestLongTheFirstStepWorksForAMemberThatIsCutOff(t *testing.T) {
 	p.Members[2].MendPeers()
 	clitest.Shows(t, watch, "3 of 3")
 	watch.Type("q")
+	p.finds(check, "3 of 3", "!entries behind")
+	p.write(1) // after a raft snapshot, etcd keeps its old applied index, and refuses writes, until the next entry
+	p.recovers("3 of 3")
 }
 
 func TestLongTheFirstStepWorksForASlowDisk(t *testing.T) {
